@@ -691,3 +691,63 @@ tests:
             exp_annotations:
               summary: Most commits have a conflict.
               runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantransactionconflicts
+
+  - interval: 1m
+    input_series:
+      - series: titan_backup_age_seconds{job="titan-healthy", instance="n1"}
+        values: 86400+60x20
+      - series: titan_backup_age_seconds{job="titan", instance="n1"}
+        values: 93600+60x20
+    alert_rule_test:
+      - alertname: TitanBackupOld
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan }
+            exp_annotations:
+              summary: The last backup is over 26 hours old.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbackupold
+
+  - interval: 1m
+    input_series:
+      - series: titan_backup_lag_seconds{job="titan-healthy", instance="n1", target="s3://b/feed"}
+        values: 1+0x20
+      - series: titan_backup_lag_seconds{job="titan", instance="n1", target="s3://b/feed"}
+        values: 1+60x20
+    alert_rule_test:
+      - alertname: TitanBackupLagging
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, target: "s3://b/feed" }
+            exp_annotations:
+              summary: The continuous backup to s3://b/feed is over a minute behind.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbackuplagging
+
+  - interval: 1m
+    input_series:
+      - series: titan_backup_last_gap_age_seconds{job="titan-healthy", instance="n1", target="s3://b/feed"}
+        values: 3600+60x20
+      - series: titan_backup_last_gap_age_seconds{job="titan", instance="n1", target="s3://b/feed"}
+        values: 0+60x20
+    alert_rule_test:
+      - alertname: TitanBackupGap
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, target: "s3://b/feed" }
+            exp_annotations:
+              summary: The continuous backup to s3://b/feed had a gap in the last hour.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbackupgap
+
+  - interval: 1m
+    input_series:
+      - series: titan_standby_lag_seconds{job="titan-healthy", instance="n1"}
+        values: 2+0x20
+      - series: titan_standby_lag_seconds{job="titan", instance="n1"}
+        values: 2+60x20
+    alert_rule_test:
+      - alertname: TitanStandbyLagging
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan }
+            exp_annotations:
+              summary: The standby is over a minute behind its primary.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanstandbylagging

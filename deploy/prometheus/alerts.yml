@@ -326,6 +326,38 @@ groups:
           summary: "{{ $labels.instance }} cannot use its new TLS files."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancertificatereloadfailing
 
+      - alert: TitanBackupOld
+        expr: min by (cluster, namespace, job) (titan_backup_age_seconds) > 26 * 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last backup is over 26 hours old."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbackupold
+
+      - alert: TitanBackupLagging
+        expr: min by (cluster, namespace, job, target) (titan_backup_lag_seconds) > 60
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The continuous backup to {{ $labels.target }} is over a minute behind."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbackuplagging
+
+      - alert: TitanBackupGap
+        expr: min by (cluster, namespace, job, target) (titan_backup_last_gap_age_seconds) < 3600
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The continuous backup to {{ $labels.target }} had a gap in the last hour."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbackupgap
+
+      - alert: TitanStandbyLagging
+        expr: min by (cluster, namespace, job) (titan_standby_lag_seconds) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The standby is over a minute behind its primary."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanstandbylagging
+
       - alert: TitanMixedVersions
         expr: count by (cluster, namespace, job) (count by (cluster, namespace, job, version) (titan_build_info)) > 1
         for: 1h

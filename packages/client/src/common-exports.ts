@@ -42,6 +42,7 @@ export type {
   CallActivity,
   ClusterNodeStatus,
   ClusterStatus,
+  ContinuousBackupStatus,
   DiskIndexStatus,
   NodeStatus,
   ShardStatus,

@@ -140,6 +140,8 @@ export const CASES: {
   setReplicationFactor: [{ request: { replicationFactor: 9 }, allowed: ADMINS }],
   growShards: [{ request: { count: 2000 }, allowed: ADMINS }],
   setAutoSplit: ADMIN,
+  reportBackup: ADMIN,
+  forgetBackups: ADMIN,
   leave: [{ request: { nodeId: "nobody" }, allowed: ADMINS }],
   setBalancer: ADMIN,
   transferLeader: [{ request: { nodeId: "nobody" }, allowed: ADMINS }],

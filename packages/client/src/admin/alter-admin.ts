@@ -29,6 +29,8 @@ export interface AlterAdmin {
   autoSplit(enabled: boolean, options?: CallOptions): Promise<void>;
   /** Ends any growth, and turns automatic splits off. A split that has begun is completed. */
   stopSplits(options?: CallOptions): Promise<void>;
+  /** Removes what backups have reported, which ends the alerts for those that no longer run. */
+  forgetBackups(options?: CallOptions): Promise<void>;
 }
 
 /** A setting that is left out stays as it is. */
@@ -101,6 +103,9 @@ export function createAlterAdmin(caller: Caller): AlterAdmin {
       await setAutoSplit(enabled, false, options);
     },
     stopSplits: (options) => setAutoSplit(false, true, options),
+    async forgetBackups(options) {
+      await caller.call("forgetBackups", {}, options).catch(explain("a record of backups"));
+    },
   };
 }
 

@@ -142,6 +142,12 @@ export interface ClusterStatus {
     readonly moment?: string;
     readonly isPartial: boolean;
   };
+  /** Present once a backup has reported to the cluster. */
+  readonly backups?: {
+    /** The age of the last backup of all keys. */
+    readonly ageMs?: number | undefined;
+    readonly continuous: readonly ContinuousBackupStatus[];
+  };
   /** How far the cluster's time is ahead of the answering node's clock. */
   readonly clockCorrectionMs: number;
   /** All nodes that have not left, in the order of joining. */
@@ -150,6 +156,19 @@ export interface ClusterStatus {
   readonly shards: readonly ShardStatus[];
   /** Replicas whose data differs from the majority of their shard. Empty in a sound cluster. */
   readonly divergent: readonly { readonly shard: number; readonly nodeId: string }[];
+}
+
+/** What the follower of a continuous backup reports every 30 seconds. */
+export interface ContinuousBackupStatus {
+  /** Its directory or URL. */
+  readonly target: string;
+  /** The age of the latest moment that it has saved. */
+  readonly lagMs: number;
+  /** How many periods in it cannot be restored. */
+  readonly gaps: number;
+  readonly lastGapAgeMs?: number | undefined;
+  /** Whether the follower has stopped reporting. */
+  readonly silent?: boolean | undefined;
 }
 
 export interface ClusterNodeStatus {
@@ -317,6 +336,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
     ...(message.autoSplit !== undefined && { autoSplit: message.autoSplit }),
     ...(message.growth && { growth: { ...message.growth } }),
     ...standbyOf(message),
+    ...(message.backups && { backups: message.backups }),
     clockCorrectionMs: message.clockCorrectionMs,
     nodes: message.nodes.map(nodeOf),
     shards: message.shards.map((shard) => shardOf(shard, nameOf, optionalNameOf)),

@@ -23,6 +23,7 @@ import { BackupWriter, incompleteWarning, SPLIT_TRANSACTIONS } from "./records.j
 import { checkPins, inDoubtWarning } from "./rescue.js";
 import { openDirectorySink, streamSink } from "./sinks.js";
 import { findManifest } from "./sources.js";
+import { reportBackup } from "./status-report.js";
 import { openStorage } from "./storage/open-storage.js";
 import { type BackupStorage, isStorage } from "./storage/storage.js";
 import { verifyBackup } from "./verify.js";
@@ -163,7 +164,9 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
     const { doubts } = writer.tally;
     if (doubts.length > 0) await options.onWarning?.(inDoubtWarning(doubts));
     if (writer.tally.maySplitTransactions) await options.onWarning?.(SPLIT_TRANSACTIONS);
-    return await writer.finish(plan);
+    const manifest = await writer.finish(plan);
+    if (!stale && isEverything(selection)) await reportBackup(calls, Date.parse(plan.startedAt));
+    return manifest;
   } catch (error) {
     if (isResumable && isSnapshotLost(error)) await pins.release();
     throw error;

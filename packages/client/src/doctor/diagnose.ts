@@ -9,6 +9,7 @@
 
 import type { NodeStatus } from "../admin/cluster-status.js";
 import { checkAccess } from "./access-checks.js";
+import { checkBackups } from "./backup-checks.js";
 import { checkBalancer, checkEvenness } from "./balance-checks.js";
 import { findingOf, groupByCause, toCause } from "./causes.js";
 import {
@@ -143,6 +144,7 @@ function checkCluster(
     ...checkDivergence(cluster),
     ...checkQuorum(cluster),
     ...checkTransactions(cluster),
+    ...checkBackups(cluster),
     ...checkBalancer(cluster),
     ...checkEvenness(cluster),
   ];

@@ -14,10 +14,6 @@ export interface UnaryCalls {
   revokeToken: [proto.RevokeTokenRequest, proto.RevokeTokenResponse];
   exportAccess: [proto.ExportAccessRequest, proto.ExportAccessResponse];
   importAccess: [proto.ImportAccessRequest, proto.ImportAccessResponse];
-  alterKeyspace: [proto.AlterKeyspaceRequest, proto.AlterKeyspaceResponse];
-  setReplicationFactor: [proto.SetReplicationFactorRequest, proto.SetReplicationFactorResponse];
-  growShards: [proto.GrowShardsRequest, proto.GrowShardsResponse];
-  setAutoSplit: [proto.SetAutoSplitRequest, proto.SetAutoSplitResponse];
   getStatus: [proto.GetStatusRequest, proto.GetStatusResponse];
   listKeyspaces: [proto.ListKeyspacesRequest, proto.ListKeyspacesResponse];
   createKeyspace: [proto.CreateKeyspaceRequest, proto.CreateKeyspaceResponse];
@@ -26,6 +22,12 @@ export interface UnaryCalls {
   leave: [proto.LeaveRequest, proto.LeaveResponse];
   setBalancer: [proto.SetBalancerRequest, proto.SetBalancerResponse];
   transferLeader: [proto.TransferLeaderRequest, proto.TransferLeaderResponse];
+  alterKeyspace: [proto.AlterKeyspaceRequest, proto.AlterKeyspaceResponse];
+  setReplicationFactor: [proto.SetReplicationFactorRequest, proto.SetReplicationFactorResponse];
+  growShards: [proto.GrowShardsRequest, proto.GrowShardsResponse];
+  setAutoSplit: [proto.SetAutoSplitRequest, proto.SetAutoSplitResponse];
+  reportBackup: [proto.ReportBackupRequest, proto.ReportBackupResponse];
+  forgetBackups: [proto.ForgetBackupsRequest, proto.ForgetBackupsResponse];
   put: [proto.PutRequest, proto.PutResponse];
   get: [proto.GetRequest, proto.GetResponse];
   delete: [proto.DeleteRequest, proto.DeleteResponse];

@@ -147,6 +147,7 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
     if (enabled) throw new Refusal("CLUSTER_STATE", NO_SPLITS);
     return {};
   },
+  forgetBackups: () => ({}),
   dropKeyspace({ store, keyspaces }, { name }) {
     store.drop(keyspaces.drop(name).number);
     return {};

@@ -12,6 +12,7 @@ import { isAdmin } from "../../state/session.js";
 import { Chart, type Series } from "../../ui/chart.js";
 import { Card, Fact, PageHeader } from "../../ui/layout.js";
 import { Loading } from "../../ui/status.js";
+import { Backups } from "./backups.js";
 import { Health } from "./health.js";
 import { Moves } from "./moves.js";
 import { Nodes } from "./nodes.js";
@@ -73,6 +74,7 @@ export function OverviewPage(): VNode {
           <Nodes cluster={cluster} reports={nodes} />
           <ShardMap cluster={cluster} />
           <Moves cluster={cluster} />
+          <Backups cluster={cluster} />
         </>
       )}
       {isAdmin.value && slowCalls.length > 0 && (

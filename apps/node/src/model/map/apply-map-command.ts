@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { DEFAULT_KEYSPACE, KEYSPACE_NAME, MAX_KEYSPACE_NUMBER } from "../kv/keyspace.js";
 import { shownName } from "../kv/kv-error.js";
 import { alterKeyspace, checkLevels, setReplicationFactor } from "./alter.js";
+import { forgetBackups, reportBackup } from "./backups.js";
 import { changeAccess, withoutGrantsOn } from "./change-access.js";
 import {
   assertMap,
@@ -133,6 +134,10 @@ function change(
     case "update-standby":
     case "promote-standby":
       return changeStandby(map, command);
+    case "report-backup":
+      return reportBackup(map, command);
+    case "forget-backups":
+      return forgetBackups(map);
     case "pause-balancer":
       if (map.isBalancerPaused === command.isPaused) return done(map);
       return changed(map, { isBalancerPaused: command.isPaused });

@@ -163,6 +163,16 @@ export const promotionSchema = record({
   isPartial: z.boolean(),
 });
 
+/** The last report of a continuous backup. Times are the cluster's. */
+export const feedSchema = record({
+  target: text,
+  reportedAtMs: z.int(),
+  lagMs: z.int().min(0),
+  gaps: z.int().min(0),
+  lastGapAtMs: z.int().optional(),
+});
+export type MapFeed = z.output<typeof feedSchema>;
+
 export const mapSchema = record({
   clusterId: text,
   /** Grows by one with every change. */
@@ -183,6 +193,8 @@ export const mapSchema = record({
   }).optional(),
   /** Whether the balancer sets `growth` by itself. */
   isAutoSplit: z.boolean().optional(),
+  /** `lastAtMs` is the moment of the newest backup of all keys. */
+  backups: record({ lastAtMs: z.int().optional(), feeds: z.array(feedSchema) }).optional(),
   /** Sorted by number. */
   keyspaces: z.array(keyspaceSchema).min(1),
   /** Keyspaces whose keys are still being removed. */

@@ -10,6 +10,7 @@ import {
   type ClusterMap,
   claimSchema,
   count,
+  feedSchema,
   mapSchema,
   moveSchema,
   nodeFacts,
@@ -134,6 +135,9 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     catalog: catalogSchema.optional(),
   }),
   command("promote-standby", { term: count, promotion: promotionSchema }),
+  // From feature level 7, as is the next.
+  command("report-backup", { backupAtMs: z.int().optional(), feed: feedSchema.optional() }),
+  command("forget-backups", {}),
   command("pause-balancer", { isPaused: z.boolean() }),
   // Every node in the map of that epoch knows this level.
   command("raise-feature-level", { level: count, ifEpoch: count }),

@@ -155,6 +155,8 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   setReplicationFactor: ADMIN,
   growShards: ADMIN,
   setAutoSplit: ADMIN,
+  reportBackup: ADMIN_STEP,
+  forgetBackups: ADMIN,
   leave: ADMIN,
   setBalancer: ADMIN,
   transferLeader: ADMIN,

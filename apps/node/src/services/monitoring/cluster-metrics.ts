@@ -8,6 +8,7 @@ import type { StoreStats } from "../../shard/store/shard-store.js";
 import type { Cluster } from "../admin/cluster.js";
 import { indexTotals } from "../admin/index-totals.js";
 import { HEALTH_STATES } from "../cluster/gossip/swim.js";
+import { declareBackups } from "./backup-metrics.js";
 import { runningTotal, Sampler } from "./sampler.js";
 
 /** @returns a function that samples all of them */
@@ -18,6 +19,7 @@ export function clusterMetrics(registry: Registry): (cluster: Cluster | undefine
   const quotas = new Sampler<readonly QuotaUse[]>(registry);
   declareMembers(whole);
   declareSplits(whole);
+  declareBackups(whole);
   declareDetector(whole);
   declareWork(whole);
   declareShards(shards);

@@ -1,5 +1,6 @@
-/** AlterService: changes the replication factor, the number of shards and the settings of keyspaces. */
+/** AlterService: changes the replication factor, shards, keyspaces and the record of backups. */
 
+import type { ReportBackupRequest } from "@titan/proto";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
@@ -15,6 +16,9 @@ import type { Calls, ServiceHandlers } from "./calls.js";
 /** As for `--replication-factor`. */
 const MAX_FACTOR = 9;
 const MAX_NAME_LENGTH = 64;
+const MAX_TARGET_LENGTH = 200;
+const MAX_AGE_MS = 2 ** 42;
+const RECORD = "a record of backups needs";
 
 export function createAlterService(
   cluster: () => ClusterParts,
@@ -52,7 +56,23 @@ export function createAlterService(
     setAutoSplit: calls.write(({ enabled: isOn, stopGrowth: stopsGrowth }) =>
       change("splitting shards needs", { type: "set-auto-split", isOn, stopsGrowth }),
     ),
+    reportBackup: calls.write((request) =>
+      change(RECORD, toReport(request, Math.floor(cluster().clusterClock.nowMs()))),
+    ),
+    forgetBackups: calls.write(() => change(RECORD, { type: "forget-backups" })),
   };
+}
+
+function toReport({ backupAgeMs, feed }: ReportBackupRequest, nowMs: number): MapCommand {
+  const timeOf = (ageMs: number | undefined) =>
+    ageMs === undefined ? undefined : nowMs - Math.min(ageMs, MAX_AGE_MS);
+  const report = { type: "report-backup", backupAtMs: timeOf(backupAgeMs) } as const;
+  if (feed === undefined) return report;
+  const { target, gaps } = feed;
+  if (target === "" || target.length > MAX_TARGET_LENGTH)
+    throw invalidField("feed.target", `must have 1 to ${MAX_TARGET_LENGTH} characters`);
+  const times = { reportedAtMs: nowMs, lastGapAtMs: timeOf(feed.lastGapAgeMs) };
+  return { ...report, feed: { target, gaps, lagMs: Math.min(feed.lagMs, MAX_AGE_MS), ...times } };
 }
 
 function toLevel(count: number | undefined): QuorumLevel | undefined {

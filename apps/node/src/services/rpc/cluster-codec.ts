@@ -1,6 +1,7 @@
 /** Translates between the cluster's state and the messages of the contract. */
 
 import {
+  type BackupStatus,
   type ClusterNode,
   type ClusterStatus,
   type GetClusterMapResponse,
@@ -11,6 +12,7 @@ import {
   type ShardStatus as WireShardStatus,
 } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
+import { backupAges } from "../../model/map/backups.js";
 import {
   holdersOf,
   type MapNode,
@@ -119,6 +121,7 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
     leaderPlacement: cluster.reports.leaderPlacement,
     autoSplit: map.isAutoSplit === true,
     growth: map.growth && { target: map.growth.target, reason: map.growth.reason },
+    backups: toBackupStatus(cluster),
     nodeNumber: cluster.self,
     metaLeader: cluster.meta.leader ?? 0,
     clockCorrectionMs: Math.round(cluster.clusterClock.correctionMs),
@@ -144,6 +147,13 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
     }),
     shards: map.shards.map((shard) => toShard(shard, reports)),
   };
+}
+
+function toBackupStatus({ map, clusterClock }: Cluster): BackupStatus | undefined {
+  const ages = backupAges(map.current, clusterClock.nowMs());
+  if (ages === undefined) return undefined;
+  const continuous = ages.feeds.map(({ isSilent, ...feed }) => ({ ...feed, silent: isSilent }));
+  return { ageMs: ages.ageMs, continuous };
 }
 
 /**

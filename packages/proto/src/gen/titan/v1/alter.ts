@@ -3,6 +3,7 @@
 
 /* eslint-disable */
 import type { CallContext, CallOptions } from "nice-grpc-common";
+import type { ContinuousBackupStatus } from "./cluster.js";
 
 export const protobufPackage = "titan.v1";
 
@@ -66,6 +67,28 @@ export interface SetAutoSplitRequest {
 export interface SetAutoSplitResponse {
 }
 
+/** Times are given as ages, so that the caller's clock does not matter. */
+export interface ReportBackupRequest {
+  /** How old the contents of a finished backup of all keys are, in milliseconds. */
+  backupAgeMs?:
+    | number
+    | undefined;
+  /** Replaces the record with the same target. A follower sends it every 30 seconds. */
+  feed?: ContinuousBackupStatus | undefined;
+}
+
+/** The report is in the cluster map. */
+export interface ReportBackupResponse {
+}
+
+/** A follower that is still running reports again. */
+export interface ForgetBackupsRequest {
+}
+
+/** The cluster map has no record of backups. */
+export interface ForgetBackupsResponse {
+}
+
 export interface AlterServiceImplementation<CallContextExt = {}> {
   /** Changes a keyspace's default time to live, or its R and W. */
   alterKeyspace(
@@ -93,6 +116,16 @@ export interface AlterServiceImplementation<CallContextExt = {}> {
     request: SetAutoSplitRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<SetAutoSplitResponse>>;
+  /** Records a finished backup or the state of a continuous one, for status and metrics. */
+  reportBackup(
+    request: ReportBackupRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<ReportBackupResponse>>;
+  /** Removes all those records. */
+  forgetBackups(
+    request: ForgetBackupsRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<ForgetBackupsResponse>>;
 }
 
 export interface AlterServiceClient<CallOptionsExt = {}> {
@@ -122,6 +155,16 @@ export interface AlterServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<SetAutoSplitRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<SetAutoSplitResponse>;
+  /** Records a finished backup or the state of a continuous one, for status and metrics. */
+  reportBackup(
+    request: DeepPartial<ReportBackupRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<ReportBackupResponse>;
+  /** Removes all those records. */
+  forgetBackups(
+    request: DeepPartial<ForgetBackupsRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<ForgetBackupsResponse>;
 }
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;

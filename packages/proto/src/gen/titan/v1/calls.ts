@@ -5,8 +5,8 @@ import * as codec from "./codec.js";
 /** The services of titan.v1. Later releases add to it. No two methods have the same name. */
 export const SERVICES = {
   access: codec.AccessServiceDefinition,
-  alter: codec.AlterServiceDefinition,
   cluster: codec.ClusterServiceDefinition,
+  alter: codec.AlterServiceDefinition,
   kv: codec.KvServiceDefinition,
   kvExtension: codec.KvExtensionServiceDefinition,
   transaction: codec.TransactionServiceDefinition,
@@ -36,10 +36,6 @@ export type Methods = {
   readonly revokeToken: codec.AccessServiceDefinition["methods"]["revokeToken"];
   readonly exportAccess: codec.AccessServiceDefinition["methods"]["exportAccess"];
   readonly importAccess: codec.AccessServiceDefinition["methods"]["importAccess"];
-  readonly alterKeyspace: codec.AlterServiceDefinition["methods"]["alterKeyspace"];
-  readonly setReplicationFactor: codec.AlterServiceDefinition["methods"]["setReplicationFactor"];
-  readonly growShards: codec.AlterServiceDefinition["methods"]["growShards"];
-  readonly setAutoSplit: codec.AlterServiceDefinition["methods"]["setAutoSplit"];
   readonly getStatus: codec.ClusterServiceDefinition["methods"]["getStatus"];
   readonly listKeyspaces: codec.ClusterServiceDefinition["methods"]["listKeyspaces"];
   readonly createKeyspace: codec.ClusterServiceDefinition["methods"]["createKeyspace"];
@@ -50,6 +46,12 @@ export type Methods = {
   readonly transferLeader: codec.ClusterServiceDefinition["methods"]["transferLeader"];
   readonly hello: codec.ClusterServiceDefinition["methods"]["hello"];
   readonly join: codec.ClusterServiceDefinition["methods"]["join"];
+  readonly alterKeyspace: codec.AlterServiceDefinition["methods"]["alterKeyspace"];
+  readonly setReplicationFactor: codec.AlterServiceDefinition["methods"]["setReplicationFactor"];
+  readonly growShards: codec.AlterServiceDefinition["methods"]["growShards"];
+  readonly setAutoSplit: codec.AlterServiceDefinition["methods"]["setAutoSplit"];
+  readonly reportBackup: codec.AlterServiceDefinition["methods"]["reportBackup"];
+  readonly forgetBackups: codec.AlterServiceDefinition["methods"]["forgetBackups"];
   readonly put: codec.KvServiceDefinition["methods"]["put"];
   readonly get: codec.KvServiceDefinition["methods"]["get"];
   readonly delete: codec.KvServiceDefinition["methods"]["delete"];
@@ -97,8 +99,8 @@ export type Methods = {
 /** The definitions of the methods of all {@link SERVICES}. */
 export const METHODS: Methods = {
   ...codec.AccessServiceDefinition.methods,
-  ...codec.AlterServiceDefinition.methods,
   ...codec.ClusterServiceDefinition.methods,
+  ...codec.AlterServiceDefinition.methods,
   ...codec.KvServiceDefinition.methods,
   ...codec.KvExtensionServiceDefinition.methods,
   ...codec.TransactionServiceDefinition.methods,
@@ -237,46 +239,6 @@ export const CALLS = {
     keyOf: undefined,
     rangeOf: undefined,
   },
-  alterKeyspace: {
-    service: "alter",
-    kind: "repeatable",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  setReplicationFactor: {
-    service: "alter",
-    kind: "repeatable",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  growShards: {
-    service: "alter",
-    kind: "repeatable",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  setAutoSplit: {
-    service: "alter",
-    kind: "repeatable",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
   getStatus: {
     service: "cluster",
     kind: "read",
@@ -370,6 +332,66 @@ export const CALLS = {
   join: {
     service: "cluster",
     kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  alterKeyspace: {
+    service: "alter",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  setReplicationFactor: {
+    service: "alter",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  growShards: {
+    service: "alter",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  setAutoSplit: {
+    service: "alter",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  reportBackup: {
+    service: "alter",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  forgetBackups: {
+    service: "alter",
+    kind: "repeatable",
     isUnary: true,
     isOnKeys: false,
     hasWriteId: false,

@@ -228,6 +228,10 @@ export interface ClusterStatus {
   growth?:
     | ShardGrowth
     | undefined;
+  /** Set once a backup has reported to the cluster. */
+  backups?:
+    | BackupStatus
+    | undefined;
   /** Set while the cluster is a standby. */
   standby?:
     | StandbyStatus
@@ -265,6 +269,32 @@ export interface Promotion {
     | undefined;
   /** Whether it also held a part of later changes, or only a part of a base backup. */
   partial: boolean;
+}
+
+/** What backups have reported. */
+export interface BackupStatus {
+  /** The age of the last backup of all keys, in milliseconds. */
+  ageMs?:
+    | number
+    | undefined;
+  /** At most eight. */
+  continuous: ContinuousBackupStatus[];
+}
+
+/** The state of one continuous backup. */
+export interface ContinuousBackupStatus {
+  /** Its directory or URL, in at most 200 characters. */
+  target: string;
+  /** The age of the latest moment that it has saved, in milliseconds. */
+  lagMs: number;
+  /** How many periods in it cannot be restored. */
+  gaps: number;
+  /** The time since the last of them, in milliseconds. */
+  lastGapAgeMs?:
+    | number
+    | undefined;
+  /** Set in a status if its follower has not reported for 45 seconds. */
+  silent?: boolean | undefined;
 }
 
 /** A rise of the number of shards that is in progress. */

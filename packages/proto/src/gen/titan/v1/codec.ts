@@ -4,8 +4,8 @@ import { messageType, onTheWire } from "../../../message-type.js";
 import { append, EMPTY_BYTES, type WireReader } from "../../../wire-reader.js";
 import { checkCount, type WireWriter } from "../../../wire-writer.js";
 import type * as access from "./access.js";
-import type * as alter from "./alter.js";
 import type * as cluster from "./cluster.js";
+import type * as alter from "./alter.js";
 import type * as kv from "./kv.js";
 import type * as backup from "./backup.js";
 import type * as feed from "./feed.js";
@@ -1027,282 +1027,6 @@ export const ImportAccessResponse = /* @__PURE__ */ messageType<access.ImportAcc
   readImportAccessResponse,
 );
 
-function writeAlterKeyspaceRequest($w: WireWriter, $m: alter.DeepPartial<alter.AlterKeyspaceRequest>): void {
-  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
-  if ($m.defaultTtlMs != null) { $w.uint64(16, $m.defaultTtlMs); }
-  if ($m.r != null) { $w.uint32(24, $m.r); }
-  if ($m.w != null) { $w.uint32(32, $m.w); }
-  if ($m.force != null && !($m.force === false)) $w.bool(40, $m.force);
-}
-
-function readAlterKeyspaceRequest($r: WireReader, $end: number): alter.AlterKeyspaceRequest {
-  let name: alter.AlterKeyspaceRequest["name"] = "";
-  let defaultTtlMs: alter.AlterKeyspaceRequest["defaultTtlMs"] = undefined;
-  let r: alter.AlterKeyspaceRequest["r"] = undefined;
-  let w: alter.AlterKeyspaceRequest["w"] = undefined;
-  let force: alter.AlterKeyspaceRequest["force"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        name = $r.stringVerify();
-        break;
-      case 16:
-        defaultTtlMs = $r.safeUint64();
-        break;
-      case 24:
-        r = $r.uint32();
-        break;
-      case 32:
-        w = $r.uint32();
-        break;
-      case 40:
-        force = $r.bool();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { name, defaultTtlMs, r, w, force };
-}
-
-function completeAlterKeyspaceRequest($m: alter.DeepPartial<alter.AlterKeyspaceRequest>): alter.AlterKeyspaceRequest {
-  return {
-    name: $m.name ?? "",
-    defaultTtlMs: $m.defaultTtlMs ?? undefined,
-    r: $m.r ?? undefined,
-    w: $m.w ?? undefined,
-    force: $m.force ?? false,
-  };
-}
-
-export type AlterKeyspaceRequest = alter.AlterKeyspaceRequest;
-export const AlterKeyspaceRequest = /* @__PURE__ */ messageType<alter.AlterKeyspaceRequest, alter.DeepPartial<alter.AlterKeyspaceRequest>>(
-  completeAlterKeyspaceRequest,
-  writeAlterKeyspaceRequest,
-  readAlterKeyspaceRequest,
-);
-
-function writeAlterKeyspaceResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.AlterKeyspaceResponse>): void {
-}
-
-function readAlterKeyspaceResponse($r: WireReader, $end: number): alter.AlterKeyspaceResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeAlterKeyspaceResponse(_$m: alter.DeepPartial<alter.AlterKeyspaceResponse>): alter.AlterKeyspaceResponse {
-  return {
-  };
-}
-
-export type AlterKeyspaceResponse = alter.AlterKeyspaceResponse;
-export const AlterKeyspaceResponse = /* @__PURE__ */ messageType<alter.AlterKeyspaceResponse, alter.DeepPartial<alter.AlterKeyspaceResponse>>(
-  completeAlterKeyspaceResponse,
-  writeAlterKeyspaceResponse,
-  readAlterKeyspaceResponse,
-);
-
-function writeSetReplicationFactorRequest($w: WireWriter, $m: alter.DeepPartial<alter.SetReplicationFactorRequest>): void {
-  if ($m.replicationFactor != null && !($m.replicationFactor === 0)) $w.uint32(8, $m.replicationFactor);
-  if ($m.force != null && !($m.force === false)) $w.bool(16, $m.force);
-}
-
-function readSetReplicationFactorRequest($r: WireReader, $end: number): alter.SetReplicationFactorRequest {
-  let replicationFactor: alter.SetReplicationFactorRequest["replicationFactor"] = 0;
-  let force: alter.SetReplicationFactorRequest["force"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        replicationFactor = $r.uint32();
-        break;
-      case 16:
-        force = $r.bool();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { replicationFactor, force };
-}
-
-function completeSetReplicationFactorRequest($m: alter.DeepPartial<alter.SetReplicationFactorRequest>): alter.SetReplicationFactorRequest {
-  return {
-    replicationFactor: $m.replicationFactor ?? 0,
-    force: $m.force ?? false,
-  };
-}
-
-export type SetReplicationFactorRequest = alter.SetReplicationFactorRequest;
-export const SetReplicationFactorRequest = /* @__PURE__ */ messageType<alter.SetReplicationFactorRequest, alter.DeepPartial<alter.SetReplicationFactorRequest>>(
-  completeSetReplicationFactorRequest,
-  writeSetReplicationFactorRequest,
-  readSetReplicationFactorRequest,
-);
-
-function writeSetReplicationFactorResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.SetReplicationFactorResponse>): void {
-}
-
-function readSetReplicationFactorResponse($r: WireReader, $end: number): alter.SetReplicationFactorResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeSetReplicationFactorResponse(_$m: alter.DeepPartial<alter.SetReplicationFactorResponse>): alter.SetReplicationFactorResponse {
-  return {
-  };
-}
-
-export type SetReplicationFactorResponse = alter.SetReplicationFactorResponse;
-export const SetReplicationFactorResponse = /* @__PURE__ */ messageType<alter.SetReplicationFactorResponse, alter.DeepPartial<alter.SetReplicationFactorResponse>>(
-  completeSetReplicationFactorResponse,
-  writeSetReplicationFactorResponse,
-  readSetReplicationFactorResponse,
-);
-
-function writeGrowShardsRequest($w: WireWriter, $m: alter.DeepPartial<alter.GrowShardsRequest>): void {
-  if ($m.count != null && !($m.count === 0)) $w.uint32(8, $m.count);
-}
-
-function readGrowShardsRequest($r: WireReader, $end: number): alter.GrowShardsRequest {
-  let count: alter.GrowShardsRequest["count"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        count = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { count };
-}
-
-function completeGrowShardsRequest($m: alter.DeepPartial<alter.GrowShardsRequest>): alter.GrowShardsRequest {
-  return {
-    count: $m.count ?? 0,
-  };
-}
-
-export type GrowShardsRequest = alter.GrowShardsRequest;
-export const GrowShardsRequest = /* @__PURE__ */ messageType<alter.GrowShardsRequest, alter.DeepPartial<alter.GrowShardsRequest>>(
-  completeGrowShardsRequest,
-  writeGrowShardsRequest,
-  readGrowShardsRequest,
-);
-
-function writeGrowShardsResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.GrowShardsResponse>): void {
-}
-
-function readGrowShardsResponse($r: WireReader, $end: number): alter.GrowShardsResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeGrowShardsResponse(_$m: alter.DeepPartial<alter.GrowShardsResponse>): alter.GrowShardsResponse {
-  return {
-  };
-}
-
-export type GrowShardsResponse = alter.GrowShardsResponse;
-export const GrowShardsResponse = /* @__PURE__ */ messageType<alter.GrowShardsResponse, alter.DeepPartial<alter.GrowShardsResponse>>(
-  completeGrowShardsResponse,
-  writeGrowShardsResponse,
-  readGrowShardsResponse,
-);
-
-function writeSetAutoSplitRequest($w: WireWriter, $m: alter.DeepPartial<alter.SetAutoSplitRequest>): void {
-  if ($m.enabled != null && !($m.enabled === false)) $w.bool(8, $m.enabled);
-  if ($m.stopGrowth != null && !($m.stopGrowth === false)) $w.bool(16, $m.stopGrowth);
-}
-
-function readSetAutoSplitRequest($r: WireReader, $end: number): alter.SetAutoSplitRequest {
-  let enabled: alter.SetAutoSplitRequest["enabled"] = false;
-  let stopGrowth: alter.SetAutoSplitRequest["stopGrowth"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        enabled = $r.bool();
-        break;
-      case 16:
-        stopGrowth = $r.bool();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { enabled, stopGrowth };
-}
-
-function completeSetAutoSplitRequest($m: alter.DeepPartial<alter.SetAutoSplitRequest>): alter.SetAutoSplitRequest {
-  return {
-    enabled: $m.enabled ?? false,
-    stopGrowth: $m.stopGrowth ?? false,
-  };
-}
-
-export type SetAutoSplitRequest = alter.SetAutoSplitRequest;
-export const SetAutoSplitRequest = /* @__PURE__ */ messageType<alter.SetAutoSplitRequest, alter.DeepPartial<alter.SetAutoSplitRequest>>(
-  completeSetAutoSplitRequest,
-  writeSetAutoSplitRequest,
-  readSetAutoSplitRequest,
-);
-
-function writeSetAutoSplitResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.SetAutoSplitResponse>): void {
-}
-
-function readSetAutoSplitResponse($r: WireReader, $end: number): alter.SetAutoSplitResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeSetAutoSplitResponse(_$m: alter.DeepPartial<alter.SetAutoSplitResponse>): alter.SetAutoSplitResponse {
-  return {
-  };
-}
-
-export type SetAutoSplitResponse = alter.SetAutoSplitResponse;
-export const SetAutoSplitResponse = /* @__PURE__ */ messageType<alter.SetAutoSplitResponse, alter.DeepPartial<alter.SetAutoSplitResponse>>(
-  completeSetAutoSplitResponse,
-  writeSetAutoSplitResponse,
-  readSetAutoSplitResponse,
-);
-
 function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
 }
 
@@ -1897,6 +1621,7 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.leaderPlacement != null) { $w.string(122, $m.leaderPlacement); }
   if ($m.autoSplit != null) { $w.bool(128, $m.autoSplit); }
   if ($m.growth != null) { $w.open(138); writeShardGrowth($w, $m.growth); $w.close(); }
+  if ($m.backups != null) { $w.open(146); writeBackupStatus($w, $m.backups); $w.close(); }
   if ($m.standby != null) { $w.open(242); writeStandbyStatus($w, $m.standby); $w.close(); }
   if ($m.promotion != null) { $w.open(250); writePromotion($w, $m.promotion); $w.close(); }
 }
@@ -1916,6 +1641,7 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
   let leaderPlacement: cluster.ClusterStatus["leaderPlacement"] = undefined;
   let autoSplit: cluster.ClusterStatus["autoSplit"] = undefined;
   let growth: cluster.ClusterStatus["growth"] = undefined;
+  let backups: cluster.ClusterStatus["backups"] = undefined;
   let standby: cluster.ClusterStatus["standby"] = undefined;
   let promotion: cluster.ClusterStatus["promotion"] = undefined;
   while ($r.pos < $end) {
@@ -1963,6 +1689,9 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
       case 138:
         growth = readShardGrowth($r, $r.nestedEnd());
         break;
+      case 146:
+        backups = readBackupStatus($r, $r.nestedEnd());
+        break;
       case 242:
         standby = readStandbyStatus($r, $r.nestedEnd());
         break;
@@ -1974,7 +1703,7 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, standby, promotion };
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, backups, standby, promotion };
 }
 
 function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
@@ -1993,6 +1722,7 @@ function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): 
     leaderPlacement: $m.leaderPlacement ?? undefined,
     autoSplit: $m.autoSplit ?? undefined,
     growth: $m.growth == null ? undefined : completeShardGrowth($m.growth),
+    backups: $m.backups == null ? undefined : completeBackupStatus($m.backups),
     standby: $m.standby == null ? undefined : completeStandbyStatus($m.standby),
     promotion: $m.promotion == null ? undefined : completePromotion($m.promotion),
   };
@@ -2099,6 +1829,105 @@ export const Promotion = /* @__PURE__ */ messageType<cluster.Promotion, cluster.
   completePromotion,
   writePromotion,
   readPromotion,
+);
+
+function writeBackupStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.BackupStatus>): void {
+  if ($m.ageMs != null) { $w.uint64(8, $m.ageMs); }
+  if ($m.continuous != null) {
+    checkCount($m.continuous);
+    for (const $element of $m.continuous) { $w.open(18); writeContinuousBackupStatus($w, $element); $w.close(); }
+  }
+}
+
+function readBackupStatus($r: WireReader, $end: number): cluster.BackupStatus {
+  let ageMs: cluster.BackupStatus["ageMs"] = undefined;
+  let continuous: cluster.BackupStatus["continuous"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        ageMs = $r.safeUint64();
+        break;
+      case 18:
+        append(continuous, readContinuousBackupStatus($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { ageMs, continuous };
+}
+
+function completeBackupStatus($m: cluster.DeepPartial<cluster.BackupStatus>): cluster.BackupStatus {
+  return {
+    ageMs: $m.ageMs ?? undefined,
+    continuous: $m.continuous?.map(completeContinuousBackupStatus) ?? [],
+  };
+}
+
+export type BackupStatus = cluster.BackupStatus;
+export const BackupStatus = /* @__PURE__ */ messageType<cluster.BackupStatus, cluster.DeepPartial<cluster.BackupStatus>>(
+  completeBackupStatus,
+  writeBackupStatus,
+  readBackupStatus,
+);
+
+function writeContinuousBackupStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ContinuousBackupStatus>): void {
+  if ($m.target != null && !($m.target === "")) $w.string(10, $m.target);
+  if ($m.lagMs != null && !($m.lagMs === 0)) $w.uint64(16, $m.lagMs);
+  if ($m.gaps != null && !($m.gaps === 0)) $w.uint32(24, $m.gaps);
+  if ($m.lastGapAgeMs != null) { $w.uint64(32, $m.lastGapAgeMs); }
+  if ($m.silent != null) { $w.bool(40, $m.silent); }
+}
+
+function readContinuousBackupStatus($r: WireReader, $end: number): cluster.ContinuousBackupStatus {
+  let target: cluster.ContinuousBackupStatus["target"] = "";
+  let lagMs: cluster.ContinuousBackupStatus["lagMs"] = 0;
+  let gaps: cluster.ContinuousBackupStatus["gaps"] = 0;
+  let lastGapAgeMs: cluster.ContinuousBackupStatus["lastGapAgeMs"] = undefined;
+  let silent: cluster.ContinuousBackupStatus["silent"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        target = $r.stringVerify();
+        break;
+      case 16:
+        lagMs = $r.safeUint64();
+        break;
+      case 24:
+        gaps = $r.uint32();
+        break;
+      case 32:
+        lastGapAgeMs = $r.safeUint64();
+        break;
+      case 40:
+        silent = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { target, lagMs, gaps, lastGapAgeMs, silent };
+}
+
+function completeContinuousBackupStatus($m: cluster.DeepPartial<cluster.ContinuousBackupStatus>): cluster.ContinuousBackupStatus {
+  return {
+    target: $m.target ?? "",
+    lagMs: $m.lagMs ?? 0,
+    gaps: $m.gaps ?? 0,
+    lastGapAgeMs: $m.lastGapAgeMs ?? undefined,
+    silent: $m.silent ?? undefined,
+  };
+}
+
+export type ContinuousBackupStatus = cluster.ContinuousBackupStatus;
+export const ContinuousBackupStatus = /* @__PURE__ */ messageType<cluster.ContinuousBackupStatus, cluster.DeepPartial<cluster.ContinuousBackupStatus>>(
+  completeContinuousBackupStatus,
+  writeContinuousBackupStatus,
+  readContinuousBackupStatus,
 );
 
 function writeShardGrowth($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardGrowth>): void {
@@ -3764,6 +3593,402 @@ export const DropKeyspaceResponse = /* @__PURE__ */ messageType<cluster.DropKeys
   completeDropKeyspaceResponse,
   writeDropKeyspaceResponse,
   readDropKeyspaceResponse,
+);
+
+function writeAlterKeyspaceRequest($w: WireWriter, $m: alter.DeepPartial<alter.AlterKeyspaceRequest>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.defaultTtlMs != null) { $w.uint64(16, $m.defaultTtlMs); }
+  if ($m.r != null) { $w.uint32(24, $m.r); }
+  if ($m.w != null) { $w.uint32(32, $m.w); }
+  if ($m.force != null && !($m.force === false)) $w.bool(40, $m.force);
+}
+
+function readAlterKeyspaceRequest($r: WireReader, $end: number): alter.AlterKeyspaceRequest {
+  let name: alter.AlterKeyspaceRequest["name"] = "";
+  let defaultTtlMs: alter.AlterKeyspaceRequest["defaultTtlMs"] = undefined;
+  let r: alter.AlterKeyspaceRequest["r"] = undefined;
+  let w: alter.AlterKeyspaceRequest["w"] = undefined;
+  let force: alter.AlterKeyspaceRequest["force"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        name = $r.stringVerify();
+        break;
+      case 16:
+        defaultTtlMs = $r.safeUint64();
+        break;
+      case 24:
+        r = $r.uint32();
+        break;
+      case 32:
+        w = $r.uint32();
+        break;
+      case 40:
+        force = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, defaultTtlMs, r, w, force };
+}
+
+function completeAlterKeyspaceRequest($m: alter.DeepPartial<alter.AlterKeyspaceRequest>): alter.AlterKeyspaceRequest {
+  return {
+    name: $m.name ?? "",
+    defaultTtlMs: $m.defaultTtlMs ?? undefined,
+    r: $m.r ?? undefined,
+    w: $m.w ?? undefined,
+    force: $m.force ?? false,
+  };
+}
+
+export type AlterKeyspaceRequest = alter.AlterKeyspaceRequest;
+export const AlterKeyspaceRequest = /* @__PURE__ */ messageType<alter.AlterKeyspaceRequest, alter.DeepPartial<alter.AlterKeyspaceRequest>>(
+  completeAlterKeyspaceRequest,
+  writeAlterKeyspaceRequest,
+  readAlterKeyspaceRequest,
+);
+
+function writeAlterKeyspaceResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.AlterKeyspaceResponse>): void {
+}
+
+function readAlterKeyspaceResponse($r: WireReader, $end: number): alter.AlterKeyspaceResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeAlterKeyspaceResponse(_$m: alter.DeepPartial<alter.AlterKeyspaceResponse>): alter.AlterKeyspaceResponse {
+  return {
+  };
+}
+
+export type AlterKeyspaceResponse = alter.AlterKeyspaceResponse;
+export const AlterKeyspaceResponse = /* @__PURE__ */ messageType<alter.AlterKeyspaceResponse, alter.DeepPartial<alter.AlterKeyspaceResponse>>(
+  completeAlterKeyspaceResponse,
+  writeAlterKeyspaceResponse,
+  readAlterKeyspaceResponse,
+);
+
+function writeSetReplicationFactorRequest($w: WireWriter, $m: alter.DeepPartial<alter.SetReplicationFactorRequest>): void {
+  if ($m.replicationFactor != null && !($m.replicationFactor === 0)) $w.uint32(8, $m.replicationFactor);
+  if ($m.force != null && !($m.force === false)) $w.bool(16, $m.force);
+}
+
+function readSetReplicationFactorRequest($r: WireReader, $end: number): alter.SetReplicationFactorRequest {
+  let replicationFactor: alter.SetReplicationFactorRequest["replicationFactor"] = 0;
+  let force: alter.SetReplicationFactorRequest["force"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        replicationFactor = $r.uint32();
+        break;
+      case 16:
+        force = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { replicationFactor, force };
+}
+
+function completeSetReplicationFactorRequest($m: alter.DeepPartial<alter.SetReplicationFactorRequest>): alter.SetReplicationFactorRequest {
+  return {
+    replicationFactor: $m.replicationFactor ?? 0,
+    force: $m.force ?? false,
+  };
+}
+
+export type SetReplicationFactorRequest = alter.SetReplicationFactorRequest;
+export const SetReplicationFactorRequest = /* @__PURE__ */ messageType<alter.SetReplicationFactorRequest, alter.DeepPartial<alter.SetReplicationFactorRequest>>(
+  completeSetReplicationFactorRequest,
+  writeSetReplicationFactorRequest,
+  readSetReplicationFactorRequest,
+);
+
+function writeSetReplicationFactorResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.SetReplicationFactorResponse>): void {
+}
+
+function readSetReplicationFactorResponse($r: WireReader, $end: number): alter.SetReplicationFactorResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeSetReplicationFactorResponse(_$m: alter.DeepPartial<alter.SetReplicationFactorResponse>): alter.SetReplicationFactorResponse {
+  return {
+  };
+}
+
+export type SetReplicationFactorResponse = alter.SetReplicationFactorResponse;
+export const SetReplicationFactorResponse = /* @__PURE__ */ messageType<alter.SetReplicationFactorResponse, alter.DeepPartial<alter.SetReplicationFactorResponse>>(
+  completeSetReplicationFactorResponse,
+  writeSetReplicationFactorResponse,
+  readSetReplicationFactorResponse,
+);
+
+function writeGrowShardsRequest($w: WireWriter, $m: alter.DeepPartial<alter.GrowShardsRequest>): void {
+  if ($m.count != null && !($m.count === 0)) $w.uint32(8, $m.count);
+}
+
+function readGrowShardsRequest($r: WireReader, $end: number): alter.GrowShardsRequest {
+  let count: alter.GrowShardsRequest["count"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        count = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { count };
+}
+
+function completeGrowShardsRequest($m: alter.DeepPartial<alter.GrowShardsRequest>): alter.GrowShardsRequest {
+  return {
+    count: $m.count ?? 0,
+  };
+}
+
+export type GrowShardsRequest = alter.GrowShardsRequest;
+export const GrowShardsRequest = /* @__PURE__ */ messageType<alter.GrowShardsRequest, alter.DeepPartial<alter.GrowShardsRequest>>(
+  completeGrowShardsRequest,
+  writeGrowShardsRequest,
+  readGrowShardsRequest,
+);
+
+function writeGrowShardsResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.GrowShardsResponse>): void {
+}
+
+function readGrowShardsResponse($r: WireReader, $end: number): alter.GrowShardsResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeGrowShardsResponse(_$m: alter.DeepPartial<alter.GrowShardsResponse>): alter.GrowShardsResponse {
+  return {
+  };
+}
+
+export type GrowShardsResponse = alter.GrowShardsResponse;
+export const GrowShardsResponse = /* @__PURE__ */ messageType<alter.GrowShardsResponse, alter.DeepPartial<alter.GrowShardsResponse>>(
+  completeGrowShardsResponse,
+  writeGrowShardsResponse,
+  readGrowShardsResponse,
+);
+
+function writeSetAutoSplitRequest($w: WireWriter, $m: alter.DeepPartial<alter.SetAutoSplitRequest>): void {
+  if ($m.enabled != null && !($m.enabled === false)) $w.bool(8, $m.enabled);
+  if ($m.stopGrowth != null && !($m.stopGrowth === false)) $w.bool(16, $m.stopGrowth);
+}
+
+function readSetAutoSplitRequest($r: WireReader, $end: number): alter.SetAutoSplitRequest {
+  let enabled: alter.SetAutoSplitRequest["enabled"] = false;
+  let stopGrowth: alter.SetAutoSplitRequest["stopGrowth"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        enabled = $r.bool();
+        break;
+      case 16:
+        stopGrowth = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { enabled, stopGrowth };
+}
+
+function completeSetAutoSplitRequest($m: alter.DeepPartial<alter.SetAutoSplitRequest>): alter.SetAutoSplitRequest {
+  return {
+    enabled: $m.enabled ?? false,
+    stopGrowth: $m.stopGrowth ?? false,
+  };
+}
+
+export type SetAutoSplitRequest = alter.SetAutoSplitRequest;
+export const SetAutoSplitRequest = /* @__PURE__ */ messageType<alter.SetAutoSplitRequest, alter.DeepPartial<alter.SetAutoSplitRequest>>(
+  completeSetAutoSplitRequest,
+  writeSetAutoSplitRequest,
+  readSetAutoSplitRequest,
+);
+
+function writeSetAutoSplitResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.SetAutoSplitResponse>): void {
+}
+
+function readSetAutoSplitResponse($r: WireReader, $end: number): alter.SetAutoSplitResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeSetAutoSplitResponse(_$m: alter.DeepPartial<alter.SetAutoSplitResponse>): alter.SetAutoSplitResponse {
+  return {
+  };
+}
+
+export type SetAutoSplitResponse = alter.SetAutoSplitResponse;
+export const SetAutoSplitResponse = /* @__PURE__ */ messageType<alter.SetAutoSplitResponse, alter.DeepPartial<alter.SetAutoSplitResponse>>(
+  completeSetAutoSplitResponse,
+  writeSetAutoSplitResponse,
+  readSetAutoSplitResponse,
+);
+
+function writeReportBackupRequest($w: WireWriter, $m: alter.DeepPartial<alter.ReportBackupRequest>): void {
+  if ($m.backupAgeMs != null) { $w.uint64(8, $m.backupAgeMs); }
+  if ($m.feed != null) { $w.open(18); writeContinuousBackupStatus($w, $m.feed); $w.close(); }
+}
+
+function readReportBackupRequest($r: WireReader, $end: number): alter.ReportBackupRequest {
+  let backupAgeMs: alter.ReportBackupRequest["backupAgeMs"] = undefined;
+  let feed: alter.ReportBackupRequest["feed"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        backupAgeMs = $r.safeUint64();
+        break;
+      case 18:
+        feed = readContinuousBackupStatus($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { backupAgeMs, feed };
+}
+
+function completeReportBackupRequest($m: alter.DeepPartial<alter.ReportBackupRequest>): alter.ReportBackupRequest {
+  return {
+    backupAgeMs: $m.backupAgeMs ?? undefined,
+    feed: $m.feed == null ? undefined : completeContinuousBackupStatus($m.feed),
+  };
+}
+
+export type ReportBackupRequest = alter.ReportBackupRequest;
+export const ReportBackupRequest = /* @__PURE__ */ messageType<alter.ReportBackupRequest, alter.DeepPartial<alter.ReportBackupRequest>>(
+  completeReportBackupRequest,
+  writeReportBackupRequest,
+  readReportBackupRequest,
+);
+
+function writeReportBackupResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.ReportBackupResponse>): void {
+}
+
+function readReportBackupResponse($r: WireReader, $end: number): alter.ReportBackupResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeReportBackupResponse(_$m: alter.DeepPartial<alter.ReportBackupResponse>): alter.ReportBackupResponse {
+  return {
+  };
+}
+
+export type ReportBackupResponse = alter.ReportBackupResponse;
+export const ReportBackupResponse = /* @__PURE__ */ messageType<alter.ReportBackupResponse, alter.DeepPartial<alter.ReportBackupResponse>>(
+  completeReportBackupResponse,
+  writeReportBackupResponse,
+  readReportBackupResponse,
+);
+
+function writeForgetBackupsRequest(_$w: WireWriter, _$m: alter.DeepPartial<alter.ForgetBackupsRequest>): void {
+}
+
+function readForgetBackupsRequest($r: WireReader, $end: number): alter.ForgetBackupsRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeForgetBackupsRequest(_$m: alter.DeepPartial<alter.ForgetBackupsRequest>): alter.ForgetBackupsRequest {
+  return {
+  };
+}
+
+export type ForgetBackupsRequest = alter.ForgetBackupsRequest;
+export const ForgetBackupsRequest = /* @__PURE__ */ messageType<alter.ForgetBackupsRequest, alter.DeepPartial<alter.ForgetBackupsRequest>>(
+  completeForgetBackupsRequest,
+  writeForgetBackupsRequest,
+  readForgetBackupsRequest,
+);
+
+function writeForgetBackupsResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.ForgetBackupsResponse>): void {
+}
+
+function readForgetBackupsResponse($r: WireReader, $end: number): alter.ForgetBackupsResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeForgetBackupsResponse(_$m: alter.DeepPartial<alter.ForgetBackupsResponse>): alter.ForgetBackupsResponse {
+  return {
+  };
+}
+
+export type ForgetBackupsResponse = alter.ForgetBackupsResponse;
+export const ForgetBackupsResponse = /* @__PURE__ */ messageType<alter.ForgetBackupsResponse, alter.DeepPartial<alter.ForgetBackupsResponse>>(
+  completeForgetBackupsResponse,
+  writeForgetBackupsResponse,
+  readForgetBackupsResponse,
 );
 
 function writeShardRevision($w: WireWriter, $m: kv.DeepPartial<kv.ShardRevision>): void {
@@ -10634,46 +10859,6 @@ export const AccessServiceDefinition = {
 } as const;
 export type AccessServiceDefinition = typeof AccessServiceDefinition;
 
-export const AlterServiceDefinition = {
-  name: "AlterService",
-  fullName: "titan.v1.AlterService",
-  methods: {
-    alterKeyspace: {
-      name: "AlterKeyspace",
-      requestType: /* @__PURE__ */ onTheWire(AlterKeyspaceRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(AlterKeyspaceResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "IDEMPOTENT" },
-    },
-    setReplicationFactor: {
-      name: "SetReplicationFactor",
-      requestType: /* @__PURE__ */ onTheWire(SetReplicationFactorRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(SetReplicationFactorResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "IDEMPOTENT" },
-    },
-    growShards: {
-      name: "GrowShards",
-      requestType: /* @__PURE__ */ onTheWire(GrowShardsRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(GrowShardsResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "IDEMPOTENT" },
-    },
-    setAutoSplit: {
-      name: "SetAutoSplit",
-      requestType: /* @__PURE__ */ onTheWire(SetAutoSplitRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(SetAutoSplitResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "IDEMPOTENT" },
-    },
-  },
-} as const;
-export type AlterServiceDefinition = typeof AlterServiceDefinition;
-
 export const ClusterServiceDefinition = {
   name: "ClusterService",
   fullName: "titan.v1.ClusterService",
@@ -10761,6 +10946,62 @@ export const ClusterServiceDefinition = {
   },
 } as const;
 export type ClusterServiceDefinition = typeof ClusterServiceDefinition;
+
+export const AlterServiceDefinition = {
+  name: "AlterService",
+  fullName: "titan.v1.AlterService",
+  methods: {
+    alterKeyspace: {
+      name: "AlterKeyspace",
+      requestType: /* @__PURE__ */ onTheWire(AlterKeyspaceRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(AlterKeyspaceResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    setReplicationFactor: {
+      name: "SetReplicationFactor",
+      requestType: /* @__PURE__ */ onTheWire(SetReplicationFactorRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetReplicationFactorResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    growShards: {
+      name: "GrowShards",
+      requestType: /* @__PURE__ */ onTheWire(GrowShardsRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GrowShardsResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    setAutoSplit: {
+      name: "SetAutoSplit",
+      requestType: /* @__PURE__ */ onTheWire(SetAutoSplitRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetAutoSplitResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    reportBackup: {
+      name: "ReportBackup",
+      requestType: /* @__PURE__ */ onTheWire(ReportBackupRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ReportBackupResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    forgetBackups: {
+      name: "ForgetBackups",
+      requestType: /* @__PURE__ */ onTheWire(ForgetBackupsRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ForgetBackupsResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+  },
+} as const;
+export type AlterServiceDefinition = typeof AlterServiceDefinition;
 
 export const KvServiceDefinition = {
   name: "KvService",

@@ -1,0 +1,27 @@
+import { expect, test } from "vitest";
+import { backupAges, forgetBackups, reportBackup } from "./backups.js";
+import type { ClusterMap } from "./cluster-map.js";
+
+const EMPTY = { epoch: 1 } as ClusterMap;
+const feed = (target: string, reportedAtMs = 0) => ({ target, reportedAtMs, lagMs: 900, gaps: 0 });
+
+test("a slow backup that ends last does not make the newest one older", () => {
+  const { map } = reportBackup(EMPTY, { backupAtMs: 5_000 });
+  expect(reportBackup(map, { backupAtMs: 1_000 }).map).toBe(map);
+  expect(backupAges(map, 7_000)).toEqual({ ageMs: 2_000, feeds: [] });
+  expect(backupAges(forgetBackups(map).map, 7_000)).toBeUndefined();
+});
+
+test("the lag is the reported one until the follower falls silent, and then grows", () => {
+  const { map } = reportBackup(EMPTY, { feed: { ...feed("a"), gaps: 2, lastGapAtMs: -1_000 } });
+  expect(backupAges(map, 30_000)?.feeds).toEqual([
+    { target: "a", lagMs: 900, isSilent: false, gaps: 2, lastGapAgeMs: 31_000 },
+  ]);
+  expect(backupAges(map, 60_000)?.feeds).toMatchObject([{ lagMs: 60_900, isSilent: true }]);
+});
+
+test("only the eight targets that reported last are kept", () => {
+  let map = EMPTY;
+  for (const target of "abcdefghai") ({ map } = reportBackup(map, { feed: feed(target) }));
+  expect(map.backups?.feeds.map(({ target }) => target).join("")).toBe("cdefghai");
+});

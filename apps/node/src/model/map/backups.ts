@@ -1,0 +1,57 @@
+/** What backups have reported, for operators. Nothing else depends on it. */
+
+import type { ClusterMap, MapFeed } from "./cluster-map.js";
+import { changed, done, type MapChange, type MapCommand, type PartOf } from "./map-command.js";
+
+/** The one that has been silent for longest makes room. */
+const MAX_FEEDS = 8;
+/** Followers report every 30 s. After this long, the last report no longer counts as current. */
+const SILENCE_MS = 45_000;
+
+export function reportBackup(
+  map: ClusterMap,
+  { backupAtMs, feed }: PartOf<MapCommand, "report-backup">,
+): MapChange {
+  const { lastAtMs, feeds = [] } = map.backups ?? {};
+  const isNewer = backupAtMs !== undefined && backupAtMs > (lastAtMs ?? -1);
+  if (!isNewer && feed === undefined) return done(map);
+  const others = feeds.filter(({ target }) => target !== feed?.target);
+  const newest = isNewer ? backupAtMs : lastAtMs;
+  const backups = {
+    ...(newest !== undefined && { lastAtMs: newest }),
+    feeds: feed === undefined ? feeds : [...others, feed].slice(-MAX_FEEDS),
+  };
+  return changed(map, { backups });
+}
+
+export function forgetBackups(map: ClusterMap): MapChange {
+  const { backups, ...rest } = map;
+  return backups === undefined ? done(map) : changed(rest, {});
+}
+
+export interface BackupAges {
+  readonly ageMs: number | undefined;
+  readonly feeds: readonly FeedAges[];
+}
+
+interface FeedAges extends Pick<MapFeed, "target" | "lagMs" | "gaps"> {
+  readonly isSilent: boolean;
+  readonly lastGapAgeMs: number | undefined;
+}
+
+/** The lag of a follower that has fallen silent grows with time. */
+export function backupAges({ backups }: ClusterMap, nowMs: number): BackupAges | undefined {
+  if (backups === undefined) return undefined;
+  const since = (atMs: number): number => Math.max(0, Math.round(nowMs - atMs));
+  const feeds = backups.feeds.map(({ target, reportedAtMs, lagMs, gaps, lastGapAtMs }) => {
+    const isSilent = since(reportedAtMs) > SILENCE_MS;
+    return {
+      target,
+      lagMs: isSilent ? lagMs + since(reportedAtMs) : lagMs,
+      isSilent,
+      gaps,
+      lastGapAgeMs: lastGapAtMs === undefined ? undefined : since(lastGapAtMs),
+    };
+  });
+  return { ageMs: backups.lastAtMs === undefined ? undefined : since(backups.lastAtMs), feeds };
+}
