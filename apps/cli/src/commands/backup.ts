@@ -19,6 +19,7 @@ import {
   transferOptions,
   withProgress,
 } from "./backup-shared.js";
+import { runForget } from "./backup-status.js";
 
 interface BackupFlags extends TransferFlags {
   readonly base?: string;
@@ -67,6 +68,11 @@ export function registerBackup(program: CliCommand): void {
       if (rest.length > 1) throw new UsageError("name one continuous backup");
       return (context) => runList(context, rest[0] as string, flags);
     }
+    if (first === "forget" && rest.length > 0) {
+      checkVerifyFlags(command, first);
+      if (rest.length > 1) throw new UsageError("name one target, or all");
+      return (context) => runForget(context, rest[0] as string);
+    }
     if (rest.length > 0) throw new UsageError("name one destination");
     const following = planFollow(command, first);
     if (following !== undefined) return following;
@@ -90,7 +96,7 @@ export function registerBackup(program: CliCommand): void {
 const BACKUP_HELP = `
 It covers all keyspaces, unless --keyspace names some (a,b). --timeout applies to each call, and is 30s
 by default. --json prints the manifest. \`backup list\` shows the moments that a continuous backup
-can restore.
+can restore. \`backup forget <target>|all\` removes a retired backup from status and alerts.
 
 Examples:
   titan backup backups/mon

@@ -18,6 +18,7 @@ import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS } from "../quantities.js";
 import { sleep } from "../system/clock.js";
+import { backupRows } from "./backup-status.js";
 import { pendingShards, progressText } from "./replication.js";
 import { splitNotes } from "./shards.js";
 
@@ -249,6 +250,7 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   if (pendingShards(cluster) > 0) rows.push(["replicas", progressText(cluster)]);
   if (nodes.length > 1 && cluster.leaderPlacement) rows.push(["leaders", leadersText(cluster)]);
   rows.push(["balancer", balancer.paused ? "paused" : balancer.activity || "unknown"]);
+  rows.push(...backupRows(cluster));
   if (divergent.length > 0) {
     const places = divergent.map(({ shard, nodeId }) => `shard ${shard} on ${nodeId}`).join(", ");
     rows.push(["DIVERGED", `${places}: data differs from the majority`]);

@@ -29,8 +29,11 @@ export interface AlterAdmin {
   autoSplit(enabled: boolean, options?: CallOptions): Promise<void>;
   /** Ends any growth, and turns automatic splits off. A split that has begun is completed. */
   stopSplits(options?: CallOptions): Promise<void>;
-  /** Removes what backups have reported, which ends the alerts for those that no longer run. */
-  forgetBackups(options?: CallOptions): Promise<void>;
+  /**
+   * Removes what backups have reported, which ends the alerts for those that no longer run.
+   * @param target that of one continuous backup, as `status()` shows it; by default all backups
+   */
+  forgetBackups(target?: string, options?: CallOptions): Promise<void>;
 }
 
 /** A setting that is left out stays as it is. */
@@ -103,8 +106,12 @@ export function createAlterAdmin(caller: Caller): AlterAdmin {
       await setAutoSplit(enabled, false, options);
     },
     stopSplits: (options) => setAutoSplit(false, true, options),
-    async forgetBackups(options) {
-      await caller.call("forgetBackups", {}, options).catch(explain("a record of backups"));
+    async forgetBackups(target, options) {
+      if (target !== undefined && (typeof target !== "string" || target === ""))
+        throw new TypeError("alter.forgetBackups() takes the target of a continuous backup");
+      await caller
+        .call("forgetBackups", { target: target ?? "" }, options)
+        .catch(explain("a record of backups"));
     },
   };
 }

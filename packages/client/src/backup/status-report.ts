@@ -1,58 +1,64 @@
 /** Tells the cluster about its backups, for metrics and `doctor`. A failed report fails no backup. */
 
+import { waitFor } from "@titan/platform";
 import type { ReportBackupRequest } from "@titan/proto";
 import type { ClusterCalls } from "./cluster-calls.js";
+import type { FollowProgress } from "./feed/options.js";
 
 const TIMEOUT_MS = 3_000;
 const INTERVAL_MS = 30_000;
-const RETRY_MS = 5_000;
+const LOOK_MS = 2_500;
 const MAX_TARGET_LENGTH = 200;
 
 /** @param momentMs when the backup began, by this client's clock */
 export async function reportBackup(calls: ClusterCalls, momentMs: number): Promise<void> {
-  await send(calls, { backupAgeMs: Math.max(0, calls.wallMs() - momentMs) });
+  await send(calls, { backupAgeMs: ageOf(calls, momentMs) });
 }
 
-export interface FeedState {
-  readonly lagMs: number;
-  readonly gaps: number;
-  /** When the last gap ended, by this client's clock. */
-  readonly lastGapAtMs: number | undefined;
-}
+type FeedState = Pick<FollowProgress, "location" | "lagMs" | "isRestorable" | "gaps" | "lastGapMs">;
 
-/** Reports a follower's state every 30 s, and at once after a gap. */
-export class FeedReporter {
-  readonly #calls: ClusterCalls;
-  readonly #target: string;
-  #dueMs = Number.NEGATIVE_INFINITY;
-  #gaps = 0;
-
-  constructor(calls: ClusterCalls, target: string) {
-    this.#calls = calls;
-    this.#target = target.slice(-MAX_TARGET_LENGTH);
-  }
-
-  /** Never rejects. */
-  async update({ lagMs, gaps, lastGapAtMs }: FeedState): Promise<void> {
-    const calls = this.#calls;
-    const nowMs = calls.clock.monotonicMs();
-    if (nowMs < this.#dueMs && gaps <= this.#gaps) return;
-    this.#dueMs = nowMs + INTERVAL_MS;
-    this.#gaps = gaps;
-    const lastGapAgeMs =
-      lastGapAtMs === undefined ? undefined : Math.max(0, Math.round(calls.wallMs() - lastGapAtMs));
+/**
+ * Reports a follower's state every 30 s, and soon after a gap, until `signal` fires.
+ * @param excusedMs how much of the lag is due to a long interval
+ */
+export async function reportFeed(
+  calls: ClusterCalls,
+  read: () => FeedState,
+  excusedMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock } = calls;
+  let restorableMs = clock.monotonicMs();
+  let last = { dueMs: restorableMs, gaps: 0, isRestorable: false };
+  for (;;) {
+    await waitFor(clock, LOOK_MS, signal);
+    if (signal.aborted) return;
+    const nowMs = clock.monotonicMs();
+    const { location, lagMs, isRestorable, gaps, lastGapMs } = read();
+    // Deltas that no base leads to protect nothing yet.
+    if (isRestorable) restorableMs = nowMs - lagMs;
+    if (nowMs < last.dueMs && gaps === last.gaps && isRestorable === last.isRestorable) continue;
     const feed = {
-      target: this.#target,
-      lagMs: Math.max(0, Math.round(lagMs)),
+      target: location.slice(-MAX_TARGET_LENGTH),
+      lagMs: Math.max(0, Math.round(nowMs - restorableMs - excusedMs)),
       gaps,
-      lastGapAgeMs,
+      lastGapAgeMs: lastGapMs === undefined ? undefined : ageOf(calls, lastGapMs),
     };
-    if (!(await send(calls, { feed }))) this.#dueMs = nowMs + RETRY_MS;
+    if (await send(calls, { feed }, signal))
+      last = { dueMs: nowMs + INTERVAL_MS, gaps, isRestorable };
   }
 }
 
-function send(calls: ClusterCalls, request: ReportBackupRequest): Promise<boolean> {
-  return calls.read("reportBackup", request, { ...calls.options, timeoutMs: TIMEOUT_MS }).then(
+function ageOf(calls: ClusterCalls, atMs: number): number {
+  return Math.max(0, Math.round(calls.wallMs() - atMs));
+}
+
+function send(
+  calls: ClusterCalls,
+  request: ReportBackupRequest,
+  signal = calls.options.signal,
+): Promise<boolean> {
+  return calls.read("reportBackup", request, { timeoutMs: TIMEOUT_MS, signal }).then(
     () => true,
     () => false,
   );

@@ -8,7 +8,7 @@ import { type Observation, ok, orFine, warning } from "./finding.js";
 const MAX_AGE_MS = 26 * 3_600_000;
 const MAX_LAG_MS = 60_000;
 const RECENT_GAP_MS = 3_600_000;
-const FORGET = "If it was stopped on purpose, run `titan backup --forget`.";
+const FORGET = "If it was stopped on purpose, use `titan backup forget`.";
 
 export function checkBackups({ backups }: ClusterStatus): readonly Observation[] {
   if (backups === undefined) return [];

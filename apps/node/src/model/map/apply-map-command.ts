@@ -137,7 +137,7 @@ function change(
     case "report-backup":
       return reportBackup(map, command);
     case "forget-backups":
-      return forgetBackups(map);
+      return forgetBackups(map, command.target);
     case "pause-balancer":
       if (map.isBalancerPaused === command.isPaused) return done(map);
       return changed(map, { isBalancerPaused: command.isPaused });

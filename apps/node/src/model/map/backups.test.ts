@@ -24,4 +24,5 @@ test("only the eight targets that reported last are kept", () => {
   let map = EMPTY;
   for (const target of "abcdefghai") ({ map } = reportBackup(map, { feed: feed(target) }));
   expect(map.backups?.feeds.map(({ target }) => target).join("")).toBe("cdefghai");
+  expect(forgetBackups(map, "a").map.backups?.feeds).toHaveLength(7);
 });

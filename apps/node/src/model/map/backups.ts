@@ -24,9 +24,13 @@ export function reportBackup(
   return changed(map, { backups });
 }
 
-export function forgetBackups(map: ClusterMap): MapChange {
+/** Without a target, it forgets everything. */
+export function forgetBackups(map: ClusterMap, target = ""): MapChange {
   const { backups, ...rest } = map;
-  return backups === undefined ? done(map) : changed(rest, {});
+  if (backups === undefined) return done(map);
+  if (target === "") return changed(rest, {});
+  const feeds = backups.feeds.filter((feed) => feed.target !== target);
+  return changed(map, { backups: { ...backups, feeds } });
 }
 
 export interface BackupAges {

@@ -137,7 +137,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   command("promote-standby", { term: count, promotion: promotionSchema }),
   // From feature level 7, as is the next.
   command("report-backup", { backupAtMs: z.int().optional(), feed: feedSchema.optional() }),
-  command("forget-backups", {}),
+  command("forget-backups", { target: z.string().max(1024) }),
   command("pause-balancer", { isPaused: z.boolean() }),
   // Every node in the map of that epoch knows this level.
   command("raise-feature-level", { level: count, ifEpoch: count }),

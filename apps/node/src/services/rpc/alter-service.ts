@@ -59,7 +59,10 @@ export function createAlterService(
     reportBackup: calls.write((request) =>
       change(RECORD, toReport(request, Math.floor(cluster().clusterClock.nowMs()))),
     ),
-    forgetBackups: calls.write(() => change(RECORD, { type: "forget-backups" })),
+    forgetBackups: calls.write(({ target }) => {
+      if (target !== "") checkTarget(target, "target");
+      return change(RECORD, { type: "forget-backups", target });
+    }),
   };
 }
 
@@ -69,10 +72,14 @@ function toReport({ backupAgeMs, feed }: ReportBackupRequest, nowMs: number): Ma
   const report = { type: "report-backup", backupAtMs: timeOf(backupAgeMs) } as const;
   if (feed === undefined) return report;
   const { target, gaps } = feed;
-  if (target === "" || target.length > MAX_TARGET_LENGTH)
-    throw invalidField("feed.target", `must have 1 to ${MAX_TARGET_LENGTH} characters`);
+  checkTarget(target, "feed.target");
   const times = { reportedAtMs: nowMs, lastGapAtMs: timeOf(feed.lastGapAgeMs) };
   return { ...report, feed: { target, gaps, lagMs: Math.min(feed.lagMs, MAX_AGE_MS), ...times } };
+}
+
+function checkTarget(target: string, field: string): void {
+  if (target === "" || target.length > MAX_TARGET_LENGTH)
+    throw invalidField(field, `must have 1 to ${MAX_TARGET_LENGTH} characters`);
 }
 
 function toLevel(count: number | undefined): QuorumLevel | undefined {

@@ -4,6 +4,7 @@ import { backoffMs, reasonOf, waitFor } from "@titan/platform";
 import { isClientError } from "../../errors.js";
 import type { ClusterCalls } from "../cluster-calls.js";
 import { isBackupError } from "../errors.js";
+import { reportFeed } from "../status-report.js";
 import { anotherWriter } from "../storage/storage.js";
 import { BaseKeeper } from "./base-keeper.js";
 import { CutWriter } from "./cut-writer.js";
@@ -25,6 +26,7 @@ const BACKOFF = { baseMs: 100, maxMs: 2_000 };
 /** By then, a second follower has met the first and stopped, without removing any of its work. */
 const ROUNDS_BEFORE_PRUNING = 5;
 const MAX_CONFLICTS = 8;
+const USUAL_INTERVAL_MS = 1_000;
 const FATAL = new Set([
   "BACKUP_MISMATCH",
   "BACKUP_NOT_EMPTY",
@@ -71,6 +73,9 @@ export class Follower {
   /** Resolves when the signal has stopped it. */
   async run(): Promise<FollowProgress> {
     const { signal } = this.#options;
+    const excusedMs = Math.max(0, this.#timing.intervalMs - USUAL_INTERVAL_MS);
+    const read = () => this.#progress();
+    const reporting = reportFeed(this.#calls, read, excusedMs, this.#background.signal);
     try {
       await this.#bases.load();
       await this.#loop();
@@ -79,7 +84,7 @@ export class Follower {
     } finally {
       this.#background.abort(signal?.reason);
       this.#request?.reject(this.#background.signal.reason);
-      await Promise.allSettled(this.#tasks.values());
+      await Promise.allSettled([reporting, ...this.#tasks.values()]);
     }
   }
 

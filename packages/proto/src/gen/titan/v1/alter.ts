@@ -83,9 +83,11 @@ export interface ReportBackupResponse {
 
 /** A follower that is still running reports again. */
 export interface ForgetBackupsRequest {
+  /** The target of a continuous backup. Empty: all of them, and the age of the last backup. */
+  target: string;
 }
 
-/** The cluster map has no record of backups. */
+/** The cluster map has no such record. */
 export interface ForgetBackupsResponse {
 }
 
@@ -121,7 +123,7 @@ export interface AlterServiceImplementation<CallContextExt = {}> {
     request: ReportBackupRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<ReportBackupResponse>>;
-  /** Removes all those records. */
+  /** Removes such records. */
   forgetBackups(
     request: ForgetBackupsRequest,
     context: CallContext & CallContextExt,
@@ -160,7 +162,7 @@ export interface AlterServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<ReportBackupRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<ReportBackupResponse>;
-  /** Removes all those records. */
+  /** Removes such records. */
   forgetBackups(
     request: DeepPartial<ForgetBackupsRequest>,
     options?: CallOptions & CallOptionsExt,

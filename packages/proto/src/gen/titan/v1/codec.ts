@@ -3937,23 +3937,29 @@ export const ReportBackupResponse = /* @__PURE__ */ messageType<alter.ReportBack
   readReportBackupResponse,
 );
 
-function writeForgetBackupsRequest(_$w: WireWriter, _$m: alter.DeepPartial<alter.ForgetBackupsRequest>): void {
+function writeForgetBackupsRequest($w: WireWriter, $m: alter.DeepPartial<alter.ForgetBackupsRequest>): void {
+  if ($m.target != null && !($m.target === "")) $w.string(10, $m.target);
 }
 
 function readForgetBackupsRequest($r: WireReader, $end: number): alter.ForgetBackupsRequest {
+  let target: alter.ForgetBackupsRequest["target"] = "";
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
+      case 10:
+        target = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return {  };
+  return { target };
 }
 
-function completeForgetBackupsRequest(_$m: alter.DeepPartial<alter.ForgetBackupsRequest>): alter.ForgetBackupsRequest {
+function completeForgetBackupsRequest($m: alter.DeepPartial<alter.ForgetBackupsRequest>): alter.ForgetBackupsRequest {
   return {
+    target: $m.target ?? "",
   };
 }
 
