@@ -297,7 +297,7 @@ describe("faults", () => {
 
   test("a full target is retried with one warning, and loses nothing", async () => {
     const { rig, follower } = await started();
-    rig.onStorage = (operation, _, run) =>
+    rig.onStorage = async (operation, _, run) =>
       operation === "create" ? failing("BACKUP_DISK_FULL") : run();
     await rig.busy(10);
     expect(follower.progress?.lagMs).toBeGreaterThan(7_000);

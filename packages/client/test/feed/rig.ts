@@ -23,7 +23,7 @@ export class Rig {
   readonly warnings: string[] = [];
   readonly storage = memoryStorage({
     objects: this.objects,
-    intercept: (operation, name, run) => this.onStorage?.(operation, name, run) ?? run(),
+    intercept: async (operation, name, run) => this.onStorage?.(operation, name, run) ?? run(),
   });
   onStorage: MemoryStorageOptions["intercept"];
   /** Runs before each call, and may delay it or fail it. */

@@ -42,7 +42,8 @@ function sourceOf(
     view: {
       ...{ shard: 0, revision, nowMs: NOW_MS },
       overlayKeys: () => Object.keys(overlay).map((key) => toStoreKey(1, Buffer.from(key))),
-      read: (_, keys) => keys.map((key) => ({ entry: entryOf(text(key)), revision })),
+      read: (_, keys) =>
+        keys.map((key) => ({ entry: entryOf(text(key)), nowMs: NOW_MS, shardRevision: revision })),
     },
     map: { shards: [{ shard: 0, start: "0".repeat(16) }] } as unknown as ClusterMap,
     shardCount: 1,
