@@ -70,6 +70,8 @@ const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>)
   setReplicationFactor: "allowed",
   growShards: "allowed",
   setAutoSplit: "allowed",
+  reportBackup: "allowed",
+  forgetBackups: "allowed",
   leave: "allowed",
   setBalancer: "allowed",
   transferLeader: "allowed",
