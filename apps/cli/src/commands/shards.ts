@@ -21,6 +21,10 @@ const POLL_MS = 500;
 /** The command gives up on a cluster that has not answered for this long. */
 const SILENCE_MS = 120_000;
 
+/** They compute a key's shard from its rank in the map, which no server can correct. */
+const EARLIER_CLIENTS =
+  "upgrade clients of release 0.1.0 and earlier that use locate() or the shard of initial watch entries";
+
 const REASONS: Readonly<Record<string, string>> = {
   size: "data size",
   keys: "key count",
@@ -93,6 +97,9 @@ async function grow(context: CommandContext, target: number, flags: ShardsFlags)
   const endMs = ports.clock.monotonicMs() + (flags.detach ? 0 : (flags.wait ?? Infinity));
   const poll = poller(context);
   let cluster = await clusterOf(context);
+  const isFirstSplit =
+    cluster.shards.length < target && !cluster.shards.some(({ origin }) => origin);
+  if (isFirstSplit && !print.isJson) await print.aside(EARLIER_CLIENTS, {});
   let reported = "";
   // The first node to answer may not have the new map yet.
   let looksWithoutGrowth = 0;
