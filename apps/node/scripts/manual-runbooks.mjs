@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "no
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { TitanClient } from "@titan/client";
-import { isFeed, readBackup, verifyBackup } from "@titan/client/backup";
+import { inspectFeed, isFeed, readBackup, verifyBackup } from "@titan/client/backup";
 import { installRelease } from "../test/releases/install-release.mjs";
 import {
   allServing,
@@ -141,6 +141,38 @@ async function freeDisks() {
   await untilDisksFull(0);
 }
 
+/** Sets `$BEFORE` to a time at which the continuous backup has all that was written. */
+async function noteTime(profile) {
+  const nowMs = Date.now();
+  let end;
+  await until(async () => {
+    const summary = await inspectFeed(join(folder, "feed")).catch(() => undefined);
+    end = summary?.intervals.at(-1)?.to;
+    return Date.parse(end) > nowMs;
+  });
+  profile.push(`export BEFORE=${end}`);
+}
+
+async function deleteByMistake(profile) {
+  await noteTime(profile);
+  await start("titan delete --prefix data/", { profile }).ended;
+  await writeMore();
+}
+
+async function overwriteByMistake(profile) {
+  await ask(FIRST, (client) => assertComplete(client.scan()));
+  await noteTime(profile);
+  const entries = ["data/0", "data/wrong", "outside"].map((key) => ({ key, value: "changed" }));
+  await ask(FIRST, (client) => client.putMany(entries));
+}
+
+async function assertUndone() {
+  await stopBackground();
+  const values = await ask(FIRST, (client) => client.getMany(["data/wrong", "outside"]));
+  assert.deepEqual(values, [undefined, "changed"]);
+  await assertServing();
+}
+
 async function assertReplaced() {
   const { cluster } = await ask(FIRST, (client) => client.status());
   const members = cluster.nodes.filter(({ state }) => state !== "left");
@@ -215,12 +247,14 @@ async function assertUpgraded() {
 }
 
 /** @returns steps for the runbooks' comments, and by section its check or why it cannot run */
-export function prepareRunbooks(nodeProfile) {
+export function prepareRunbooks(nodeProfile, profile) {
   // Replicas move one after the other, so fewer shards save time.
   nodeProfile.push("export TITAN_SHARDS=4");
   const hasDisks = SMALL_DISKS.every((machine) => mountDisk(machine, 400 * MIB));
   return {
     events: [
+      [/^# just after the time \$BEFORE, someone deletes/, () => deleteByMistake(profile)],
+      [/^# just after the time \$BEFORE, a bad release/, () => overwriteByMistake(profile)],
       [/^# the node on (\S+) has died$/, destroy],
       [/^# the nodes on (\S+) and (\S+) are lost for good$/, loseMajority],
       [/^# the disks of (\S+) and (\S+) have filled up$/, fillDisks],
@@ -232,6 +266,7 @@ export function prepareRunbooks(nodeProfile) {
     ],
     outcomes: new Map([
       ["Prepare", assertServingUsersOnly],
+      ["Wrong delete", assertUndone],
       ["Lost node", assertReplaced],
       ["Full disk", assertServing],
       ["Certificates", assertRenewed],

@@ -37,7 +37,7 @@ const {
   events = [],
   outcomes = new Map(),
   skipped = new Map(),
-} = name === "operating" ? prepareRunbooks(nodeProfile) : {};
+} = name === "operating" ? prepareRunbooks(nodeProfile, profile) : {};
 let machine = "here";
 let trials = 0;
 

@@ -83,7 +83,6 @@ export async function restoreLive(
   // A later restore of the same keys takes over from this one.
   const id = checksumOf([targets.map(({ name }) => name), chosen.prefix.toString("hex")]);
   const writer = await SteppedWriter.open(calls, id.slice(0, 32));
-  if (writer === undefined) throw mismatch("the shards refuse the ID of this restore");
   try {
     // Within one cluster, revisions are past those of its backups already.
     if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined) {

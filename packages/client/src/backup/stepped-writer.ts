@@ -20,7 +20,6 @@ const BATCH: BatchLimits = { batchBytes: 512 * 1024, batchOperations: 2048 };
 const BATCHES_IN_FLIGHT = 4;
 /** The low part of a run is random, which orders writers that open at the same time. */
 const RUN_SPACING = 2 ** 24;
-const SEALED_RUN = Number.MAX_SAFE_INTEGER;
 
 export class SteppedWriter {
   readonly #calls: ClusterCalls;
@@ -35,16 +34,14 @@ export class SteppedWriter {
 
   /**
    * Takes over from all earlier writers with this ID, whose writes fail from then on.
-   * @returns undefined if the ID is sealed
    * @throws BackupError `BACKUP_MISMATCH` for an older release; ClientError
    */
-  static async open(calls: ClusterCalls, restoreId: string): Promise<SteppedWriter | undefined> {
+  static async open(calls: ClusterCalls, restoreId: string): Promise<SteppedWriter> {
     const highest = await fence(calls, { restoreId, run: 0, step: 0 });
-    if (highest === SEALED_RUN) return undefined;
     const run =
       (Math.floor(highest / RUN_SPACING) + 1) * RUN_SPACING + calls.random.nextInt(RUN_SPACING);
     const at = { restoreId, run, step: 0 };
-    if ((await fence(calls, at)) === SEALED_RUN) return undefined;
+    await fence(calls, at);
     return SteppedWriter.after(calls, at);
   }
 
@@ -90,23 +87,13 @@ export class SteppedWriter {
     return (await fence(this.#calls, this.#next())) === this.#at.run;
   }
 
-  /** Makes all shards refuse every writer with this ID, for good. */
-  seal(): Promise<void> {
-    return sealSteps(this.#calls, this.#at.restoreId);
-  }
-
   #next(): RestoreStep {
     this.#at = { ...this.#at, step: this.#at.step + 1 };
     return this.#at;
   }
 }
 
-/** May be repeated. Repeat it if `open` finds the ID sealed, since that may be so on one shard only. */
-export async function sealSteps(calls: ClusterCalls, restoreId: string): Promise<void> {
-  await fence(calls, { restoreId, run: SEALED_RUN, step: 0 });
-}
-
-/** Whether a write failed because another writer has taken over, or the ID is sealed. */
+/** Whether a write failed because another writer has taken over. */
 export function isSuperseded(error: unknown): boolean {
   return isClientError(error) && error.metadata["restore"] === "superseded";
 }
