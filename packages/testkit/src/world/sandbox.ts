@@ -152,7 +152,12 @@ function globals(): Record<string, unknown> {
       register = ignore;
       unregister = ignore;
     },
-    WeakRef: tripwire("WeakRef"),
+    WeakRef: class {
+      readonly deref: () => object;
+      constructor(target: object) {
+        this.deref = () => target;
+      }
+    },
     crypto: tripwire("crypto"),
     fetch: tripwire("fetch"),
     performance: { now: clockAtLoad("performance.now", 0) },
