@@ -36,8 +36,8 @@ export async function runScale(seed: number, size: Size, releases: Releases): Pr
     cluster.count("Founding, s", await settle(cluster));
     cluster.count("Map, KiB", JSON.stringify(cluster.replicas.map).length / 1_024);
     await cluster.world.sleep(CALM_MS);
-    for (const phase of [idle, write, failOver, grow]) {
-      phaseName = phase.name;
+    for (const [name, phase] of Object.entries({ idle, write, "fail over": failOver, grow })) {
+      phaseName = name;
       traffic.reset();
       await phase(cluster, traffic);
     }
