@@ -18,6 +18,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --quorum                  use quorum scenarios; with --planted, only their bugs
   --transactions            the same for cross-shard transactions
   --splits                  the same for shard splits, under all kinds of workloads
+  --recovery                the same for snapshots, continuous backups, standbys and rescues
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -45,6 +46,7 @@ const OPTIONS = {
   quorum: SWITCH,
   transactions: SWITCH,
   splits: SWITCH,
+  recovery: SWITCH,
   planted: SWITCH,
   record: SWITCH,
   history: SWITCH,

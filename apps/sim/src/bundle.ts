@@ -14,19 +14,26 @@ const INTERNALS = `
   export { ShardRequests } from "../node/src/routing/shard-requests.js";
   export { PeerNetwork } from "../node/src/routing/peer/peer-network.js";
   export { ShardState } from "../node/src/shard/state/shard-state.js";
+  export { ChangeHistory } from "../node/src/shard/state/change-history.js";
   export { layoutAt, layoutOf } from "../node/src/model/map/shard-layout.js";
-  export { TokenRanges } from "../../packages/ring/src/index.js";
+  export { ReplicaCuts } from "../node/src/shard/cut/replica-cuts.js";
+  export { openFeed } from "../../packages/client/src/backup/feed/feed.js";
+  export { TokenRanges, tokenOf } from "../../packages/ring/src/index.js";
   export { decodeCommand } from "../node/src/shard/commands/command-codec.js";
-  export { backup, readBackup } from "../../packages/client/src/backup/index.js";`;
+  export * as backups from "../../packages/client/src/backup/index.js";`;
 
-const BACKUPS_IN_MEMORY: Plugin = {
-  name: "backups in memory",
-  setup: (bundler) =>
-    bundler.onResolve({ filter: /^\.\/sources\.js$/ }, ({ importer }) =>
-      importer.endsWith(join("backup", "verify.ts"))
-        ? { path: join(SIM, "src", "transactions", "backup-source.ts") }
-        : undefined,
-    ),
+/** The SDK would copy the stream to a real file. */
+const STREAMS_IN_MEMORY = {
+  name: "streams in memory",
+  file: "packages/client/src/backup/sources.ts",
+  before: 'return openStream(source, "the input", willReread);',
+  after: `{
+    const chunks = [];
+    for await (const chunk of source) chunks.push(chunk);
+    const storage = require("./storage/memory-storage.js").memoryStorage();
+    await storage.write("stream", Buffer.concat(chunks));
+    return openObject(storage, "stream");
+  }`,
 };
 
 /** With the real credit, the simulation's few small changes would never make a watch wait. */
@@ -44,6 +51,21 @@ const EARLY_TRIM = {
   before: "const TRIM_DELAY_MS = 10_000;",
   after: "const TRIM_DELAY_MS = 1_500;",
 };
+
+/** With the real sizes, a run's deltas would all have one page for each shard, and no parts. */
+const SMALL_DELTAS = [
+  ["apps/node/src/services/feed/change-pages.ts", "PAGE_BYTES = 1024 * 1024;", "PAGE_BYTES = 300;"],
+  [
+    "apps/node/src/services/feed/change-pages.ts",
+    "BATCH_BYTES = 768 * 1024;",
+    "BATCH_BYTES = 400;",
+  ],
+  [
+    "packages/client/src/backup/feed/delta-writer.ts",
+    "PART_BYTES = 8 * 1024 * 1024;",
+    "PART_BYTES = 200;",
+  ],
+].map(([file = "", before = "", after = ""]) => ({ name: "small deltas", file, before, after }));
 
 async function bundle(name: string, options: BuildOptions): Promise<string> {
   const outfile = join(SCRATCH, `${name}.cjs`);
@@ -64,17 +86,13 @@ async function bundle(name: string, options: BuildOptions): Promise<string> {
 
 /** @returns the path of the bundle */
 export function bundleCheckout(bug?: PlantedBug): Promise<string> {
+  const changes = bug ? [bug, ...(bug.also ?? [])].map((one) => ({ ...bug, ...one })) : [];
   return bundle(bug?.name ?? "checkout", {
     stdin: { contents: readFileSync(ENTRY, "utf8") + INTERNALS, resolveDir: SIM },
     tsconfig: join(SIM, "tsconfig.sources.json"),
     packages: "external",
     plugins: [
-      BACKUPS_IN_MEMORY,
-      planting(SMALL_WATCH_CREDIT),
-      planting(EARLY_TRIM),
-      ...(bug === undefined
-        ? []
-        : [bug, ...(bug.also ?? [])].map((one) => planting({ ...bug, ...one }))),
+      planting([STREAMS_IN_MEMORY, SMALL_WATCH_CREDIT, EARLY_TRIM, ...SMALL_DELTAS, ...changes]),
     ],
   });
 }
@@ -93,12 +111,19 @@ export async function bundleFirstRelease(): Promise<string> {
   });
 }
 
-function planting(bug: Pick<PlantedBug, "name" | "file" | "before" | "after">): Plugin {
-  const path = join(ROOT, bug.file);
-  const contents = plant(bug.name, bug, readFileSync(path, "utf8"));
-  const filter = new RegExp(`${bug.file.replaceAll("/", ".")}$`);
+function planting(changes: Pick<PlantedBug, "name" | "file" | "before" | "after">[]): Plugin {
+  const sources = new Map<string, string>();
+  for (const change of changes) {
+    const source = sources.get(change.file) ?? readFileSync(join(ROOT, change.file), "utf8");
+    sources.set(change.file, plant(change.name, change, source));
+  }
   return {
-    name: "planted bug",
-    setup: (bundler) => bundler.onLoad({ filter }, () => ({ contents, loader: "ts" })),
+    name: "planted bugs",
+    setup: (bundler) => {
+      for (const [file, contents] of sources) {
+        const filter = new RegExp(`${file.replaceAll("/", ".")}$`);
+        bundler.onLoad({ filter }, () => ({ contents, loader: "ts" }));
+      }
+    },
   };
 }

@@ -81,7 +81,8 @@ async function runSeeds(args: Arguments, bundles: Bundles): Promise<boolean> {
     console.log(await explain(failed.runner, failed.job, failed.judge, args.plant));
   }
   for (const runner of runners) runner.close();
-  for (const name of args.coverage ? [...totals.counts.keys()].sort() : []) {
+  for (const name of [...totals.counts.keys()].sort()) {
+    if (!args.coverage && !name.startsWith("checked: ")) continue;
     console.log(`${String(totals.counts.get(name)).padStart(12)}  ${name}`);
   }
   console.log(totals.summary());
@@ -95,8 +96,8 @@ async function main(args: Arguments): Promise<boolean> {
   }
   if (args.sizes) return measureSizes(args, [await bundleCheckout(), ""]);
   const bug = args.planted ? undefined : args.bug;
-  // No quorum scenario starts on the first release.
-  const first = args.mode === "quorum" ? "" : bundleFirstRelease();
+  // No quorum or recovery scenario starts on the first release.
+  const first = args.mode === "quorum" || args.mode === "recovery" ? "" : bundleFirstRelease();
   const bundles = await Promise.all([bundleCheckout(bug), first]);
   return args.planted ? huntPlantedBugs(args, bundles) : runSeeds(args, bundles);
 }

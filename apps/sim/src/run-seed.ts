@@ -1,12 +1,13 @@
 /** One run: found a cluster, work under faults, heal, and judge. */
 import { Dice } from "@titan/testkit/world";
-import { META_GROUP } from "./cluster/replica-checker.js";
+import { internalsOf, META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
 import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
 import { describeGroups, unsettled } from "./placement-check.js";
 import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { Stage } from "./quorum/stage.js";
+import { Recovery } from "./recovery/recovery.js";
 import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
 import { ensureSplit, turnOnAutoSplit } from "./splits/phases.js";
 import { SPLIT_SCRIPTS } from "./splits/scripts.js";
@@ -22,13 +23,14 @@ const PROBE_KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 export async function runScenario(scenario: Scenario, releases: Releases): Promise<SimCluster> {
   const cluster = new SimCluster(scenario, releases);
   const { world, clients } = cluster;
-  const { quorum, splits, transactions } = scenario;
+  const { quorum, recovery, splits, transactions } = scenario;
   await world.run(async () => {
     cluster.found();
     if (!scenario.startsEarly) await settle(cluster);
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
     if (transactions) await prepareTransactions(cluster);
     if (splits?.isAuto) await turnOnAutoSplit(cluster);
+    if (recovery) cluster.recovery = new Recovery(cluster, recovery);
     cluster.beganMs = world.nowMs;
     if (splits?.isScripted) await SPLIT_SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
@@ -44,7 +46,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     await finish(cluster, clients);
     if (quorum?.checksLoneNode) await checkLoneNode(cluster).then(() => settle(cluster));
     if (quorum) await awaitRepair(cluster);
-    if (transactions) await awaitUnlocked(cluster);
+    if (transactions ?? recovery) await awaitUnlocked(cluster);
     const judge = new SimClient(cluster, "judge", { discovery: false });
     for (const verdict of verdicts) judge.run(() => verdict(judge));
     await finish(cluster, [judge]);
@@ -54,6 +56,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (splits) cluster.owners.checkStores();
     await probeNodes(cluster);
     cluster.quorum.countWork();
+    await cluster.recovery?.finish();
   });
   if (cluster.time.toleranceMs === Infinity) cluster.count("runs without expiry time checks");
   return cluster;
@@ -61,7 +64,8 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
 
 function addClients(cluster: SimCluster): void {
   const { dice } = cluster.world;
-  const spreadsCalls = (cluster.scenario.quorum ?? cluster.scenario.transactions) !== undefined;
+  const { quorum, recovery, transactions } = cluster.scenario;
+  const spreadsCalls = (quorum ?? transactions ?? recovery) !== undefined;
   for (const name of spreadsCalls ? ["c1", "c2", "c3"] : ["c1", "c2"]) {
     const options = {
       pipelining: dice.chance(0.8),
@@ -138,7 +142,12 @@ async function probeNodes(cluster: SimCluster): Promise<void> {
         // One that was away for --replace-after may be taken out just as it comes back.
         if (!node.isRetired) await sdk.batch(writes, { allowNonAtomic: true });
       });
-      const timers = node.machine.process?.timers ?? 0;
+      // A view of a recent cut has a timer.
+      const views = groups.reduce(
+        (sum, { id }) => sum + (internalsOf(node, id)?.marks?.size ?? 0),
+        0,
+      );
+      const timers = (node.machine.process?.timers ?? 0) - views;
       if (timers > MAX_IDLE_TIMERS + 5 * groups.length) probe.fail("bounded", `${timers} timers`);
     });
     return probe;

@@ -9,6 +9,8 @@ import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { FAULTS } from "./faults.js";
 import { QUORUM_FAULTS } from "./quorum/faults.js";
 import { SCRIPTS } from "./quorum/scripts.js";
+import { RECOVERY_FAULTS, STANDBY_SITE_FAULTS } from "./recovery/faults.js";
+import { recoveryPlanOf } from "./recovery/plan.js";
 import { REPLICATION_FAULTS } from "./replication.js";
 import { SPLIT_FAULTS } from "./splits/faults.js";
 import { SPLIT_SCRIPTS } from "./splits/scripts.js";
@@ -21,11 +23,13 @@ export const ALL_FAULTS = {
   ...TRANSACTION_FAULTS,
   ...REPLICATION_FAULTS,
   ...SPLIT_FAULTS,
+  ...RECOVERY_FAULTS,
+  ...STANDBY_SITE_FAULTS,
 };
 export type FaultName = keyof typeof ALL_FAULTS;
 
 /** In each mode, a seed stands for a different scenario. */
-export const MODES = ["quorum", "transactions", "splits"] as const;
+export const MODES = ["quorum", "transactions", "splits", "recovery"] as const;
 export type Mode = (typeof MODES)[number];
 
 export interface PlannedFault {
@@ -120,7 +124,12 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   // The world's own dice start from the seed itself.
   const dice = new Dice(~seed);
   if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, dice);
-  const makers = { raft: raftScenario, quorum: quorumScenario, transactions: transactionScenario };
+  const makers = {
+    raft: raftScenario,
+    quorum: quorumScenario,
+    transactions: transactionScenario,
+    recovery: recoveryScenario,
+  };
   const family = mode === "splits" ? dice.pick(SPLIT_FAMILIES) : (mode ?? "raft");
   const base = makers[family](seed, dice);
   const plain = mode === "splits" ? withSplits(base, dice) : base;
@@ -360,6 +369,35 @@ function transactionScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs
     workloads,
     faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000]).slice(0, 3),
   };
+}
+
+function recoveryScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
+  const { settings, ...base } = raftScenario(seed, dice);
+  const recovery = recoveryPlanOf(seed, dice);
+  const isRescue = recovery.disaster === "rescue";
+  const aimed = { ...RECOVERY_FAULTS, ...(recovery.disaster === "standby" && STANDBY_SITE_FAULTS) };
+  const names = [
+    ...some(dice, Object.keys(aimed) as FaultName[], 4),
+    ...some(dice, [...USUAL, "interrupted decision", "interrupted finish"] as const, 2),
+  ];
+  const plain = {
+    ...base,
+    nodes: dice.pick(isRescue ? [3, 3, 3, 3, 3, 4] : [1, 2, 3, 3, 3, 3]),
+    startsEarly: false,
+    isUpgrade: false,
+    isLong: false,
+    recovery,
+    settings: {
+      ...settings,
+      ...LONG_SETTINGS,
+      // Shards lag differently on a survivor if they have different leaders.
+      ...(isRescue && { replicationFactor: 3, leaderPlacement: "even" as const }),
+    },
+    ticks: LONG_TICKS,
+    workloads: ["transfers", "sequences", "snapshots"] as const,
+    faults: scheduleOf(dice.fork(), false, names, [3_000, 5_000]),
+  };
+  return withSplits(plain, dice);
 }
 
 /** A fault's workload runs as it begins, and again while the locks that it stranded are held. */

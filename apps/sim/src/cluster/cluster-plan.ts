@@ -1,5 +1,6 @@
 import type { NodeOptions } from "@titan/node";
 import type { CompactionOptions, RaftHostOptions } from "@titan/raft";
+import type { RecoveryPlan } from "../recovery/plan.js";
 
 /** The part of a scenario that configures nodes and clients. */
 export interface ClusterPlan {
@@ -37,6 +38,8 @@ export interface ClusterPlan {
     /** Whether a script replaces the workloads and faults. */
     readonly isScripted?: boolean;
   };
+  /** Set if the run takes snapshots and keeps a continuous backup. */
+  readonly recovery?: RecoveryPlan;
   /** Set if nodes choose their index mode at each start. */
   readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;

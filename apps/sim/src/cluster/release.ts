@@ -5,11 +5,12 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import type { backup, readBackup } from "@titan/client/backup";
+import type * as Backups from "@titan/client/backup";
 import type { RunningNode } from "@titan/node";
 import { currentProcess, loadProgram, type Process } from "@titan/testkit/world";
 import { ROOT } from "../folders.js";
 import type * as Product from "../product.js";
+import type { Feed } from "../recovery/feed-internals.js";
 import type { QuorumInternals } from "./quorum-internals.js";
 import {
   type ClusterMap,
@@ -23,11 +24,20 @@ interface Layout {
   shardOf(key: Uint8Array | string): number;
 }
 
+interface Steps {
+  readonly prototype: Record<string, (...args: unknown[]) => Promise<unknown>>;
+}
+
+interface History {
+  readonly size: { readonly changes: number };
+  add(...change: unknown[]): void;
+  dropOldest(): void;
+}
+
 export type Release = typeof Product & {
   // These are only in the bundle of this checkout.
-  readonly ShardRequests?: {
-    readonly prototype: Record<string, (...args: unknown[]) => Promise<unknown>>;
-  };
+  readonly ShardRequests?: Steps;
+  readonly ReplicaCuts?: Steps;
   readonly PeerNetwork: {
     readonly prototype: {
       call(to: number, method: string, body: Uint8Array, limits: object): Promise<Uint8Array>;
@@ -36,11 +46,13 @@ export type Release = typeof Product & {
   readonly ShardState?: {
     readonly prototype: Record<"put" | "remove", (key: Uint8Array, ...rest: unknown[]) => void>;
   };
+  readonly ChangeHistory?: { readonly prototype: History };
   readonly layoutOf: (map: Pick<ClusterMap, "shards">) => Layout;
   readonly layoutAt: (map: Pick<ClusterMap, "shards">, count: number) => Layout;
   readonly TokenRanges: { even(count: number): { rangeOf(key: string): number } };
-  readonly backup: typeof backup;
-  readonly readBackup: typeof readBackup;
+  readonly tokenOf: (key: string) => bigint;
+  readonly openFeed: (storage: Backups.BackupStorage) => Promise<Feed>;
+  readonly backups: typeof Backups;
   readonly decodeCommand: (bytes: Uint8Array) => { readonly body: { readonly type: string } };
   readonly partsOf: (node: RunningNode) => { readonly cluster: QuorumInternals };
 };
@@ -69,6 +81,7 @@ export function loadRelease(path: string): Release {
   watchIndexes(release);
   watchHosts(release);
   watchWrites(release);
+  shortenHistories(release);
   disturbFrames(release);
   stallRequests(release);
   return release;
@@ -151,11 +164,24 @@ function watchWrites({ ShardState }: Release): void {
       for (const group of node.cluster.scenario.splits ? node.stateMachines.keys() : []) {
         // The history is rebuilt on a state of its own.
         if (stateOf(node, group) !== this) continue;
-        node.cluster.owners.onWrite(node, group - FIRST_SHARD_GROUP, this.index, key);
+        const shard = group - FIRST_SHARD_GROUP;
+        node.cluster.owners.onWrite(node, shard, this.index, key);
+        node.cluster.recovery?.writes.onApplied(shard, this.revision, key);
       }
       write.call(this, key, ...rest);
     };
   }
+}
+
+/** Stands for the load that would push a run's few changes out of the watch history. */
+function shortenHistories({ ChangeHistory }: Release): void {
+  if (ChangeHistory === undefined) return;
+  // oxlint-disable-next-line typescript/unbound-method
+  const { add } = ChangeHistory.prototype;
+  ChangeHistory.prototype.add = function shortened(...change) {
+    add.apply(this, change);
+    while (this.size.changes > currentNode().cluster.maxHistoryChanges) this.dropOldest();
+  };
 }
 
 function stateOf(node: SimNode, group: number): MachineInternals["state"] | undefined {
@@ -164,16 +190,21 @@ function stateOf(node: SimNode, group: number): MachineInternals["state"] | unde
   return machine?.prepared && machine.state;
 }
 
-/** Holds up single requests of a coordinator, so that whole transactions pass between its steps. */
-function stallRequests({ ShardRequests }: Release): void {
-  if (ShardRequests === undefined) return;
-  for (const method of ["write", "writeKey", "inspect", "validate"]) {
-    const send = ShardRequests.prototype[method];
-    if (send === undefined) throw new Error(`ShardRequests has no method ${method}`);
-    ShardRequests.prototype[method] = function stalled(...args) {
+/** Holds up single steps of a coordinator, so that whole transactions pass between them. */
+function stallRequests({ ShardRequests, ReplicaCuts }: Release): void {
+  stall(ShardRequests, ["write", "writeKey", "inspect", "validate"], [30, 200, 600, 2_500]);
+  stall(ReplicaCuts, ["mark", "release"], [30, 100, 200, 600]);
+}
+
+function stall(steps: Steps | undefined, methods: string[], maxDelaysMs: number[]): void {
+  if (steps === undefined) return;
+  for (const method of methods) {
+    const send = steps.prototype[method];
+    if (send === undefined) throw new Error(`there is no method ${method} to stall`);
+    steps.prototype[method] = function stalled(...args) {
       const { cluster, machine } = currentNode();
       if (!machine.dice.chance(cluster.stallRate)) return send.apply(this, args);
-      const delayMs = machine.dice.between(0, machine.dice.pick([30, 200, 600, 2_500]));
+      const delayMs = machine.dice.between(0, machine.dice.pick(maxDelaysMs));
       cluster.count("stalled requests");
       return currentProcess()
         .sleep(delayMs)

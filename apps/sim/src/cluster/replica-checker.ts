@@ -37,9 +37,14 @@ export interface MachineInternals {
   readonly map?: ClusterMap;
   readonly loss?: Error;
   readonly appliedIndex: number;
+  readonly marks?: { readonly size: number };
   readonly prepared?: object;
   readonly layout?: { readonly generation: number; readonly seal?: object; readonly trim?: object };
-  readonly state: { readonly index: number; allKeys(range: object): Iterable<Uint8Array> };
+  readonly state: {
+    readonly index: number;
+    readonly revision: number;
+    allKeys(range: object): Iterable<Uint8Array>;
+  };
   readonly db: { entriesSync(range: object): Iterable<{ key: Uint8Array; value: Uint8Array }> };
 }
 

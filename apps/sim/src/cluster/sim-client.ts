@@ -47,10 +47,15 @@ export class SimClient {
     return this.tasks > 0 && this.process.isAlive;
   }
 
-  /** Once no node is left at any of its endpoints, the application is given the new addresses. */
+  /** Whether no node is left at any of its endpoints. */
+  get isStranded(): boolean {
+    return !this.cluster.nodes.some(({ address }) => this.#endpoints.includes(address));
+  }
+
+  /** A stranded application is given the new addresses. */
   get sdk(): TitanClient {
-    const addresses = this.cluster.nodes.map(({ address }) => address);
-    if (!this.#endpoints.some((address) => addresses.includes(address))) {
+    if (this.isStranded) {
+      const addresses = this.cluster.nodes.map(({ address }) => address);
       const first = this.dice.nextInt(addresses.length);
       const endpoints = [...addresses.slice(first), ...addresses.slice(0, first)];
       this.#endpoints = endpoints;

@@ -1,6 +1,7 @@
 /** The nodes and clients of a run, and the operator who follows `docs/operate/runbooks.md`. */
 import type { NodeOptions } from "@titan/node";
 import { World } from "@titan/testkit/world";
+import type { Recovery } from "../recovery/recovery.js";
 import type { ClusterPlan } from "./cluster-plan.js";
 import { OwnerChecker } from "./owner-checker.js";
 import { QuorumChecker } from "./quorum-checker.js";
@@ -13,6 +14,14 @@ import { TimeChecker } from "./time-checker.js";
 export interface Releases {
   readonly checkout: Release;
   readonly first: () => Release;
+}
+
+/** The place of a second cluster in the world of the first. */
+interface Site {
+  readonly primary: SimCluster;
+  /** Begins the names of its nodes. */
+  readonly name: string;
+  readonly subnet: number;
 }
 
 /** How long after a fault a node may still be out of reach. */
@@ -31,13 +40,17 @@ export class SimCluster {
   /** The clients of the workloads. */
   readonly clients: SimClient[] = [];
   /** How often each thing happened, to show what the seeds have covered. */
-  readonly counts: Record<string, number> = {};
+  readonly counts: Record<string, number>;
   /** The manual leadership transfers, each as shard and node id. */
   readonly transfers = new Set<string>();
   /** In transaction runs, a hash tag for each shard. */
   shardTags: readonly string[] = [];
   /** The share of requests to shards that are delayed. */
   stallRate = 0;
+  /** Watch histories drop their changes beyond this number. */
+  maxHistoryChanges = Infinity;
+  /** In recovery runs, the primary's writes and its continuous backup. */
+  recovery: Recovery | undefined;
   /** The one node that may lose data in this run. A second could take a majority with it. */
   victim: SimNode | undefined;
   /** The node chosen for the latest fault. */
@@ -47,12 +60,15 @@ export class SimCluster {
   /** When the workloads and the schedule of faults began. */
   beganMs = 0;
   readonly #all: SimNode[] = [];
+  readonly #site: Site | undefined;
   #lastHost = 0;
 
-  constructor(scenario: ClusterPlan, releases: Releases) {
+  constructor(scenario: ClusterPlan, releases: Releases, site?: Site) {
     this.scenario = scenario;
     this.releases = releases;
-    this.world = new World(scenario.seed);
+    this.#site = site;
+    this.world = site?.primary.world ?? new World(scenario.seed);
+    this.counts = site?.primary.counts ?? {};
     this.world.network.latencyMs = scenario.latencyMs;
   }
 
@@ -82,7 +98,7 @@ export class SimCluster {
 
   /** Adds a node, which starts in a moment. */
   add(entry: SimNode["entry"], host?: string): SimNode {
-    const node = new SimNode(this, `n${this.#all.length + 1}`, entry);
+    const node = new SimNode(this, `${this.#site?.name ?? "n"}${this.#all.length + 1}`, entry);
     this.#all.push(node);
     this.place(node, host);
     this.world.after(node.machine.dice.between(0, 5), () => node.start());
@@ -90,7 +106,7 @@ export class SimCluster {
   }
 
   /** Gives a node's machine an address, by default one that was never used. */
-  place(node: SimNode, host = `10.0.0.${++this.#lastHost}`): void {
+  place(node: SimNode, host = `10.0.${this.#site?.subnet ?? 0}.${++this.#lastHost}`): void {
     const { hosts } = this.world.network;
     if (node.host !== "" && node.host !== host) this.hasMoved = true;
     hosts.delete(node.host);

@@ -1,6 +1,7 @@
 /** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that mended them. */
 import type { PlantedBug } from "./planted-bug.js";
 import { QUORUM_BUGS } from "./quorum-bugs.js";
+import { RECOVERY_BUGS } from "./recovery-bugs.js";
 import { SPLIT_BUGS } from "./split-bugs.js";
 import { TRANSACTION_BUGS } from "./transaction-bugs.js";
 
@@ -403,4 +404,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...QUORUM_BUGS,
   ...TRANSACTION_BUGS,
   ...SPLIT_BUGS,
+  ...RECOVERY_BUGS,
 ];

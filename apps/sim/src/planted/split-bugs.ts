@@ -100,7 +100,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   {
     name: "split-does-not-change-the-last-commit",
     file: COMMANDS,
-    before: "transactions.noteCommit(revision);",
+    before: "transactions.noteCommit(revision, true);",
     after: "",
     // A pin has a second guard, which compares the numbers of shards.
     also: [

@@ -129,7 +129,7 @@ async function putKeys(stage: Stage, keyspace: string): Promise<string[]> {
 /** Both shards split and all snapshots are lost while a backup is copying the first shard. */
 async function backupAcrossSplit(stage: Stage): Promise<void> {
   const { cluster } = stage;
-  const { backup, readBackup } = cluster.releases.checkout;
+  const { backup, readBackup } = cluster.releases.checkout.backups;
   const keys = await putKeys(stage, "default");
   const client = new SimClient(cluster, "c1");
   let phase: "starting" | "paused" | "resumed" = "starting";

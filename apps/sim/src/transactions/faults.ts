@@ -25,7 +25,7 @@ function nextStep({ cluster, dice }: Strike, step: string): Promise<SimNode | un
 }
 
 /** Strikes the shard's leader, or the fault's own node, which coordinates most calls meanwhile. */
-async function interrupt(strike: Strike, step: string): Promise<void> {
+export async function interrupt(strike: Strike, step: string): Promise<void> {
   const { dice } = strike;
   const leader = await nextStep(strike, step);
   if (leader === undefined) return;

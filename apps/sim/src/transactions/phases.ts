@@ -10,7 +10,7 @@ import { tagsOfRanges } from "../splits/phases.js";
 const SPLIT_TAGS = 4;
 const UNLOCK_WITHIN_MS = 10_000;
 /** Commands that a coordinator sends again if it gets no answer. */
-const REPEATED = new Set(["prepare", "finish", "resolve"]);
+const REPEATED = ["prepare", "finish", "resolve"];
 const MAX_COPY_DELAY_MS = 2_000;
 
 // The system keys of docs/formats/shard.md.
@@ -28,16 +28,16 @@ export async function prepareTransactions(cluster: SimCluster): Promise<void> {
       : await operator.insist("locate", (sdk) => findShardTags(sdk, settings.shards));
   });
   cluster.stallRate = transactions?.stallRate ?? 0;
-  if (transactions?.hasLateCopies) sendLateCopies(cluster);
+  if (transactions?.hasLateCopies) sendLateCopies(cluster, REPEATED, 0.1);
 }
 
 /** Stands for a first request that is delayed until after its retry. */
-function sendLateCopies(cluster: SimCluster): void {
+export function sendLateCopies(cluster: SimCluster, types: readonly string[], share: number): void {
   const { world, replicas, releases } = cluster;
   const dice = world.dice.fork();
   replicas.listeners.add((node, group, command) => {
     const { type } = releases.checkout.decodeCommand(command).body;
-    if (!REPEATED.has(type) || !dice.chance(0.1)) return;
+    if (!types.includes(type) || !dice.chance(share)) return;
     const copy = Uint8Array.from(command);
     const propose = async (): Promise<void> => {
       // `awaitUnlocked` has ended the faults.

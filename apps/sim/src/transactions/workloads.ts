@@ -35,7 +35,7 @@ function follow(cluster: SimCluster, watch: (sdk: TitanClient) => Promise<void>)
 }
 
 function environmentOf(cluster: SimCluster, name: string): Environment {
-  const { backup, readBackup } = cluster.releases.checkout;
+  const { backup, readBackup } = cluster.releases.checkout.backups;
   const prefix = `${name}/`;
   // A slow copy lets faults destroy the snapshots that it has yet to read.
   const onProgress = () => currentProcess().sleep(cluster.world.dice.pick([0, 0, 1_500]));

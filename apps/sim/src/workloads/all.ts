@@ -1,5 +1,6 @@
 import { sets } from "../quorum/sets.js";
 import { contexts, expiring, ordinary } from "../quorum/siblings.js";
+import { RECOVERY_WORKLOADS } from "../recovery/workloads.js";
 import { CROSS_SHARD_WORKLOADS } from "../transactions/workloads.js";
 import { ledger, queue } from "./exactly-once.js";
 import { leases, locks, timesToLive } from "./expiry.js";
@@ -22,6 +23,11 @@ export const RAFT_WORKLOADS = {
 
 export const QUORUM_WORKLOADS = { contexts, ordinary, expiring, sets };
 
-export const WORKLOADS = { ...RAFT_WORKLOADS, ...QUORUM_WORKLOADS, ...CROSS_SHARD_WORKLOADS };
+export const WORKLOADS = {
+  ...RAFT_WORKLOADS,
+  ...QUORUM_WORKLOADS,
+  ...CROSS_SHARD_WORKLOADS,
+  ...RECOVERY_WORKLOADS,
+};
 
 export type WorkloadName = keyof typeof WORKLOADS;

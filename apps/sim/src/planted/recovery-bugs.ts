@@ -1,0 +1,135 @@
+/** The bugs that `pnpm sim --planted --recovery` has to find. */
+import type { RecoveryPlan } from "../recovery/plan.js";
+import type { Scenario } from "../scenario.js";
+import type { PlantedBug } from "./planted-bug.js";
+
+const NODE = "apps/node/src";
+const BACKUP = "packages/client/src/backup";
+const CHANGE_PAGES = `${NODE}/services/feed/change-pages.ts`;
+const DELTA_WRITER = `${BACKUP}/feed/delta-writer.ts`;
+const PROMOTE = `${BACKUP}/standby/promote.ts`;
+const HOLD = {
+  file: `${NODE}/shard/cut/write-hold.ts`,
+  before: "return this.#hold !== undefined && command !== this.#hold.mark;",
+};
+/** The kind of a command is its second byte. */
+const KINDS = { decide: 11, finish: 12 };
+
+const hasSlowSteps = ({ recovery, settings, latencyMs }: Scenario): boolean =>
+  settings.shards > 1 && latencyMs < 10 && (recovery?.stallRate ?? 0) > 0.1;
+
+const endsIn =
+  (disaster: RecoveryPlan["disaster"]) =>
+  ({ recovery }: Scenario): boolean =>
+    recovery?.disaster === disaster;
+
+const BUGS: readonly Omit<PlantedBug, "part">[] = [
+  {
+    name: "view-is-pinned-after-later-commands",
+    file: `${NODE}/shard/shard-machine.ts`,
+    before: "this.marks.pin(state.revision, () => store.viewAt(state.head));",
+    after: `const { revision } = state;
+      queueMicrotask(() => this.marks.pin(revision, () => store.viewAt(state.head)));`,
+    suits: ({ nodes, latencyMs }) => nodes >= 3 && latencyMs < 10,
+  },
+  {
+    name: "writes-resume-before-all-shards-are-marked",
+    ...HOLD,
+    after: "return false;",
+    suits: hasSlowSteps,
+  },
+  {
+    // A finish alone changes no view: the verdict that it follows is in the home's.
+    name: "decision-and-finish-pass-the-hold",
+    ...HOLD,
+    after: `return this.#hold !== undefined && command !== this.#hold.mark &&
+      command[1] !== ${KINDS.decide} && command[1] !== ${KINDS.finish};`,
+    suits: hasSlowSteps,
+  },
+  {
+    name: "verdict-is-read-from-the-live-state",
+    file: `${NODE}/shard/cut/replica-cuts.ts`,
+    before: "verdictsIn(machine.marks.find(revision).view, parts)",
+    after: "verdictsIn(machine.db, parts)",
+    suits: hasSlowSteps,
+  },
+  {
+    name: "caller-joins-a-started-cut",
+    file: `${NODE}/services/cuts/cut-coordinator.ts`,
+    before: "const result = this.#refusal() ?? (await this.#attempt());",
+    after: `const result = this.#refusal() ?? (await this.#attempt());
+      for (const late of this.#waiting) waiters.add(late);
+      this.#waiting.clear();`,
+    suits: hasSlowSteps,
+  },
+  {
+    name: "delta-omits-the-overlay",
+    file: CHANGE_PAGES,
+    before: "for (const storeKey of view.overlayKeys()) {",
+    after: "for (const storeKey of []) {",
+    suits: hasSlowSteps,
+  },
+  {
+    name: "delta-omits-deletes",
+    file: CHANGE_PAGES,
+    before: "if (entry === undefined) changes.deletes.push(key);",
+    after: "if (entry === undefined) return;",
+  },
+  {
+    name: "delta-omits-the-parents-history",
+    file: CHANGE_PAGES,
+    before: "const history = await source.history(shard, at);",
+    after: `if (shard !== view.shard) {
+        at = until;
+        continue;
+      }
+      const history = await source.history(shard, at);`,
+  },
+  {
+    name: "history-overflow-is-ignored",
+    file: DELTA_WRITER,
+    before: "return !hasOverflowed;",
+    after: "return true;",
+    needs: ["history overflow"],
+  },
+  {
+    name: "unfinished-delta-is-restored",
+    file: DELTA_WRITER,
+    before: "if (failures.length > 0) throw failures[0];",
+    after: "",
+    needs: ["failing storage"],
+  },
+  {
+    name: "old-restore-step-is-accepted",
+    file: `${NODE}/shard/state/restore-steps.ts`,
+    before: "return isBefore(at, this.highest(at.restoreId));",
+    after: "return false;",
+    suits: endsIn("standby"),
+  },
+  {
+    name: "standby-is-promoted-in-a-delta",
+    file: PROMOTE,
+    before: "if (options.acceptPartial === true || progress?.partial === false) return;",
+    after: "if (progress?.momentMs) return;",
+    also: [
+      {
+        file: PROMOTE,
+        before: "const acceptPartial = options.acceptPartial === true;",
+        after: "const acceptPartial = true;",
+      },
+    ],
+    suits: endsIn("standby"),
+  },
+  {
+    name: "dependency-is-not-recorded",
+    file: `${NODE}/shard/commands/transaction-steps.ts`,
+    before: "state.transactions.dependOn(part.home, decision);",
+    after: "void 0;",
+    suits: endsIn("rescue"),
+  },
+];
+
+export const RECOVERY_BUGS: readonly PlantedBug[] = BUGS.map((bug) => ({
+  ...bug,
+  part: "recovery",
+}));

@@ -1,0 +1,62 @@
+/** Replays a continuous backup from each of its bases, and checks every cut that it offers. */
+import type { SimClient } from "../cluster/sim-client.js";
+import type { Feed, FeedBase, FeedCut } from "./feed-internals.js";
+import type { Recovery } from "./recovery.js";
+import type { CutFacts } from "./write-log.js";
+
+/** A follower rounds its times, and moves a cut by a millisecond to keep them in order. */
+const ROUNDING_MS = 3;
+
+export function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString();
+}
+
+export function openFeed({ cluster, store }: Recovery): Promise<Feed> {
+  return cluster.releases.checkout.openFeed(store.storage);
+}
+
+/** What the backup claims about a cut. The clocks of `client` and of all followers are right. */
+export async function factsOf(feed: Feed, cut: FeedCut, client: SimClient): Promise<CutFacts> {
+  const originMs = client.process.machine.wallMs() - client.nowMs;
+  const next = await feed.next(cut);
+  const isIdle = next.type === "end" && next.throughMs > cut.timeMs;
+  return {
+    revisions: cut.revisions,
+    requestedMs: isIdle ? next.throughMs - originMs - ROUNDING_MS : 0,
+    completedMs: cut.timeMs - originMs + ROUNDING_MS,
+  };
+}
+
+export async function auditFeed(recovery: Recovery, auditor: SimClient): Promise<void> {
+  const feed = await openFeed(recovery);
+  // A gap has made the others useless.
+  const bases = (await feed.bases()).filter(({ run }) => run !== 0);
+  for (const [at, base] of bases.entries()) {
+    const contents = await readBase(feed, base);
+    const last = bases[at + 1]?.ready ?? Infinity;
+    for (let cut = await feed.cut(base.from); cut.sequence <= last; ) {
+      if (cut.sequence >= base.ready) {
+        const source = `cut ${cut.sequence} on the base ${base.name}`;
+        recovery.writes.checkCut(source, contents, await factsOf(feed, cut, auditor));
+        auditor.cluster.count("checked: cuts of the backup");
+      }
+      const next = await feed.next(cut);
+      if (next.type !== "delta") break;
+      for await (const { puts, deletes } of next.delta.pages()) {
+        for (const key of deletes) contents.delete(textOf(key));
+        for (const { key, value } of puts) contents.set(textOf(key), textOf(value));
+      }
+      cut = next.delta.cut;
+    }
+  }
+}
+
+async function readBase(feed: Feed, base: FeedBase): Promise<Map<string, string>> {
+  const contents = new Map<string, string>();
+  const chain = await feed.openBase(base);
+  for await (const { entries } of chain.pages()) {
+    for (const { key, value } of entries) contents.set(textOf(key), textOf(value));
+  }
+  await chain.close();
+  return contents;
+}

@@ -1,0 +1,53 @@
+/** An object store that all machines reach. A request takes effect even if its sender has died. */
+import type { BackupStorage } from "@titan/client/backup";
+import { currentProcess, type Dice } from "@titan/testkit/world";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+
+export class ObjectStore {
+  /** The share of requests that fail, before or after their effect. */
+  failureRate = 0;
+  /** The longest time that a request, or its answer, takes. */
+  latencyMs = 2;
+  /** Called when an object has changed. */
+  readonly listeners = new Set<() => unknown>();
+  readonly storage: BackupStorage;
+  readonly #cluster: SimCluster;
+  readonly #dice: Dice;
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+    this.#dice = cluster.world.dice.fork();
+    this.storage = cluster.releases.checkout.backups.memoryStorage({
+      intercept: (operation, name, run) => this.#request(operation, name, run),
+    });
+  }
+
+  #request<Result>(operation: string, name: string, run: () => Result): Promise<Result> {
+    const { world } = this.#cluster;
+    const process = currentProcess();
+    const dice = this.#dice;
+    const failure = dice.chance(this.failureRate) && dice.pick(["request", "answer"]);
+    if (failure) this.#cluster.count("recovery: failed storage requests");
+    const serve = (): Result => {
+      if (failure === "request") throw new Error("the request was lost");
+      const result = run();
+      if (operation !== "list" && operation !== "open") {
+        world.note(process.machine.name, `${operation} ${name}`);
+        for (const listener of this.listeners) listener();
+      }
+      if (failure === "answer") throw new Error("the answer was lost");
+      return result;
+    };
+    return new Promise((resolve, reject) => {
+      world.after(dice.between(0, this.latencyMs), () => {
+        const delayMs = dice.between(0, this.latencyMs);
+        try {
+          const result = serve();
+          process.post(() => resolve(result), delayMs);
+        } catch (error) {
+          process.post(() => reject(error as Error), delayMs);
+        }
+      });
+    });
+  }
+}

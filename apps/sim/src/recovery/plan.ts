@@ -1,0 +1,24 @@
+import type { FollowOptions } from "@titan/client/backup";
+import type { Dice } from "@titan/testkit/world";
+
+const DISASTERS = ["rescue", "restore", "standby"] as const;
+
+export interface RecoveryPlan {
+  /** How the run ends. */
+  readonly disaster: (typeof DISASTERS)[number];
+  /** The share of the steps of transactions and cuts that are delayed. */
+  readonly stallRate: number;
+  readonly follow: Pick<FollowOptions, "intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "keep">;
+  /** The cluster into which the backup is restored. */
+  readonly site: { readonly nodes: number; readonly shards: number };
+}
+
+export function recoveryPlanOf(seed: number, dice: Dice): RecoveryPlan {
+  const bases = { baseIntervalMs: 4_000, fullIntervalMs: 8_000, keep: dice.pick([1, undefined]) };
+  return {
+    disaster: DISASTERS[seed % DISASTERS.length] ?? "rescue",
+    stallRate: dice.pick([0.05, 0.15, 0.3]),
+    follow: { intervalMs: dice.pick([500, 1_000, 1_000]), ...(dice.chance(0.25) && bases) },
+    site: { nodes: dice.chance(0.1) ? 3 : 1, shards: dice.pick([1, 2, 2, 3]) },
+  };
+}

@@ -1,0 +1,165 @@
+/** A standby that follows the backup, serves snapshots, and takes over when the primary is lost. */
+import { isDeepStrictEqual } from "node:util";
+import { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import { factsOf, openFeed } from "./feed-audit.js";
+import { Program } from "./program.js";
+import type { Recovery } from "./recovery.js";
+import { awaitSite, destroy, foundSite, runCommand } from "./site.js";
+import { contentsOf, keepTransferring, readSnapshot } from "./workloads.js";
+import type { Contents } from "./write-log.js";
+
+const MAX_AIMED_SNAPSHOTS = 6;
+const LOAD_WITHIN_MS = 60_000;
+const DELTA_WITHIN_MS = 3_000;
+/** Late copies of stepped writes have arrived by then, and a restorer has noticed the promotion. */
+const QUIET_MS = 2_500;
+/** A restorer fails if it starts before the follower has created the backup. */
+const NO_BACKUP_YET = /^BACKUP_FORMAT: .* contains no continuous backup/;
+
+export class Standby {
+  readonly site: SimCluster;
+  readonly restorer: Program;
+  readonly #recovery: Recovery;
+  readonly #reader: SimClient;
+  readonly #deltaListeners = new Set<() => void>();
+  /** The receipts in the snapshots that have been read. */
+  readonly #seen = new Set<string>();
+  #aimedSnapshots = 0;
+
+  constructor(recovery: Recovery) {
+    this.#recovery = recovery;
+    this.site = foundSite(recovery.cluster, true);
+    this.restorer = this.follow("restorer");
+    this.#reader = new SimClient(this.site, "reader");
+    this.site.replicas.listeners.add((_node, _group, command) => {
+      const { type } = this.site.releases.checkout.decodeCommand(command).body;
+      if (type === "restore-write") this.#onRestoreWrite();
+    });
+  }
+
+  follow(name: string): Program {
+    const { cluster, store } = this.#recovery;
+    const { followRestore } = cluster.releases.checkout.backups;
+    return new Program(
+      this.site,
+      name,
+      (sdk, options) =>
+        followRestore(sdk, store.storage, { ...options, pollMs: 400, timeoutMs: 4_000 }),
+      NO_BACKUP_YET,
+    );
+  }
+
+  /** Resolves when a shard of the standby has applied a part of a delta, or after a while. */
+  nextDelta(): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => this.site.world.after(0, resolve);
+      this.#deltaListeners.add(end);
+      this.site.world.after(DELTA_WITHIN_MS, resolve);
+    });
+  }
+
+  /** Loses the primary under load, mostly in the middle of a delta, and promotes the standby. */
+  async takeOver(): Promise<void> {
+    const { site, restorer } = this;
+    const { cluster, follower } = this.#recovery;
+    const { dice } = cluster.world;
+    await awaitSite(site);
+    await runCommand(site, "reader", (reader) => this.#checkReadOnly(reader));
+    const stopTransfers = keepTransferring(cluster, 1);
+    await this.nextDelta();
+    const { process } = restorer.client;
+    const fate = dice.pick(["dies", "dies", "pauses", "goes on"]);
+    cluster.world.note("world", `the primary is lost, and the restorer ${fate}`);
+    if (fate === "dies") restorer.kill();
+    if (fate === "pauses") process.freeze();
+    stopTransfers();
+    follower.kill();
+    destroy(cluster.nodes);
+    this.#aimedSnapshots = MAX_AIMED_SNAPSHOTS;
+    const mayLoseBackup = dice.chance(0.4);
+    let promoted: Contents = new Map();
+    const main = async (operator: SimClient): Promise<void> => {
+      promoted = await this.#promote(operator, mayLoseBackup);
+    };
+    await runCommand(site, "promotion", main, dice.pick([0, 50 + 20 * site.scenario.latencyMs]));
+    process.thaw();
+    await site.world.sleep(QUIET_MS);
+    await runCommand(site, "writer", (writer) => this.#checkFenced(writer, promoted));
+    cluster.count("checked: promoted standbys");
+  }
+
+  #onRestoreWrite(): void {
+    for (const listener of this.#deltaListeners) listener();
+    this.#deltaListeners.clear();
+    const reader = this.#reader;
+    if (reader.isBusy || this.#aimedSnapshots >= MAX_AIMED_SNAPSHOTS) return;
+    if (!reader.dice.chance(0.4)) return;
+    this.#aimedSnapshots += 1;
+    reader.run(async () => void (await this.#checkSnapshot(reader)));
+  }
+
+  async #checkSnapshot(reader: SimClient): Promise<boolean> {
+    const seen = [...this.#seen];
+    const contents = await readSnapshot(reader);
+    if (contents === undefined) return false;
+    this.#check("a snapshot of the standby", contents, seen);
+    this.site.count("checked: snapshots of a standby");
+    return true;
+  }
+
+  /** @param seen the receipts that earlier snapshots had */
+  #check(source: string, contents: Contents, seen: readonly string[]): void {
+    const { writes } = this.#recovery;
+    writes.checkCut(source, contents);
+    const lost = seen.find((key) => !contents.has(key));
+    if (lost !== undefined) {
+      this.site.world.fail("fresh cuts", `${source} lacks ${lost}, which an earlier one had`);
+    }
+    for (const key of contents.keys()) if (!writes.accounts.includes(key)) this.#seen.add(key);
+  }
+
+  async #checkReadOnly(reader: SimClient): Promise<void> {
+    const endMs = reader.nowMs + LOAD_WITHIN_MS;
+    while (!(await this.#checkSnapshot(reader))) {
+      if (reader.nowMs > endMs) reader.fail("serves", "the standby serves no snapshot");
+      await reader.sleep(500);
+    }
+    const { outcome } = await reader.call("put", (sdk, options) => sdk.put("early", "", options));
+    if (outcome === "ok") reader.fail("standby", "the standby has accepted a write");
+  }
+
+  /** @returns the contents of the promoted cluster */
+  async #promote(operator: SimClient, mayLoseBackup: boolean): Promise<Contents> {
+    const { cluster, store, writes } = this.#recovery;
+    const { promote, isBackupError } = cluster.releases.checkout.backups;
+    const { sdk } = operator;
+    const options = { force: operator.dice.chance(0.8) };
+    const withoutBackup = (): Promise<unknown> =>
+      promote(sdk, undefined, options).catch((error: unknown) => {
+        if (!isBackupError(error) || !error.message.includes("--accept-partial")) throw error;
+        cluster.count("recovery: promotions refused in a delta");
+      });
+    const isWithoutBackup = mayLoseBackup && (await withoutBackup()) !== undefined;
+    if (!isWithoutBackup) await promote(sdk, store.storage, options);
+    const contents = await operator.insist("read all", () => contentsOf(sdk));
+    const source = "the promoted standby";
+    this.#check(source, contents, [...this.#seen]);
+    if (isWithoutBackup) return contents;
+    const feed = await openFeed(this.#recovery);
+    writes.checkCut(
+      source,
+      contents,
+      await factsOf(feed, (await feed.plan("latest")).cut, operator),
+    );
+    return contents;
+  }
+
+  async #checkFenced(writer: SimClient, promoted: Contents): Promise<void> {
+    const contents = await writer.insist("read all", (sdk) => contentsOf(sdk));
+    if (!isDeepStrictEqual(contents, promoted)) {
+      writer.fail("standby", "a restorer has changed keys after the promotion");
+    }
+    await writer.insist("put", (sdk) => sdk.put("late", ""));
+  }
+}

@@ -1,0 +1,194 @@
+/** The writes and snapshot reads of a recovery run. `write-log.ts` judges them. */
+import type { CallOptions, TitanClient } from "@titan/client";
+import { sample } from "@titan/testkit/transactions";
+import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
+import { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import type { SimNode } from "../cluster/sim-node.js";
+import type { Workload } from "../workloads/workload.js";
+import { type Contents, OPENING_BALANCE, type WriteLog } from "./write-log.js";
+
+interface Reader {
+  entries(): AsyncIterable<Readonly<Record<"key" | "value", string>>>;
+}
+
+const STEPS_PER_BURST = 2;
+const MAX_LAST_TRANSFERS = 8;
+const SUCCEED_WITHIN_MS = 70_000;
+/** How many commands of a kind set off calls in each burst. Those calls cause further commands. */
+const AIMS_PER_BURST = 2;
+
+function writesOf({ recovery }: SimCluster): WriteLog {
+  if (recovery === undefined) throw new Error("this workload needs a recovery scenario");
+  return recovery.writes;
+}
+
+export async function contentsOf(reader: Reader): Promise<Contents> {
+  const contents = new Map<string, string>();
+  for await (const { key, value } of reader.entries()) contents.set(key, value);
+  return contents;
+}
+
+/** @returns whether it was acknowledged */
+async function transfer(client: SimClient): Promise<boolean> {
+  const writes = writesOf(client.cluster);
+  const accounts = sample(client.dice, writes.accounts, 2);
+  const tags = accounts.map((account) => account.slice(account.indexOf("{")));
+  const write = writes.begin(client.unique(), tags, accounts);
+  const { outcome } = await client.call(
+    `transfer ${write.id} ${accounts.join(" ")}`,
+    (sdk, options) =>
+      sdk.transaction(async (tx) => {
+        const values = await tx.getMany(accounts);
+        for (const [side, account] of accounts.entries()) {
+          const balance = Number(values[side] ?? OPENING_BALANCE) + (side === 0 ? -1 : 1);
+          if (balance === OPENING_BALANCE) tx.delete(account);
+          else tx.put(account, String(balance));
+        }
+        for (const receipt of write.receipts) tx.put(receipt, write.id);
+      }, options),
+  );
+  writes.end(write, outcome);
+  return outcome === "ok";
+}
+
+/** Has new clients transfer without a pause. @returns a function that kills them */
+export function keepTransferring(cluster: SimCluster, count: number, via: readonly SimNode[] = []) {
+  const clients = Array.from({ length: count }, (_, at) => new SimClient(cluster, `last${at + 1}`));
+  for (const client of clients) {
+    const address = via.length > 0 ? client.dice.pick(via).address : undefined;
+    client.chooseAddress = () => address;
+    client.run(async () => {
+      for (let left = MAX_LAST_TRANSFERS; left > 0; left--) await transfer(client);
+    });
+  }
+  return (): void => {
+    for (const { process } of clients) process.kill();
+  };
+}
+
+/** Puts under one tag after the other, each once the one before it is acknowledged. */
+async function putInOrder(client: SimClient, tags: readonly string[]): Promise<boolean> {
+  const writes = writesOf(client.cluster);
+  for (const tag of tags) {
+    const write = writes.begin(client.unique(), [tag]);
+    const [key = ""] = write.receipts;
+    const { outcome } = await client.call(`put ${key}`, (sdk, options) =>
+      sdk.put(key, write.id, options),
+    );
+    writes.end(write, outcome);
+    if (outcome !== "ok") return false;
+  }
+  return true;
+}
+
+/** Reads everything at one cut, in one of the ways that the SDK offers. */
+export async function readSnapshot(client: SimClient): Promise<Contents | undefined> {
+  const { dice } = client;
+  // Meanwhile, writes go on, shards split and replicas lose their views.
+  const pause = () => client.sleep(dice.pick([0, 0, 0, 50, 2_000]));
+  const bySnapshot = async (sdk: TitanClient, options: CallOptions): Promise<Contents> => {
+    const snapshot = await sdk.snapshot(options);
+    try {
+      await pause();
+      return await contentsOf(snapshot);
+    } finally {
+      await snapshot.release();
+    }
+  };
+  const byTransaction = (sdk: TitanClient, options: CallOptions): Promise<Contents> =>
+    sdk.transaction((tx) => contentsOf(tx), { ...options, readOnly: true });
+  const result = await client.call("snapshot", dice.chance(0.7) ? bySnapshot : byTransaction);
+  return result.outcome === "ok" ? result.answer : undefined;
+}
+
+async function checkSnapshot(client: SimClient): Promise<boolean> {
+  const requestedMs = client.nowMs;
+  const contents = await readSnapshot(client);
+  if (contents === undefined) return false;
+  writesOf(client.cluster).checkCut(`a snapshot of ${client.name}`, contents, { requestedMs });
+  client.cluster.count("checked: snapshots");
+  return true;
+}
+
+/** Has `count` clients run `step` a few times at the start and end of each fault and split. */
+function inBursts(
+  cluster: SimCluster,
+  count: number,
+  step: (client: SimClient) => Promise<unknown>,
+) {
+  const { burstsMs, latencyMs } = cluster.scenario;
+  const burst = async (client: SimClient, atMs: number): Promise<void> => {
+    await client.sleep(atMs);
+    for (let at = 0; at < STEPS_PER_BURST; at++) {
+      await client.sleep(client.dice.between(0, client.dice.pick([1, 10, 30]) * (latencyMs + 1)));
+      await step(client);
+    }
+  };
+  for (const atMs of burstsMs) {
+    for (const client of sample(cluster.world.dice, cluster.clients, count)) {
+      client.run(() => burst(client, atMs));
+    }
+  }
+  const client = cluster.world.dice.pick(cluster.clients);
+  client.onRoused(() => burst(client, 0));
+}
+
+/** Has a client run `task` when a shard has applied such a command, a few times after each burst. */
+function after(
+  cluster: SimCluster,
+  type: string,
+  task: (client: SimClient, shard: number) => Promise<unknown>,
+): void {
+  const { world, replicas, releases, scenario, clients } = cluster;
+  const dice = world.dice.fork();
+  let left = 0;
+  for (const atMs of scenario.burstsMs) world.after(atMs, () => (left = AIMS_PER_BURST));
+  replicas.listeners.add((_node, group, command) => {
+    if (left === 0 || releases.checkout.decodeCommand(command).body.type !== type) return;
+    if (!dice.chance(0.5)) return;
+    left -= 1;
+    const client = dice.pick(clients);
+    client.run(async () => void (await task(client, group - FIRST_SHARD_GROUP)));
+  });
+}
+
+/** After healing, `step` must succeed. */
+function verdictOf(what: string, step: (client: SimClient) => Promise<boolean>) {
+  return async (judge: SimClient): Promise<void> => {
+    const endMs = judge.nowMs + SUCCEED_WITHIN_MS;
+    while (!(await step(judge))) {
+      if (judge.nowMs > endMs) judge.fail("serves", `${what} keeps failing after healing`);
+      await judge.sleep(500);
+    }
+  };
+}
+
+const transfers: Workload = (cluster) => {
+  inBursts(cluster, 2, transfer);
+  return verdictOf("a transfer", transfer);
+};
+
+/** A write to a marked shard comes first, so that the next can overtake the other shards' marks. */
+const sequences: Workload = (cluster) => {
+  const { shardTags, replicas, releases } = cluster;
+  after(cluster, "mark", async (client, shard) => {
+    const layout = replicas.map && releases.checkout.layoutOf(replicas.map);
+    const tags = sample(client.dice, shardTags, shardTags.length);
+    const marked = tags.filter((tag) => layout?.shardOf(tag) === shard).slice(0, 1);
+    const others = tags.filter((tag) => layout?.shardOf(tag) !== shard).slice(0, 1);
+    await putInOrder(client, marked);
+    // The cut that is under way must not serve this snapshot.
+    await (client.dice.chance(0.3) ? checkSnapshot(client) : putInOrder(client, others));
+  });
+  return verdictOf("a sequence of puts", (judge) => putInOrder(judge, shardTags));
+};
+
+const snapshots: Workload = (cluster) => {
+  after(cluster, "prepare", checkSnapshot);
+  const client = cluster.world.dice.pick(cluster.clients);
+  client.onRoused(async () => void (await checkSnapshot(client)));
+  return verdictOf("a snapshot", checkSnapshot);
+};
+
+export const RECOVERY_WORKLOADS = { transfers, sequences, snapshots };
