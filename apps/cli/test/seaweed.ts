@@ -32,6 +32,8 @@ export async function startSeaweed(directory: string, bucket: string): Promise<S
     "-ip=127.0.0.1",
     "-ip.bind=127.0.0.1",
     "-master.telemetry=false",
+    // Otherwise writes wait 15 s for an election.
+    "-master.peers=none",
     "-master.volumeSizeLimitMB=256",
     "-volume.max=20",
     "-volume.minFreeSpace=0",

@@ -18,9 +18,9 @@ export type BackupErrorCode =
   | "BACKUP_NOT_EMPTY"
   /** A shard has no reachable replica, or its lost snapshot cannot be replaced. */
   | "BACKUP_SHARD_UNAVAILABLE"
-  /** The local disk is full. */
+  /** The local disk is full, or the object store's quota is exceeded. */
   | "BACKUP_DISK_FULL"
-  /** A local file or stream failed. */
+  /** A file, a stream or object storage failed, or its URL or settings are invalid. */
   | "BACKUP_IO";
 
 export class BackupError extends Error {

@@ -36,6 +36,13 @@ test("snapshots that are not released reach the limit of a node", async () => {
   expect(await open[1]?.get("n")).toBe("2");
 });
 
+test("the server closes although its clock is stopped and a client holds a lock", async () => {
+  const server = createTestServer({ clock: "stopped" });
+  const lock = await server.client().lock("k");
+  await server.close();
+  expect(lock.signal.aborted).toBe(true);
+});
+
 test("scan() refuses what is no snapshot, and a consistency beside one", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client();

@@ -17,6 +17,11 @@ export interface ObjectFacts {
 
 function factsOf(response: IncomingMessage): ObjectFacts {
   const { headers, statusCode } = response;
+  if (headers.etag === '""' && headers["content-length"] === "0") {
+    // SeaweedFS keeps a directory for a while after its last object, and serves it like this.
+    response.resume();
+    throw new RequestFailure("it is a directory", "NoSuchKey", response);
+  }
   const size =
     statusCode === 206 ? headers["content-range"]?.split("/")[1] : headers["content-length"];
   if (/^\d+$/.test(size ?? "")) {
