@@ -22,6 +22,7 @@ const snippets = [
   "docs/operate/backup.md",
   "docs/operate/continuous-backup.md",
   "docs/operate/restore.md",
+  "docs/operate/standby.md",
 ]
   .filter((file) => existsSync(join(ROOT, file)))
   .flatMap((file) => snippetsOf(file, readFileSync(join(ROOT, file), "utf8")));

@@ -138,7 +138,7 @@ test("a deleted prefix comes back, and then a standby takes over", async () => {
   expect(failure).toBeUndefined();
   rmSync(join(root, "primary"), { recursive: true });
 
-  expect(await titan(standby.endpoint, "promote", feed)).toMatch(/^Promoted.*\n {2}moment +20/);
+  expect(await titan(standby.endpoint, "promote", feed)).toMatch(/^OK: Promoted.*\n {2}moment +20/);
   expect(await restorerEnded).toEqual([0, null]);
   const balances = Object.values(await valuesOf(standby.client, "account/"));
   expect(balances.reduce((sum, value) => sum + Number(value), 0)).toBe(1000 * ACCOUNTS.length);

@@ -25,6 +25,7 @@ import type { NodeDirectory } from "../services/join/node-identity.js";
 import { reservePort } from "../services/join/reserved-port.js";
 import { serveLogLevels } from "../services/monitoring/log-level-service.js";
 import { openMonitoring } from "../services/monitoring/monitoring.js";
+import { standbyStatus } from "../services/standby/standby-progress.js";
 import { openTls } from "../services/tls/node-tls.js";
 import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
 import { GrpcFrontEnd } from "./grpc-front-end.js";
@@ -124,7 +125,16 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const needsGate = settings.httpAddr !== undefined || settings.autoJoin;
   const gate = needsGate ? new RolloutGate(cluster) : undefined;
   const freeBytes = () => ports.fileSystem.freeBytes(dataDir);
-  monitoring?.watch({ cluster, gate, freeBytes, cuts: front.cuts.stats, leases: front.leases });
+  const standbyMoment = async () =>
+    (await standbyStatus({ ...cluster, router: front.router })).standby?.momentMs;
+  monitoring?.watch({
+    cluster,
+    gate,
+    standbyMoment,
+    freeBytes,
+    cuts: front.cuts.stats,
+    leases: front.leases,
+  });
   const closeLog = async (): Promise<void> => {
     gate?.stop();
     tls?.close();

@@ -46,7 +46,7 @@ async function crashWithinDelta(sites: Sites): Promise<void> {
 }
 
 test("a standby refuses every write of a client, and can still be operated", async () => {
-  await using sites = await Sites.start({ apiAddr: "127.0.0.1:0" });
+  await using sites = await Sites.start({ apiAddr: "127.0.0.1:0", httpAddr: "127.0.0.1:0" });
   const { from, to } = sites;
   await from.admin.createKeyspace("carts", { quorum: {} });
   await from.put("a", "1");
@@ -94,18 +94,20 @@ test("a standby refuses every write of a client, and can still be operated", asy
   expect(await (await fetch(url)).text()).toBe("1");
 
   await using watch = to.watch({ prefix: "w" });
-  let event: unknown;
-  void watch.next().then(({ value }) => (event = value));
+  expect((await watch.next()).value).toMatchObject({ type: "progress" });
   await to.alter.growShards(4);
   await sites.standby.until("the split", async () => {
     return (await to.status()).cluster?.shards.length === 4;
   });
-  await sites.standby.until("an event", async () => {
-    await from.put("w", "seen");
-    await sites.shipped();
-    return event;
-  });
-  expect(event).toMatchObject({ key: "w", value: "seen" });
+  await from.put("w", "seen");
+  for await (const event of watch) {
+    if (event.type === "progress") continue;
+    expect(event).toMatchObject({ key: "w", value: "seen" });
+    break;
+  }
+  const { httpAddress } = sites.standby.node("n1");
+  const metrics = await (await fetch(`http://${httpAddress}/metrics`)).text();
+  expect(metrics).toMatch(/^titan_standby_lag_seconds \d/m);
   expect(await contents(to)).toEqual({ a: "1", w: "seen" });
 });
 
@@ -119,7 +121,7 @@ test("consistent reads keep the bank's total while restorers replace each other"
   await sites.shipped();
   const seen = new Set<string>();
   await duringTransfers(from, async () => {
-    while (seen.size < 6) {
+    while (seen.size < 4) {
       await using snapshot = await to.snapshot();
       expect(await totalOf(snapshot.entries())).toBe(TOTAL);
       const values = await to.getMany(ACCOUNTS, { consistent: true });

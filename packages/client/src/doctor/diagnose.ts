@@ -42,6 +42,7 @@ import {
 } from "./node-checks.js";
 import { checkQuorum } from "./quorum-checks.js";
 import { checkDivergence, checkLag, checkLeaders, checkReplicas } from "./shard-checks.js";
+import { checkStandby } from "./standby-checks.js";
 import { checkTransactions } from "./transaction-checks.js";
 
 export interface Diagnosis {
@@ -145,6 +146,7 @@ function checkCluster(
     ...checkQuorum(cluster),
     ...checkTransactions(cluster),
     ...checkBackups(cluster),
+    ...checkStandby(cluster),
     ...checkBalancer(cluster),
     ...checkEvenness(cluster),
   ];

@@ -3,6 +3,7 @@ import type { Cluster, Sample } from "../../model/api.js";
 import {
   counted,
   formatCount,
+  formatDuration,
   formatLatency,
   formatShort,
   formatSize,
@@ -11,7 +12,7 @@ import { overview } from "../../state/live.js";
 import { isAdmin } from "../../state/session.js";
 import { Chart, type Series } from "../../ui/chart.js";
 import { Card, Fact, PageHeader } from "../../ui/layout.js";
-import { Loading } from "../../ui/status.js";
+import { Loading, Notice } from "../../ui/status.js";
 import { Backups } from "./backups.js";
 import { Health } from "./health.js";
 import { Moves } from "./moves.js";
@@ -58,6 +59,7 @@ export function OverviewPage(): VNode {
             : `${nodeId} has not joined a cluster yet.`
         }
       />
+      {cluster?.standby && <Standby standby={cluster.standby} />}
       <Health findings={findings} causes={causes} />
       {cluster && <Totals cluster={cluster} />}
       <div class="columns">
@@ -83,6 +85,17 @@ export function OverviewPage(): VNode {
         </Card>
       )}
     </>
+  );
+}
+
+function Standby({ standby }: { standby: NonNullable<Cluster["standby"]> }): VNode {
+  const { state, moment, lagMs = 0 } = standby;
+  return (
+    <Notice tone="info" title="This cluster is a standby, and refuses writes.">
+      {moment === undefined
+        ? `It has no moment of its primary (${state}).`
+        : `It has reached ${moment}, ${formatDuration(lagMs)} ago.`}
+    </Notice>
   );
 }
 

@@ -7,8 +7,8 @@ import type { RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import type { RestoreStep } from "../../shard/state/restore-steps.js";
 import type { Cluster } from "../admin/cluster.js";
+import { admitStep } from "../admin/standby-term.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
-import { admitStep } from "../standby/standby-service.js";
 import { restoreSiblings } from "./quorum-entries.js";
 
 type Parts = Pick<Cluster, "map" | "meta" | "clusterClock"> & { router: Router };

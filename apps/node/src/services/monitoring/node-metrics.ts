@@ -12,6 +12,7 @@ import { readiness, type WatchedParts } from "./probes.js";
 import { quorumMetrics } from "./quorum-metrics.js";
 import { Sampler } from "./sampler.js";
 import { snapshotMetrics } from "./snapshot-metrics.js";
+import { standbyMetrics } from "./standby-metrics.js";
 import { transactionMetrics } from "./transaction-metrics.js";
 
 type Watched = WatchedParts & { readonly calls: CallMonitor };
@@ -35,9 +36,12 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const sampleTransactions = transactionMetrics(registry);
   const snapshots = snapshotMetrics(registry);
   const cuts = cutMetrics(registry);
+  const sampleStandby = standbyMetrics(registry);
   let body = Promise.resolve("");
   let reuseUntilMs = -Infinity;
   const render = async (watched: Watched): Promise<string> => {
+    const reading = sampleStandby(watched);
+    if (reading !== undefined) await reading;
     const startMs = clock.monotonicMs();
     node.sample(watched);
     sampleCluster(watched.cluster);

@@ -20,6 +20,8 @@ export interface WatchedParts {
   readonly cluster?: Cluster;
   readonly leases?: SnapshotLeases;
   readonly cuts?: CutStats;
+  /** The moment that a standby has reached, if it can be read within a second. */
+  readonly standbyMoment?: () => Promise<number | undefined>;
   readonly gate?: RolloutGate | undefined;
 }
 

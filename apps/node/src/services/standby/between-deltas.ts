@@ -4,11 +4,11 @@
  */
 
 import type { BasicClock } from "@titan/platform";
+import { standbyRefusal } from "../../model/kv/standby-refusal.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
 import { progressIn, readProgress, type StandbyParts } from "./standby-progress.js";
-import { standbyRefusal } from "./standby-refusal.js";
 
 export interface ReadParts extends StandbyParts {
   readonly clock: BasicClock;

@@ -3,11 +3,11 @@
  * page of a stream, so the rules here cover them all.
  */
 
+import { standbyRefusal } from "../../model/kv/standby-refusal.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Caller, MethodName, RequestContext, RequestOf, ResponseOf } from "../rpc/calls.js";
 import type { KvCall } from "../rpc/kv-calls.js";
 import { type ReadParts, readBetweenDeltas, snapshotBetweenDeltas } from "./between-deltas.js";
-import { standbyRefusal } from "./standby-refusal.js";
 
 /** A `consistent` read sees several keys at one instant, which must lie between two deltas. */
 type Kind = "allowed" | "read" | "consistent" | "write" | "backup";

@@ -14,8 +14,7 @@ import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
 
 export type StandbyParts = Pick<Cluster, "map" | "clusterClock"> & { readonly router: Router };
 
-/** The restore IDs of the restorer's keys, and of its progress. */
-export const STANDBY_RESTORE = "standby";
+/** The restore ID of its writes. */
 export const PROGRESS_RESTORE = "standby-progress";
 
 const KEYSPACE = { name: "", number: PROGRESS_KEYSPACE, defaultTtlMs: 0 };

@@ -4,30 +4,26 @@ import type {
   ClaimStandbyRequest,
   ListStandbyKeysRequest,
   PromoteStandbyRequest,
-  RestoreStep,
   UpdateStandbyRequest,
 } from "@titan/proto";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import { standbyRefusal } from "../../model/kv/standby-refusal.js";
 import type { AccessState } from "../../model/map/access-state.js";
-import type { Standby } from "../../model/map/cluster-map.js";
-import { SUPERSEDED, termProblem } from "../../model/map/standby.js";
-import type { RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import { PROMOTED_REVISION } from "../../shard/shard-clock.js";
 import type { AccessControl } from "../access/access-control.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE, changeEverywhere } from "../admin/cluster-admin.js";
+import { requireTerm, STANDBY_RESTORE } from "../admin/standby-term.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { toCatalog } from "./standby-catalog.js";
 import {
   PROGRESS_RESTORE,
   readProgress,
-  STANDBY_RESTORE,
   toPromotion,
   toStatus,
   writeProgress,
 } from "./standby-progress.js";
-import { standbyRefusal } from "./standby-refusal.js";
 
 type Parts = ClusterParts & { readonly router: Router };
 
@@ -59,38 +55,6 @@ export function createStandbyService(
     ),
     promoteStandby: calls.write((request) => promote(parts(), request)),
   };
-}
-
-/**
- * Admits a stepped write: on a standby only the restorer's, and the restorer's only there.
- * @param isUnordered whether no shard checks its step, so that this node's map must be current
- * @throws KvError `CLUSTER_STATE`
- */
-export async function admitStep(
-  parts: Pick<Parts, "map" | "meta">,
-  { restoreId, run }: RestoreStep,
-  isUnordered: boolean,
-  { timeoutMs }: RequestScope,
-): Promise<void> {
-  if (restoreId !== STANDBY_RESTORE) {
-    if (parts.map.current.standby !== undefined) throw standbyRefusal("write");
-    return;
-  }
-  if (isUnordered) await parts.meta.refresh({ timeoutMs });
-  await requireTerm(parts, run, { timeoutMs });
-}
-
-async function requireTerm(
-  { map, meta }: Pick<Parts, "map" | "meta">,
-  term: number,
-  limits: RequestScope,
-): Promise<Standby> {
-  if (term < 1) throw invalidField("term", "must be at least 1");
-  if (termProblem(map.current, term) !== undefined) await meta.refresh(limits);
-  const { standby } = map.current;
-  const message = termProblem(map.current, term);
-  if (standby !== undefined && message === undefined) return standby;
-  throw new KvError({ code: "CLUSTER_STATE", message: message ?? "", metadata: SUPERSEDED });
 }
 
 async function listKeys({ router }: Parts, { keyspace, cursor }: ListStandbyKeysRequest) {

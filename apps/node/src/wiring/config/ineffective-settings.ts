@@ -79,8 +79,12 @@ export function settingsFixedByCluster(
     virtualNodes:
       settings.virtualNodes !== map.virtualNodes &&
       `this cluster was created with ${map.virtualNodes}`,
+    standby:
+      settings.standby &&
+      map.standby === undefined &&
+      `this cluster ${map.promotion ? "has been promoted" : "was created without it"}, so it accepts writes`,
   };
-  return (["shards", "replicationFactor", "virtualNodes"] as const)
+  return (["shards", "replicationFactor", "virtualNodes", "standby"] as const)
     .filter((name) => isGiven(name) && problems[name] !== false)
     .map(
       (name) =>

@@ -1,4 +1,4 @@
-import { KvError } from "../../model/kv/kv-error.js";
+import { KvError } from "./kv-error.js";
 
 const REFUSALS = {
   write:

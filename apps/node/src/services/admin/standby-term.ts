@@ -1,0 +1,44 @@
+/** Refuses the calls of a standby's restorer that has lost its term. */
+
+import type { RestoreStep } from "@titan/proto";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { standbyRefusal } from "../../model/kv/standby-refusal.js";
+import type { Standby } from "../../model/map/cluster-map.js";
+import { SUPERSEDED, termProblem } from "../../model/map/standby.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { ClusterParts } from "./cluster.js";
+
+/** The restore ID of the restorer's keys. */
+export const STANDBY_RESTORE = "standby";
+
+/**
+ * Admits a stepped write: on a standby only the restorer's, and the restorer's only there.
+ * @param isUnordered whether no shard checks its step, so that this node's map must be current
+ * @throws KvError `CLUSTER_STATE`
+ */
+export async function admitStep(
+  parts: Pick<ClusterParts, "map" | "meta">,
+  { restoreId, run }: RestoreStep,
+  isUnordered: boolean,
+  { timeoutMs }: RequestScope,
+): Promise<void> {
+  if (restoreId !== STANDBY_RESTORE) {
+    if (parts.map.current.standby !== undefined) throw standbyRefusal("write");
+    return;
+  }
+  if (isUnordered) await parts.meta.refresh({ timeoutMs });
+  await requireTerm(parts, run, { timeoutMs });
+}
+
+export async function requireTerm(
+  { map, meta }: Pick<ClusterParts, "map" | "meta">,
+  term: number,
+  limits: RequestScope,
+): Promise<Standby> {
+  if (term < 1) throw invalidField("term", "must be at least 1");
+  if (termProblem(map.current, term) !== undefined) await meta.refresh(limits);
+  const { standby } = map.current;
+  const message = termProblem(map.current, term);
+  if (standby !== undefined && message === undefined) return standby;
+  throw new KvError({ code: "CLUSTER_STATE", message: message ?? "", metadata: SUPERSEDED });
+}

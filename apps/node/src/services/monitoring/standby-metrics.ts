@@ -1,0 +1,28 @@
+/** The lag of a standby. */
+
+import type { Registry } from "prom-client";
+import type { WatchedParts } from "./probes.js";
+import { Sampler } from "./sampler.js";
+
+/** @returns a function that samples it. Only on a standby does it return a promise to wait for. */
+export function standbyMetrics(
+  registry: Registry,
+): (parts: WatchedParts) => Promise<void> | undefined {
+  const lag = new Sampler<number>(registry);
+  lag.one(
+    "titan_standby_lag_seconds",
+    "On a standby, the age of the last moment of the primary that it has applied.",
+    (lagMs) => lagMs / 1000,
+  );
+  /** Without a moment, the lag keeps growing from the last one, or from the first scrape. */
+  let sinceMs: number | undefined;
+  return ({ cluster, standbyMoment }) => {
+    if (cluster?.map.current.standby === undefined || standbyMoment === undefined)
+      return void lag.sample(undefined);
+    return standbyMoment().then((momentMs) => {
+      const nowMs = cluster.clusterClock.nowMs();
+      sinceMs = momentMs ?? sinceMs ?? nowMs;
+      lag.sample(Math.max(0, nowMs - sinceMs));
+    });
+  };
+}
