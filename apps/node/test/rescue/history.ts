@@ -208,6 +208,8 @@ export class History {
     };
     await adoptClone({ ...clone, batch } as unknown as ShardStore, child);
     this.shards.push(new LoggedShard(overlayView(clone, [...changes.values()])));
+    const inherited = this.shards[child]!.state.transactions.dependencies();
+    assert.deepEqual(inherited, state.transactions.dependencies());
     this.addedAt.push(this.#step);
     const origin = { parent, revision };
     this.map.push({ shard: child, start: formatToken(middle), origin } as unknown as MapShard);
