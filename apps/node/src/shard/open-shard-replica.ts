@@ -426,9 +426,7 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   /** The commands in the log up to an index, newest first. */
-  loggedCommands(through: number) {
-    return this.#init.commands?.(through) ?? [];
-  }
+  readonly loggedCommands = (through: number) => this.#init.commands?.(through) ?? [];
 
   holdsKeyspace(keyspace: number): boolean {
     const parts = this.#machine.prepared?.all() ?? [];

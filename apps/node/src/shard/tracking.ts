@@ -20,7 +20,6 @@ export type LogPosition = ValueOf<typeof LOG_POSITION>;
 
 /** The keys that each branch writes, on all shards. Only the log keeps them. */
 export const WRITTEN_KEYS = struct({ then: list(sizedBytes, 1), otherwise: list(sizedBytes, 1) });
-export type WrittenKeys = ValueOf<typeof WRITTEN_KEYS>;
 
 const TRACKING_TAG = 0x54;
 

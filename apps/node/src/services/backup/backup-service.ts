@@ -17,13 +17,13 @@ import type { RequestScope } from "../../model/request-scope.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { Router } from "../../routing/router.js";
 import type { Cluster } from "../admin/cluster.js";
-import type { RescuePins } from "../rescue/rescue-pins.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { toKeyspaceMessage } from "../rpc/quorum-codec.js";
 import type { ClusterPins } from "./cluster-pins.js";
 import { PAGE_BYTES } from "./local-pins.js";
 import { areDisksFull, nodeCapacities } from "./node-capacities.js";
 import { checkReader, restoreSiblings } from "./quorum-entries.js";
+import type { RescuePins } from "./rescue/rescue-pins.js";
 import { createRestoreService } from "./restore-service.js";
 
 /** What a request with one key may take beside the key and its values. */

@@ -22,22 +22,18 @@ export function commandsAfter(log: ReplicaLog, index: number): LoggedCommand[] {
   if (log.termAt(index) === undefined) return [];
   const commands: Command[] = [];
   let bytes = 0;
-  let first = 0;
   try {
     for (const command of log.commands(index + MAX_COMMANDS)) {
       if (command.index <= index) break;
       commands.push(command);
       bytes += command.data.length;
-      for (; bytes > MAX_BYTES; first += 1) {
-        bytes -= commands[first]?.data.length ?? 0;
-        delete commands[first];
-      }
+      while (bytes > MAX_BYTES) bytes -= commands.shift()?.data.length ?? 0;
     }
   } catch {
     // The state is still worth saving if the log cannot be read.
     return [];
   }
-  return commands.slice(first).reverse().map(withBody);
+  return commands.reverse().map(withBody);
 }
 
 /**

@@ -1,10 +1,10 @@
 /** Compares what the shards of a rescue depend on with what their pins have. */
 
-import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { layoutAt, type ShardLayout } from "../../model/map/shard-layout.js";
-import type { Survey } from "../../shard/rescue/rescue-types.js";
-import { verdictIn } from "../../shard/state/transaction-records.js";
-import type { PartName, Verdict } from "../../shard/transaction-types.js";
+import type { ClusterMap } from "../../../model/map/cluster-map.js";
+import { layoutAt, type ShardLayout } from "../../../model/map/shard-layout.js";
+import type { Survey } from "../../../shard/rescue/rescue-types.js";
+import { verdictIn } from "../../../shard/state/transaction-records.js";
+import type { PartName, Verdict } from "../../../shard/transaction-types.js";
 
 export type Dependency = Survey["dependencies"][number];
 

@@ -4,15 +4,15 @@
  */
 
 import type { RescueReport } from "@titan/proto";
-import type { ClusterMap } from "../../model/map/cluster-map.js";
+import type { ClusterMap } from "../../../model/map/cluster-map.js";
 import type {
   Findings,
   SettleRequest,
   Survey,
   SurveyRequest,
-} from "../../shard/rescue/rescue-types.js";
-import type { LogPosition } from "../../shard/tracking.js";
-import type { PartName } from "../../shard/transaction-types.js";
+} from "../../../shard/rescue/rescue-types.js";
+import type { LogPosition } from "../../../shard/tracking.js";
+import type { PartName } from "../../../shard/transaction-types.js";
 import { DependencyCheck } from "./dependency-check.js";
 import { Doubts } from "./doubts.js";
 

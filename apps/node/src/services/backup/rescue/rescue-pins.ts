@@ -1,8 +1,8 @@
 /** Runs the steps of a rescue on whichever nodes hold the pins of a stale backup. */
 
 import { type ReconcilePinsRequest, type ReconcilePinsResponse, ShardPin } from "@titan/proto";
-import { toKvError } from "../../model/kv/engine-failure.js";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { toKvError } from "../../../model/kv/engine-failure.js";
+import { invalidField, KvError } from "../../../model/kv/kv-error.js";
 import {
   converted,
   decode,
@@ -11,22 +11,22 @@ import {
   struct,
   text,
   type ValueOf,
-} from "../../model/layout.js";
-import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
-import { Deadline, type RequestScope } from "../../model/request-scope.js";
-import type { Timers } from "../../model/waiting.js";
-import type { PeerCalls } from "../../routing/peer/peer-calls.js";
-import type { ClusterView } from "../../routing/shard-routes.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+} from "../../../model/layout.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../../model/map/feature-level.js";
+import { Deadline, type RequestScope } from "../../../model/request-scope.js";
+import type { Timers } from "../../../model/waiting.js";
+import type { PeerCalls } from "../../../routing/peer/peer-calls.js";
+import type { ClusterView } from "../../../routing/shard-routes.js";
+import type { OpenShardReplica } from "../../../shard/open-shard-replica.js";
 import {
   FINDINGS,
   SETTLE_REQUEST,
   SURVEY,
   SURVEY_REQUEST,
-} from "../../shard/rescue/rescue-types.js";
-import { type Survivor, settle, survey } from "../../shard/rescue/survivor.js";
-import { lastCommitOf } from "../../shard/state/transaction-records.js";
-import { type LocalPins, NOT_HELD } from "../backup/local-pins.js";
+} from "../../../shard/rescue/rescue-types.js";
+import { type Survivor, settle, survey } from "../../../shard/rescue/survivor.js";
+import { lastCommitOf } from "../../../shard/state/transaction-records.js";
+import { type LocalPins, NOT_HELD } from "../local-pins.js";
 import { reconcile } from "./reconcile.js";
 
 interface RescuePinsDeps {

@@ -1,14 +1,14 @@
 /** Turns what the shards have found into the list of what is in doubt. */
 
 import { type DoubtfulRange, type DoubtfulTransaction, WriteState } from "@titan/proto";
-import { toMapKey } from "../../model/kv/keyspace.js";
-import { formatToken } from "../../model/map/shard-layout.js";
+import { toMapKey } from "../../../model/kv/keyspace.js";
+import { formatToken } from "../../../model/map/shard-layout.js";
 import {
   type Findings,
   listedBytes,
   MAX_LISTED_BYTES,
   type Trace,
-} from "../../shard/rescue/rescue-types.js";
+} from "../../../shard/rescue/rescue-types.js";
 import type { DependencyCheck } from "./dependency-check.js";
 
 const { APPLIED, MISSING, UNSPECIFIED: UNKNOWN } = WriteState;
@@ -86,10 +86,12 @@ export class Doubts {
   /** @returns undefined if the pins have all of the transaction, or none of it */
   #describe(traces: Traces): DoubtfulTransaction | undefined {
     const all = [...traces];
-    const [shard, trace] =
+    const furthest =
       all.find(([, { step }]) => step === "decided") ??
       all.find(([, { step }]) => step === "finished") ??
-      (all[0] as [number, Trace]);
+      all[0];
+    if (furthest === undefined) return undefined;
+    const [shard, trace] = furthest;
     const stateOn =
       trace.step === "decided"
         ? this.#afterDecision(shard, trace)
