@@ -95,6 +95,7 @@ describe.runIf(HAS_SEAWEED || process.env["TITAN_REQUIRE_SEAWEEDFS"])("with Seaw
     }
     expect(await exited).toEqual([0, null]);
     const results = await Promise.all([
+      titan(["backup", "verify", `${ROOT}/live`]),
       titan(["backup", "list", `${ROOT}/live`]),
       titan(["restore", `${ROOT}/live`, "--keyspace", "default", "--into", "latest"]),
     ]);

@@ -1,7 +1,7 @@
 /** SeaweedFS on loopback, without telemetry and with one test user. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freeAddresses } from "@titan/platform";
 import { vi } from "vitest";
@@ -46,10 +46,23 @@ export async function startSeaweed(directory: string, bucket: string): Promise<S
     `-dir=${directory}`,
     ...PORTS.map((name, at) => `-${name}=${addresses[at]?.split(":")[1]}`),
   ];
-  const env = { PATH: process.env["PATH"], HOME: directory };
-  const child = spawn("weed", ["server", ...flags], { cwd: directory, env, stdio: "ignore" });
+  // A new master adds its first volume at once, and further ones after 15 s.
+  const env = { PATH: process.env["PATH"], HOME: directory, WEED_MASTER_VOLUME_GROWTH_COPY_1: "1" };
+  const child = spawn("weed", ["-logtostderr", "server", ...flags], {
+    cwd: directory,
+    env,
+    stdio: "ignore",
+  });
   const exited = once(child, "exit");
-  const stop = () => (child.kill("SIGKILL"), exited);
+  const stop = async (): Promise<void> => {
+    child.kill("SIGKILL");
+    await exited;
+    for (const [at, name] of PORTS.entries()) {
+      // No flag moves these sockets.
+      const socket = `/tmp/seaweedfs-${name.split(".")[0]}-grpc-${addresses[at]?.split(":")[1]}.sock`;
+      if (name.endsWith(".grpc")) rmSync(socket, { force: true });
+    }
+  };
   const [endpoint, filer] = [`http://${addresses[0]}`, `http://${addresses[6]}`];
   const ready = async (): Promise<void> => {
     // A bucket is a directory of the filer.

@@ -48,7 +48,11 @@ export async function readAt(location: string, signal: Signal): Promise<Uint8Arr
   if (!isUrl(location)) return readFile(location);
   const [storage, name] = await parentOf(location, signal);
   const reader = await storage.open(name);
-  return reader?.read(reader.size).finally(() => reader.close());
+  try {
+    return await reader?.read(reader.size);
+  } finally {
+    await reader?.close();
+  }
 }
 
 export async function writeAt(location: string, text: string, signal: Signal): Promise<void> {

@@ -60,7 +60,7 @@ describe.each([
 
   test("lets one of several callers create an object", async () => {
     const storage = await open();
-    const won = await Promise.all([..."012"].map((one) => storage.create("d/k", bytes(one))));
+    const won = await Promise.all("012".split("").map((one) => storage.create("d/k", bytes(one))));
     expect(won.filter(Boolean)).toHaveLength(1);
     expect(text(await readObject(storage, "d/k"))).toBe(String(won.indexOf(true)));
     expect(await listNames(storage)).toEqual(["d/k"]);

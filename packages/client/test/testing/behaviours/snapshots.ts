@@ -12,13 +12,13 @@ export const SNAPSHOTS: readonly Behaviour[] = [
     title: "a snapshot shows no later insert, change or deletion",
     async run({ client, prefix }) {
       const key = (name: string): string => prefix + name;
-      await client.putMany([..."bdfh"].map((name) => [key(name), name] as const));
+      await client.putMany("bdfh".split("").map((name) => [key(name), name] as const));
       const before = await client.getEntry(key("d"));
       const snapshot = await client.snapshot();
-      await client.putMany([..."adeiz"].map((name) => [key(name), "new"] as const));
+      await client.putMany("adeiz".split("").map((name) => [key(name), "new"] as const));
       for (const name of "bhz") await client.delete(key(name));
       const seen = [
-        await snapshot.getMany([..."abdz"].map(key)),
+        await snapshot.getMany("abdz".split("").map(key)),
         [await snapshot.has(key("h")), await snapshot.has(key("i"))],
         (await snapshot.getEntry(key("d")))?.revision === before?.revision,
         await gather(snapshot.values({ prefix, pageSize: 1 })),
@@ -92,7 +92,7 @@ export const SNAPSHOTS: readonly Behaviour[] = [
   {
     title: "a read-only transaction runs once while its range grows, and reads large values",
     async run({ client, prefix }) {
-      const keys = [..."abc"].map((name) => prefix + name);
+      const keys = "abc".split("").map((name) => prefix + name);
       await client.putMany(keys.map((key) => [key, "v".repeat(50_000)] as const));
       let runs = 0;
       const sizes = await client.transaction(
