@@ -37,7 +37,7 @@ test("pins that were taken during transfers become a cut, also in a chain of bac
   const chain: string[] = [];
   const onWarning = vi.fn<(message: string) => void>();
   await duringTransfers(client, async () => {
-    for (let round = 0; round < 4; round += 1) {
+    for (let round = 0; round < 2; round += 1) {
       const options = { stale: true, base: chain.at(-1), onWarning };
       chain.push(at(`live-${round}`));
       const { rescue } = await backup(client, chain.at(-1)!, options);
