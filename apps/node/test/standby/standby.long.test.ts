@@ -147,6 +147,7 @@ test("after a crash within a delta, only plain reads work until a restorer resum
     brief.snapshot(),
     brief.getMany(["a", "b"], { consistent: true }),
     brief.transaction((tx) => tx.get("a"), { readOnly: true }),
+    brief.transaction(async (tx) => [await tx.get("a"), await tx.get("b")]),
   ];
   // On a loaded machine, the deadline may come before the refusal.
   const ends = await Promise.all(reads.map((read) => read.then(String, (error) => error.code)));

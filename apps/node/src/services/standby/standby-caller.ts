@@ -22,6 +22,7 @@ const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>)
     [...then, ...otherwise].every(({ operation }) => operation?.$case === "get")
       ? "consistent"
       : "write",
+  commit: ({ operations }) => (operations.length === 0 ? "consistent" : "write"),
   openSnapshot: ({ forBackup }) => (forBackup ? "backup" : "consistent"),
   // A snapshot that is open keeps its state, also during a reload.
   readSnapshot: "allowed",
@@ -34,7 +35,6 @@ const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>)
   compareAndSet: "write",
   increment: "write",
   batch: "write",
-  commit: "write",
   take: "write",
   deleteRange: "write",
   openSession: "allowed",

@@ -199,7 +199,7 @@ class Restorer {
       if (clock.monotonicMs() >= upkeepMs) {
         upkeepMs = clock.monotonicMs() + UPKEEP_MS;
         await this.#persist(() => loader.retryAccessMode());
-        loader.copyQuorumKeyspaces().catch((error: unknown) => this.#warnOfCopy(error));
+        this.#copy(loader).catch(() => {});
       }
       const workedMs = clock.monotonicMs() - restedMs;
       if (result === "behind" && (phase === "loading" || workedMs < TURN.workMs)) continue;
@@ -257,10 +257,14 @@ class Restorer {
     await this.#options.onWarning?.(message);
   }
 
-  /** The next upkeep tries again. It never rejects. */
-  async #warnOfCopy(error: unknown): Promise<void> {
-    if (isSuperseded(error) || this.#options.signal?.aborted === true) return;
-    await this.#warn(`the quorum keyspaces were not updated: ${reasonOf(error)}`).catch(() => {});
+  /** After a failure, the next upkeep tries again. */
+  async #copy(loader: StandbyLoader): Promise<void> {
+    try {
+      await loader.copyQuorumKeyspaces();
+    } catch (error) {
+      if (isSuperseded(error) || this.#options.signal?.aborted === true) return;
+      await this.#warn(`the quorum keyspaces were not updated: ${reasonOf(error)}`);
+    }
   }
 }
 

@@ -45,7 +45,7 @@ const OPTIONS = { ...STANDBY_OPTIONS, force: true, acceptPartial: true, minToken
 /** A promotion warns of a moment that is older than this. */
 const STALE_MS = 60_000;
 /** How long a running restorer gets to finish its delta, when there is no backup to finish it from. */
-const FINISH = { withinMs: 3_000, pollMs: 50 };
+const FINISH = { withinMs: 2_000, pollMs: 50 };
 const CLAIMS = 3;
 
 /**
