@@ -1,5 +1,5 @@
 /** A standby that follows a primary with another shard count, through crashes, until its promotion. */
-import type { Interceptor, TitanClient } from "@titan/client";
+import { type Interceptor, isClientError, type TitanClient } from "@titan/client";
 import { backup, followRestore, memoryStorage, promote, restore } from "@titan/client/backup";
 import { expect, test } from "vitest";
 import { ACCOUNTS, duringTransfers, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
@@ -13,6 +13,20 @@ function refusal(standby: string) {
 
 async function stateOf(client: TitanClient): Promise<string | undefined> {
   return (await client.status()).cluster?.standby?.state;
+}
+
+/** On a loaded machine, a delta may take longer than a call. */
+async function patiently<Result>(read: () => Promise<Result>): Promise<Result> {
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await read();
+    } catch (error) {
+      const isLate =
+        isClientError(error) &&
+        (error.metadata["standby"] === "applying" || error.code === "CLIENT_TIMEOUT");
+      if (!isLate || tries === 5) throw error;
+    }
+  }
 }
 
 /** Lets `count` matching calls pass, and then fails every call, as if the process had died. */
@@ -122,9 +136,9 @@ test("consistent reads keep the bank's total while restorers replace each other"
   const seen = new Set<string>();
   await duringTransfers(from, async () => {
     while (seen.size < 4) {
-      await using snapshot = await to.snapshot();
+      await using snapshot = await patiently(() => to.snapshot());
       expect(await totalOf(snapshot.entries())).toBe(TOTAL);
-      const values = await to.getMany(ACCOUNTS, { consistent: true });
+      const values = await patiently(() => to.getMany(ACCOUNTS, { consistent: true }));
       expect(values.reduce((sum, value) => sum + Number(value), 0)).toBe(TOTAL);
       if (seen.has(values.join())) continue;
       if (seen.add(values.join()).size % 2 === 0) continue;
@@ -153,7 +167,7 @@ test("after a crash within a delta, only plain reads work until a restorer resum
   const ends = await Promise.all(reads.map((read) => read.then(String, (error) => error.code)));
   for (const end of ends) expect(end).toMatch(/^CLIENT_(FAILED_PRECONDITION|TIMEOUT)$/);
   sites.restore();
-  await using snapshot = await to.snapshot();
+  await using snapshot = await patiently(() => to.snapshot());
   expect([await snapshot.get("a"), await snapshot.view({ keyspace: "other" }).get("a")]).toEqual([
     "2",
     "2",
@@ -182,7 +196,15 @@ test("a promotion that dies after any call is completed by the next", async () =
   await sites.saved();
   const first = sites.restore();
   await sites.shipped();
-  await expect(promote(to, storage)).rejects.toThrow(/primary is running/);
+  // However slow the machine is, the follower gets its turn between two looks at the backup.
+  const watched = memoryStorage({
+    objects: sites.objects,
+    intercept: async (_operation, name, run) => {
+      if (name === "idle") await sites.saved();
+      return run();
+    },
+  });
+  await expect(promote(to, watched)).rejects.toThrow(/primary is running/);
   await first.stop();
   await from.put("a", "2");
   const savedMs = await sites.saved();

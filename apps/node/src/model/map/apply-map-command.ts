@@ -107,11 +107,8 @@ function change(
       return setQuota(map, command);
     case "drop-keyspace":
       return dropKeyspace(map, command.name);
-    case "finish-drop-keyspace": {
-      const droppedKeyspaces = map.droppedKeyspaces.filter((one) => one !== command.keyspace);
-      const isKnown = droppedKeyspaces.length < map.droppedKeyspaces.length;
-      return isKnown ? changed(map, { droppedKeyspaces }) : done(map);
-    }
+    case "finish-drop-keyspace":
+      return finishDrop(map, command.keyspace);
     case "change-access":
       return changeAccess(map, command);
     case "begin-move":
@@ -142,8 +139,7 @@ function change(
       if (map.isBalancerPaused === command.isPaused) return done(map);
       return changed(map, { isBalancerPaused: command.isPaused });
     case "raise-feature-level":
-      if (featureLevelOf(map) >= command.level) return done(map);
-      return changed(map, { featureLevel: command.level });
+      return raiseLevel(map, command.level);
   }
 }
 
@@ -311,6 +307,16 @@ function dropKeyspace(map: ClusterMap, name: string): MapChange {
     droppedKeyspaces: [...map.droppedKeyspaces, dropped.number],
     ...(map.access && { access: withoutGrantsOn(map.access, name) }),
   });
+}
+
+function finishDrop(map: ClusterMap, keyspace: number): MapChange {
+  const droppedKeyspaces = map.droppedKeyspaces.filter((one) => one !== keyspace);
+  const isKnown = droppedKeyspaces.length < map.droppedKeyspaces.length;
+  return isKnown ? changed(map, { droppedKeyspaces }) : done(map);
+}
+
+function raiseLevel(map: ClusterMap, featureLevel: number): MapChange {
+  return featureLevelOf(map) >= featureLevel ? done(map) : changed(map, { featureLevel });
 }
 
 function beginMove(map: ClusterMap, number: number, move: ShardMove): MapChange {

@@ -17,8 +17,10 @@ export function standbyMetrics(
   /** Without a moment, the lag keeps growing from the last one, or from the first scrape. */
   let sinceMs: number | undefined;
   return ({ cluster, standbyMoment }) => {
-    if (cluster?.map.current.standby === undefined || standbyMoment === undefined)
-      return void lag.sample(undefined);
+    if (cluster?.map.current.standby === undefined || standbyMoment === undefined) {
+      lag.sample(undefined);
+      return undefined;
+    }
     return standbyMoment().then((momentMs) => {
       const nowMs = cluster.clusterClock.nowMs();
       sinceMs = momentMs ?? sinceMs ?? nowMs;
