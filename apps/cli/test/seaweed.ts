@@ -20,6 +20,7 @@ export interface Seaweed {
   stop(): Promise<unknown>;
 }
 
+/** For its first 15 s it delays writes, which no setting changes. */
 export async function startSeaweed(directory: string, bucket: string): Promise<Seaweed> {
   const addresses = await freeAddresses(PORTS.length);
   const actions = ["Admin", "Read", "Write", "List"];
@@ -32,7 +33,6 @@ export async function startSeaweed(directory: string, bucket: string): Promise<S
     "-ip=127.0.0.1",
     "-ip.bind=127.0.0.1",
     "-master.telemetry=false",
-    // Otherwise writes wait 15 s for an election.
     "-master.peers=none",
     "-master.volumeSizeLimitMB=256",
     "-volume.max=20",
@@ -46,8 +46,7 @@ export async function startSeaweed(directory: string, bucket: string): Promise<S
     `-dir=${directory}`,
     ...PORTS.map((name, at) => `-${name}=${addresses[at]?.split(":")[1]}`),
   ];
-  // A new master adds its first volume at once, and further ones after 15 s.
-  const env = { PATH: process.env["PATH"], HOME: directory, WEED_MASTER_VOLUME_GROWTH_COPY_1: "1" };
+  const env = { PATH: process.env["PATH"], HOME: directory };
   const child = spawn("weed", ["-logtostderr", "server", ...flags], {
     cwd: directory,
     env,
