@@ -107,7 +107,7 @@ export const CASES: {
   openSession: [{ request: {}, allowed: GRANTED, succeeds: true }],
   closeSession: [{ request: { sessionId: value }, allowed: GRANTED, succeeds: true }],
   openSnapshot: [
-    { request: {}, allowed: GRANTED, succeeds: true },
+    { request: {}, allowed: [...INSIDE, "reader", "read-only"], succeeds: true },
     { request: { keyspace: "app" }, allowed: [...INSIDE, "reader", "read-only"], succeeds: true },
     { request: { forBackup: true }, allowed: ADMINS, succeeds: true },
   ],

@@ -82,7 +82,7 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     { target: "/v1/txn", body: { otherwise: [put] }, allowed: WRITERS },
     { target: "/v1/txn", body: { if: [{ key: "KEY", exists: true }] }, allowed: READERS },
   ],
-  openSnapshot: [{ target: "/v1/snapshots", allowed: ["reader", "writer", "both"] }],
+  openSnapshot: [{ target: "/v1/snapshots", allowed: ["reader", "both"] }],
   renewSnapshot: [{ target: "/v1/snapshots/SNAPSHOT", allowed: ["reader", "writer", "both"] }],
   releaseSnapshot: [{ target: "/v1/snapshots/SNAPSHOT", allowed: ["reader", "writer", "both"] }],
   openSession: [{ target: "/v1/sessions", allowed: ["reader", "writer", "both"] }],

@@ -23,6 +23,8 @@ export class Rights {
   readonly roles: readonly Role[];
   readonly isAdmin: boolean;
   readonly hasGrants: boolean;
+  /** Whether some key of some keyspace may be read. */
+  readonly mayRead: boolean;
   readonly #named = new Map<string, KeyRights>();
   readonly #others: KeyRights;
 
@@ -31,6 +33,7 @@ export class Rights {
     this.roles = roles;
     this.isAdmin = roles.some(isAdminRole);
     this.hasGrants = grants.length > 0;
+    this.mayRead = grants.some(({ permission }) => permission !== "write");
     this.#others = keyRights(grants, ALL_KEYSPACES);
     for (const name of new Set(grants.map(({ keyspace }) => keyspace))) {
       this.#named.set(name, keyRights(grants, name));

@@ -122,10 +122,10 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   openSession: SESSION,
   closeSession: SESSION,
   openSnapshot: users<RequestOf<"openSnapshot">>(
-    "a permission on some keys, read in the keyspace that it names, and for a backup the role admin",
+    "read on some keys, in the keyspace that it names if any, and for a backup the role admin",
     (rights, { forBackup, keyspace }) => {
       if (forBackup) return rights.isAdmin;
-      return keyspace === undefined ? rights.hasGrants : !rights.in(keyspace).read.isEmpty;
+      return keyspace === undefined ? rights.mayRead : !rights.in(keyspace).read.isEmpty;
     },
   ),
   renewSnapshot: SESSION,
