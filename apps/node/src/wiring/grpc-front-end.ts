@@ -268,6 +268,7 @@ export class GrpcFrontEnd {
       peers: parts.calls,
       ports,
       stopping,
+      isMemoryFull: () => this.#open?.keyMemory.isFull === true,
     });
     const changes = new ClusterChanges({ view, clock, random, ...routing }, snapshots);
     changes.serve(parts.calls);

@@ -15,7 +15,7 @@ export function snapshotMetrics(registry: Registry): Sampler<SnapshotLeases> {
   add.by(
     "reason",
     "titan_ended_snapshots_total",
-    "Snapshots that ended on this node: released, expired (not renewed), age or disk.",
+    "Snapshots that ended on this node: released, expired (not renewed), age, disk or memory.",
     ({ ends }) => Object.entries(ends),
   );
   return add;

@@ -24,6 +24,8 @@ interface SnapshotLeasesDeps {
   readonly claim: (shard: ShardCut, limits: RequestScope) => Promise<CutView>;
   /** Never rejects. */
   readonly isDiskLow: () => Promise<boolean>;
+  /** Whether new keys are refused for lack of memory. */
+  readonly isMemoryFull: () => boolean;
 }
 
 interface HeldCut {
@@ -41,6 +43,8 @@ interface Lease {
   readonly pools: readonly string[];
   readonly openedMs: number;
   renewedMs: number;
+  /** False while key memory has been full since it was opened. A full node can still be exported. */
+  hadRoom: boolean;
 }
 
 export const LEASE_MS = 30_000;
@@ -57,13 +61,20 @@ const END_REASONS = {
   expired: `it was not renewed for ${LEASE_MS / 1_000} s`,
   age: "it is older than --max-snapshot-age",
   disk: "it was ended to free disk space (less than twice --min-free-bytes is left)",
+  memory: "it was ended to free memory (--max-key-memory is reached)",
 } as const;
 
 export type EndReason = keyof typeof END_REASONS;
 
 export class SnapshotLeases {
   /** How many snapshots have ended on this node, for metrics. */
-  readonly ends: Record<EndReason, number> = { released: 0, expired: 0, age: 0, disk: 0 };
+  readonly ends: Record<EndReason, number> = {
+    released: 0,
+    expired: 0,
+    age: 0,
+    disk: 0,
+    memory: 0,
+  };
   readonly #deps: SnapshotLeasesDeps;
   /** Oldest first. */
   readonly #leases = new Map<string, Lease>();
@@ -176,7 +187,8 @@ export class SnapshotLeases {
     const pools = allowances.map(([pool]) => pool);
     for (const pool of pools) this.#pools.set(pool, (this.#pools.get(pool) ?? new Pool()).add(cut));
     const nowMs = clock.monotonicMs();
-    const lease = { cut, forBackup, pools, openedMs: nowMs, renewedMs: nowMs };
+    const hadRoom = !this.#deps.isMemoryFull();
+    const lease = { cut, forBackup, pools, openedMs: nowMs, renewedMs: nowMs, hadRoom };
     this.#leases.set(name, lease);
     this.#cuts.set(cut.id, cut);
     cut.leases += 1;
@@ -202,9 +214,14 @@ export class SnapshotLeases {
     const { clock, limits } = this.#deps;
     const nowMs = clock.monotonicMs();
     this.#cancelSweep = clock.schedule(SWEEP_MS, () => this.#sweep());
-    for (const [name, { renewedMs, openedMs, forBackup }] of this.#leases) {
+    const isFull = this.#deps.isMemoryFull();
+    for (const [name, lease] of this.#leases) {
+      const { renewedMs, openedMs, forBackup } = lease;
+      lease.hadRoom ||= !isFull;
       if (nowMs - renewedMs >= LEASE_MS) this.#end(name, "expired");
       else if (!forBackup && nowMs - openedMs >= limits.maxAgeMs) this.#end(name, "age");
+      // The versions that a view keeps count as keys, so they may be why writes are refused.
+      else if (isFull && lease.hadRoom) this.#end(name, "memory");
     }
     if (this.oldestAgeMs >= LEASE_MS && !this.#isCheckingDisk) void this.#freeDisk(nowMs);
   }
