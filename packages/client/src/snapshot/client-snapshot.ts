@@ -8,7 +8,7 @@ import {
   type ValuesOption,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
-import type { GetResponse, KeyValue } from "@titan/proto";
+import type { KeyValue } from "@titan/proto";
 import type { DecodeOptions } from "../errors.js";
 import { BOUNDS, checkKeysOption, type Key, keyToBytes } from "../keys.js";
 import { MessageCodec } from "../messages.js";
@@ -18,7 +18,7 @@ import type { CallOptions, Entry, WithQuorum } from "../requests.js";
 import { type Coding, checkKeyspaceName, VIEW_OPTIONS } from "../view.js";
 import type { Snapshot, SnapshotRangeOptions, SnapshotViewOptions } from "./api.js";
 import type { SnapshotHandle } from "./snapshot-lease.js";
-import { readKeys, readPages } from "./snapshot-reads.js";
+import { readKey, readKeys, readPages } from "./snapshot-reads.js";
 
 const GET_MANY_OPTIONS = { ...CALL_OPTIONS, onError: true } as const;
 const RANGE_OPTIONS: OptionNames<SnapshotRangeOptions> = {
@@ -133,9 +133,8 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
   async #readOne(given: Key, options: CallOptions | undefined, call: string, keysOnly = false) {
     checkOptions(options, CALL_OPTIONS, `snapshot.${call}`);
     const key = keyToBytes(given);
-    const request = { keyspace: this.#coding.keyspace, keys: [key], keysOnly };
-    const [result] = await readKeys(this.#handle, request, options ?? {});
-    return { ...(result as GetResponse), key };
+    const request = { keyspace: this.#coding.keyspace, keysOnly };
+    return { ...(await readKey(this.#handle, request, key, options ?? {})), key };
   }
 
   #range<Row>(

@@ -1,7 +1,7 @@
 /** Reads keys and ranges of a snapshot, in as many calls as they need. */
 
 import type { GetResponse, KeyValue, ScanRequest } from "@titan/proto";
-import { notApplied } from "../errors.js";
+import { isClientError, notApplied } from "../errors.js";
 import { forMany } from "../many.js";
 import type { CallOptions } from "../requests.js";
 import { nothing, wholeMs } from "../retry/call-scope.js";
@@ -11,6 +11,60 @@ const KEYS_PER_CALL = 1_000;
 const KEY_BYTES_PER_CALL = 128 * 1024;
 /** The number of calls of one `getMany` at a time. */
 const LANES = 4;
+/** Large values are fetched one after the other, so a batch stays small. */
+const KEYS_PER_BATCH = 64;
+/** One key can cause these, and must not fail the others. */
+const KEY_ERRORS: ReadonlySet<string> = new Set([
+  "CLIENT_INVALID_ARGUMENT",
+  "CLIENT_PERMISSION_DENIED",
+  "CLIENT_DATA_LOSS",
+]);
+
+interface Batch {
+  readonly keyspace: string;
+  readonly keysOnly: boolean;
+  readonly keys: Uint8Array[];
+  readonly results: Promise<GetResponse[]>;
+}
+
+/** The batch of each snapshot that has not been sent yet. */
+const gathering = new WeakMap<SnapshotHandle, Batch>();
+
+/** Reads one key. Reads of one turn share a call, unless they have a deadline or signal of their own. */
+export async function readKey(
+  handle: SnapshotHandle,
+  request: Pick<Batch, "keyspace" | "keysOnly">,
+  key: Uint8Array,
+  options: CallOptions,
+): Promise<GetResponse> {
+  if (options.timeoutMs === undefined && options.signal === undefined) {
+    const { keys, results } = batchFor(handle, request);
+    const at = keys.push(key) - 1;
+    try {
+      return (await results)[at] as GetResponse;
+    } catch (error) {
+      if (keys.length === 1 || !isClientError(error) || !KEY_ERRORS.has(error.code)) throw error;
+    }
+  }
+  return (await readKeys(handle, { ...request, keys: [key] }, options))[0] as GetResponse;
+}
+
+function batchFor(
+  handle: SnapshotHandle,
+  { keyspace, keysOnly }: Pick<Batch, "keyspace" | "keysOnly">,
+): Batch {
+  const open = gathering.get(handle);
+  const isAlike = open?.keyspace === keyspace && open.keysOnly === keysOnly;
+  if (isAlike && open.keys.length < KEYS_PER_BATCH) return open;
+  const keys: Uint8Array[] = [];
+  const results = Promise.resolve().then(() => {
+    if (gathering.get(handle)?.keys === keys) gathering.delete(handle);
+    return readKeys(handle, { keyspace, keysOnly, keys }, {});
+  });
+  const batch = { keyspace, keysOnly, keys, results };
+  gathering.set(handle, batch);
+  return batch;
+}
 
 /** @returns one result for each key, within one deadline */
 export async function readKeys(
