@@ -9,7 +9,6 @@ import { storeRange } from "../shard/state/buffered-store.js";
 import type { GroupAnswer, GroupCall } from "./group-bodies.js";
 import { enqueue } from "./key-order.js";
 import { ENTRY_OVERHEAD_BYTES } from "./merged-scan.js";
-import type { ClusterView } from "./shard-routes.js";
 
 const DECLINED: GroupAnswer = { type: "declined", isLarge: false };
 const LINEARIZABLE: Freshness = { type: "linearizable" };
@@ -25,11 +24,15 @@ interface SharedBarriers {
   readonly revisions: Promise<number[]>;
 }
 
+interface Replicas {
+  replica(shard: number): { readonly rows?: RowSource | undefined } | undefined;
+}
+
 export class GroupReader {
-  readonly #view: Pick<ClusterView, "replica">;
+  readonly #view: Replicas;
   readonly #gathering = new Set<SharedBarriers>();
 
-  constructor(view: Pick<ClusterView, "replica">) {
+  constructor(view: Replicas) {
     this.#view = view;
   }
 

@@ -69,10 +69,17 @@ export class RowScans implements RowSource {
   }
 }
 
+/** What a scan needs of a replica, or of its view at a cut. */
+interface ScannedState {
+  readonly machine: Pick<ShardMachine, "revision" | "nowMs" | "db">;
+  readonly locks?: Pick<LockedReads, "locksIn">;
+  readonly shardClock: Pick<ShardClock, "nowMs" | "latestMs" | "assertUnexpired">;
+}
+
 export class RowScan implements RowCursor {
   readonly revision: number;
   entry: TimedEntry | undefined = undefined;
-  readonly #clock: ShardClock;
+  readonly #clock: ScannedState["shardClock"];
   readonly #request: RowScanRequest;
   readonly #records: Iterator<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
   readonly #isLocked: ((part: ShardRange) => boolean) | undefined;
@@ -81,12 +88,12 @@ export class RowScan implements RowCursor {
   #expired = 0;
   #firstExpiryMs = Infinity;
 
-  constructor({ machine, locks, shardClock }: RowScansDeps, request: RowScanRequest) {
+  constructor({ machine, locks, shardClock }: ScannedState, request: RowScanRequest) {
     this.revision = machine.revision;
     this.#clock = shardClock;
     this.#request = request;
     this.#logMs = machine.nowMs;
-    this.#isLocked = locks.locksIn(request.range, request.freshness);
+    this.#isLocked = locks?.locksIn(request.range, request.freshness);
     this.#records = machine.db.entriesSync(request.storeRange)[Symbol.iterator]();
   }
 

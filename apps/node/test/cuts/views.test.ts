@@ -52,6 +52,23 @@ test("a committed part is visible before its finish, in both directions and on e
   expect(await cluster.contents(cut, 1)).toEqual({ home: "new" });
 });
 
+test("a key never keeps the revision of its overlay write, and a watch from there sees the finish", async () => {
+  const cluster = await CutWorld.start({ nodes: 1 });
+  const prepared = await cluster.run(0, prepare([put("a", "new")], { home: 1 }));
+  await cluster.run(1, commit(prepared));
+  const view = await cluster.claim(await cluster.take(), 0);
+  const { revision } = entryOf(view, "a")!;
+  const finished = await cluster.run(0, finish(prepared));
+  const leader = cluster.leader(0);
+  expect(revision).toBeLessThan(finished.revision);
+  expect(await cluster.world.settled(leader.changes(revision, 0, LIMITS))).toMatchObject({
+    changes: [{ revision: finished.revision }],
+  });
+  expect(entryOf(await cluster.claim(await cluster.take(), 0), "a")?.revision).toBe(
+    finished.revision,
+  );
+});
+
 test("the overlay has the branch that was committed, and nothing of an aborted part", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const aborted = await cluster.run(0, prepare([put("aborted", "1")], { home: 1 }));

@@ -3,19 +3,21 @@
 import type { Random } from "@titan/platform";
 import { addTo } from "../../model/collections.js";
 import { KvError } from "../../model/kv/kv-error.js";
+import { toRevision } from "../../model/kv/requests.js";
 import { decode, encode } from "../../model/layout.js";
 import { layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import { takeMemory } from "../../model/memory-budget.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { type Timers, waitFor } from "../../model/waiting.js";
+import { decodeGroupAnswer } from "../../routing/group-bodies.js";
 import type { FetchPage, MergedPage } from "../../routing/merged-scan.js";
-import { decodePage, decodeReadEntries } from "../../routing/peer-bodies.js";
+import { decodeReadEntries } from "../../routing/peer-bodies.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import { shardsOfRange } from "../../routing/shard-table.js";
 import type { PageSize, ReadEntry, ShardRange } from "../../shard/shard-replica.js";
 import type { Cuts } from "../cuts/cuts.js";
 import { catchUp, holdersIn, type OnNode, withFailover } from "./failover.js";
-import { fetcherOf, localFetchers, mergePage, readKeys, shareOf } from "./local-reads.js";
+import { fetcherOf, localFetchers, mergePage, readKeys, readPage, shareOf } from "./local-reads.js";
 import {
   HOLD_ANSWER,
   HOLD_CALL,
@@ -170,6 +172,10 @@ export class ClusterSnapshots {
     const layout = await this.#layoutOf(id, limits);
     const shards = shardsOfRange(layout, { prefix: NOTHING, start: range.from, end: range.to });
     return withFailover(this.#deps, shards, limits, async (plan, onNode) => {
+      if (plan.size === 1 && plan.has(view.nodeNumber)) {
+        const call = { id, shards, range, page };
+        return onNode(view.nodeNumber, (left) => readPage(leases, call, { ...limits, ...left }));
+      }
       const fetchersOf = async ([node, held]: readonly [number, readonly number[]]) => {
         const call = { id, shards: held, page: shareOf(page, held.length / shards.length) };
         if (node !== view.nodeNumber) return this.#peerFetcher(node, call, onNode);
@@ -210,10 +216,12 @@ export class ClusterSnapshots {
     return fetcherOf(call.page, async (range, page, memory) => {
       const body = encode(PAGE_CALL, { ...call, range, page });
       const answer = await onNode(node, (left) => peers.call(node, "scanSnapshot", body, left));
-      const fetched = decodePage(answer);
+      const fetched = decodeGroupAnswer(answer);
+      if (fetched.type !== "page") throw new Error("assertion: expected a page of a snapshot");
       const lastBytes = fetched.entries.at(-1)?.value.length ?? 0;
       if (lastBytes > page.maxBytes) takeMemory(memory, lastBytes);
-      return fetched;
+      // Each entry has its own shard's clock.
+      return { ...fetched, nowMs: 0, shardRevision: toRevision(0) };
     });
   }
 

@@ -1,12 +1,14 @@
 /** Reads of the snapshots that this node holds, for itself and for its peers. */
 
-import { toRevision } from "../../model/kv/requests.js";
 import { decode, encode } from "../../model/layout.js";
 import { takeMemory } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import { encodeGroupAnswer } from "../../routing/group-bodies.js";
+import { GroupReader } from "../../routing/group-reader.js";
 import { type FetchPage, type MergedPage, mergeScan } from "../../routing/merged-scan.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
-import { encodePage, encodeReadEntries } from "../../routing/peer-bodies.js";
+import { encodeReadEntries } from "../../routing/peer-bodies.js";
+import { encodeCursor } from "../../routing/scan-range.js";
 import { isViewLost } from "../../shard/cut/cut-types.js";
 import type { CutView } from "../../shard/cut/cut-view.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "../../shard/shard-replica.js";
@@ -42,9 +44,13 @@ export function serveSnapshots(peers: Pick<PeerCalls, "serve">, leases: Snapshot
   peers.serve("readSnapshot", async (_from, body, limits) =>
     encodeReadEntries(readKeys(leases, decode(KEYS_CALL, body), limits)),
   );
-  peers.serve("scanSnapshot", async (_from, body, { timeoutMs, reservation }) =>
-    encodePage(await readPage(leases, decode(PAGE_CALL, body), { timeoutMs, stream: reservation })),
-  );
+  peers.serve("scanSnapshot", async (_from, body, { timeoutMs, reservation: stream }) => {
+    const { entries, cursor } = await readPage(leases, decode(PAGE_CALL, body), {
+      timeoutMs,
+      stream,
+    });
+    return encodeGroupAnswer({ type: "page", revisions: [], isMore: cursor.length > 0, entries });
+  });
 }
 
 /** Reads at least one key, and stops on reaching `maxBytes`. */
@@ -116,12 +122,29 @@ export async function mergePage(
   return first.value as MergedPage;
 }
 
-async function readPage(
+/** One page of shards that this node holds. Large values are reserved as parts of `limits.stream`. */
+export async function readPage(
   leases: SnapshotLeases,
   call: PageCall,
   limits: RequestScope,
-): Promise<ShardPage> {
-  const fetchers = localFetchers(leases, call, limits);
-  const { entries, cursor } = await mergePage(call.range, fetchers, call.page, limits);
-  return { entries, isMore: cursor.length > 0, nowMs: 0, shardRevision: toRevision(0) };
+): Promise<MergedPage> {
+  const { id, shards, range, page } = call;
+  const views = new Map(leases.views(id, shards).map((view) => [view.shard, view]));
+  const group = {
+    ...page,
+    range,
+    shards: shards.map((shard) => ({ shard, generation: 0, atLeast: 0 })),
+    maxValueBytes: shareOf(page, 1 / shards.length).maxBytes,
+    isStale: false,
+    maxStalenessMs: 0,
+    isConfirmed: true,
+  };
+  const reader = new GroupReader({ replica: (shard) => views.get(shard) });
+  const rows = await reader.read(group, limits, limits.stream?.budget);
+  // Large values, long runs of expired keys and errors need a page from each shard.
+  if (rows.type === "declined") {
+    return mergePage(range, localFetchers(leases, call, limits), page, limits);
+  }
+  const last = rows.isMore ? rows.entries.at(-1) : undefined;
+  return { entries: rows.entries, cursor: last ? encodeCursor(last.key, range.reverse) : NOTHING };
 }

@@ -40,7 +40,7 @@ export interface KeysCall {
   readonly keysOnly: boolean;
 }
 
-/** It is answered like the call `scan`, with one page of all its shards. */
+/** It is answered like the call `scanGroup`, with one page of all its shards. */
 export interface PageCall {
   readonly id: Uint8Array;
   readonly shards: readonly number[];

@@ -102,7 +102,7 @@ async function read(
   const keys = request.keys.slice(0, sizes.scanPageKeys);
   for (const key of keys) checkKey(key, sizes);
   const call = { id, keyspace, keys, keysOnly, maxBytes: sizes.scanPageBytes };
-  const nowMs = scopeOf(id).takenAtMs;
+  const timeOf = timeIn(id);
   const reads = await parts.snapshots.read(call, limits);
   // Each node adds a large value of its own, and together they might not fit a response.
   let bytes = 0;
@@ -111,7 +111,7 @@ async function read(
     bytes += entry?.value.length ?? 0;
     return fits;
   });
-  return { results: fitting.map((one) => fromRead(one.entry, { ...one, nowMs })) };
+  return { results: fitting.map((one) => fromRead(one.entry, { ...one, nowMs: timeOf(one) })) };
 }
 
 async function scan(
@@ -127,9 +127,15 @@ async function scan(
   const maxKeys = Math.min(pageSize || scanPageKeys, scanPageKeys);
   const limits = { timeoutMs, trace, stream: memory instanceof Reservation ? memory : undefined };
   const page = await parts.snapshots.scan(id, range, { maxKeys, maxBytes, keysOnly }, limits);
-  const { takenAtMs } = scopeOf(id);
-  const entries = page.entries.map((entry) => fromEntry(entry.key, entry, takenAtMs));
+  const timeOf = timeIn(id);
+  const entries = page.entries.map((entry) => fromEntry(entry.key, entry, timeOf(entry)));
   return { entries, cursor: page.cursor };
+}
+
+/** Times to live count from this. A shard's clock may be ahead, and on a standby it is far behind. */
+function timeIn(id: Uint8Array): (read: { readonly nowMs: number }) => number {
+  const { takenAtMs } = scopeOf(id);
+  return ({ nowMs }) => Math.max(nowMs, takenAtMs);
 }
 
 /** Clients fall back on this code, which is also what older nodes answer. */

@@ -6,7 +6,8 @@ import { checkLimits, type RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import { toShardError } from "../replica-errors.js";
 import { readKeys, readPage } from "../shard-reads.js";
-import type { PageSize, ReadEntry, ShardPage, ShardRange } from "../shard-replica.js";
+import type { PageSize, ReadEntry, RowSource, ShardPage, ShardRange } from "../shard-replica.js";
+import { RowScan } from "../shard-scan.js";
 import type { StoreReader } from "../store/shard-store.js";
 import type { CutStore } from "./cut-store.js";
 import { type ShardCut, viewLost } from "./cut-types.js";
@@ -37,6 +38,17 @@ export class CutView {
   /** The stored records with the overlay, including expired ones. Walks leave out foreign keys. */
   get store(): StoreReader {
     return this.#records.store;
+  }
+
+  /** For merging several views row by row. */
+  get rows(): RowSource {
+    const nowMs = (): number => this.nowMs;
+    const shardClock = { nowMs, latestMs: nowMs, assertUnexpired: () => {} };
+    return {
+      confirm: async () => this.revision,
+      open: (request) => new RowScan({ machine: this.#state(), shardClock }, request),
+      pause: () => sleep(this.#clock, 0),
+    };
   }
 
   /** The store keys that committed transactions had yet to write or delete. */
