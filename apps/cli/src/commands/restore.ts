@@ -23,6 +23,7 @@ interface RestoreFlags extends TransferFlags {
   readonly onlyMissing?: true;
   readonly into?: string;
   readonly replace?: true;
+  readonly force?: true;
   readonly dryRun?: true;
   readonly acceptInDoubt?: true;
 }
@@ -45,6 +46,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--only-missing", "put back the keys that are missing, and keep all others")
     .option("--into <keyspace>", "restore one keyspace under this name, beside the current data")
     .option("--replace", "make the keyspace or prefix as it was: overwrite and delete keys")
+    .option("--force", "replace even from a backup that is empty there, incomplete or too old")
     .option("--dry-run", "check and report what would change, and write nothing")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
@@ -60,8 +62,9 @@ export function registerRestore(program: CliCommand): void {
     if (flags.onlyMissing && flags.replace) {
       throw new UsageError("choose either --only-missing or --replace");
     }
-    if (flags.replace && flags.prefix === "") {
-      throw new UsageError("--prefix is empty: omit it if you mean to replace the whole keyspace");
+    if (flags.force && !flags.replace) throw new UsageError("--force needs --replace");
+    if ((flags.replace || flags.onlyMissing) && flags.prefix === "") {
+      throw new UsageError("--prefix is empty: omit it if you mean all keys");
     }
     return planFollowRestore(command, paths) ?? ((context) => runRestore(context, paths, flags));
   });
@@ -90,7 +93,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
   if (assumption !== undefined) await print.warn(assumption);
   const { restore } = await import("@titan/client/backup");
   const sources = toSources(paths, context);
-  const { ttl, minToken, spaceCheck, into, dryRun, acceptInDoubt } = flags;
+  const { ttl, minToken, spaceCheck, into, force, dryRun, acceptInDoubt } = flags;
   const existing = flags.replace ? "replace" : flags.onlyMissing && "keep";
   const samples: Record<RestoreChange["action"], string[]> = {
     created: [],
@@ -101,7 +104,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
   const options = {
     ...(await transferOptions(flags, context)),
     ...moment,
-    ...({ ttl, minToken, spaceCheck, into, dryRun, existing, acceptInDoubt } as const),
+    ...({ ttl, minToken, spaceCheck, into, force, dryRun, existing, acceptInDoubt } as const),
     onMoment: async (chosen: string) => {
       restoredAt = chosen;
       if (!print.isJson && !dryRun) await print.aside(`restoring the moment ${chosen}`, {});

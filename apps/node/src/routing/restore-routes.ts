@@ -53,6 +53,23 @@ export class RestoreRoutes {
     return (await answersOf(writes)).reduce((sum, { kept }) => sum + kept, 0);
   }
 
+  /**
+   * Checks the step of a write to a quorum keyspace, which passes through no log, with an empty
+   * write to one shard. Any will do, since a run begins and ends with a fence on all of them.
+   * @throws KvError `CLUSTER_STATE` if the step is superseded
+   */
+  async admit(at: RestoreStep, keyspace: number, limits: RequestScope): Promise<void> {
+    checkRestoreStep(at);
+    const body = {
+      type: "restore-write",
+      at,
+      keyspace,
+      onlyAbsent: false,
+      operations: [],
+    } as const;
+    await this.#deps.requests.write(0, body, undefined, limits);
+  }
+
   /** @returns the highest run of any shard */
   async fence(at: RestoreStep, scope: RequestScope): Promise<number> {
     checkRestoreStep(at);

@@ -119,22 +119,67 @@ test("unclear choices are refused, and change nothing", async () => {
     [{ into: "x", keyspaces: undefined }, "--into takes one keyspace"],
     [{ into: "Not Valid" }, "--into takes a name"],
     [{ existing: "keep", agoMs: 1_000 }, "--at needs a continuous backup"],
+    [{ existing: "replace", prefix: "o/4" }, 'would only delete keys of "unclear" (1)'],
+    [{ existing: "keep", force: true }, "force needs"],
   ];
   for (const [options, message] of refusals) await expect(run(options)).rejects.toThrow(message);
-  const { warnings } = await run({ existing: "replace", prefix: "o/4", dryRun: true });
+  const { warnings } = await run({ existing: "replace", prefix: "o/4", force: true, dryRun: true });
   expect(warnings).toEqual([expect.stringContaining("the backup has no keys there")]);
   expect(await contents("unclear")).toEqual(DAMAGED);
+});
+
+test("a replace touches only the prefix that the backup covers, and says so", async () => {
+  const { view, path } = await damaged("narrow");
+  await backup(client, `${path}-u`, { keyspaces: ["narrow"], prefix: "u/" });
+  await view.put("u/1", "newer");
+  const options = { existing: "replace", keyspaces: ["narrow"] } as const;
+  await expect(restore(client, `${path}-u`, { ...options, prefix: "o/" })).rejects.toThrow(
+    "a different prefix",
+  );
+  const { warnings } = await restore(client, `${path}-u`, options);
+  expect(warnings).toEqual([expect.stringContaining('covers only the prefix "u/"')]);
+  expect(await contents("narrow")).toEqual(DAMAGED);
+});
+
+test("a prefix brings back only the dropped keyspaces that had keys under it", async () => {
+  const names = ["gone-with", "gone-without"];
+  for (const name of names) await client.admin.createKeyspace(name);
+  await client.view({ keyspace: "gone-with" }).put("g/1", "v");
+  await backup(client, join(directory, "gone"), { keyspaces: names });
+  for (const name of names) await client.admin.dropKeyspace(name);
+  const options = { existing: "keep", prefix: "g/" } as const;
+  const { warnings } = await restore(client, join(directory, "gone"), options);
+  expect(warnings).toEqual(['keyspace "gone-with" does not exist, so it is created']);
+  const present = (await client.admin.listKeyspaces()).map(({ name }) => name);
+  expect(present.filter((name) => names.includes(name))).toEqual(["gone-with"]);
+});
+
+test("a stalled restore of a quorum keyspace cannot undo the one that took over", async () => {
+  const { view, run, path } = await damaged("fenced", { quorum: {} });
+  await backup(client, `${path}-2`, { keyspaces: ["fenced"] });
+  await view.put("o/5", "new");
+  let hasStalled = false;
+  // The deletes of the stalled run come after its first batch.
+  const onProgress = async ({ phase }: BackupProgress) => {
+    if (phase !== "restore" || hasStalled) return;
+    hasStalled = true;
+    await restore(client, `${path}-2`, { existing: "replace", prefix: "o/" });
+  };
+  await expect(run({ existing: "replace", onProgress })).rejects.toMatchObject({
+    metadata: { restore: "superseded" },
+  });
+  expect(await view.get("o/4")).toBe("new");
 });
 
 test("a replace keeps held locks and deadlines, and watches see it", async () => {
   await client.admin.createKeyspace("held", { defaultTtlMs: 9 * HOUR_MS });
   const view = client.view({ keyspace: "held" });
-  await view.put("session", "v", { ttlMs: HOUR_MS });
+  await view.put("session", "a".repeat(32), { ttlMs: HOUR_MS });
   await view.put("forever", "v");
   await view.persist("forever");
   await backup(client, join(directory, "held"), { keyspaces: ["held"] });
   await view.delete("forever");
-  await view.put("session", "v", { ttlMs: 5 * HOUR_MS });
+  await view.put("session", "b".repeat(32), { ttlMs: 5 * HOUR_MS });
   const lock = await view.lock("lock", { ttlMs: HOUR_MS });
   const watch = view.watch({ key: "forever" });
   expect((await watch.next()).value).toMatchObject({ type: "progress" });

@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import type { KeyValue, RestoredKey } from "@titan/proto";
-import { OWNER_DIGITS } from "../locks/lock.js";
+import { OWNER_DIGITS, OWNER_MARK } from "../locks/lock.js";
 import type { ClusterCalls } from "./cluster-calls.js";
 import { aged } from "./entries.js";
 import { KeyTable, nameOf, parseName } from "./key-table.js";
@@ -47,17 +47,18 @@ interface LiveKey {
   readonly digest: string;
   readonly expiresAtMs: number;
   readonly bytes: number;
-  readonly isLock: boolean;
+  readonly lock?: "certain" | "possible" | undefined;
 }
 
 type Values = RestoredKey["values"];
 
 /** A listing gives times to live, from which deadlines follow only roughly. */
 const EXPIRY_TOLERANCE_MS = 1_000;
-const MAX_LEASE_MS = 86_400_000;
+/** An ordinary key that is mistaken for a lock of an earlier release is wrong for at most this long. */
+const BRIEF_MS = 60_000;
 const LOCK_OWNER = new RegExp(`^[0-9a-f]{${OWNER_DIGITS}}$`);
 const KEYS_AT_ONCE = 2048;
-const UNREAD: LiveKey = { digest: "", expiresAtMs: 0, bytes: 0, isLock: false };
+const UNREAD: LiveKey = { digest: "", expiresAtMs: 0, bytes: 0 };
 
 /** Yields each key of the backup once, and with `replaces` each key that only the cluster has. */
 export async function* differences(comparison: Comparison): AsyncGenerator<Differences> {
@@ -84,7 +85,7 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
           continue;
         }
         const [live, wanted] = [table.get(name), toRestoredKey(entry, nowMs)];
-        const action = actionOn(live, wanted.values, comparison);
+        const action = actionOn(live, wanted.values, comparison, nowMs);
         keys.push({ action, wanted, entry, liveBytes: live?.bytes ?? 0 });
         table.delete(name);
       }
@@ -94,11 +95,17 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
   }
 }
 
-function actionOn(live: LiveKey | undefined, values: Values, { replaces }: Comparison) {
+function actionOn(
+  live: LiveKey | undefined,
+  values: Values,
+  { replaces }: Comparison,
+  nowMs: number,
+) {
   if (live === undefined) return "created";
   if (!replaces) return "kept";
-  if (live.isLock) return "locks";
   const { digest, expiresAtMs } = summarize(values);
+  const isBrief = expiresAtMs > 0 && expiresAtMs <= nowMs + BRIEF_MS;
+  if (live.lock === "certain" || (live.lock === "possible" && isBrief)) return "locks";
   const isOnTime = Math.abs(expiresAtMs - live.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
   return digest === live.digest && isOnTime ? "unchanged" : "overwritten";
 }
@@ -108,14 +115,14 @@ function* surplus(
   names: ReadonlyMap<number, string>,
 ): Generator<Differences> {
   let page = { keyspace: "", keys: [] as Difference[] };
-  for (const [name, { isLock, bytes }] of table.entries()) {
+  for (const [name, { lock, bytes }] of table.entries()) {
     const { keyspaceId, key } = parseName(name);
     const keyspace = names.get(keyspaceId) ?? "";
     if (keyspace !== page.keyspace || page.keys.length >= KEYS_AT_ONCE) {
       if (page.keys.length > 0) yield page;
       page = { keyspace, keys: [] };
     }
-    const action = isLock ? "locks" : "deleted";
+    const action = lock === undefined ? "deleted" : "locks";
     page.keys.push({ action, wanted: { key, values: [] }, liveBytes: bytes });
   }
   if (page.keys.length > 0) yield page;
@@ -137,7 +144,7 @@ async function* liveKeys(
     else if (saved.quorum === undefined) {
       for await (const { key, value, ttlMs } of view.entries(range)) {
         const values = [{ value, writtenAtMs: 0, expiresAtMs: deadline(ttlMs) }];
-        yield [key, summarize(values, key.length, isLock(value, ttlMs))];
+        yield [key, summarize(values, key.length, lockIn(value, ttlMs))];
       }
     } else {
       for await (const { key, siblings } of view
@@ -150,13 +157,16 @@ async function* liveKeys(
   }
 }
 
-/** Servers do not know locks, so one is recognized by the form of its value and its lease. */
-function isLock(value: Uint8Array, ttlMs: number | undefined): boolean {
-  if (ttlMs === undefined || ttlMs > MAX_LEASE_MS) return false;
-  return LOCK_OWNER.test(String.fromCharCode(...value.subarray(0, OWNER_DIGITS)));
+/** Servers do not know locks. Those of earlier releases have no mark, so they look like tokens. */
+function lockIn(value: Uint8Array, ttlMs: number | undefined): LiveKey["lock"] {
+  if (ttlMs === undefined) return undefined;
+  const owner = String.fromCharCode(...value.subarray(0, OWNER_DIGITS));
+  if (!LOCK_OWNER.test(owner)) return undefined;
+  if (owner.endsWith(OWNER_MARK)) return "certain";
+  return ttlMs <= BRIEF_MS ? "possible" : undefined;
 }
 
-function summarize(values: Values, keyBytes = 0, isLocked = false): LiveKey {
+function summarize(values: Values, keyBytes = 0, lock?: LiveKey["lock"]): LiveKey {
   const hash = createHash("sha256");
   let [bytes, expiresAtMs] = [keyBytes, 0];
   for (const one of values) {
@@ -164,5 +174,5 @@ function summarize(values: Values, keyBytes = 0, isLocked = false): LiveKey {
     bytes += one.value.length;
     expiresAtMs = Math.max(expiresAtMs, one.expiresAtMs);
   }
-  return { digest: hash.digest().toString("latin1", 0, 16), expiresAtMs, bytes, isLock: isLocked };
+  return { digest: hash.digest().toString("latin1", 0, 16), expiresAtMs, bytes, lock };
 }

@@ -13,13 +13,19 @@ import {
   type LiveTarget,
 } from "./live-comparison.js";
 import { checksumOf } from "./manifest.js";
-import { PROGRESS_KEYSPACE, type RestoreOptions, type RestoreResult } from "./options.js";
+import {
+  PROGRESS_KEYSPACE,
+  type RestoreOptions,
+  type RestoreResult,
+  toSelection,
+} from "./options.js";
 import { checkLimits, type PlannedWrites } from "./restore-limits.js";
 import { protectionWarnings } from "./restore-protection.js";
 import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
 import {
   type Chosen,
   choose,
+  incompleteWarnings,
   isCopied,
   type RestoreSource,
   sourceWarnings,
@@ -37,7 +43,10 @@ type Action = Differences["keys"][number]["action"];
 type Counts = Record<Action, number>;
 
 /** By how much the puts and the deletes change a keyspace's usage. */
-type Growth = Record<"puts" | "deletes", { keys: number; bytes: number }>;
+interface Growth extends Record<"puts" | "deletes", { keys: number; bytes: number }> {
+  /** Whether the backup has a key for it that has not expired. */
+  isBackedUp: boolean;
+}
 
 interface Job extends Comparison {
   readonly options: RestoreOptions;
@@ -55,6 +64,10 @@ export async function restoreLive(
   checkChoice(source, chosen, options);
   const probe = { keyspace: "", entries: [], withCapacity: true };
   const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);
+  // A later restore of the same keys takes over from this one.
+  const names = chosen.keyspaces.map(({ name }) => options.into ?? name);
+  const id = checksumOf([names, chosen.prefix.toString("hex")]).slice(0, 32);
+  await SteppedWriter.check(calls, id);
   const status = await calls.read("getStatus", {});
   const { quotas } = await calls.read("listQuotas", {});
   const support = { status, supportsQuorum: maxSiblingBytes > 0 };
@@ -66,8 +79,10 @@ export async function restoreLive(
   const { spaceCheck, minToken } = options;
   const limits = { status, quotas: [], maxSiblingBytes, nodes: capacity?.nodes, spaceCheck };
   warnings.push(...(await checkLimits(plan(job, planned, growths), 0, limits)));
+  if (!options.force) checkDeletes(growths, planned);
   const deletesFirst = checkQuotas(growths, quotas);
-  warnings.push(...planWarnings(job, planned, quotas));
+  const needed = { ...job, targets: targets.filter((one) => isNeeded(job, one, growths)) };
+  warnings.push(...originWarnings(needed, status), ...planWarnings(needed, planned, quotas));
   for (const warning of warnings) await options.onWarning?.(warning);
   const resultOf = ({ expired, ...changes }: Counts): RestoreResult => ({
     ...source.moment,
@@ -80,9 +95,7 @@ export async function restoreLive(
     warnings,
   });
   if (options.dryRun) return { ...resultOf(planned), dryRun: true };
-  // A later restore of the same keys takes over from this one.
-  const id = checksumOf([targets.map(({ name }) => name), chosen.prefix.toString("hex")]);
-  const writer = await SteppedWriter.open(calls, id.slice(0, 32));
+  const writer = await SteppedWriter.open(calls, id);
   try {
     // Within one cluster, revisions are past those of its backups already.
     if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined) {
@@ -95,13 +108,14 @@ export async function restoreLive(
       if (fencing !== undefined) await options.onWarning?.(fencing);
       if (fencing !== undefined) warnings.push(fencing);
     }
-    return resultOf(await write(job, writer, planned, deletesFirst));
+    return resultOf(await write(needed, writer, planned, deletesFirst));
   } catch (error) {
     throw partlyRestored(error);
   }
 }
 
-function checkChoice({ manifest }: RestoreSource, chosen: Chosen, options: RestoreOptions): void {
+function checkChoice(source: RestoreSource, chosen: Chosen, options: RestoreOptions): void {
+  const { manifest, outdated = [] } = source;
   const { into, existing, keyspaces } = options;
   const names = chosen.keyspaces.map(({ name }) => name);
   const which = `choose with --keyspace from ${names.join(", ")}`;
@@ -126,6 +140,46 @@ function checkChoice({ manifest }: RestoreSource, chosen: Chosen, options: Resto
     throw mismatch(
       "the backup lacks whole shards, whose keys --replace would delete: use --only-missing or --into",
     );
+  }
+  const [problem] = [...incompleteWarnings(source, chosen), ...outdated];
+  if (problem === undefined || options.force) return;
+  throw mismatch(
+    `${problem}. --replace would also undo the writes that the backup lacks: use --only-missing or --into, or accept that with --force`,
+  );
+}
+
+/** A replace that only deletes is more likely a wrong prefix, time or backup than intended. */
+function checkDeletes(growths: ReadonlyMap<string, Growth>, { expired }: Counts): void {
+  for (const [keyspace, { isBackedUp, deletes }] of growths) {
+    if (isBackedUp || deletes.keys === 0) continue;
+    const hint = expired > 0 ? ", restore expired keys with --ttl remaining" : "";
+    throw mismatch(
+      `the backup has no ${expired > 0 ? "unexpired " : ""}keys there, so --replace would only delete keys of "${keyspace}" (${-deletes.keys}): check the keyspace, the prefix and the time${hint}, or delete them with --force`,
+    );
+  }
+}
+
+/** A prefix alone does not bring back a dropped keyspace that had no keys under it. */
+function isNeeded(job: Job, { name, exists }: LiveTarget, growths: ReadonlyMap<string, Growth>) {
+  if (exists || job.prefix.length === 0 || isNamed(job)) return true;
+  return growths.get(name)?.isBackedUp === true;
+}
+
+function isNamed({ options: { keyspaces, into } }: Job): boolean {
+  return keyspaces !== undefined || into !== undefined;
+}
+
+/** Where the backup may not be what the caller takes it for. */
+function* originWarnings(job: Job, { cluster }: GetStatusResponse): Generator<string> {
+  const { source, prefix, targets, options } = job;
+  if (options.existing !== undefined && source.manifest.clusterId !== cluster?.clusterId) {
+    yield "the backup is of another cluster";
+  }
+  if (prefix.toString("hex") !== toSelection(options).prefix) {
+    yield `the backup covers only the prefix ${JSON.stringify(prefix.toString())}, so other keys stay as they are`;
+  }
+  for (const { name, exists } of targets) {
+    if (!exists && !isNamed(job)) yield `keyspace "${name}" does not exist, so it is created`;
   }
 }
 
@@ -180,10 +234,11 @@ async function* plan(
   const progress = { keys: 0, bytes: 0 };
   for await (const { keyspace, keys } of differences(job)) {
     const none = { puts: { keys: 0, bytes: 0 }, deletes: { keys: 0, bytes: 0 } };
-    const growth = growths.get(keyspace) ?? none;
+    const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
     growths.set(keyspace, growth);
     for (const { action, wanted, liveBytes } of keys) {
       counts[action] += 1;
+      growth.isBackedUp ||= wanted.values.length > 0;
       progress.keys += 1;
       progress.bytes += bytesOf(wanted);
       if (action === "deleted") {
@@ -236,7 +291,7 @@ function* planWarnings(job: Job, planned: Counts, quotas: readonly KeyspaceQuota
     yield "the backup has no keys there: check the keyspace, the prefix and the time";
   }
   if (locks > 0) {
-    yield `keys that look like held locks stay as they are (${locks}): to replace one, delete it and restore again`;
+    yield `held locks stay as they are (${locks})`;
   }
   for (const target of job.targets) {
     const isLimited = quotas.some(({ keyspace }) => keyspace === target.name);

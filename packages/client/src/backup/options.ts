@@ -95,6 +95,11 @@ export interface RestoreOptions extends TransferOptions {
    * `"replace"` also overwrites and deletes keys. @default none: the target must be empty
    */
   readonly existing?: "keep" | "replace" | undefined;
+  /**
+   * With `"replace"`, goes on although the backup has no keys there, is incomplete, or is older than
+   * the moment that was asked for. @default false
+   */
+  readonly force?: boolean | undefined;
   /** Restores one keyspace under this name, into a cluster that may be in use. @default its own */
   readonly into?: string | undefined;
   /** Makes all checks and counts the changes, but writes nothing. @default false */
@@ -118,7 +123,7 @@ export interface RestoreChanges {
   readonly unchanged: number;
   /** With `"keep"`, those of the backup that the cluster already had, with any value. */
   readonly kept: number;
-  /** With `"replace"`, those that were left alone because they look like held locks. */
+  /** With `"replace"`, those that were left alone because they are held locks. */
   readonly locks: number;
 }
 

@@ -11,7 +11,7 @@ import { aged } from "./entries.js";
 import type { Feed } from "./feed/feed.js";
 import type { DeltaPage, FeedPlan } from "./feed/types.js";
 import { KeyTable, nameOf } from "./key-table.js";
-import type { BackupKeyspace } from "./manifest.js";
+import type { BackupKeyspace, BackupManifest } from "./manifest.js";
 import type { RestoreOptions } from "./options.js";
 import {
   type Chosen,
@@ -45,12 +45,18 @@ export async function momentSource(
   const chain = await feed.verify(plan);
   const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
   const parts = { base: () => chain.pages(), deltas: () => deltaPages(feed, plan) };
+  // Writes to quorum keyspaces cause no cuts, so the cut's time would understate a copy's age.
+  const askedMs = atMs ?? plan.throughMs;
+  const lags = lagWarnings(plan, askedMs);
+  const copies = quorum.map((one) => quorumWarning(one, manifest, askedMs));
+  const isCopyOld = askedMs - Date.parse(manifest.startedAt) > MAX_LAG_MS;
   return {
     manifest,
     keyspaces: catalog.keyspaces,
     settings: catalog.settings,
     revision: Math.max(0, ...cut.revisions),
-    warnings: [...lagWarnings(plan, atMs ?? 0), ...quorum.map((one) => quorumWarning(one, plan))],
+    warnings: [...lags, ...copies],
+    outdated: [...lags, ...(isCopyOld ? copies : [])],
     moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: manifest.startedAt }) },
     cut: cut.sequence,
     pages: () => fold(parts, chosen, cut.timeMs),
@@ -78,13 +84,13 @@ function lagWarnings({ throughMs }: FeedPlan, atMs: number): string[] {
   ];
 }
 
-function quorumWarning(keyspace: BackupKeyspace, { cut, base }: FeedPlan): string {
-  const [{ name }, { startedAt }] = [keyspace, base.manifest];
-  if (!isCopied(keyspace, base.manifest)) {
+function quorumWarning(keyspace: BackupKeyspace, manifest: BackupManifest, atMs: number): string {
+  const [{ name }, { startedAt }] = [keyspace, manifest];
+  if (!isCopied(keyspace, manifest)) {
     return `quorum keyspace "${name}" had not been copied by that moment, so it has no keys in the backup`;
   }
-  const seconds = Math.max(0, Math.ceil((cut.timeMs - Date.parse(startedAt)) / 1000));
-  return `quorum keyspace "${name}" comes from the copy of ${startedAt}, ${seconds} s before the restored moment`;
+  const seconds = Math.max(0, Math.ceil((atMs - Date.parse(startedAt)) / 1000));
+  return `quorum keyspace "${name}" comes from the copy of ${startedAt}, ${seconds} s before the requested time`;
 }
 
 async function* deltaPages(feed: Feed, { base, cut }: FeedPlan): AsyncGenerator<DeltaPage> {

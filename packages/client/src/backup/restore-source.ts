@@ -30,6 +30,8 @@ export interface RestoreSource {
   /** The highest revision of the restored state. */
   readonly revision: number;
   readonly warnings: readonly string[];
+  /** The warnings that say that keys are older than the moment that was asked for. */
+  readonly outdated?: readonly string[];
   /** Set for a continuous backup. */
   readonly moment?: Pick<RestoreResult, "restoredAt" | "quorumCopiedAt">;
   /** The number of that moment's cut. */
@@ -87,7 +89,11 @@ export function hasPrefix(key: Uint8Array, prefix: Buffer): boolean {
 }
 
 /** What may be missing from the chosen part of the backup. */
-export function sourceWarnings(source: RestoreSource, { keyspaces }: Chosen): string[] {
-  const incomplete = keyspaces.filter(({ name }) => source.manifest.incomplete?.includes(name));
-  return [...incomplete.map(({ name }) => incompleteWarning(name)), ...source.warnings];
+export function sourceWarnings(source: RestoreSource, chosen: Chosen): string[] {
+  return [...incompleteWarnings(source, chosen), ...source.warnings];
+}
+
+export function incompleteWarnings({ manifest }: RestoreSource, { keyspaces }: Chosen): string[] {
+  const incomplete = keyspaces.filter(({ name }) => manifest.incomplete?.includes(name));
+  return incomplete.map(({ name }) => incompleteWarning(name));
 }

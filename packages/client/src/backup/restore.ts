@@ -32,6 +32,7 @@ const OPTIONS = {
   agoMs: true,
   onMoment: true,
   existing: true,
+  force: true,
   into: true,
   dryRun: true,
   onChange: true,
@@ -96,7 +97,7 @@ function checkRestoreOptions(options: RestoreOptions): void {
   if (![undefined, "keep", "replace"].includes(options.existing)) {
     throw new TypeError('existing must be "keep" or "replace"');
   }
-  for (const name of ["spaceCheck", "dryRun", "acceptInDoubt"] as const) {
+  for (const name of ["spaceCheck", "dryRun", "acceptInDoubt", "force"] as const) {
     if ([undefined, true, false].includes(options[name])) continue;
     throw new TypeError(`${name} must be true or false`);
   }
@@ -111,6 +112,9 @@ function checkRestoreOptions(options: RestoreOptions): void {
   }
   if (at !== undefined && agoMs !== undefined) throw new TypeError("pass at or agoMs, not both");
   if (into !== undefined && typeof into !== "string") throw new TypeError("into must be a string");
+  if (options.force && options.existing !== "replace") {
+    throw new TypeError('force needs existing: "replace"');
+  }
   if (isLive(options) && options.access === true) {
     throw new TypeError("a restore with existing or into does not restore users: omit access");
   }

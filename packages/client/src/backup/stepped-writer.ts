@@ -32,6 +32,11 @@ export class SteppedWriter {
     this.#at = at;
   }
 
+  /** Fails where {@link open} would, and takes over from nobody. */
+  static async check(calls: ClusterCalls, restoreId: string): Promise<void> {
+    await fence(calls, { restoreId, run: 0, step: 0 });
+  }
+
   /**
    * Takes over from all earlier writers with this ID, whose writes fail from then on.
    * @throws BackupError `BACKUP_MISMATCH` for an older release; ClientError

@@ -68,8 +68,10 @@ export interface LockRequest {
   readonly label?: string;
 }
 
-/** A lock's value begins with this many random hex digits, which identify its holder. */
+/** A lock's value begins with this many hex digits, which identify its holder. */
 export const OWNER_DIGITS = 32;
+/** The last of those digits, by which a restore tells a lock from a token. The others are random. */
+export const OWNER_MARK = "10c4ed01";
 
 /** These errors of a call only mean that the wait for the lock has ended. */
 const ENDINGS: ReadonlySet<string> = new Set(["CLIENT_TIMEOUT", "CLIENT_ABORTED"]);
@@ -295,7 +297,8 @@ export class HeldLock implements Lock, Holding {
 }
 
 function newClaim(request: LockRequest, random: Random): Claim {
-  return { ...request, owner: randomHex(random, OWNER_DIGITS) + (request.label ?? "") };
+  const id = randomHex(random, OWNER_DIGITS).slice(0, -OWNER_MARK.length) + OWNER_MARK;
+  return { ...request, owner: id + (request.label ?? "") };
 }
 
 function waitError(scope: CallScope, cause?: unknown): unknown {

@@ -7,7 +7,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import type { RestoreStep } from "../../shard/state/restore-steps.js";
 import type { Cluster } from "../admin/cluster.js";
-import { admitStep } from "../admin/standby-term.js";
+import { admitStep, STANDBY_RESTORE } from "../admin/standby-term.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { restoreSiblings } from "./quorum-entries.js";
 
@@ -44,6 +44,8 @@ async function writeStep(parts: Parts, request: WriteStepRequest, scope: Request
   await admitStep(parts, at, keyspace.quorum !== undefined, scope);
   if (keyspace.quorum !== undefined) {
     const limits = await router.restores.requireLevel(scope);
+    // The term of a standby has been checked against the current map.
+    if (at.restoreId !== STANDBY_RESTORE) await router.restores.admit(at, keyspace.number, limits);
     const entries = keys.map((one) => toSiblings(one, clusterClock.nowMs()));
     return restoreSiblings(parts, keyspace, entries, limits, onlyAbsent);
   }

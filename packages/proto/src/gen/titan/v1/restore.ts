@@ -74,7 +74,7 @@ export interface RestoreServiceImplementation<CallContextExt = {}> {
   /**
    * Writes and deletes keys like a non-atomic batch, without the keyspace's default time to live.
    * Fails with CLUSTER_STATE and the metadata `restore: superseded` if a shard has seen a higher step.
-   * Quorum keyspaces have no order, so their writes ignore the step.
+   * In a quorum keyspace, the step is checked when the call arrives, and not again with each key.
    */
   writeStep(request: WriteStepRequest, context: CallContext & CallContextExt): Promise<DeepPartial<WriteStepResponse>>;
   /** Raises the step on every shard. A shard that has seen a higher one keeps it. */
@@ -88,7 +88,7 @@ export interface RestoreServiceClient<CallOptionsExt = {}> {
   /**
    * Writes and deletes keys like a non-atomic batch, without the keyspace's default time to live.
    * Fails with CLUSTER_STATE and the metadata `restore: superseded` if a shard has seen a higher step.
-   * Quorum keyspaces have no order, so their writes ignore the step.
+   * In a quorum keyspace, the step is checked when the call arrives, and not again with each key.
    */
   writeStep(request: DeepPartial<WriteStepRequest>, options?: CallOptions & CallOptionsExt): Promise<WriteStepResponse>;
   /** Raises the step on every shard. A shard that has seen a higher one keeps it. */

@@ -1,0 +1,85 @@
+import type { KeyValue } from "@titan/proto";
+import { expect, test } from "vitest";
+import type { TitanClient } from "../api.js";
+import { createTestServer } from "../testing/index.js";
+import { ClusterCalls } from "./cluster-calls.js";
+import { differences } from "./live-comparison.js";
+import type { RestoreSource } from "./restore-source.js";
+
+const HOUR_MS = 3_600_000;
+const TOKEN = "0123456789abcdef".repeat(2);
+
+const entry = (key: string, value: string, ttlMs?: number): KeyValue => ({
+  key: Buffer.from(key),
+  value: Buffer.from(value),
+  revision: 1,
+  ttlMs,
+});
+
+/** @returns what a replace would do to each key, sorted, and how often it read the backup */
+async function compare(client: TitanClient, entries: KeyValue[], maxTableBytes = 1e6) {
+  const calls = new ClusterCalls(client, {});
+  let passes = 0;
+  async function* pages() {
+    passes += 1;
+    yield { keyspaceId: 1, asOfMs: calls.wallMs(), entries };
+  }
+  const actions: string[] = [];
+  for await (const { keys } of differences({
+    calls,
+    source: { pages } as unknown as RestoreSource,
+    targets: [
+      { saved: { id: 1, name: "default", defaultTtlMs: 0 }, name: "default", exists: true },
+    ],
+    prefix: Buffer.alloc(0),
+    replaces: true,
+    ttl: "deadline",
+    maxTableBytes,
+  })) {
+    actions.push(
+      ...keys.map(({ action, wanted }) => `${Buffer.from(wanted.key).toString()} ${action}`),
+    );
+  }
+  return { actions: actions.sort(), passes };
+}
+
+test("keys that do not fit into one table are each compared once", async () => {
+  await using server = createTestServer();
+  const client = server.client();
+  const actions = ["created", "overwritten", "unchanged", "deleted"];
+  const keys = Array.from({ length: 120 }, (_, at) => ({ key: `k${at}`, action: actions[at % 4] }));
+  const live = keys.filter(({ action }) => action !== "created");
+  await client.putMany(live.map(({ key, action }) => ({ key, value: `${action}` })));
+  const saved = keys.filter(({ action }) => action !== "deleted");
+  const found = await compare(
+    client,
+    saved.map(({ key }) => entry(key, "unchanged")),
+    3_000,
+  );
+  expect(found.passes).toBeGreaterThan(4);
+  expect(found.actions).toEqual(keys.map(({ key, action }) => `${key} ${action}`).sort());
+});
+
+test("held locks stay, and tokens that look like them do not", async () => {
+  await using server = createTestServer();
+  const client = server.client();
+  for (const key of ["lock/new", "lock/saved"]) await client.lock(key, { ttlMs: HOUR_MS });
+  for (const key of ["token/new", "token/saved"]) await client.put(key, TOKEN, { ttlMs: HOUR_MS });
+  // As an earlier release writes a lock.
+  for (const key of ["earlier/new", "earlier/saved", "token/shortened"]) {
+    await client.put(key, TOKEN, { ttlMs: 59_000 });
+  }
+  const { actions } = await compare(client, [
+    entry("earlier/saved", TOKEN, 50_000),
+    ...["lock/saved", "token/saved", "token/shortened"].map((key) => entry(key, "old", HOUR_MS)),
+  ]);
+  expect(actions).toEqual([
+    "earlier/new locks",
+    "earlier/saved locks",
+    "lock/new locks",
+    "lock/saved locks",
+    "token/new deleted",
+    "token/saved overwritten",
+    "token/shortened overwritten",
+  ]);
+});
