@@ -224,6 +224,25 @@ test("a dropped keyspace comes back with its settings", async () => {
   );
 });
 
+test("a resumed restore starts over if its keyspace was dropped meanwhile", async () => {
+  await client.admin.createKeyspace("redone");
+  const value = "v".repeat(300_000);
+  for (let at = 0; at < 17; at += 1) await client.view({ keyspace: "redone" }).put(`${at}`, value);
+  const path = join(directory, "redone");
+  await backup(client, path, { keyspaces: ["redone"] });
+  // Each key is a batch, and the progress is saved after 16 of them.
+  const stopAt = (count: number) => (progress: BackupProgress) => {
+    if (progress.phase === "restore" && progress.keys >= count) throw new Error("interrupted");
+  };
+  for (const count of [16, 1]) {
+    await client.admin.dropKeyspace("redone");
+    const run = restore(client, path, { resume: true, onProgress: stopAt(count) });
+    await expect(run).rejects.toThrow("interrupted");
+  }
+  await restore(client, path, { resume: true });
+  expect(Object.keys(await contents("redone"))).toHaveLength(17);
+});
+
 test("a later restore takes over from a stalled one, also on shards that split meanwhile", async () => {
   const keys = Array.from({ length: 40 }, (_, at) => `s/${at}`);
   for (const value of ["1", "2"]) {

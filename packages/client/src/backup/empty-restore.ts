@@ -156,8 +156,10 @@ async function run(job: Job, prepared: Prepared): Promise<RestoreResult> {
     warnings.push(fencing);
     await options.onWarning?.(fencing);
   }
-  await target.createKeyspaces();
   const progress = { ...(resumed ?? NO_PROGRESS) };
+  // Once a dropped keyspace exists again, nothing else shows that the checkpoint is void.
+  if (resumed === NO_PROGRESS) await save(job, progress);
+  await target.createKeyspaces();
   // The moment is recorded before the first key, so that a resumed run cannot choose another.
   if (source.moment !== undefined) await save(job, progress);
   await writeEntries(job, progress);

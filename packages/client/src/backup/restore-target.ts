@@ -114,7 +114,11 @@ export class RestoreTarget {
         `the restore needs ${size} keyspaces${progress}, and the maximum is ${MAX_KEYSPACES}: choose fewer with --keyspace`,
       );
     }
-    return isResumed ? loadCheckpoint(this.#calls, this.#name) : undefined;
+    if (!isResumed) return undefined;
+    // A keyspace that was dropped since has lost the keys that the checkpoint counts.
+    const present = new Set(keyspaces.map(({ name }) => name));
+    const isIntact = this.#plan.keyspaces.every(({ name }) => present.has(name));
+    return isIntact ? loadCheckpoint(this.#calls, this.#name) : NO_PROGRESS;
   }
 
   async createKeyspaces(): Promise<void> {
