@@ -67,6 +67,10 @@ test("an older cluster and a quorum keyspace are exported with a warning", async
   expect(quorum.stderr).toContain("because a quorum keyspace has none");
 });
 
+test("-o refuses a URL", async () => {
+  expect((await titan(["export", "-o", "s3://bucket/name"])).stderr).toContain("-o takes a path");
+});
+
 test("--snapshot is refused with a stale read", async () => {
   expect((await titan(["export", "--snapshot", "--consistency", "stale"])).code).toBe(2);
 });

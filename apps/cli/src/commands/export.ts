@@ -9,6 +9,7 @@ import { ProgressMeter } from "../output/progress.js";
 import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { type ReadLevels, readAtLevel, toLevels, withReadLevels } from "../parse/consistency.js";
+import { isUrl } from "./backup-locations.js";
 import { type Entries, type ExportRange, exportSnapshot } from "./export-snapshot.js";
 import { quorumKeyspace } from "./siblings.js";
 
@@ -53,6 +54,11 @@ async function run(
     throw new UsageError("--snapshot cannot be used with --r, or with --consistency stale or one");
   }
   const path = flags.output === "-" ? undefined : flags.output;
+  if (isUrl(path ?? "")) {
+    throw new UsageError(
+      "-o takes a path; for object storage: titan export | aws s3 cp - s3://bucket/name",
+    );
+  }
   if (/\.(gz|[ct]sv)$/i.test(path ?? "")) {
     await print.warn("an export is uncompressed JSON lines, whatever the name of the file");
   }
