@@ -36,9 +36,10 @@ export class Sites implements AsyncDisposable {
   }
 
   static async start(standby: TestClusterOptions = {}): Promise<Sites> {
+    const waitTimeoutMs = 120_000;
     const clusters = await Promise.all([
-      TestCluster.start({ nodes: 1, shards: 2 }),
-      TestCluster.start({ nodes: 1, shards: 3, standby: true, ...standby }),
+      TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs }),
+      TestCluster.start({ nodes: 1, shards: 3, standby: true, waitTimeoutMs, ...standby }),
     ]);
     return new Sites(...clusters);
   }

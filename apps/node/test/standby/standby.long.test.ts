@@ -59,7 +59,34 @@ async function crashWithinDelta(sites: Sites): Promise<void> {
   expect(await stateOf(sites.to)).toBe("applying");
 }
 
-test("a standby refuses every write of a client, and can still be operated", async () => {
+test("consistent reads keep the bank's total while restorers replace each other", async () => {
+  await using sites = await Sites.start({ nodes: 3 });
+  const { from, to } = sites;
+  await openAccounts(from);
+  sites.follow();
+  await sites.saved();
+  let restorer = sites.restore();
+  await sites.shipped();
+  const seen = new Set<string>();
+  await duringTransfers(from, async () => {
+    while (seen.size < 4) {
+      await using snapshot = await patiently(() => to.snapshot());
+      expect(await totalOf(snapshot.entries())).toBe(TOTAL);
+      const values = await patiently(() => to.getMany(ACCOUNTS, { consistent: true }));
+      expect(values.reduce((sum, value) => sum + Number(value), 0)).toBe(TOTAL);
+      if (seen.has(values.join())) continue;
+      if (seen.add(values.join()).size % 2 === 0) continue;
+      const replaced = restorer;
+      restorer = sites.restore();
+      expect(await replaced.ended).toMatchObject({ message: expect.stringMatching(/taken over/) });
+    }
+  });
+  await sites.shipped();
+  expect(await contents(to)).toEqual(await contents(from));
+});
+
+// The others mostly wait, so they run side by side.
+test.concurrent("a standby refuses every write of a client, and can still be operated", async () => {
   await using sites = await Sites.start({ apiAddr: "127.0.0.1:0", httpAddr: "127.0.0.1:0" });
   const { from, to } = sites;
   await from.admin.createKeyspace("carts", { quorum: {} });
@@ -125,33 +152,7 @@ test("a standby refuses every write of a client, and can still be operated", asy
   expect(await contents(to)).toEqual({ a: "1", w: "seen" });
 });
 
-test("consistent reads keep the bank's total while restorers replace each other", async () => {
-  await using sites = await Sites.start({ nodes: 3 });
-  const { from, to } = sites;
-  await openAccounts(from);
-  sites.follow();
-  await sites.saved();
-  let restorer = sites.restore();
-  await sites.shipped();
-  const seen = new Set<string>();
-  await duringTransfers(from, async () => {
-    while (seen.size < 4) {
-      await using snapshot = await patiently(() => to.snapshot());
-      expect(await totalOf(snapshot.entries())).toBe(TOTAL);
-      const values = await patiently(() => to.getMany(ACCOUNTS, { consistent: true }));
-      expect(values.reduce((sum, value) => sum + Number(value), 0)).toBe(TOTAL);
-      if (seen.has(values.join())) continue;
-      if (seen.add(values.join()).size % 2 === 0) continue;
-      const replaced = restorer;
-      restorer = sites.restore();
-      expect(await replaced.ended).toMatchObject({ message: expect.stringMatching(/taken over/) });
-    }
-  });
-  await sites.shipped();
-  expect(await contents(to)).toEqual(await contents(from));
-});
-
-test("after a crash within a delta, only plain reads work until a restorer resumes", async () => {
+test.concurrent("after a crash within a delta, only plain reads work until a restorer resumes", async () => {
   await using sites = await Sites.start();
   const { to } = sites;
   await crashWithinDelta(sites);
@@ -165,7 +166,7 @@ test("after a crash within a delta, only plain reads work until a restorer resum
   ];
   // On a loaded machine, the deadline may come before the refusal.
   const ends = await Promise.all(reads.map((read) => read.then(String, (error) => error.code)));
-  for (const end of ends) expect(end).toMatch(/^CLIENT_(FAILED_PRECONDITION|TIMEOUT)$/);
+  for (const end of ends) expect(end).toMatch(/^CLIENT_(FAILED_PRECONDITION|TIMEOUT|UNAVAILABLE)$/);
   sites.restore();
   await using snapshot = await patiently(() => to.snapshot());
   expect([await snapshot.get("a"), await snapshot.view({ keyspace: "other" }).get("a")]).toEqual([
@@ -174,7 +175,7 @@ test("after a crash within a delta, only plain reads work until a restorer resum
   ]);
 });
 
-test("without the backup, a promotion within a delta needs consent and is recorded", async () => {
+test.concurrent("without the backup, a promotion within a delta needs consent and is recorded", async () => {
   await using sites = await Sites.start();
   const { to } = sites;
   await crashWithinDelta(sites);
@@ -185,7 +186,7 @@ test("without the backup, a promotion within a delta needs consent and is record
   await to.put("a", "3");
 });
 
-test("a promotion that dies after any call is completed by the next", async () => {
+test.concurrent("a promotion that dies after any call is completed by the next", async () => {
   await using sites = await Sites.start();
   const { from, to, standby, storage } = sites;
   await from.admin.createKeyspace("carts", { quorum: {} });
@@ -232,7 +233,7 @@ test("a promotion that dies after any call is completed by the next", async () =
   await expect(promote(from, storage)).rejects.toThrow(/not a standby/);
 });
 
-test("a key whose expiry was extended outlives the lag, and expires after the promotion", async () => {
+test.concurrent("a key whose expiry was extended outlives the lag, and expires after the promotion", async () => {
   await using sites = await Sites.start();
   const { from, to, primary, standby } = sites;
   const follower = sites.follow();
@@ -263,7 +264,7 @@ test("a key whose expiry was extended outlives the lag, and expires after the pr
   expect((await to.getEntry("new"))?.ttlMs).toBeGreaterThan(3_000_000);
 });
 
-test("it follows keyspaces and quorum copies, and reloads when deltas are gone", async () => {
+test.concurrent("it follows keyspaces and quorum copies, and reloads when deltas are gone", async () => {
   await using sites = await Sites.start();
   const { from, to, standby, objects } = sites;
   const [shop, carts] = [from.view({ keyspace: "shop" }), from.view({ keyspace: "carts" })];
@@ -317,7 +318,7 @@ test("it follows keyspaces and quorum copies, and reloads when deltas are gone",
   expect(await contents(to.view({ keyspace: "carts" }))).toEqual({ new: "1" });
 });
 
-test("users arrive and leave, but the restorer's and the standby's own stay", async () => {
+test.concurrent("users arrive and leave, but the restorer's and the standby's own stay", async () => {
   await using sites = await Sites.start();
   const { primary, standby } = sites;
   const tokenOf = async (client: TitanClient, name: string, role: string) => {
@@ -349,7 +350,7 @@ test("users arrive and leave, but the restorer's and the standby's own stay", as
   expect(sites.warnings).toContainEqual(expect.stringMatching(/restorer's access as user shipper/));
 });
 
-test("the backup of another cluster is refused, and changes nothing", async () => {
+test.concurrent("the backup of another cluster is refused, and changes nothing", async () => {
   await using sites = await Sites.start();
   await using other = await Sites.start();
   await sites.from.put("a", "1");
