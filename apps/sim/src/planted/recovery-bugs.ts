@@ -13,7 +13,7 @@ const HOLD = {
   before: "return this.#hold !== undefined && command !== this.#hold.mark;",
 };
 /** The kind of a command is its second byte. */
-const KINDS = { decide: 11, finish: 12 };
+const KINDS = { prepare: 10, decide: 11, finish: 12, resolve: 13 };
 
 const hasSlowSteps = ({ recovery, settings, latencyMs }: Scenario): boolean =>
   settings.shards > 1 && latencyMs < 10 && (recovery?.stallRate ?? 0) > 0.1;
@@ -33,9 +33,11 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     suits: ({ nodes, latencyMs }) => nodes >= 3 && latencyMs < 10,
   },
   {
+    // Transactions still wait, so that only the real-time order suffers.
     name: "writes-resume-before-all-shards-are-marked",
     ...HOLD,
-    after: "return false;",
+    after: `return this.#hold !== undefined &&
+      ${JSON.stringify(Object.values(KINDS))}.includes(command[1]);`,
     suits: hasSlowSteps,
   },
   {
@@ -118,7 +120,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
         after: "const acceptPartial = true;",
       },
     ],
-    suits: endsIn("standby"),
+    suits: ({ recovery }) => recovery?.disaster === "standby" && recovery.site.shards > 1,
   },
   {
     name: "dependency-is-not-recorded",

@@ -59,7 +59,7 @@ export class Standby {
     });
   }
 
-  /** Loses the primary under load, mostly in the middle of a delta, and promotes the standby. */
+  /** Loses the primary under load, in the middle of a delta, and promotes the standby. */
   async takeOver(): Promise<void> {
     const { site, restorer } = this;
     const { cluster, follower } = this.#recovery;
@@ -67,7 +67,10 @@ export class Standby {
     await awaitSite(site);
     await runCommand(site, "reader", (reader) => this.#checkReadOnly(reader));
     const stopTransfers = keepTransferring(cluster, 1);
+    // The writes of a delta then reach their shards one by one.
+    site.stallRate = 0.5;
     await this.nextDelta();
+    site.stallRate = 0;
     const { process } = restorer.client;
     const fate = dice.pick(["dies", "dies", "pauses", "goes on"]);
     cluster.world.note("world", `the primary is lost, and the restorer ${fate}`);
@@ -77,7 +80,9 @@ export class Standby {
     follower.kill();
     destroy(cluster.nodes);
     this.#aimedSnapshots = MAX_AIMED_SNAPSHOTS;
-    const mayLoseBackup = dice.chance(0.4);
+    if (dice.chance(0.5)) await dice.pick(site.nodes).restart("kill", () => site.world.sleep(100));
+    await awaitSite(site);
+    const mayLoseBackup = dice.chance(0.5);
     let promoted: Contents = new Map();
     const main = async (operator: SimClient): Promise<void> => {
       promoted = await this.#promote(operator, mayLoseBackup);
