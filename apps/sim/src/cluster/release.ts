@@ -53,7 +53,9 @@ export type Release = typeof Product & {
   readonly tokenOf: (key: string) => bigint;
   readonly openFeed: (storage: Backups.BackupStorage) => Promise<Feed>;
   readonly backups: typeof Backups;
-  readonly decodeCommand: (bytes: Uint8Array) => { readonly body: { readonly type: string } };
+  readonly decodeCommand: (bytes: Uint8Array) => {
+    readonly body: { readonly type: string; readonly keyspace?: number };
+  };
   readonly partsOf: (node: RunningNode) => { readonly cluster: QuorumInternals };
 };
 

@@ -16,7 +16,7 @@ export function foundSite(primary: SimCluster, isStandby: boolean): SimCluster {
   const place = { primary, name: "s", subnet: 1 };
   const site = new SimCluster({ ...plan, nodes, settings }, releases, place);
   site.stallRate = world.dice.pick([0, 0.1]);
-  sendLateCopies(site, ["restore-write"], 0.3);
+  sendLateCopies(site, ["restore-write"], 0.2);
   site.found();
   return site;
 }

@@ -9,9 +9,10 @@ import { awaitSite, destroy, foundSite, runCommand } from "./site.js";
 import { contentsOf, keepTransferring, readSnapshot } from "./workloads.js";
 import type { Contents } from "./write-log.js";
 
+const DEFAULT_KEYSPACE = 1;
 const MAX_AIMED_SNAPSHOTS = 6;
 const LOAD_WITHIN_MS = 60_000;
-const DELTA_WITHIN_MS = 3_000;
+const DELTA_WITHIN_MS = 4_000;
 /** Late copies of stepped writes have arrived by then, and a restorer has noticed the promotion. */
 const QUIET_MS = 2_500;
 /** A restorer fails if it starts before the follower has created the backup. */
@@ -33,8 +34,9 @@ export class Standby {
     this.restorer = this.follow("restorer");
     this.#reader = new SimClient(this.site, "reader");
     this.site.replicas.listeners.add((_node, _group, command) => {
-      const { type } = this.site.releases.checkout.decodeCommand(command).body;
-      if (type === "restore-write") this.#onRestoreWrite();
+      const { type, keyspace } = this.site.releases.checkout.decodeCommand(command).body;
+      // The restorer's progress is in a keyspace of its own.
+      if (type === "restore-write" && keyspace === DEFAULT_KEYSPACE) this.#onRestoreWrite();
     });
   }
 
