@@ -7,7 +7,7 @@ import { describeGroups, unsettled } from "./placement-check.js";
 import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { Stage } from "./quorum/stage.js";
-import { Recovery } from "./recovery/recovery.js";
+import { runDisaster, startRecovery } from "./recovery/phases.js";
 import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
 import { ensureSplit, turnOnAutoSplit } from "./splits/phases.js";
 import { SPLIT_SCRIPTS } from "./splits/scripts.js";
@@ -30,7 +30,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
     if (transactions) await prepareTransactions(cluster);
     if (splits?.isAuto) await turnOnAutoSplit(cluster);
-    if (recovery) cluster.recovery = new Recovery(cluster, recovery);
+    if (recovery) startRecovery(cluster, recovery);
     cluster.beganMs = world.nowMs;
     if (splits?.isScripted) await SPLIT_SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
@@ -56,7 +56,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (splits) cluster.owners.checkStores();
     await probeNodes(cluster);
     cluster.quorum.countWork();
-    await cluster.recovery?.finish();
+    if (recovery) await runDisaster(cluster, recovery);
   });
   if (cluster.time.toleranceMs === Infinity) cluster.count("runs without expiry time checks");
   return cluster;

@@ -168,7 +168,7 @@ function watchWrites({ ShardState }: Release): void {
         if (stateOf(node, group) !== this) continue;
         const shard = group - FIRST_SHARD_GROUP;
         node.cluster.owners.onWrite(node, shard, this.index, key);
-        node.cluster.recovery?.writes.onApplied(shard, this.revision, key);
+        node.cluster.onWrite?.(shard, this.revision, key);
       }
       write.call(this, key, ...rest);
     };

@@ -1,7 +1,6 @@
 /** The nodes and clients of a run, and the operator who follows `docs/operate/runbooks.md`. */
 import type { NodeOptions } from "@titan/node";
 import { World } from "@titan/testkit/world";
-import type { Recovery } from "../recovery/recovery.js";
 import type { ClusterPlan } from "./cluster-plan.js";
 import { OwnerChecker } from "./owner-checker.js";
 import { QuorumChecker } from "./quorum-checker.js";
@@ -49,8 +48,8 @@ export class SimCluster {
   stallRate = 0;
   /** Watch histories drop their changes beyond this number. */
   maxHistoryChanges = Infinity;
-  /** In recovery runs, the primary's writes and its continuous backup. */
-  recovery: Recovery | undefined;
+  /** In runs with splits, called with each key that a replica writes or removes. */
+  onWrite: ((shard: number, revision: number, storeKey: Uint8Array) => void) | undefined;
   /** The one node that may lose data in this run. A second could take a majority with it. */
   victim: SimNode | undefined;
   /** The node chosen for the latest fault. */

@@ -2,20 +2,15 @@
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { cut, FAULTS, type Strike } from "../faults.js";
 import { interrupt } from "../transactions/faults.js";
+import { recoveryOf } from "./phases.js";
 import type { Program } from "./program.js";
-import type { Recovery } from "./recovery.js";
 
 const WAIT_MS = 3_000;
 const STANDBY_FAULTS = ["kill", "power cut", "reset connections", "slow disk"] as const;
 
-function recoveryOf({ cluster: { recovery } }: Strike): Recovery {
-  if (recovery === undefined) throw new Error("this fault needs a recovery scenario");
-  return recovery;
-}
-
 /** Waits a while for a change in the storage. */
 function nextStored(strike: Strike): Promise<void> {
-  const { store, cluster } = recoveryOf(strike);
+  const { store, cluster } = recoveryOf(strike.cluster).backup;
   let skipped = strike.dice.nextInt(3);
   return new Promise((resolve) => {
     store.listeners.add(() => skipped-- === 0 && cluster.world.after(0, resolve));
@@ -44,14 +39,14 @@ export const RECOVERY_FAULTS = {
   "interrupted cut": (strike: Strike) => interrupt(strike, "mark"),
 
   async "disturbed follower"(strike: Strike) {
-    const recovery = recoveryOf(strike);
+    const { backup } = recoveryOf(strike.cluster);
     await nextStored(strike);
-    const copy = (): Program => recovery.follow(`follower ${strike.dice.nextInt(1_000)}.`);
-    await disturb(strike, recovery.follower, strike.cluster, copy);
+    const copy = (): Program => backup.follow(`follower ${strike.dice.nextInt(1_000)}.`);
+    await disturb(strike, backup.follower, strike.cluster, copy);
   },
 
   async "failing storage"(strike: Strike) {
-    const { store } = recoveryOf(strike);
+    const { store } = recoveryOf(strike.cluster).backup;
     const [failureRate, latencyMs] = strike.dice.pick([
       [0.2, 2],
       [1, 2],
@@ -74,7 +69,7 @@ export const RECOVERY_FAULTS = {
 /** These need a standby. They strike in the middle of a delta. */
 export const STANDBY_SITE_FAULTS = {
   async "disturbed restorer"(strike: Strike) {
-    const { standby } = recoveryOf(strike);
+    const { standby } = recoveryOf(strike.cluster);
     if (standby === undefined) return;
     await standby.nextDelta();
     const copy = (): Program => standby.follow(`restorer ${strike.dice.nextInt(1_000)}.`);
@@ -82,7 +77,7 @@ export const STANDBY_SITE_FAULTS = {
   },
 
   async "disturbed standby"(strike: Strike) {
-    const { standby } = recoveryOf(strike);
+    const { standby } = recoveryOf(strike.cluster);
     if (standby === undefined) return;
     await standby.nextDelta();
     const how = strike.dice.pick(STANDBY_FAULTS);

@@ -1,7 +1,7 @@
 /** Replays a continuous backup from each of its bases, and checks every cut that it offers. */
 import type { SimClient } from "../cluster/sim-client.js";
+import type { Backup } from "./backup.js";
 import type { Feed, FeedBase, FeedCut } from "./feed-internals.js";
-import type { Recovery } from "./recovery.js";
 import type { CutFacts } from "./write-log.js";
 
 /** A follower rounds its times, and moves a cut by a millisecond to keep them in order. */
@@ -11,7 +11,7 @@ export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
 }
 
-export function openFeed({ cluster, store }: Recovery): Promise<Feed> {
+export function openFeed({ cluster, store }: Backup): Promise<Feed> {
   return cluster.releases.checkout.openFeed(store.storage);
 }
 
@@ -27,8 +27,8 @@ export async function factsOf(feed: Feed, cut: FeedCut, client: SimClient): Prom
   };
 }
 
-export async function auditFeed(recovery: Recovery, auditor: SimClient): Promise<void> {
-  const feed = await openFeed(recovery);
+export async function auditFeed(backup: Backup, auditor: SimClient): Promise<void> {
+  const feed = await openFeed(backup);
   // A gap has made the others useless.
   const bases = (await feed.bases()).filter(({ run }) => run !== 0);
   for (const [at, base] of bases.entries()) {
@@ -37,7 +37,7 @@ export async function auditFeed(recovery: Recovery, auditor: SimClient): Promise
     for (let cut = await feed.cut(base.from); cut.sequence <= last; ) {
       if (cut.sequence >= base.ready) {
         const source = `cut ${cut.sequence} on the base ${base.name}`;
-        recovery.writes.checkCut(source, contents, await factsOf(feed, cut, auditor));
+        backup.writes.checkCut(source, contents, await factsOf(feed, cut, auditor));
         auditor.cluster.count("checked: cuts of the backup");
       }
       const next = await feed.next(cut);

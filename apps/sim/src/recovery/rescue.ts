@@ -4,16 +4,16 @@ import { sample } from "@titan/testkit/transactions";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
+import type { Backup } from "./backup.js";
 import { textOf } from "./feed-audit.js";
-import type { Recovery } from "./recovery.js";
 import { destroy, runCommand } from "./site.js";
 import { keepTransferring } from "./workloads.js";
 import type { Contents, Write } from "./write-log.js";
 
 type Doubts = NonNullable<BackupContents["inDoubt"]>;
 
-export async function rescue(recovery: Recovery): Promise<void> {
-  const { cluster } = recovery;
+export async function rescue(backup: Backup): Promise<void> {
+  const { cluster } = backup;
   const { world, nodes } = cluster;
   const { dice, network } = world;
   const survivors = sample(dice, nodes, Math.max(1, Math.floor((nodes.length - 1) / 2)));
@@ -30,7 +30,7 @@ export async function rescue(recovery: Recovery): Promise<void> {
     await node.restart(dice.pick(["kill", "power cut"]), () => world.sleep(100));
   }
   await world.sleep(dice.pick([100, 2_000]));
-  await runCommand(cluster, "rescue", (operator) => checkRescue(recovery, operator));
+  await runCommand(cluster, "rescue", (operator) => checkRescue(backup, operator));
   destroy(survivors);
 }
 
@@ -43,10 +43,15 @@ function makeLag({ world }: SimCluster, doomed: SimNode[], survivors: SimNode[])
   else for (const { machine } of survivors) network.link(node.machine, machine).cuts += 1;
 }
 
-async function checkRescue({ cluster, writes }: Recovery, operator: SimClient): Promise<void> {
-  const { backup, inspectBackup, memoryStorage, readBackup } = cluster.releases.checkout.backups;
+async function checkRescue({ cluster, writes }: Backup, operator: SimClient): Promise<void> {
+  const {
+    backup: copy,
+    inspectBackup,
+    memoryStorage,
+    readBackup,
+  } = cluster.releases.checkout.backups;
   const storage = memoryStorage();
-  await backup(operator.sdk, storage, { stale: true, allowMissingShards: true });
+  await copy(operator.sdk, storage, { stale: true, allowMissingShards: true });
   const { manifest, inDoubt = [] } = await inspectBackup(storage);
   const contents = new Map<string, string>();
   for await (const { key, value } of readBackup(storage)) contents.set(textOf(key), textOf(value));

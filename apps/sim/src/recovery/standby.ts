@@ -2,9 +2,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
+import type { Backup } from "./backup.js";
 import { factsOf, openFeed } from "./feed-audit.js";
 import { Program } from "./program.js";
-import type { Recovery } from "./recovery.js";
 import { awaitSite, destroy, foundSite, runCommand } from "./site.js";
 import { contentsOf, keepTransferring, readSnapshot } from "./workloads.js";
 import type { Contents } from "./write-log.js";
@@ -21,16 +21,16 @@ const NO_BACKUP_YET = /^BACKUP_FORMAT: .* contains no continuous backup/;
 export class Standby {
   readonly site: SimCluster;
   readonly restorer: Program;
-  readonly #recovery: Recovery;
+  readonly #backup: Backup;
   readonly #reader: SimClient;
   readonly #deltaListeners = new Set<() => void>();
   /** The receipts in the snapshots that have been read. */
   readonly #seen = new Set<string>();
   #aimedSnapshots = 0;
 
-  constructor(recovery: Recovery) {
-    this.#recovery = recovery;
-    this.site = foundSite(recovery.cluster, true);
+  constructor(backup: Backup) {
+    this.#backup = backup;
+    this.site = foundSite(backup.cluster, true);
     this.restorer = this.follow("restorer");
     this.#reader = new SimClient(this.site, "reader");
     this.site.replicas.listeners.add((_node, _group, command) => {
@@ -41,7 +41,7 @@ export class Standby {
   }
 
   follow(name: string): Program {
-    const { cluster, store } = this.#recovery;
+    const { cluster, store } = this.#backup;
     const { followRestore } = cluster.releases.checkout.backups;
     return new Program(
       this.site,
@@ -64,7 +64,7 @@ export class Standby {
   /** Loses the primary under load, in the middle of a delta, and promotes the standby. */
   async takeOver(): Promise<void> {
     const { site, restorer } = this;
-    const { cluster, follower } = this.#recovery;
+    const { cluster, follower } = this.#backup;
     const { dice } = cluster.world;
     await awaitSite(site);
     await runCommand(site, "reader", (reader) => this.#checkReadOnly(reader));
@@ -117,7 +117,7 @@ export class Standby {
 
   /** @param seen the receipts that earlier snapshots had */
   #check(source: string, contents: Contents, seen: readonly string[]): void {
-    const { writes } = this.#recovery;
+    const { writes } = this.#backup;
     writes.checkCut(source, contents);
     const lost = seen.find((key) => !contents.has(key));
     if (lost !== undefined) {
@@ -138,7 +138,7 @@ export class Standby {
 
   /** @returns the contents of the promoted cluster */
   async #promote(operator: SimClient, mayLoseBackup: boolean): Promise<Contents> {
-    const { cluster, store, writes } = this.#recovery;
+    const { cluster, store, writes } = this.#backup;
     const { promote, isBackupError } = cluster.releases.checkout.backups;
     const { sdk } = operator;
     const options = { force: operator.dice.chance(0.8) };
@@ -153,7 +153,7 @@ export class Standby {
     const source = "the promoted standby";
     this.#check(source, contents, [...this.#seen]);
     if (isWithoutBackup) return contents;
-    const feed = await openFeed(this.#recovery);
+    const feed = await openFeed(this.#backup);
     writes.checkCut(
       source,
       contents,

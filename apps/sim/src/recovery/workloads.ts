@@ -6,7 +6,7 @@ import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import type { Workload } from "../workloads/workload.js";
-import { type Contents, OPENING_BALANCE, type WriteLog } from "./write-log.js";
+import { type Contents, OPENING_BALANCE, writesOf } from "./write-log.js";
 
 interface Reader {
   entries(): AsyncIterable<Readonly<Record<"key" | "value", string>>>;
@@ -17,11 +17,6 @@ const MAX_LAST_TRANSFERS = 8;
 const SUCCEED_WITHIN_MS = 70_000;
 /** How many commands of a kind set off calls in each burst. Those calls cause further commands. */
 const AIMS_PER_BURST = 2;
-
-function writesOf({ recovery }: SimCluster): WriteLog {
-  if (recovery === undefined) throw new Error("this workload needs a recovery scenario");
-  return recovery.writes;
-}
 
 export async function contentsOf(reader: Reader): Promise<Contents> {
   const contents = new Map<string, string>();

@@ -34,6 +34,15 @@ export interface CutFacts {
   readonly revisions?: readonly number[];
 }
 
+const logs = new WeakMap<SimCluster, WriteLog>();
+
+/** The cluster's hash tags must be chosen. */
+export function writesOf(cluster: SimCluster): WriteLog {
+  const log = logs.get(cluster) ?? new WriteLog(cluster);
+  logs.set(cluster, log);
+  return log;
+}
+
 export class WriteLog {
   readonly accounts: readonly string[];
   readonly #cluster: SimCluster;
@@ -42,6 +51,7 @@ export class WriteLog {
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
+    cluster.onWrite = (shard, revision, storeKey) => this.#onApplied(shard, revision, storeKey);
     const tags = cluster.shardTags;
     this.accounts = [...tags, ...tags].map((tag, at) => `account/${at}${tag}`);
   }
@@ -66,7 +76,7 @@ export class WriteLog {
     write.isRefused = outcome === "not-applied";
   }
 
-  onApplied(shard: number, revision: number, storeKey: Uint8Array): void {
+  #onApplied(shard: number, revision: number, storeKey: Uint8Array): void {
     const key = Buffer.from(storeKey.subarray(KEYSPACE_BYTES)).toString();
     this.#byReceipt.get(key)?.applied.set(shard, revision);
   }

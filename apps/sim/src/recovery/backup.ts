@@ -1,0 +1,50 @@
+/** The primary's writes, and the follower that keeps its continuous backup. */
+import type { FollowProgress } from "@titan/client/backup";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import { ObjectStore } from "./object-store.js";
+import type { RecoveryPlan } from "./plan.js";
+import { Program } from "./program.js";
+import { type WriteLog, writesOf } from "./write-log.js";
+
+/** A base backup that has failed several times is repeated after a long pause. */
+const CATCH_UP_WITHIN_MS = 180_000;
+
+export class Backup {
+  readonly cluster: SimCluster;
+  readonly writes: WriteLog;
+  readonly store: ObjectStore;
+  readonly follower: Program;
+  readonly #options: RecoveryPlan["follow"];
+  #progress: FollowProgress | undefined;
+
+  constructor(cluster: SimCluster, options: RecoveryPlan["follow"]) {
+    this.cluster = cluster;
+    this.#options = options;
+    this.writes = writesOf(cluster);
+    this.store = new ObjectStore(cluster);
+    this.follower = this.follow("follower");
+  }
+
+  follow(name: string): Program {
+    const { followBackup } = this.cluster.releases.checkout.backups;
+    const onProgress = (progress: FollowProgress): void => void (this.#progress = progress);
+    const own = { ...this.#options, timeoutMs: 4_000, onProgress };
+    return new Program(this.cluster, name, (sdk, options) =>
+      followBackup(sdk, this.store.storage, { ...own, ...options }),
+    );
+  }
+
+  /** Once the cluster has healed, the present moment must become restorable. */
+  async awaitFollower(): Promise<void> {
+    const { cluster, follower } = this;
+    if (follower.client.isStranded) await follower.restart(async () => {});
+    const healedMs = follower.client.process.machine.wallMs();
+    const isCurrent = (): boolean =>
+      this.#progress?.isRestorable === true && this.#progress.throughMs > healedMs;
+    if (!(await cluster.until(isCurrent, CATCH_UP_WITHIN_MS))) {
+      const progress = JSON.stringify(this.#progress);
+      cluster.world.fail("heals", `the follower has not caught up after the faults: ${progress}`);
+    }
+    cluster.count("recovery: gaps", this.#progress?.gaps);
+  }
+}
