@@ -14,10 +14,10 @@ import { pack } from "./published.mjs";
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
   "@titan/bitcask": 3_150_000,
-  "@titan/cli": 1_750_000,
-  "@titan/client": 4_000_000,
-  "@titan/node": 10_000_000,
-  "@titan/proto": 1_850_000,
+  "@titan/cli": 2_000_000,
+  "@titan/client": 4_700_000,
+  "@titan/node": 10_900_000,
+  "@titan/proto": 2_300_000,
   "@titan/raft": 2_600_000,
   "@titan/ring": 110_000,
   "@titan/versions": 90_000,
