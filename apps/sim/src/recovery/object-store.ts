@@ -45,7 +45,8 @@ export class ObjectStore {
           const result = serve();
           process.post(() => resolve(result), delayMs);
         } catch (error) {
-          process.post(() => reject(error as Error), delayMs);
+          const reason = error as Error;
+          process.post(() => reject(reason), delayMs);
         }
       });
     });
