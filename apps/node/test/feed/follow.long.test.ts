@@ -1,4 +1,5 @@
 /** A continuous backup of nodes in this process, restored beside the original keys. */
+import { cp, rm } from "node:fs/promises";
 import { TitanClient } from "@titan/client";
 import {
   type FollowProgress,
@@ -8,7 +9,7 @@ import {
   restore,
   verifyFeed,
 } from "@titan/client/backup";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
 
@@ -127,6 +128,64 @@ test("every kind of write is restored, across a split, a crash and a pause of th
     const ttlMs = (await copy.getEntry("a/2"))?.ttlMs;
     expect(ttlMs !== undefined && ttlMs > 3_000_000).toBe(at > 0);
   }
+});
+
+test("a rollback is a gap even if the term and the revisions come again, and a restart is none", async () => {
+  const options = { nodes: 1, shards: 1, storage: "temporary", waitTimeoutMs: 120_000 } as const;
+  await using cluster = await TestCluster.start(options);
+  await using client = connect(cluster);
+  const backup = new Backup(cluster, client);
+  const [directory, saved] = [cluster.dataDir("n1"), `${cluster.dataDir("n1")}.saved`];
+  onTestFinished(() => rm(saved, { recursive: true, force: true }));
+  const follow = async () => {
+    backup.start();
+    await backup.caughtUp();
+    await backup.stop();
+  };
+  await client.put("kept", "1");
+  await follow();
+  await cluster.stop("n1");
+  await cp(directory, saved, { recursive: true });
+  await cluster.start("n1");
+  await client.put("lost", "1");
+  await follow();
+  expect(backup.progress?.gaps).toBe(0);
+
+  const reached = (await client.put("after", "1")).revision;
+  await cluster.stop("n1");
+  await rm(directory, { recursive: true });
+  await cp(saved, directory, { recursive: true });
+  await cluster.start("n1");
+  await using later = connect(cluster);
+  await later.put("early", "1");
+  while ((await later.put("late", "1")).revision <= reached);
+  await follow();
+  const { bases, intervals } = await verifyFeed(backup.storage);
+  expect(bases.map(({ kind }) => kind)).toEqual(["full", "full"]);
+  await restore(later, backup.storage, { keyspaces: ["default"], into: "copy" });
+  expect([...(await contents(later.keyspace("copy"))).keys()]).toEqual(["early", "kept", "late"]);
+  expect(intervals).toHaveLength(2);
+});
+
+test("a slow clock of the follower is reported by the restore, and a fast one expires no key", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 1, waitTimeoutMs: 120_000 });
+  await using client = connect(cluster);
+  const restored = async (aheadMs: number, into: string) => {
+    cluster.setWallClock(aheadMs);
+    const backup = new Backup(cluster, client);
+    await client.put("k", "1", { ttlMs: 1_800_000 });
+    backup.start();
+    const at = await backup.caughtUp();
+    await backup.stop();
+    const warnings: string[] = [];
+    const onWarning = (message: string) => warnings.push(message);
+    const options = { at, keyspaces: ["default"], into, ttl: "remaining", onWarning } as const;
+    await restore(client, backup.storage, options);
+    return { value: await client.keyspace(into).get("k"), warnings };
+  };
+  expect(await restored(-3_600_000, "fast")).toEqual({ value: "1", warnings: [] });
+  const warnings = [expect.stringContaining("the follower's clock was behind")];
+  expect(await restored(3_600_000, "slow")).toEqual({ value: "1", warnings });
 });
 
 test("no restored moment has half a transfer, also of those during the first base", async () => {

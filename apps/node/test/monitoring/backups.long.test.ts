@@ -59,6 +59,17 @@ test("status, metrics and the doctor show backups of all keys and followers, thr
     { severity: "warning", meaning: expect.stringContaining("had a gap 1m ago") },
   ]);
 
+  // A report that comes between two nodes' answers is no lag.
+  const running = { ...late, backups: { continuous: [{ ...feed, silent: false }], ageMs: 0 } };
+  const mapFindings = (epochs: number[]) =>
+    diagnose(
+      epochs.map((epoch) => ({
+        kind: "status",
+        status: { ...status, cluster: { ...running, epoch } },
+      })),
+    ).findings.filter(({ check }) => check === "map");
+  expect([mapFindings([7, 8]).length, mapFindings([7, 9]).length]).toEqual([0, 1]);
+
   await again.alter.forgetBackups(storage.location);
   expect(await metrics()).not.toMatch(/^titan_backup_lag_seconds/m);
   await again.alter.forgetBackups();

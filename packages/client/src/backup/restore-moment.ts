@@ -25,6 +25,7 @@ import type { Page } from "./verify.js";
 
 /** A moment this recent may still be on its way to the backup. */
 const MAX_LAG_MS = 5_000;
+const MAX_SKEW_MS = 1_000;
 const POLL_MS = 250;
 const DELETED = -1;
 
@@ -55,11 +56,11 @@ export async function momentSource(
     keyspaces: catalog.keyspaces,
     settings: catalog.settings,
     revision: Math.max(0, ...cut.revisions),
-    warnings: [...lags, ...copies],
+    warnings: [...lags, ...clockWarnings(plan, atMs ?? Infinity), ...copies],
     outdated: [...lags, ...(isCopyOld ? copies : [])],
     moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: manifest.startedAt }) },
     cut: cut.sequence,
-    pages: () => fold(parts, chosen, cut.timeMs),
+    pages: () => fold(parts, chosen, plan.asOfMs),
     close: () => chain.close(),
   };
 }
@@ -81,6 +82,15 @@ function lagWarnings({ throughMs }: FeedPlan, atMs: number): string[] {
   const [from, to] = [throughMs, atMs].map((ms) => new Date(ms).toISOString());
   return [
     `the follower took no cut from ${from} to ${to}, so writes of that time are not restored`,
+  ];
+}
+
+/** A follower whose clock is slow dates its cuts too early, so they may have the unwanted write. */
+function clockWarnings({ asOfMs }: FeedPlan, atMs: number): string[] {
+  if (asOfMs - atMs <= MAX_SKEW_MS) return [];
+  const [time, seconds] = [new Date(asOfMs).toISOString(), Math.ceil((asOfMs - atMs) / 1000)];
+  return [
+    `the follower's clock was behind: by a node's clock, this moment is ${time}, ${seconds} s later than requested`,
   ];
 }
 

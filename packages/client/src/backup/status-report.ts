@@ -28,7 +28,7 @@ export async function reportFeed(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = calls;
-  let restorableMs = clock.monotonicMs();
+  let restorableMs = clock.monotonicMs() - read().lagMs;
   let last = { dueMs: restorableMs, gaps: 0, isRestorable: false };
   for (;;) {
     await waitFor(clock, LOOK_MS, signal);

@@ -97,8 +97,10 @@ function isUp(nodeId: string, { nodes }: ClusterStatus): boolean {
 /** Warns of nodes whose cluster map is out of date. */
 export function checkMaps(views: readonly View[], best: ClusterStatus): readonly Observation[] {
   const newest = Math.max(...views.map(({ cluster }) => cluster.epoch));
+  // Each report of a follower changes the map, and may come between two nodes' answers.
+  const slack = best.backups?.continuous.filter(({ silent }) => !silent).length ?? 0;
   return views
-    .filter(({ cluster }) => cluster.epoch < newest)
+    .filter(({ cluster }) => cluster.epoch < newest - slack)
     .map(({ nodeId, cluster }) =>
       warning(
         "map",

@@ -190,6 +190,24 @@ describe("gaps", () => {
     expect(await rig.restored("latest")).toEqual(rig.state());
   });
 
+  test.each(["reaches", "has overflowed"])(
+    "so does one that has caught up, if the history %s",
+    async (history) => {
+      const { rig, follower } = await started();
+      await follower.stop();
+      const { length } = rig.log;
+      rig.log.length = 0;
+      while (rig.log.length <= length) rig.put(`other${rig.log.length}`, "1");
+      rig.era += 1;
+      if (history !== "reaches") rig.floor = rig.log.length;
+      rig.follow();
+      await rig.busy(3);
+      const { bases, intervals } = await inspectFeed(rig.storage);
+      expect([bases.map(({ kind }) => kind), intervals.length]).toEqual([["full", "full"], 2]);
+      expect(await rig.restored("latest")).toEqual(rig.state());
+    },
+  );
+
   test("times rise through a small step of the clock, and a large one starts a new run", async () => {
     const { rig } = await started();
     rig.clock.jumpWall(-2_000);
@@ -324,6 +342,31 @@ describe("faults", () => {
     await follower.stop();
     expect([follower.error, follower.progress?.gaps]).toEqual([undefined, 0]);
     expect(await rig.restored("latest")).toEqual(rig.state());
+  });
+
+  test("a follower stops when its backup has been deleted", async () => {
+    const { rig, follower } = await started();
+    rig.objects.clear();
+    await rig.busy(10);
+    expect(String(follower.error)).toContain("feed.titan has disappeared");
+  });
+
+  test("a stop that saves no last cut says so", async () => {
+    const { rig, follower } = await started();
+    rig.onCall = (method) => method === "takeCut" && failing("BACKUP_IO");
+    await follower.stop();
+    expect(rig.warnings).toEqual(["no last cut was saved: the target fails"]);
+  });
+
+  test("restarts do not hide the lag of a backup whose base never finishes", async () => {
+    const rig = new Rig();
+    rig.onCall = (method) => method === "pinShards" && failing("BACKUP_IO");
+    for (let run = 0; run < 3; run += 1) {
+      const follower = rig.follow();
+      await rig.busy(4);
+      await follower.stop();
+    }
+    expect(rig.reports.map(({ lagMs }) => lagMs)).toEqual([2_500, 6_500, 10_500]);
   });
 
   test("retries end after retryForMs", async () => {

@@ -1,7 +1,12 @@
 /** A cluster of one shard that answers a follower's calls from a log, on a virtual clock. */
 
 import { ManualClock } from "@titan/platform/testing";
-import { ChangeSet, type ListChangesRequest, type TakeCutRequest } from "@titan/proto";
+import {
+  ChangeSet,
+  type ListChangesRequest,
+  type ReportBackupRequest,
+  type TakeCutRequest,
+} from "@titan/proto";
 import { openFeed } from "../../src/backup/feed/feed.js";
 import {
   type BackupClient,
@@ -34,6 +39,9 @@ export class Rig {
   cuts = 0;
   openSnapshots = 0;
   epoch = 1;
+  /** A rollback changes it. */
+  era = 1;
+  readonly reports: NonNullable<ReportBackupRequest["feed"]>[] = [];
   keyspaces = [{ name: "default", id: 1, defaultTtlMs: 0 }];
   /** An entry's revision is its place, from 1. Cuts and pins are entries without a key. */
   readonly log: { key?: string; value?: string | undefined }[] = [];
@@ -118,7 +126,12 @@ export class Rig {
       renewSnapshot: () => ({}),
       releaseSnapshot: () => ({ open: (this.openSnapshots -= 1) }),
       takeCut: (request: TakeCutRequest) => this.#takeCut(request),
-      listChanges: (request: ListChangesRequest) => this.#listChanges(request),
+      listChanges: (request: ListChangesRequest) => ({
+        ...this.#listChanges(request),
+        era: this.era,
+        diverged: (request.era ?? this.era) !== this.era,
+      }),
+      reportBackup: ({ feed }: ReportBackupRequest) => ({ count: feed && this.reports.push(feed) }),
       pinShards: () => {
         const pin = { shard: 0, node: 1, revision: this.log.push({}), pinnedAtMs: this.nowMs };
         return { pins: [{ ...pin, keys: 0 }], keyspaces: this.keyspaces };
@@ -154,11 +167,11 @@ export class Rig {
   }
 
   /** Each page has one change. */
-  #listChanges({ snapshotId, position }: ListChangesRequest) {
+  #listChanges({ snapshotId, position, keyspaces }: ListChangesRequest) {
     const [after, through] = [position?.after ?? 0, Number(text(snapshotId))];
     if (after < this.floor) return { overflowed: true };
     const { key } = this.log[after] ?? {};
-    const keys = key === undefined ? [] : [key];
+    const keys = key === undefined || keyspaces.length === 0 ? [] : [key];
     const puts = this.#entries(keys, through);
     const deletes = puts.length > 0 ? [] : keys.map((one) => Buffer.from(one));
     const changes = ChangeSet.encode({ keyspaces: [{ keyspaceId: 1, puts, deletes }] }).finish();

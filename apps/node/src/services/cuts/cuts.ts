@@ -122,7 +122,9 @@ export class Cuts {
     if (layout.count !== revisions.length) return undefined;
     const check = async (revision: number, shard: number): Promise<number> => {
       const probed = await probeShard(this.#deps, shard, layout.generationOf(shard), left);
-      return probed.latestChange > revision || probed.hasDueKeys ? -1 : probed.atMs;
+      return probed.latestChange > revision || probed.hasDueKeys || probed.isNewTerm
+        ? -1
+        : probed.atMs;
     };
     try {
       const atMs = Math.min(...(await Promise.all(revisions.map(check))));

@@ -4,7 +4,7 @@ import { toStoreKey } from "../../model/kv/keyspace.js";
 import { type Entry, toRevision } from "../../model/kv/requests.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
-import { type ChangeSource, PAGE_BYTES, readChangePage } from "./change-pages.js";
+import { type ChangePage, type ChangeSource, PAGE_BYTES, readChangePage } from "./change-pages.js";
 
 interface Cut {
   readonly cutAt?: number;
@@ -60,7 +60,7 @@ function sourceOf(
 /** Each listed key with its value, in the order of the pages. */
 async function list(source: ChangeSource, prefix = "") {
   const listed: [string, string | undefined, (number | undefined)?][] = [];
-  const pages: ListChangesResponse[] = [];
+  const pages: ChangePage[] = [];
   let position: ListChangesResponse["next"] = { after: 0, through: 0, lastKey: NOTHING };
   for (; position !== undefined; position = pages.at(-1)?.next) {
     const request = { position, keyspaces: [{ id: 1 }], prefix: Buffer.from(prefix) };

@@ -42,6 +42,7 @@ interface Batch {
   readonly through: number;
 }
 
+export type ChangePage = Omit<ListChangesResponse, "era" | "diverged">;
 type Request = Pick<ListChangesRequest, "position" | "keyspaces" | "prefix">;
 
 export const PAGE_BYTES = 1024 * 1024;
@@ -52,10 +53,7 @@ const CHANGE_BYTES = 32;
 const NOTHING = new Uint8Array(0);
 const OVERFLOWED = { changes: NOTHING, count: 0, bytes: 0, overflowed: true };
 
-export async function readChangePage(
-  source: ChangeSource,
-  request: Request,
-): Promise<ListChangesResponse> {
+export async function readChangePage(source: ChangeSource, request: Request): Promise<ChangePage> {
   const { revision } = source.view;
   const { after = 0, through = 0, lastKey = NOTHING } = request.position ?? {};
   if (after > revision) return OVERFLOWED;
@@ -172,7 +170,7 @@ class Page {
     return undefined;
   }
 
-  finish(next: ListChangesResponse["next"]): ListChangesResponse {
+  finish(next: ListChangesResponse["next"]): ChangePage {
     const changes = ChangeSet.encode({ keyspaces: [...this.#keyspaces.values()] }).finish();
     return { changes, count: this.#count, bytes: this.#bytes, next, overflowed: false };
   }

@@ -6,6 +6,7 @@ import type { RoutingDeps } from "../../routing/attempts.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import { HistoryReader } from "../../routing/watch/history-reader.js";
 import type { ShardHistory } from "../../shard/shard-replica.js";
+import { erasOf } from "../../shard/state/transaction-records.js";
 import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
 import { scopeOf } from "../snapshots/snapshot-id.js";
 import type { SnapshotLeases } from "../snapshots/snapshot-leases.js";
@@ -62,7 +63,12 @@ export class ClusterChanges {
       this.#readHistory(shard, from, deadline, expiry.signal);
     try {
       const source = { view, map: routing.view.map, shardCount, clock, history };
-      return await readChangePage(source, request);
+      const eras = erasOf(view.store);
+      const { era, position } = request;
+      const diverged =
+        era !== undefined &&
+        !eras.some(({ id, through }) => id === era && through >= (position?.after ?? 0));
+      return { ...(await readChangePage(source, request)), era: eras[0]?.id ?? 0, diverged };
     } catch (error) {
       // This throws the loss in the form that makes the caller try another replica.
       if (!view.isOpen) held();

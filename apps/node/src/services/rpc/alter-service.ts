@@ -8,7 +8,7 @@ import type { QuorumLevel } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import type { ClusterParts } from "../admin/cluster.js";
-import { changeEverywhere } from "../admin/cluster-admin.js";
+import { ADMIN_CHANGE, changeEverywhere } from "../admin/cluster-admin.js";
 import { growShards } from "../admin/grow-shards.js";
 import { requireFeatureLevel } from "../admin/raise-feature-level.js";
 import type { Calls, ServiceHandlers } from "./calls.js";
@@ -56,9 +56,14 @@ export function createAlterService(
     setAutoSplit: calls.write(({ enabled: isOn, stopGrowth: stopsGrowth }) =>
       change("splitting shards needs", { type: "set-auto-split", isOn, stopsGrowth }),
     ),
-    reportBackup: calls.write((request) =>
-      change(RECORD, toReport(request, Math.floor(cluster().clusterClock.nowMs()))),
-    ),
+    // Nobody reads a report back, so it does not wait for the other nodes, one of which may hang.
+    reportBackup: calls.write(async (request) => {
+      const { meta, clusterClock } = cluster();
+      const report = toReport(request, Math.floor(clusterClock.nowMs()));
+      await requireFeatureLevel(cluster(), FEATURE_LEVELS.corrections, RECORD);
+      await meta.change(report, ADMIN_CHANGE);
+      return {};
+    }),
     forgetBackups: calls.write(({ target }) => {
       if (target !== "") checkTarget(target, "target");
       return change(RECORD, { type: "forget-backups", target });

@@ -4,7 +4,7 @@ import { join, struct } from "../../model/layout.js";
 import { MARKED } from "../cut/cut-types.js";
 import { storeCommand } from "./definition.js";
 
-/** Changes nothing but the clock. Each replica pins a view of its state as of this command. */
+/** Changes no key. Each replica pins a view of its state as of this command. */
 export const MARK = storeCommand({
   kind: 25,
   // A backup matters most when disks run low.
@@ -14,12 +14,11 @@ export const MARK = storeCommand({
   body: struct({ type: "mark" }),
   result: join(struct({ type: "mark" }), MARKED),
   startsTimer: () => false,
-  apply: ({ state }, { type }) => ({
-    type,
-    revision: state.revision,
-    nowMs: state.nowMs(),
-    prepared: state.prepared.all(),
-  }),
+  apply({ state }, { type }) {
+    const [revision, nowMs] = [state.revision, state.nowMs()];
+    state.transactions.noteMark(state.term, revision, nowMs);
+    return { type, revision, nowMs, prepared: state.prepared.all() };
+  },
 });
 
 export function isMarkResult(bytes: Uint8Array): boolean {

@@ -29,6 +29,8 @@ export const PROBED = struct({
   latestChange: varint,
   /** Whether a key should have expired, which the log does not show yet. */
   hasDueKeys: flag,
+  /** Whether this term has no mark yet. The shard may have been rolled back. */
+  isNewTerm: flag,
   /** The cluster's time when the probe arrived. */
   atMs: varint,
 });

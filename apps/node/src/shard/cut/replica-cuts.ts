@@ -63,7 +63,7 @@ export class ReplicaCuts {
 
   /** Confirms that this replica leads a majority and is not sealed. It holds and writes nothing. */
   async probe(generation: number, limits: RequestScope): Promise<Probed> {
-    const { machine, barrier, shardClock, time, ports } = this.#deps;
+    const { group, machine, barrier, shardClock, time, ports } = this.#deps;
     this.#assertLeader();
     if (!time.isAgreed) {
       throw new KvError({ code: "NOT_SERVING", message: "the cluster's time is not agreed yet" });
@@ -76,7 +76,8 @@ export class ReplicaCuts {
     generations.assert(generation);
     this.#assertLeader();
     const hasDueKeys = machine.state.hasDueKeys || machine.earliestExpiryMs <= shardClock.nowMs();
-    return { latestChange: machine.latestChange, hasDueKeys, atMs };
+    const isNewTerm = machine.state.transactions.markTerm !== group.term;
+    return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, atMs };
   }
 
   /** Proposes a mark, and holds all later commands. @returns also the cluster's time after it */

@@ -17,6 +17,7 @@ const LAST_COMMIT = 0;
 const GATES = 1;
 const CUTS = 2;
 const FINISH_COUNT = 3;
+const ERAS = 4;
 const FIRST_FINISHES = 128;
 const FIRST_EFFECTS = 256;
 const FIRST_VERDICTS = 512;
@@ -26,6 +27,7 @@ const FIRST_DEPENDENCIES = 0x2_0000;
 const MAX_VERDICTS = 4096;
 const MAX_GATES = 16;
 const MAX_CUTS = 32;
+const MAX_ERAS = 32;
 const FINISHES_PER_PAGE = 32;
 const FINISH_PAGES = 128;
 
@@ -40,6 +42,17 @@ const EFFECT_PAGES = 60;
 interface Named {
   readonly id: Uint8Array;
   readonly values: readonly number[];
+}
+
+/**
+ * The marks of one Raft term. A shard that is rolled back repeats revisions and terms, but not
+ * times. It also starts a new term, so its earlier eras never reach the marks that were lost.
+ */
+interface Era {
+  /** The shard's clock at the first mark. */
+  readonly id: number;
+  /** The revision of the last mark. */
+  readonly through: number;
 }
 
 export class TransactionRecords {
@@ -177,6 +190,18 @@ export class TransactionRecords {
     return values;
   }
 
+  /** The Raft term of the last mark, or 0. */
+  get markTerm(): number {
+    return this.#get(ERAS)[0] ?? 0;
+  }
+
+  /** Extends the newest {@link Era}, or begins one if the term has changed. */
+  noteMark(term: number, revision: number, nowMs: number): void {
+    const [lastTerm, ...eras] = this.#get(ERAS);
+    const [id = nowMs] = lastTerm === term ? eras.splice(0, 2) : [];
+    this.#set(ERAS, [term, id, revision, ...eras.slice(0, 2 * (MAX_ERAS - 1))]);
+  }
+
   noteEffect(revision: number, effect: Effect): void {
     const { number, page, word, shift } = placeOfEffect(revision);
     const known = this.#get(number);
@@ -215,6 +240,12 @@ export class TransactionRecords {
 /** The revision at which a cross-shard transaction last wrote to the shard; 0 for never. */
 export function lastCommitOf(view: StoreReader): number {
   return decode(view.getSync(transactionKey(LAST_COMMIT)))[0] ?? 0;
+}
+
+/** The newest first. */
+export function erasOf(view: StoreReader): Era[] {
+  const [, ...pairs] = decode(view.getSync(transactionKey(ERAS)));
+  return pairs.flatMap((id, at) => (at % 2 === 0 ? { id, through: pairs[at + 1] ?? 0 } : []));
 }
 
 /** The verdicts that a home's view has; undefined for a part that may still commit. */

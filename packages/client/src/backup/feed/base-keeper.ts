@@ -138,6 +138,8 @@ export class BaseKeeper {
     // Quorum keys are read as they come, and a keyspace that was dropped meanwhile is missing.
     const ids = new Set(manifest.keyspaces.map(({ id }) => id));
     const isAtPins =
+      // A pin that is replaced after a split does not have the revision of the new shard.
+      manifest.shards.length === end.cut.revisions.length &&
       manifest.keyspaces.every(({ quorum }) => quorum === undefined) &&
       (await store.catalogOf(start)).keyspaces.every(({ id }) => ids.has(id));
     if (!isAtPins) return end.cut;

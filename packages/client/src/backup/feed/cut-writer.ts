@@ -24,6 +24,7 @@ const MAX_SKEW_MS = 5_000;
 const RELEASE_MS = 2_000;
 /** One cut of an older follower may be the late write of one that has crashed. */
 const SIGHTINGS_TO_YIELD = 2;
+const ROLLED_BACK = "the cluster may have gone back to an earlier state";
 
 interface Taken {
   readonly answer: TakeCutResponse;
@@ -157,7 +158,8 @@ export class CutWriter {
     this.last = record;
     this.throughMs = record.cut.timeMs;
     this.#head = sequence;
-    this.#known = { epoch: answer.epoch, catalog };
+    // After a rollback, the same epoch may stand for another catalog.
+    this.#known = gap === ROLLED_BACK ? undefined : { epoch: answer.epoch, catalog };
     this.saved.changes += delta.changes;
     this.saved.bytes += delta.bytes;
     if (gap === undefined || sequence === 1) return true;
@@ -170,13 +172,20 @@ export class CutWriter {
 
   /** @returns why no delta can lead to the cut, if none can */
   async #copy(delta: DeltaWriter, { answer, timeMs }: Taken, catalog: FeedCatalog) {
-    if (this.last === undefined) return "its last cut is missing or damaged";
-    if (answer.since.length === 0) return "the cluster has gone back to an earlier state";
-    if (timeMs < this.throughMs - MAX_CLOCK_STEP_MS) return "this machine's clock has gone back";
+    const { last } = this;
     const keyspaces = catalog.keyspaces.flatMap(({ id, quorum }) => (quorum ? [] : { id }));
     const prefix = Buffer.from(this.#store.identity.selection.prefix, "hex");
-    if (await delta.copy(this.#calls, answer, { keyspaces, prefix })) return undefined;
+    if (last === undefined || answer.since.length === 0) {
+      const onlyEras = { ...answer, since: answer.revisions };
+      await delta.copy(this.#calls, onlyEras, [], { keyspaces: [], prefix });
+      return last === undefined ? "its last cut is missing or damaged" : ROLLED_BACK;
+    }
+    const isWhole = await delta.copy(this.#calls, answer, last.eras, { keyspaces, prefix });
+    const hasStepped = timeMs < this.throughMs - MAX_CLOCK_STEP_MS;
+    if (isWhole && !hasStepped && !delta.hasDiverged) return undefined;
     await delta.discard();
+    if (delta.hasDiverged) return ROLLED_BACK;
+    if (isWhole) return "this machine's clock has gone back";
     return "the nodes no longer remember all changes since the last cut";
   }
 
@@ -203,7 +212,8 @@ export class CutWriter {
       id,
       previous: last && { id: last.id, throughMs },
       writer: this.#writer as Writer,
-      lineage: last === undefined || answer.since.length === 0 ? sequence : last.lineage,
+      eras: delta.eras,
+      lineage: last === undefined || made.gap === ROLLED_BACK ? sequence : last.lineage,
       gaps: sequence === 1 ? { count: 0 } : (before?.gaps ?? gaps),
       asOfMs: answer.wallMs,
       parts: delta.parts,

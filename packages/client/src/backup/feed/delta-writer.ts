@@ -16,6 +16,10 @@ export class DeltaWriter {
   changes = 0;
   bytes = 0;
   parts = 0;
+  /** Each shard's era at the cut, by number. */
+  readonly eras: number[] = [];
+  /** Whether a shard's past does not include the previous cut. */
+  hasDiverged = false;
   readonly #store: FeedStore;
   readonly #sequence: number;
   readonly #id: string;
@@ -28,31 +32,36 @@ export class DeltaWriter {
     this.#id = id;
   }
 
-  /** @returns false if the cluster's history does not reach back to the previous cut */
+  /**
+   * @param eras those of the previous cut
+   * @returns false if the cluster's history does not reach back to that cut
+   */
   async copy(
     calls: ClusterCalls,
-    { snapshotId, since }: TakeCutResponse,
+    { snapshotId, since }: Pick<TakeCutResponse, "snapshotId" | "since">,
+    eras: readonly number[],
     wanted: Pick<ListChangesRequest, "keyspaces" | "prefix">,
   ): Promise<boolean> {
     const shards = [...since];
     const failures: unknown[] = [];
     let hasOverflowed = false;
-    const isOver = (): boolean => hasOverflowed || failures.length > 0;
+    const isUseless = (): boolean => hasOverflowed || this.hasDiverged;
     const copyShards = async (): Promise<void> => {
       for (let next = shards.pop(); next !== undefined; next = shards.pop()) {
+        const { shard, revision } = next;
         let position: ListChangesResponse["next"];
-        position = { after: next.revision, through: 0, lastKey: NOTHING };
-        while (position !== undefined && !isOver()) {
-          const request: ListChangesRequest = {
-            ...wanted,
-            snapshotId,
-            shard: next.shard,
-            position,
-          };
+        position = { after: revision, through: 0, lastKey: NOTHING };
+        // The first page is read in any case, for its era.
+        for (let era = eras[shard]; position !== undefined && failures.length === 0; ) {
+          const request: ListChangesRequest = { ...wanted, snapshotId, shard, position, era };
+          if (isUseless()) request.keyspaces = [];
           const page = await calls.read("listChanges", request);
+          this.eras[shard] = page.era;
+          if (page.diverged) this.hasDiverged = true;
           if (page.overflowed) hasOverflowed = true;
-          else await this.#add(page);
-          position = page.next;
+          if (isUseless()) break;
+          await this.#add(page);
+          [position, era] = [page.next, undefined];
         }
       }
     };

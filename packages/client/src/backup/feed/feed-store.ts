@@ -38,7 +38,9 @@ export interface CutRecord {
   /** The cut before, and until when it was current. Absent if there is none or it was unreadable. */
   readonly previous?: { readonly id: string; readonly throughMs: number } | undefined;
   readonly writer: Writer;
-  /** The first cut since which revisions have only risen. Earlier backups cannot be built on. */
+  /** By shard. With the revisions, they let the cluster confirm that the cut is part of its past. */
+  readonly eras: readonly number[];
+  /** The first cut that is known to be in this one's past. Earlier backups cannot be built on. */
   readonly lineage: number;
   /** The number of gaps so far, and when the last one ended. */
   readonly gaps: { readonly count: number; readonly lastMs?: number | undefined };

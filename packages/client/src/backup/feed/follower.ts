@@ -3,14 +3,17 @@
 import { backoffMs, reasonOf, waitFor } from "@titan/platform";
 import { isClientError } from "../../errors.js";
 import type { ClusterCalls } from "../cluster-calls.js";
-import { isBackupError } from "../errors.js";
+import { isBackupError, mismatch } from "../errors.js";
 import { reportFeed } from "../status-report.js";
-import { anotherWriter } from "../storage/storage.js";
+import { anotherWriter, locationOf } from "../storage/storage.js";
 import { BaseKeeper } from "./base-keeper.js";
 import { CutWriter } from "./cut-writer.js";
 import type { CutRecord, FeedStore } from "./feed-store.js";
+import { isFeed } from "./location.js";
+import { FEED_FILE } from "./names.js";
 import type { FollowOptions, FollowProgress } from "./options.js";
 import { prune } from "./retention.js";
+import { protectedThrough } from "./timeline.js";
 
 export type Timing = Readonly<
   Record<"intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "retryForMs", number>
@@ -26,6 +29,7 @@ const BACKOFF = { baseMs: 100, maxMs: 2_000 };
 /** By then, a second follower has met the first and stopped, without removing any of its work. */
 const ROUNDS_BEFORE_PRUNING = 5;
 const MAX_CONFLICTS = 8;
+const CHECK_TARGET_MS = 10_000;
 const USUAL_INTERVAL_MS = 1_000;
 const FATAL = new Set([
   "BACKUP_MISMATCH",
@@ -50,6 +54,8 @@ export class Follower {
   #isPruningDue = true;
   /** When the last successful round began, by the monotonic clock. */
   #savedMs: number;
+  /** When the target was last known to have the feed, by the same clock. */
+  #checkedMs: number;
   #error: string | undefined;
 
   constructor(calls: ClusterCalls, store: FeedStore, options: FollowOptions, timing: Timing) {
@@ -58,6 +64,7 @@ export class Follower {
     this.#options = options;
     this.#timing = timing;
     this.#savedMs = calls.clock.monotonicMs();
+    this.#checkedMs = this.#savedMs;
     const warn = (message: string) => this.#warn(message);
     const { encryptionKey, keyspaces, prefix, timeoutMs } = options;
     const { signal } = this.#background;
@@ -73,13 +80,16 @@ export class Follower {
   /** Resolves when the signal has stopped it. */
   async run(): Promise<FollowProgress> {
     const { signal } = this.#options;
+    await this.#bases.load();
+    // Otherwise a follower that keeps restarting would never report a lag.
+    const protectedMs = await protectedThrough(this.#store);
+    this.#savedMs -= Math.max(0, this.#calls.wallMs() - (protectedMs ?? Infinity));
     const excusedMs = Math.max(0, this.#timing.intervalMs - USUAL_INTERVAL_MS);
     const read = () => this.#progress();
     const reporting = reportFeed(this.#calls, read, excusedMs, this.#background.signal);
     try {
-      await this.#bases.load();
       await this.#loop();
-      await this.#round();
+      if (await this.#round()) await this.#warn(`no last cut was saved: ${this.#error}`);
       return this.#progress();
     } finally {
       this.#background.abort(signal?.reason);
@@ -116,6 +126,7 @@ export class Follower {
     const startedMs = this.#calls.clock.monotonicMs();
     const request = this.#request;
     try {
+      await this.#checkTarget();
       await this.#advance(request !== undefined);
     } catch (error) {
       this.#error = reasonOf(error);
@@ -127,6 +138,19 @@ export class Follower {
     if (request !== undefined) this.#request = undefined;
     request?.resolve(this.#cuts.last as CutRecord);
     return undefined;
+  }
+
+  /** Writes would still succeed, but nothing could be restored from them. */
+  async #checkTarget(): Promise<void> {
+    const nowMs = this.#calls.clock.monotonicMs();
+    if (nowMs - this.#checkedMs < CHECK_TARGET_MS) return;
+    const { storage } = this.#store;
+    if (!(await isFeed(storage))) {
+      throw mismatch(
+        `${locationOf(storage, FEED_FILE)} has disappeared: if the backup was deleted, use a new target`,
+      );
+    }
+    this.#checkedMs = nowMs;
   }
 
   async #advance(forBase: boolean): Promise<void> {

@@ -28,6 +28,11 @@ export async function intervalsOf(store: FeedStore): Promise<FeedInterval[]> {
   }));
 }
 
+/** The last restorable time, or else that of the first cut; undefined for a new feed. */
+export async function protectedThrough(store: FeedStore): Promise<number | undefined> {
+  return (await spansOf(store)).at(-1)?.toMs ?? (await store.readableCut(1))?.cut.timeMs;
+}
+
 export async function planFor(store: FeedStore, at: number | "latest"): Promise<FeedPlan> {
   const spans = await spansOf(store);
   const span = spans.findLast(
@@ -48,7 +53,8 @@ export async function planFor(store: FeedStore, at: number | "latest"): Promise<
     const { previous } = await cutAfter(store, cut);
     throughMs = previous?.throughMs ?? throughMs;
   }
-  return { cut, throughMs, catalog: await store.catalogOf(record), base: await store.base(entry) };
+  const [catalog, base] = [await store.catalogOf(record), await store.base(entry)];
+  return { cut, throughMs, asOfMs: record.asOfMs, catalog, base };
 }
 
 /** Adds the last time that works to an error about damage. */

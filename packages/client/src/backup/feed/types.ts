@@ -76,6 +76,8 @@ export interface FeedPlan {
   readonly cut: FeedCut;
   /** The last time at which the cut is known to have been the cluster's state. */
   readonly throughMs: number;
+  /** The time of the cut by a node's clock, by which keys expire. */
+  readonly asOfMs: number;
   readonly catalog: FeedCatalog;
   /** It also has the copy of the quorum keyspaces, which was complete by the time of the cut. */
   readonly base: FeedBase;

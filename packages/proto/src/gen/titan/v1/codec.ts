@@ -7749,6 +7749,7 @@ function writeListChangesRequest($w: WireWriter, $m: feed.DeepPartial<feed.ListC
     for (const $element of $m.keyspaces) { $w.open(34); writeKeyspaceId($w, $element); $w.close(); }
   }
   if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(42, $m.prefix);
+  if ($m.era != null) { $w.uint64(48, $m.era); }
 }
 
 function readListChangesRequest($r: WireReader, $end: number): feed.ListChangesRequest {
@@ -7757,6 +7758,7 @@ function readListChangesRequest($r: WireReader, $end: number): feed.ListChangesR
   let position: feed.ListChangesRequest["position"] = undefined;
   let keyspaces: feed.ListChangesRequest["keyspaces"] = [];
   let prefix: feed.ListChangesRequest["prefix"] = EMPTY_BYTES;
+  let era: feed.ListChangesRequest["era"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7775,12 +7777,15 @@ function readListChangesRequest($r: WireReader, $end: number): feed.ListChangesR
       case 42:
         prefix = $r.bytes();
         break;
+      case 48:
+        era = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { snapshotId, shard, position, keyspaces, prefix };
+  return { snapshotId, shard, position, keyspaces, prefix, era };
 }
 
 function completeListChangesRequest($m: feed.DeepPartial<feed.ListChangesRequest>): feed.ListChangesRequest {
@@ -7790,6 +7795,7 @@ function completeListChangesRequest($m: feed.DeepPartial<feed.ListChangesRequest
     position: $m.position == null ? undefined : completeChangePosition($m.position),
     keyspaces: $m.keyspaces?.map(completeKeyspaceId) ?? [],
     prefix: $m.prefix ?? EMPTY_BYTES,
+    era: $m.era ?? undefined,
   };
 }
 
@@ -7806,6 +7812,8 @@ function writeListChangesResponse($w: WireWriter, $m: feed.DeepPartial<feed.List
   if ($m.bytes != null && !($m.bytes === 0)) $w.uint64(24, $m.bytes);
   if ($m.next != null) { $w.open(34); writeChangePosition($w, $m.next); $w.close(); }
   if ($m.overflowed != null && !($m.overflowed === false)) $w.bool(40, $m.overflowed);
+  if ($m.era != null && !($m.era === 0)) $w.uint64(48, $m.era);
+  if ($m.diverged != null && !($m.diverged === false)) $w.bool(56, $m.diverged);
 }
 
 function readListChangesResponse($r: WireReader, $end: number): feed.ListChangesResponse {
@@ -7814,6 +7822,8 @@ function readListChangesResponse($r: WireReader, $end: number): feed.ListChanges
   let bytes: feed.ListChangesResponse["bytes"] = 0;
   let next: feed.ListChangesResponse["next"] = undefined;
   let overflowed: feed.ListChangesResponse["overflowed"] = false;
+  let era: feed.ListChangesResponse["era"] = 0;
+  let diverged: feed.ListChangesResponse["diverged"] = false;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7832,12 +7842,18 @@ function readListChangesResponse($r: WireReader, $end: number): feed.ListChanges
       case 40:
         overflowed = $r.bool();
         break;
+      case 48:
+        era = $r.safeUint64();
+        break;
+      case 56:
+        diverged = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { changes, count, bytes, next, overflowed };
+  return { changes, count, bytes, next, overflowed, era, diverged };
 }
 
 function completeListChangesResponse($m: feed.DeepPartial<feed.ListChangesResponse>): feed.ListChangesResponse {
@@ -7847,6 +7863,8 @@ function completeListChangesResponse($m: feed.DeepPartial<feed.ListChangesRespon
     bytes: $m.bytes ?? 0,
     next: $m.next == null ? undefined : completeChangePosition($m.next),
     overflowed: $m.overflowed ?? false,
+    era: $m.era ?? 0,
+    diverged: $m.diverged ?? false,
   };
 }
 

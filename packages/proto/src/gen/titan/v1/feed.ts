@@ -73,6 +73,8 @@ export interface ListChangesRequest {
   keyspaces: KeyspaceId[];
   /** Only keys that begin with this are listed. */
   prefix: Uint8Array;
+  /** For the first page: the `era` of this shard at the earlier cut, if it existed then. */
+  era?: number | undefined;
 }
 
 /** A page of changes. */
@@ -89,6 +91,10 @@ export interface ListChangesResponse {
     | undefined;
   /** Set if no reachable replica remembers all changes after the position. The page is then empty. */
   overflowed: boolean;
+  /** Opaque. With the shard's revision, it identifies the cut even if the cluster is later rolled back. */
+  era: number;
+  /** Set if the shard does not know the earlier cut as part of its past. The changes are then useless. */
+  diverged: boolean;
 }
 
 /** Keys with their state at the cut. A key may be in several pages, with the same state. */
