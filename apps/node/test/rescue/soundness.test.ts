@@ -30,6 +30,8 @@ interface Damage {
   readonly compacts?: true;
   /** A log may end with entries that a later leader has replaced. */
   readonly diverges?: true;
+  /** Nothing is lost, and the pins are up to `lostSteps` apart. */
+  readonly isLive?: true;
 }
 
 async function survivorOf(shard: LoggedShard, steps: number, damage: Damage, random: SeededRandom) {
@@ -61,8 +63,28 @@ async function survivorOf(shard: LoggedShard, steps: number, damage: Damage, ran
     },
     termAt: (index: number) => entries.findLast((one) => one.index <= index)?.term ?? 1,
     commitIndex: committed[applied - 1]?.index ?? 0,
+    catchUp: async () => {},
   };
-  return { view, log };
+  return { view, committedAtPin: log.commitIndex, log };
+}
+
+/** A follower of a shard with a majority. Its log grows whenever it is read, and may lag. */
+async function followerOf(shard: LoggedShard, steps: number, damage: Damage, random: SeededRandom) {
+  const pinnedStep = steps / 2 - random.nextInt(damage.lostSteps + 1);
+  const applied = shard.log.filter(({ step }) => step < pinnedStep);
+  const committedAtPin = applied.at(-1)?.index ?? 0;
+  const log = {
+    commitIndex: committedAtPin as number,
+    *commands(through: number) {
+      log.commitIndex += random.nextInt(4);
+      yield* shard.log.filter(({ index }) => index <= Math.min(through, log.commitIndex)).reverse();
+      return true;
+    },
+    termAt: (index: number) => shard.log.findLast((one) => one.index <= index)?.term ?? 1,
+    catchUp: async (revision: number) =>
+      void (log.commitIndex = Math.max(log.commitIndex, revision)),
+  };
+  return { view: await replay(shard.first, applied), committedAtPin, log };
 }
 
 const phantomFor = ({ log }: LoggedShard): string => `phantom${log.length}`;
@@ -72,7 +94,7 @@ async function rescue(history: History, steps: number, damage: Damage, random: S
   const shardCount = history.addedAt.filter((step) => step <= mapStep).length;
   const survivors = new Map<number, Survivor>();
   for (const [shard, logged] of history.shards.slice(0, shardCount).entries()) {
-    const found = await survivorOf(logged, steps, damage, random);
+    const found = await (damage.isLive ? followerOf : survivorOf)(logged, steps, damage, random);
     const hasNarrowed = (readLayout(found.view)?.generation ?? 0) >= shardCount;
     if (hasNarrowed || (damage.losesShards && random.nextInt(4) === 0)) continue;
     survivors.set(shard, { shard, shardCount, ...found });
@@ -159,6 +181,28 @@ async function outcomes(options: Partial<HistoryOptions>, damage: Damage) {
 
 test("complete logs give a proof, however little of them was applied", async () => {
   expect(await outcomes({}, { lostSteps: 0, unapplied: 30 })).toEqual(["proved"]);
+});
+
+test("a healthy cluster under load gives a proof, however far its pins are apart", async () => {
+  expect(await outcomes({}, { lostSteps: 40, unapplied: 0, isLive: true })).toEqual(["proved"]);
+});
+
+test("a repeated vote does not make the home forget a part that is prepared at its ticket", () => {
+  const [shard] = new History(new SeededRandom(1), PLAIN).shards as [LoggedShard];
+  const vote = (key: string) => {
+    const flags = { home: 1, mayWait: true, skipIfFalse: true, patienceMs: 1 };
+    const part = { keyspace: 1, responseBytes: 1, compares: [], ranges: [], otherwise: [] };
+    const own = { id: Buffer.from(key), then: [put(key, "v")], tracking: { keys: Buffer.of() } };
+    const result = shard.run({ type: "prepare", ...flags, ...part, ...own }, 0, 0);
+    assert(result?.status === "voted");
+    return result;
+  };
+  const [first, second] = [vote("a"), vote("b")];
+  const parts = [{ ticket: first.ticket, verdict: "then" }] as const;
+  shard.run({ type: "finish", parts, tracking: undefined }, 0, 0);
+  const repeated = vote("b");
+  expect(repeated.ticket).toBe(second.ticket);
+  expect(repeated.finishedThrough).toBeLessThan(first.ticket);
 });
 
 test("with uncompacted logs, every partial transaction is listed with its keys", async () => {

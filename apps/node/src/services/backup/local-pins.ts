@@ -108,7 +108,7 @@ export class LocalPins {
   /** The records behind a pin, unless it is lost, merged or derived. */
   storeOf(backupId: string, pin: ShardPin): ShardSnapshot["store"] {
     const store = this.#find({ backupId, pin })?.store;
-    return store?.isOpen === true ? store : undefined;
+    return store?.view.isOpen === true ? store : undefined;
   }
 
   /** Adds a pin for a view over that of `base`. @returns undefined if `base` is lost */

@@ -26,8 +26,8 @@ export type PinView = Pick<StoreView, "entriesSync" | "isOpen" | "release">;
 
 export interface ShardSnapshot {
   readonly view: PinView;
-  /** The same view with the shard's own records, if it is that of one replica. */
-  readonly store?: StoreView | undefined;
+  /** Set if the view is that of one replica. This one includes the shard's own records. */
+  readonly store?: { readonly view: StoreView; readonly committedAtPin: number } | undefined;
   readonly revision: number;
   readonly lastCommit: number;
   readonly keys: number;
@@ -55,12 +55,13 @@ export async function pinShard(
   const children: ShardSnapshot[] = [];
   try {
     const head = readShardHead(view);
+    const { keys, commitIndex } = replica.status();
     const own: ShardSnapshot = {
       view,
-      store: view,
+      store: { view, committedAtPin: commitIndex },
       revision: head.index + (head.revisionOffset ?? 0),
       lastCommit: lastCommitOf(view),
-      keys: replica.status().keys,
+      keys,
       nowMs: Math.max(nowMs, head.nowMs),
       logMs: head.nowMs,
       end: layout?.end,

@@ -60,7 +60,9 @@ function voteAgain({ db, state }: ShardParts, { ticket, atMs }: PreparedPart, bo
 
 function voted({ state }: ShardParts, body: Prepare, ticket: number, vote: Vote): PrepareResult {
   const oldest = state.prepared.all().find((part) => part.home === body.home);
-  const finishedThrough = (oldest?.ticket ?? state.revision) - 1;
+  // The home will depend only on the ticket, so it must not hear of finishes after that.
+  const isRepeated = body.tracking !== undefined && ticket > 0 && ticket < state.revision;
+  const finishedThrough = isRepeated ? 0 : (oldest?.ticket ?? state.revision) - 1;
   const term = body.tracking && state.term;
   return { type: "prepare", status: "voted", vote, ticket, finishedThrough, term };
 }

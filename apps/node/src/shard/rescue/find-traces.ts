@@ -21,7 +21,9 @@ import {
 const BOTH = ["then", "otherwise"] as const;
 
 export function findTraces(view: StoreReader, log: ReplicaLog, request: SettleRequest): Findings {
-  if (request.behind.length + request.doubtful.length === 0) return { traces: [], unexplained: [] };
+  const { behind, doubtful, forgotten } = request;
+  if (behind.length + doubtful.length + forgotten.length === 0)
+    return { traces: [], unexplained: [] };
   return new TraceSearch(view, request).run(log);
 }
 

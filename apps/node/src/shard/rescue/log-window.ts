@@ -7,7 +7,10 @@ export interface ReplicaLog {
   /** The commands up to an index, newest first. They end with `true` if none came before. */
   commands(through: number): Iterable<Command>;
   termAt(index: number): number | undefined;
+  /** It keeps rising while the shard has a majority. */
   readonly commitIndex: number;
+  /** Waits a bounded time for a committed entry that the shard's leader has yet to send. */
+  catchUp(revision: number): Promise<void>;
 }
 
 export interface LoggedCommand extends Command {

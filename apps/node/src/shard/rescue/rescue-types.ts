@@ -6,7 +6,7 @@ import { LOG_POSITION } from "../tracking.js";
 const PART_NAME = struct({ shard: varint, ticket: varint });
 
 export const SURVEY_REQUEST = struct({
-  /** The revision of an earlier survey. Without one, the replica goes by its own commit index. */
+  /** The revision of an earlier survey. Without one, the replica goes by its commit index at the pin. */
   atLeast: varint,
   /** Entries that other shards know to be committed. */
   committed: list(LOG_POSITION, 2),

@@ -22,6 +22,8 @@ export interface Survivor {
   /** The number of shards in the backup. */
   readonly shardCount: number;
   readonly view: StoreView;
+  /** The commit index when the view was taken. */
+  readonly committedAtPin: number;
   readonly log: ReplicaLog;
 }
 
@@ -36,7 +38,13 @@ const READ_ONLY = { putRecord: () => {}, removeRecord: () => {} };
 
 /** @throws what reading the store throws */
 export async function survey(survivor: Survivor, request: SurveyRequest): Promise<Survey> {
-  const { view, revision, unconfirmed } = await advance(survivor, request);
+  const needed = highestOf(request.committed);
+  let reached = await advance(survivor, request);
+  if (reached.revision < needed) {
+    await survivor.log.catchUp(needed);
+    reached = await advance(survivor, request);
+  }
+  const { view, revision, unconfirmed } = reached;
   const records = new TransactionRecords(view, READ_ONLY);
   return {
     revision,
@@ -68,12 +76,14 @@ export async function settle(survivor: Survivor, request: SettleRequest): Promis
 async function advance(
   survivor: Survivor,
   { atLeast, committed }: SurveyRequest,
-  // The commit index of a live shard keeps rising, so only the first survey follows it.
-  commitIndex = atLeast === 0 ? survivor.log.commitIndex : 0,
+  committedAtPin = atLeast === 0 ? survivor.committedAtPin : 0,
 ) {
   const { view, log } = survivor;
   const { index, revisionOffset: offset = 0 } = readShardHead(view);
   const tail = commandsAfter(log, index);
+  // A live shard goes no further than it must, since its later entries depend on yet later ones.
+  const wanted = Math.max(committedAtPin, highestOf(committed) - offset);
+  const commitIndex = Math.min(log.commitIndex, wanted);
   // A leader's entries up to a committed one of its term are committed, as are all before them.
   const isCommitted = ({ index: at, term }: LoggedCommand): boolean =>
     at + offset <= atLeast ||
@@ -86,6 +96,10 @@ async function advance(
     revision: (commands.at(-1)?.index ?? index) + offset,
     unconfirmed: tail.length - commands.length,
   };
+}
+
+function highestOf(positions: SurveyRequest["committed"]): number {
+  return Math.max(0, ...positions.map(({ revision }) => revision));
 }
 
 /** Ends where revisions jump, or where the shard gives keys to a child that the backup lacks. */

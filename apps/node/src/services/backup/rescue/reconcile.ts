@@ -46,7 +46,7 @@ export async function reconcile(survivors: Survivors): Promise<RescueReport> {
   };
 }
 
-/** Has each survivor apply the entries of its log on which other shards depend. */
+/** Has each survivor apply the entries on which other shards depend. Its log may still grow. */
 async function advanceAll(survivors: Survivors): Promise<DependencyCheck> {
   const { map, shardCount, shards } = survivors;
   const surveys = new Map<number, Survey>();
@@ -60,7 +60,7 @@ async function advanceAll(survivors: Survivors): Promise<DependencyCheck> {
     });
     const check = new DependencyCheck(map, shardCount, surveys);
     const isNew = ([shard, committed]: [number, LogPosition[]]): boolean =>
-      (surveys.get(shard)?.unconfirmed ?? 0) > 0 && tried.get(shard) !== JSON.stringify(committed);
+      surveys.has(shard) && tried.get(shard) !== JSON.stringify(committed);
     wanted = new Map([...neededPositions(check, shards)].filter(isNew));
     if (wanted.size === 0 || round === MAX_ROUNDS) return check;
   }
@@ -71,7 +71,7 @@ function neededPositions(check: DependencyCheck, shards: readonly number[]) {
   const needed = new Map<number, LogPosition[]>();
   for (const { shard, revision, term } of shards.flatMap((one) => check.unmetOf(one))) {
     const known = needed.get(shard) ?? [];
-    if (term === 0 || known.some((one) => one.term === term && one.revision >= revision)) continue;
+    if (known.some((one) => one.term === term && one.revision >= revision)) continue;
     needed.set(shard, [...known.filter((one) => one.term !== term), { revision, term }]);
   }
   return needed;

@@ -11,6 +11,7 @@ import {
   struct,
   text,
   type ValueOf,
+  varint,
 } from "../../../model/layout.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../../model/map/feature-level.js";
 import { Deadline, type RequestScope } from "../../../model/request-scope.js";
@@ -42,17 +43,19 @@ const PIN = converted(
   (bytes) => ShardPin.decode(bytes),
   (pin) => ShardPin.encode(pin).finish(),
 );
-const SURVEY_CALL = struct({ backupId: text, pin: PIN, request: SURVEY_REQUEST });
+const SURVEY_CALL = struct({ backupId: text, pin: PIN, request: SURVEY_REQUEST, waitMs: varint });
 const SETTLE_CALL = struct({ backupId: text, pin: PIN, request: SETTLE_REQUEST });
 const SETTLED = struct({ pin: PIN, findings: FINDINGS });
+/** How long a whole rescue may wait for replicas that lag behind their leaders. */
+const MAX_CATCH_UP_MS = 5_000;
 const NO_REPORT = { transactions: [], ranges: [], completedParts: 0, unconfirmedEntries: 0 };
 
 export class RescuePins {
   readonly #deps: RescuePinsDeps;
   readonly #steps = {
     surveyPin: async (body: Uint8Array) => {
-      const { backupId, pin, request } = decode(SURVEY_CALL, body);
-      return encode(SURVEY, await survey(this.#survivor(backupId, pin), request));
+      const { backupId, pin, request, waitMs } = decode(SURVEY_CALL, body);
+      return encode(SURVEY, await survey(this.#survivor(backupId, pin, waitMs), request));
     },
     settlePin: async (body: Uint8Array) =>
       encode(SETTLED, await this.#settle(decode(SETTLE_CALL, body))),
@@ -77,6 +80,7 @@ export class RescuePins {
     }
     const shardCount = this.#shardCountOf(pins);
     const deadline = new Deadline(clock, limits);
+    const reservedMs = Math.max(limits.timeoutMs / 2, limits.timeoutMs - MAX_CATCH_UP_MS);
     const byShard = new Map(pins.map((pin) => [pin.shard, pin]));
     const pinOf = (shard: number) => byShard.get(shard) as ShardPin;
     const call = (shard: number, step: "surveyPin" | "settlePin", body: Uint8Array) => {
@@ -89,7 +93,8 @@ export class RescuePins {
       shardCount,
       shards: [...byShard.keys()],
       async survey(shard, request) {
-        const body = encode(SURVEY_CALL, { backupId, pin: pinOf(shard), request });
+        const waitMs = Math.max(0, Math.floor(deadline.leftMs - reservedMs));
+        const body = encode(SURVEY_CALL, { backupId, pin: pinOf(shard), request, waitMs });
         return decode(SURVEY, await call(shard, "surveyPin", body));
       },
       async settle(shard, request) {
@@ -136,16 +141,28 @@ export class RescuePins {
     return { pin: derived, findings };
   }
 
-  #survivor(backupId: string, pin: ShardPin): Survivor {
-    const view = this.#deps.local.storeOf(backupId, pin);
+  #survivor(backupId: string, pin: ShardPin, waitMs = 0): Survivor {
+    const store = this.#deps.local.storeOf(backupId, pin);
     const replica = this.#deps.view.replica(pin.shard);
-    if (view === undefined || replica === undefined) throw notHeld(pin);
+    if (store === undefined || replica === undefined) throw notHeld(pin);
     const log = {
       commands: (through: number) => replica.loggedCommands(through),
       termAt: (index: number) => replica.group.termAt(index),
-      commitIndex: replica.group.status().commitIndex,
+      get commitIndex() {
+        return replica.group.status().commitIndex;
+      },
+      async catchUp(atLeast: number) {
+        if (waitMs === 0 || replica.leader === undefined) return;
+        const freshness = { type: "stale", maxStalenessMs: 0, atLeast } as const;
+        try {
+          (await replica.pin(freshness, { timeoutMs: waitMs })).view.release();
+        } catch (error) {
+          // What is still missing is reported as in doubt.
+          if (!(error instanceof KvError)) throw error;
+        }
+      },
     };
-    return { shard: pin.shard, shardCount: pin.shardCount ?? 0, view, log };
+    return { shard: pin.shard, shardCount: pin.shardCount ?? 0, ...store, log };
   }
 }
 
