@@ -20,7 +20,7 @@ export const SURVEY = struct({
   unconfirmed: varint,
   /** The last revision at which a transaction wrote without recording its dependencies, or 0. */
   untrackedThrough: varint,
-  /** The term is 0 if it is not known. */
+  /** In the order of their shards. The term is 0 if it is not known. */
   dependencies: list(struct({ shard: varint, revision: varint, term: varint }), 3),
   /** The stored verdicts on each other shard's parts, for `verdictIn`. */
   verdicts: list(struct({ shard: varint, record: list(varint, 1) }), 2),

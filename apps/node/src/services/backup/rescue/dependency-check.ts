@@ -1,5 +1,6 @@
 /** Compares what the shards of a rescue depend on with what their pins have. */
 
+import { countBefore } from "../../../model/collections.js";
 import type { ClusterMap } from "../../../model/map/cluster-map.js";
 import { layoutAt, type ShardLayout } from "../../../model/map/shard-layout.js";
 import type { Survey } from "../../../shard/rescue/rescue-types.js";
@@ -13,17 +14,13 @@ export class DependencyCheck {
   /** A shard without one has no surviving replica. */
   readonly surveys: ReadonlyMap<number, Survey>;
   readonly #map: Pick<ClusterMap, "shards">;
-  readonly #dependencies = new Map<number, ReadonlyMap<number, Dependency>>();
+  readonly #ancestors = new Map<number, readonly Dependency[]>();
 
   constructor(map: Pick<ClusterMap, "shards">, count: number, surveys: Map<number, Survey>) {
     this.#map = map;
     this.layout = layoutAt(map, count);
     this.surveys = new Map(surveys);
-    for (const [shard, { dependencies }] of surveys) {
-      const all = [...dependencies, ...this.#ancestry(shard)];
-      all.sort((a, b) => a.revision - b.revision);
-      this.#dependencies.set(shard, new Map(all.map((one) => [one.shard, one])));
-    }
+    for (const shard of surveys.keys()) this.#ancestors.set(shard, this.#ancestry(shard));
   }
 
   revisionOf(shard: number): number {
@@ -32,12 +29,18 @@ export class DependencyCheck {
 
   /** The revision of `other` that had been committed before `shard` reached its pin. */
   dependencyOf(shard: number, other: number): number {
-    return this.#dependencies.get(shard)?.get(other)?.revision ?? 0;
+    // With 1,024 shards there are a million of them, so they are searched in place.
+    const recorded = this.surveys.get(shard)?.dependencies ?? [];
+    const found = recorded[countBefore(recorded, (one) => one.shard < other)];
+    const ancestor = this.#ancestors.get(shard)?.find((one) => one.shard === other);
+    return Math.max(found?.shard === other ? found.revision : 0, ancestor?.revision ?? 0);
   }
 
   unmetOf(shard: number): Dependency[] {
-    const all = [...(this.#dependencies.get(shard)?.values() ?? [])];
-    return all.filter((one) => one.revision > this.revisionOf(one.shard));
+    const unmet = [this.surveys.get(shard)?.dependencies, this.#ancestors.get(shard)]
+      .flatMap((all = []) => all.filter((one) => one.revision > this.revisionOf(one.shard)))
+      .sort((a, b) => a.revision - b.revision);
+    return [...new Map(unmet.map((one) => [one.shard, one])).values()];
   }
 
   /** The ancestors whose pins end before the split, and so may lack what the shard has inherited. */
@@ -61,6 +64,7 @@ export class DependencyCheck {
   untracked(): number[] {
     const { layout } = this;
     const isUntracked = ([shard, { untrackedThrough }]: [number, Survey]): boolean => {
+      if (untrackedThrough === 0) return false;
       const origin = this.#map.shards[shard]?.origin;
       const isInherited = origin !== undefined && untrackedThrough <= origin.revision;
       if (isInherited && this.revisionOf(origin.parent) >= origin.revision) return false;
