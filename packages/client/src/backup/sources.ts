@@ -96,33 +96,20 @@ async function openDirectory(directory: BackupStorage): Promise<Source> {
   return { ...(await openObject(directory, DATA_FILE)), manifest };
 }
 
-/** Each further pass opens the object when it first reads. */
 async function openObject(
   storage: BackupStorage,
   object: string,
   name = locationOf(storage, object),
 ): Promise<Source> {
-  const readers = new Set<ObjectReader>();
-  const openAt = async (offset: number): Promise<ObjectReader> => {
-    const reader = await storage.open(object, offset);
-    if (reader === undefined)
-      throw new BackupError("BACKUP_IO", `cannot read ${name}: it is missing`);
-    readers.add(reader);
-    return reader;
-  };
-  const first = await openAt(0);
+  const reader = await storage.open(object);
+  if (reader === undefined)
+    throw new BackupError("BACKUP_IO", `cannot read ${name}: it is missing`);
   return {
     name,
-    size: first.size,
-    read: bytesOf(first),
-    reread: (offset) => {
-      let reader: Promise<ObjectReader> | undefined;
-      return async (count) => {
-        reader ??= openAt(offset);
-        return bytesOf(await reader)(count);
-      };
-    },
-    close: async () => void (await Promise.allSettled([...readers].map((one) => one.close()))),
+    size: reader.size,
+    read: bytesOf(reader),
+    reread: (offset) => bytesOf({ read: reader.reread(offset) }),
+    close: () => reader.close(),
   };
 }
 

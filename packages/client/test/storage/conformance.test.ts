@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { memoryStorage, openStorage } from "../../src/backup/index.js";
+import { openSource } from "../../src/backup/sources.js";
 import { deleteAll, listNames, readObject } from "../../src/backup/storage/storage.js";
 import { MockS3 } from "./mock-s3.js";
 
@@ -58,6 +59,17 @@ describe.each([
     expect(await storage.open("k")).toBeUndefined();
   });
 
+  test("makes further passes over the version that it opened, or fails", async () => {
+    const storage = await open();
+    await storage.write("k", bytes("abc"));
+    const reader = await storage.open("k");
+    expect(text(await reader?.reread(1)(9))).toBe("bc");
+    await storage.write("k", bytes("xyz"));
+    const again = await reader?.reread(0)(9).then(text, String);
+    expect(again).toMatch(storage.location.startsWith("s3:") ? "changed while it was read" : "abc");
+    await reader?.close();
+  });
+
   test("lets one of several callers create an object", async () => {
     const storage = await open();
     const won = await Promise.all("012".split("").map((one) => storage.create("d/k", bytes(one))));
@@ -90,6 +102,20 @@ describe.each([
     await (await storage.openWriter("k")).discard();
     expect(await listNames(storage)).toEqual([]);
   });
+});
+
+test("a backup that is replaced or removed after its verification is still read", async () => {
+  const directory = newDirectory();
+  const storage = openStorage(directory);
+  await storage.write("k", bytes("abc"));
+  const source = await openSource(join(directory, "k"), true);
+  await storage.delete("k");
+  expect(text(await source.reread(1)(9))).toBe("bc");
+  await source.close();
+});
+
+test("an empty path is not the working directory", () => {
+  expect(() => openStorage("")).toThrow("is empty");
 });
 
 test("a directory keeps no temporary files or empty subdirectories", async () => {

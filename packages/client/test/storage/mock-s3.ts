@@ -210,6 +210,8 @@ function send(response: ServerResponse, reply: Reply | "drop"): void {
   if (reply === "drop") return void response.destroy();
   const { status, headers, upTo } = reply;
   const body = Buffer.from(reply.body ?? "");
+  // The real time would differ from the mock's.
+  response.sendDate = false;
   response.writeHead(status, { "content-length": body.length, ...headers });
   if (upTo === undefined) return void response.end(body);
   response.write(

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { openStorage } from "../../src/backup/index.js";
+import { RequestFailure } from "../../src/backup/storage/s3-http.js";
 import { bucketUrl, readS3Settings } from "../../src/backup/storage/s3-settings.js";
 import { partBytes } from "../../src/backup/storage/s3-upload.js";
 import { listNames, readObject } from "../../src/backup/storage/storage.js";
@@ -76,6 +77,10 @@ describe("a request", () => {
 
   test.each([
     [failure(503, "SlowDown"), 8, "BACKUP_IO", "after 8 attempts: HTTP 503 SlowDown"],
+    [failure(400, "ThrottlingException"), 8, "BACKUP_IO", "after 8 attempts"],
+    [failure(403, "RequestLimitExceeded"), 8, "BACKUP_IO", "after 8 attempts"],
+    [{ status: 524, body: "<html>" }, 8, "BACKUP_IO", "after 8 attempts: HTTP 524"],
+    [failure(501, "NotImplemented"), 1, "BACKUP_IO", "NotImplemented"],
     ["drop", 3, "BACKUP_IO", "check AWS_ENDPOINT_URL"],
     [failure(403, "AccessDenied"), 1, "BACKUP_IO", "policy"],
     [failure(404, "NoSuchBucket"), 1, "BACKUP_IO", "create the bucket"],
@@ -103,6 +108,28 @@ describe("a request", () => {
       "x-amz-date": "20300601T120000Z",
       authorization: expect.stringContaining("test-key/20300601/eu-west-1/s3/"),
     });
+  });
+
+  test("is corrected even if a concurrent one was corrected first", async () => {
+    const mock = await MockS3.start();
+    const date = "Sat, 01 Jun 2030 12:00:00 GMT";
+    mock.fault = ({ headers }, serve) => {
+      if (!headers.authorization?.includes("/eu-west-1/"))
+        return { status: 301, headers: { "x-amz-bucket-region": "eu-west-1" } };
+      const isOnTime = headers["x-amz-date"] === "20300601T120000Z";
+      return isOnTime ? serve() : { ...failure(403, "SignatureDoesNotMatch"), headers: { date } };
+    };
+    const storage = mock.storage();
+    await Promise.all(["a", "b", "c"].map((name) => storage.write(name, A)));
+    expect(mock.objects.size).toBe(3);
+  });
+
+  test.each([
+    ["ERR_SSL_SSLV3_ALERT_BAD_RECORD_MAC", true],
+    ["ERR_TLS_CERT_ALTNAME_INVALID", false],
+    ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", false],
+  ])("that fails with %s is repeated: %s", (code, isTransient) => {
+    expect(new RequestFailure("", code).isTransient).toBe(isTransient);
   });
 
   test("ends with its signal", async () => {
@@ -170,6 +197,14 @@ describe("a listing", () => {
       (_, serve) => ok(String(serve().body).replace(/<NextC.*Token>/, "")),
     );
     expect(await listNames(storage)).toEqual(["a", "b", "c"]);
+  });
+
+  test("fails rather than skip names if the store does not sort them", async () => {
+    const mock = await MockS3.start();
+    const only = (name: string) => () =>
+      page(tag("NextContinuationToken", name), tag("Contents", tag("Key", `top/${name}`)));
+    mock.failNext(any, only("b"), only("a"));
+    await expect(listNames(mock.storage())).rejects.toThrow("does not sort");
   });
 
   test.each([

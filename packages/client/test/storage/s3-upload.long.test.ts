@@ -1,6 +1,6 @@
 /** Uploads in parts of their real size. */
 import { randomBytes } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ObjectWriter } from "../../src/backup/index.js";
 import { type Call, failure, MockS3 } from "./mock-s3.js";
 
@@ -62,6 +62,32 @@ test("the parts of a killed writer are found and continued", async () => {
   mock.uploads.set("longer", { key: "top/k", writer: "", parts });
   mock.uploads.set("shorter", { key: "top/k", writer: "", parts: parts.slice(0, 1) });
   expect(await resume(mock)).toBe(2 * PART);
+});
+
+test("an upload that another writer completed without its last part fails", async () => {
+  const mock = await MockS3.start();
+  mock.failNext(isCompletion, (_, serve) => {
+    for (const { writer } of mock.uploads.values())
+      mock.objects.set("top/k", { bytes: DATA.subarray(0, PART), writer });
+    mock.uploads.clear();
+    return serve();
+  });
+  const writer = await mock.storage().openWriter("k");
+  await write(writer, 0, PART + 1);
+  await expect(writer.finish()).rejects.toThrow("another process is writing");
+});
+
+test("an interrupted upload keeps its parts if the store is slow to join them", async () => {
+  const mock = await MockS3.start();
+  const limit = new AbortController();
+  const timeout = vi.spyOn(AbortSignal, "timeout").mockReturnValueOnce(limit.signal);
+  onTestFinished(() => timeout.mockRestore());
+  mock.failNext(isCompletion, () => (limit.abort(), "drop"));
+  const writer = await mock.storage().openWriter("k");
+  await write(writer, 0, PART + 1);
+  await writer.close();
+  expect([mock.uploads.size, mock.objects.size]).toEqual([1, 0]);
+  expect(await resume(mock)).toBe(PART);
 });
 
 test("an upload that cannot be completed is aborted", async () => {

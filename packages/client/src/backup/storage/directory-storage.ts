@@ -31,7 +31,17 @@ import {
 const TEMPORARY = /^\.titan-[\da-f-]{36}\.tmp$/;
 /** A temporary file that is older than this was left by a crash. */
 const ABANDONED_MS = 3_600_000;
-const NO_HARD_LINKS = new Set(["EPERM", "ENOSYS", "ENOTSUP", "EOPNOTSUPP", "EISDIR", "EINVAL"]);
+const NO_HARD_LINKS = new Set([
+  "EPERM",
+  "ENOSYS",
+  "ENOTSUP",
+  "EOPNOTSUPP",
+  "EISDIR",
+  "EINVAL",
+  "EACCES",
+  "EMLINK",
+  "EXDEV",
+]);
 
 export class DirectoryStorage implements BackupStorage {
   readonly location: string;
@@ -95,7 +105,10 @@ export class DirectoryStorage implements BackupStorage {
           if (!NO_HARD_LINKS.has(posixCode(error) ?? "")) throw error;
           // On FAT and some shares, an empty file reserves the name.
           await writeFile(path, "", { flag: "wx", mode: 0o600 });
-          await rename(temporary, path);
+          await rename(temporary, path).catch(async (failure: unknown) => {
+            await rm(path, { force: true });
+            throw failure;
+          });
         });
         return true;
       } catch (error) {
@@ -211,7 +224,8 @@ async function openReader(path: string, offset: number): Promise<ObjectReader> {
   const file = await open(path, "r");
   try {
     const { size } = await file.stat();
-    return { size, read: fileReader(file, path, offset), close: () => file.close() };
+    const reread = (from: number) => fileReader(file, path, from);
+    return { size, read: reread(offset), reread, close: () => file.close() };
   } catch (error) {
     await file.close();
     throw error;

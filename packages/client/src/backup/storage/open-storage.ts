@@ -2,6 +2,7 @@
 
 import { basename, dirname } from "node:path";
 import { checkOptions, SystemClock, SystemRandom } from "@titan/platform";
+import { BackupError } from "../errors.js";
 import { DirectoryStorage } from "./directory-storage.js";
 import { S3Client } from "./s3-client.js";
 import { parseS3Url, readS3Settings } from "./s3-settings.js";
@@ -32,6 +33,8 @@ export function isUrl(location: string): boolean {
  */
 export function openStorage(location: string, options: StorageOptions = {}): BackupStorage {
   checkOptions(options, OPTIONS, "openStorage()");
+  // An unset variable in a script must not mean the working directory.
+  if (location === "") throw new BackupError("BACKUP_IO", "the path of the backup is empty");
   if (!isUrl(location)) return new DirectoryStorage(location);
   const { signal, env = process.env, idleTimeoutMs: idleMs = 30_000 } = options;
   if (!Number.isInteger(idleMs) || idleMs < 1 || idleMs >= 2 ** 31) {

@@ -22,6 +22,8 @@ const MAX_RETRY_AFTER_MS = 30_000;
 const ATTEMPTS_AT_FIRST_CONTACT = 3;
 /** A request may correct the region, the clock and the credentials without using an attempt. */
 const MAX_CORRECTIONS = 3;
+/** A refusal is blamed on a clock that is wrong by more than this. Some stores allow only 5 minutes. */
+const MAX_SKEW_MS = 240_000;
 const RENEWAL_MARGIN_MS = 300_000;
 const HASHED_BYTES_PER_TURN = 4 * 1024 * 1024;
 const FULL = /Quota|StorageFull|InsufficientStorage/;
@@ -53,6 +55,8 @@ export interface S3Request {
   readonly query?: Readonly<Record<string, string | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: readonly Uint8Array[];
+  /** The store may be silent for this many idle timeouts. @default 1 */
+  readonly patience?: number;
   /** Replaces the caller's signal, for cleaning up after it has fired. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -124,13 +128,15 @@ export class S3Client {
     let corrections = 0;
     for (let failures = 0; ; ) {
       throwIfAborted(signal);
+      // Another request may correct these while this one is on its way.
+      const used = { region: this.#region, skewMs: this.#skewMs };
       try {
         return await attempt();
       } catch (error) {
         throwIfAborted(signal);
         if (!(error instanceof RequestFailure)) throw error;
         this.#hasAnswered ||= error.status !== 0;
-        if (corrections < MAX_CORRECTIONS && this.#correct(error)) {
+        if (corrections < MAX_CORRECTIONS && this.#correct(error, used)) {
           corrections += 1;
           continue;
         }
@@ -163,7 +169,7 @@ export class S3Client {
     }
     const link = {
       ca: this.#ca,
-      idleMs: this.#ports.idleMs,
+      idleMs: Math.min(this.#ports.idleMs * (request.patience ?? 1), 2 ** 31 - 1),
       signal: request.signal ?? this.#ports.signal,
     };
     const parameters = Object.entries(query).flatMap(([name, value]) =>
@@ -241,15 +247,20 @@ export class S3Client {
   }
 
   /** Learns from a refusal. A redirect's own address is never used, only the region that it names. */
-  #correct({ status, code, headers, xml }: RequestFailure): boolean {
+  #correct(
+    { status, code, headers, xml }: RequestFailure,
+    used: { region: string; skewMs: number },
+  ): boolean {
     const region = String(headers["x-amz-bucket-region"] ?? textOf(xml, "Region") ?? "");
-    if ([301, 307, 400].includes(status) && REGION.test(region) && region !== this.#region) {
+    if ([301, 307, 400].includes(status) && REGION.test(region) && region !== used.region) {
       this.#region = region;
       return true;
     }
-    const storeMs = Date.parse(headers.date ?? "");
-    if (code === "RequestTimeTooSkewed" && !Number.isNaN(storeMs)) {
-      this.#skewMs = storeMs - this.#ports.clock.wallMs();
+    const skewMs = Date.parse(headers.date ?? "") - this.#ports.clock.wallMs();
+    // Stores differ in the code that they give for a wrong clock.
+    const isOff = [400, 401, 403].includes(status) && Math.abs(skewMs - used.skewMs) > MAX_SKEW_MS;
+    if (isOff || (code === "RequestTimeTooSkewed" && !Number.isNaN(skewMs))) {
+      this.#skewMs = skewMs;
       return true;
     }
     if (code !== "ExpiredToken" || this.#assumed === undefined) return false;
@@ -279,9 +290,8 @@ export class S3Client {
 
 type Link = Pick<Parameters<typeof exchange>[0], "ca" | "idleMs" | "signal">;
 
-function adviceFor({ status, code }: RequestFailure): string | undefined {
-  if (status === 0 && /CERT|UNABLE_TO/.test(code))
-    return "for a private authority, set AWS_CA_BUNDLE";
+function adviceFor({ status, code, isUntrusted }: RequestFailure): string | undefined {
+  if (isUntrusted) return "for a private authority, set AWS_CA_BUNDLE";
   if (status >= 300 && status < 400)
     return "set AWS_REGION or AWS_ENDPOINT_URL to where the bucket is";
   return (

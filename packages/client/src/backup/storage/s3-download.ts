@@ -61,24 +61,34 @@ export async function openDownload(
   key: string,
   offset: number,
 ): Promise<ObjectReader | undefined> {
-  const download = new Download(client, key, offset);
-  try {
-    await client.retry({ action: "read", key }, () => download.connect());
-    return download.reader();
-  } catch (error) {
-    if (!isAnswer(error, 416)) return ifMissing(error);
-    const facts = await describeObject(client, key);
-    return (
-      facts && { size: facts.size, read: async () => new Uint8Array(0), close: async () => {} }
+  const first = new Download(client, key, offset, undefined);
+  const facts = await client
+    .retry({ action: "read", key }, () => first.connect())
+    .then(
+      () => first.facts,
+      (error: unknown) => (isAnswer(error, 416) ? describeObject(client, key) : ifMissing(error)),
     );
-  }
+  if (facts === undefined) return undefined;
+  first.facts = facts;
+  const passes = [first];
+  return {
+    size: facts.size,
+    read: (count) => first.read(count),
+    reread: (from) => {
+      const pass = new Download(client, key, from, facts);
+      passes.push(pass);
+      return (count) => pass.read(count);
+    },
+    close: async () => void (await Promise.all(passes.map((pass) => pass.close()))),
+  };
 }
 
 /** A download that breaks or stalls continues where it was, unless the object has changed. */
 class Download {
+  /** The version of the object, once it is known. */
+  facts: ObjectFacts | undefined;
   readonly #client: S3Client;
   readonly #key: string;
-  #facts: ObjectFacts | undefined;
   #response: IncomingMessage | undefined;
   #chunks: AsyncIterator<Buffer> | undefined;
   /** The offset of the first byte that has not been received. */
@@ -87,7 +97,8 @@ class Download {
   #unwanted = 0;
   #rest: Uint8Array = new Uint8Array(0);
 
-  constructor(client: S3Client, key: string, offset: number) {
+  constructor(client: S3Client, key: string, offset: number, facts: ObjectFacts | undefined) {
+    this.facts = facts;
     this.#client = client;
     this.#key = key;
     this.#position = offset;
@@ -98,8 +109,8 @@ class Download {
     const headers = this.#position === 0 ? {} : { range: `bytes=${this.#position}-` };
     const response = await this.#client.once({ action: "read", method: "GET", key, headers });
     const facts = factsOf(response);
-    this.#facts ??= facts;
-    if (facts.etag !== this.#facts.etag || facts.size !== this.#facts.size) {
+    this.facts ??= facts;
+    if (facts.etag !== this.facts.etag || facts.size !== this.facts.size) {
       response.destroy();
       throw new BackupError("BACKUP_IO", `${this.#client.urlOf(key)} changed while it was read`);
     }
@@ -109,22 +120,19 @@ class Download {
     return this.#chunks;
   }
 
-  reader(): ObjectReader {
-    const size = this.#facts?.size ?? 0;
-    return {
-      size,
-      read: (count) =>
-        this.#read(Math.min(count, Math.max(0, size - this.#position) + this.#rest.length)),
-      close: async () => {
-        // Reading the end lets the next request use the connection.
-        if (this.#response?.complete && this.#position >= size)
-          await this.#chunks?.next().catch(() => {});
-        this.#response?.destroy();
-      },
-    };
+  get #unreceived(): number {
+    return Math.max(0, (this.facts?.size ?? 0) - this.#position);
   }
 
-  async #read(count: number): Promise<Uint8Array> {
+  async close(): Promise<void> {
+    // Reading the end lets the next request use the connection.
+    if (this.#response?.complete && this.#unreceived === 0)
+      await this.#chunks?.next().catch(() => {});
+    this.#response?.destroy();
+  }
+
+  async read(wanted: number): Promise<Uint8Array> {
+    const count = Math.min(wanted, this.#unreceived + this.#rest.length);
     const bytes = Buffer.allocUnsafe(count);
     for (let filled = 0; filled < count; ) {
       if (this.#rest.length === 0) {

@@ -13,14 +13,16 @@ const TRANSIENT_CODES = new Set([
   "IncompleteBody",
   "InternalError",
   "OperationAborted",
+  "PriorRequestNotComplete",
   "RequestTimeout",
   "ServiceUnavailable",
-  "SlowDown",
-  "Throttling",
   "XAmzContentSHA256Mismatch",
 ]);
-const TRANSIENT_STATUSES = new Set([408, 429, 500, 502, 503, 504]);
-const TLS_FAILURE = /CERT|SSL|TLS|UNABLE_TO|EPROTO/;
+/** Stores send these with various statuses. */
+const THROTTLING = /SlowDown|Throttl|TooManyRequests|(Request|Bandwidth)LimitExceeded/;
+/** The other server errors pass, including those of gateways, such as 524. */
+const LASTING_STATUSES = new Set([501, 505, 507]);
+const UNTRUSTED = /CERT|UNABLE_TO/;
 
 export interface Exchange {
   readonly method: string;
@@ -49,8 +51,15 @@ export class RequestFailure extends Error {
   }
 
   get isTransient(): boolean {
-    if (this.status === 0) return !TLS_FAILURE.test(this.code);
-    return TRANSIENT_STATUSES.has(this.status) || TRANSIENT_CODES.has(this.code);
+    const { status, code } = this;
+    if (status === 0) return !this.isUntrusted;
+    if (status >= 500) return !LASTING_STATUSES.has(status);
+    return status === 408 || status === 429 || TRANSIENT_CODES.has(code) || THROTTLING.test(code);
+  }
+
+  /** Whether the server's certificate was refused. */
+  get isUntrusted(): boolean {
+    return this.status === 0 && UNTRUSTED.test(this.code);
   }
 }
 

@@ -48,6 +48,10 @@ export class S3Storage implements BackupStorage {
       const request = { action: "list", method: "GET", key, isOnBucket: true, query } as const;
       const xml = await this.#client.xml(request, "ListBucketResult");
       for (const entry of this.#entriesOf(xml)) {
+        if (!shallow && start !== after && compareNames(entry.name, start) < 0) {
+          const message = `cannot list ${this.location}: the store does not sort its listings`;
+          throw new BackupError("BACKUP_IO", message);
+        }
         // A directory is repeated if the listing starts inside it.
         if (compareNames(entry.name, start) <= 0) continue;
         last = entry.name;

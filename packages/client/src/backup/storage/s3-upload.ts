@@ -8,13 +8,15 @@ import { randomUUID } from "node:crypto";
 import { BackupError } from "../errors.js";
 import { isAnswer, type S3Client, type S3Request } from "./s3-client.js";
 import { describeObject, type ObjectFacts, openDownload, WRITER_HEADER } from "./s3-download.js";
-import { elementsOf, RequestFailure, readXml, textOf } from "./s3-http.js";
+import { elementsOf, RequestFailure, readXml, sizeOf, textOf } from "./s3-http.js";
 import { anotherWriter, bytesReader, type ObjectReader, type ObjectWriter } from "./storage.js";
 
 const MIB = 1024 * 1024;
 const MAX_PARTS = 10_000;
 /** Limits each request that cleans up after a failure. */
 const CLEANUP_MS = 10_000;
+/** Joining the parts can take minutes, and not every store sends something meanwhile. */
+const COMPLETION_PATIENCE = 20;
 
 /**
  * Some stores require parts of equal size, so they grow only after 62.5 GiB. They then double every
@@ -43,6 +45,8 @@ class Upload implements ObjectWriter {
   #toCopy = 0;
   #uploadId: string | undefined;
   readonly #etags: string[] = [];
+  /** The size of the parts that have an ETag. */
+  #sentBytes = 0;
   #parts = 0;
   #chunks: Uint8Array[] = [];
   #buffered = 0;
@@ -104,11 +108,14 @@ class Upload implements ObjectWriter {
     await this.#sending.catch(() => {});
     // Bytes that fill no part are dropped if there are parts: the next writer produces them again.
     const hasProgress = this.#parts === 0 ? this.#buffered > 0 : this.#etags.length > 0;
+    const signal = soon();
     try {
-      if (hasProgress && this.#toCopy === 0) return await this.#publish(soon());
+      if (hasProgress && this.#toCopy === 0) return await this.#publish(signal);
     } catch {
-      // The parts would be invisible, and still be charged for.
+      // A slow store may still be joining the parts. If not, the next writer finds them.
+      if (signal.aborted) return;
     }
+    // The parts would be invisible, and still be charged for.
     if (this.#uploadId !== undefined) await this.#abort(this.#uploadId, soon()).catch(() => {});
   }
 
@@ -169,6 +176,7 @@ class Upload implements ObjectWriter {
         },
       );
       this.#etags.push(etag);
+      this.#sentBytes += sizeOf(body);
     } catch (error) {
       throw isAnswer(error, "NoSuchUpload") ? this.#conflict() : error;
     }
@@ -195,7 +203,9 @@ class Upload implements ObjectWriter {
     } catch (error) {
       if (!isAnswer(error, 412, "PreconditionFailed", "NoSuchUpload", "NoSuchKey")) throw error;
       const facts = await describeObject(this.#client, this.#key, signal);
-      if (facts?.writer !== this.#writer) throw this.#conflict();
+      // A writer that resumes may have completed this upload without its last parts.
+      const size = uploadId === undefined ? this.#buffered : this.#sentBytes;
+      if (facts?.writer !== this.#writer || facts.size !== size) throw this.#conflict();
     }
     if (uploadId === undefined) return;
     // A request to start the upload may have been repeated after it had succeeded.
@@ -212,7 +222,8 @@ class Upload implements ObjectWriter {
       Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`),
     ];
     const headers = { "content-type": "application/xml" };
-    return { action: "write", method: "POST", key: this.#key, query: { uploadId }, headers, body };
+    const target = { action: "write", key: this.#key, query: { uploadId } };
+    return { ...target, method: "POST", headers, body, patience: COMPLETION_PATIENCE };
   }
 
   async #abort(uploadId: string, signal?: AbortSignal): Promise<void> {

@@ -24,6 +24,8 @@ export interface ObjectReader {
   readonly size: number;
   /** Gives the next `count` bytes, or fewer at the end. */
   read(this: void, count: number): Promise<Uint8Array>;
+  /** Begins another pass, which never reads an object that has replaced this one. */
+  reread(offset: number): ObjectReader["read"];
   close(): Promise<void>;
 }
 
@@ -108,15 +110,14 @@ export function compareNames(a: string, b: string): number {
 }
 
 export function bytesReader(bytes: Uint8Array, offset: number): ObjectReader {
-  let position = offset;
-  return {
-    size: bytes.length,
-    read: async (count) => {
+  const reread = (from: number): ObjectReader["read"] => {
+    let position = from;
+    return async (count) => {
       position += count;
       return Buffer.from(bytes.subarray(position - count, position));
-    },
-    close: async () => {},
+    };
   };
+  return { size: bytes.length, read: reread(offset), reread, close: async () => {} };
 }
 
 export function anotherWriter(location: string): BackupError {
