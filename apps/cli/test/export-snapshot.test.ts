@@ -67,6 +67,38 @@ test("an older cluster and a quorum keyspace are exported with a warning", async
   expect(quorum.stderr).toContain("because a quorum keyspace has none");
 });
 
+test.each([
+  ["CLIENT_RESOURCE_EXHAUSTED", "DISK_FULL"],
+  ["CLIENT_TIMEOUT", undefined],
+  ["CLIENT_UNAVAILABLE", "NO_LEADER"],
+  ["CLIENT_PERMISSION_DENIED", undefined],
+] as const)("an export succeeds where only its snapshot fails with %s", async (code, reason) => {
+  const client = await changingStore(() => {});
+  client.failures.push({ code, reason, outcome: "not-applied", message: "no cut" });
+  const result = await titan(["export"], { client });
+  expect([result.code, result.stdout]).toEqual([0, linesOf("a1", "b1", "c1")]);
+  expect(result.stderr).toContain("not a snapshot, because its snapshot failed: no cut");
+});
+
+test("an export that fails without a snapshot too reports only that", async () => {
+  const client = testClient();
+  const ports = { openClient: async () => client.other.keyspace("missing") };
+  const { code, stderr } = await titan(["export", "--keyspace", "missing"], { client, ports });
+  expect(code).not.toBe(0);
+  expect(stderr).toContain("missing");
+  expect(stderr).not.toContain("snapshot");
+});
+
+test("an export continues after a key of the greatest length", async () => {
+  const client = await changingStore(async (one) => {
+    one.server.clear();
+    await one.seed("b", "2");
+  });
+  await client.seed("A".repeat(65_535), "1");
+  const { code, stdout } = await titan(["export"], { client });
+  expect([code, stdout.endsWith(linesOf("b2"))]).toEqual([0, true]);
+});
+
 test("-o refuses a URL", async () => {
   expect((await titan(["export", "-o", "s3://bucket/name"])).stderr).toContain("-o takes a path");
 });

@@ -1,6 +1,5 @@
 /** Reads an export from a snapshot, if there can be one. */
 
-import { Buffer } from "node:buffer";
 import type { ClientError } from "@titan/client";
 import { keyAfter } from "@titan/kv-common";
 import { isClientError } from "../failure.js";
@@ -18,11 +17,16 @@ interface SnapshotExport {
   write(entries: Entries): Promise<void>;
 }
 
-/** @returns the range that is left to read without a snapshot, if any */
+/** What is left to read without a snapshot. */
+export interface Remainder {
+  readonly range: ExportRange;
+  readonly why?: string;
+}
+
 export async function exportSnapshot(
-  { client, call, ports, print }: CommandContext,
+  { client, call, ports }: CommandContext,
   job: SnapshotExport,
-): Promise<ExportRange | undefined> {
+): Promise<Remainder | undefined> {
   const { range } = job;
   // Times to live count from the snapshot, which is taken after this.
   const startedAtMs = ports.clock.wallMs();
@@ -39,20 +43,19 @@ export async function exportSnapshot(
     await job.write(read());
     return undefined;
   } catch (error) {
-    const why = isClientError(error) && !job.isRequired ? obstacle(error, range) : undefined;
-    if (why === undefined) throw error;
-    await print.warn(`the export is not a snapshot, because ${why}`);
-    return last === undefined ? range : { ...range, start: keyAfter(last) };
+    if (job.isRequired || call.signal.aborted || !isClientError(error)) throw error;
+    // No node answers, so a scan would only wait for as long again.
+    if (error.code === "CLIENT_UNAVAILABLE" && error.reason === undefined) throw error;
+    // A scan needs less than a snapshot: no write to the logs, and with a hash tag only one shard.
+    const rest = last === undefined ? range : { ...range, start: keyAfter(last) };
+    return { range: rest, why: explain(error) };
   }
 }
 
-function obstacle({ code, reason, metadata }: ClientError, { prefix }: ExportRange) {
+function explain({ code, reason, metadata, message }: ClientError): string {
   if (reason === "NEEDS_CONSENSUS") return "a quorum keyspace has none";
   if (code === "CLIENT_UNIMPLEMENTED") return "the cluster is below feature level 7";
   if (metadata["snapshot"] === "limit") return "too many snapshots are open";
   if (metadata["snapshot"] === "lost") return "its snapshot ended before the last key was read";
-  // A snapshot needs all shards, and a prefix with a hash tag only one.
-  const isTagged = /\{.+\}/s.test(Buffer.from(prefix ?? []).toString("latin1"));
-  const isDown = code === "CLIENT_UNAVAILABLE" || code === "CLIENT_TIMEOUT";
-  return isTagged && isDown ? "a shard is unavailable" : undefined;
+  return `its snapshot failed: ${message}`;
 }

@@ -10,7 +10,12 @@ import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { type ReadLevels, readAtLevel, toLevels, withReadLevels } from "../parse/consistency.js";
 import { isUrl } from "./backup-locations.js";
-import { type Entries, type ExportRange, exportSnapshot } from "./export-snapshot.js";
+import {
+  type Entries,
+  type ExportRange,
+  exportSnapshot,
+  type Remainder,
+} from "./export-snapshot.js";
 import { quorumKeyspace } from "./siblings.js";
 
 interface ExportFlags extends RangeFlags, ReadLevels {
@@ -85,11 +90,14 @@ async function run(
   };
   try {
     const job = { range, hasDeadlines, isRequired: flags.snapshot === true, write };
-    const rest = isWeak || flags.snapshot === false ? range : await exportSnapshot(context, job);
+    const rest: Remainder | undefined =
+      isWeak || flags.snapshot === false ? { range } : await exportSnapshot(context, job);
     if (rest !== undefined) {
       await readAtLevel(context, flags, (levels) =>
-        write(scanLatest(context, { ...rest, ...levels }, hasDeadlines), levels),
+        write(scanLatest(context, { ...rest.range, ...levels }, hasDeadlines), levels),
       );
+      // Only now, because the scan may have failed for the same reason.
+      if (rest.why) await print.warn(`the export is not a snapshot, because ${rest.why}`);
     }
     await file?.commit();
   } catch (error) {
@@ -162,8 +170,8 @@ async function* scanLatest(
 const HELP = `
 Lines are {"key":"user:1","value":"Ada","ttlMs":60000,"expiresAtMs":1800000000000}; keys and values that are
 not text are {"base64":"…"}, as all are with --base64 or --hex. An export is a snapshot, unless a warning says
-why it is not, or it reads with --r or --consistency stale or one. With -o an existing file is replaced only when the new one is complete. --json
-prints a summary, to standard error when the lines go to standard output.
+why it is not, or it reads with --r or --consistency stale or one. With -o an existing file is replaced only
+when the new one is complete. --json prints a summary, to standard error when the lines go to standard output.
 
 Examples:
   titan export -o keys.ndjson
