@@ -1,13 +1,12 @@
 /** Reads an export from a snapshot, if there can be one. */
 
 import type { ClientError } from "@titan/client";
-import { keyAfter } from "@titan/kv-common";
 import { isClientError } from "../failure.js";
 import type { ExportedEntry } from "../output/json.js";
 import type { toRange } from "../parse/arguments.js";
 import type { CommandContext } from "../parse/command.js";
 
-export type ExportRange = ReturnType<typeof toRange>;
+export type ExportRange = ReturnType<typeof toRange> & { readonly gt?: Uint8Array };
 export type Entries = AsyncIterable<ExportedEntry & { readonly siblings?: number }>;
 
 interface SnapshotExport {
@@ -47,7 +46,7 @@ export async function exportSnapshot(
     // No node answers, so a scan would only wait for as long again.
     if (error.code === "CLIENT_UNAVAILABLE" && error.reason === undefined) throw error;
     // A scan needs less than a snapshot: no write to the logs, and with a hash tag only one shard.
-    const rest = last === undefined ? range : { ...range, start: keyAfter(last) };
+    const rest = last === undefined ? range : { ...range, gt: last };
     return { range: rest, why: explain(error) };
   }
 }
