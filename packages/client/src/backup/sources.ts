@@ -9,7 +9,7 @@ import { FEED_FILE } from "./feed/names.js";
 import type { ReadBytes } from "./frames.js";
 import { type BackupManifest, parseManifest } from "./manifest.js";
 import type { BackupSource } from "./options.js";
-import { fileReader } from "./storage/directory-storage.js";
+import { fileReader, openReader } from "./storage/directory-storage.js";
 import { isUrl, openParent, openStorage } from "./storage/open-storage.js";
 import {
   type BackupStorage,
@@ -46,7 +46,9 @@ export async function openSource(
   const kind = await kindOf(source, signal);
   if (kind === "pipe") return openStream(readPipe(source), source, willReread);
   if (kind === "directory") return openDirectory(openStorage(source, { signal }));
-  return openObject(...openParent(source, { signal }), source);
+  if (isUrl(source)) return openObject(...openParent(source, { signal }), source);
+  // The path stays as it is, since `..` after a symbolic link cannot be shortened.
+  return sourceOf(await io(`read ${source}`, () => openReader(source, 0)), source);
 }
 
 /** The manifest in a directory or a JSON file; `undefined` if the path is something else. */
@@ -104,6 +106,10 @@ async function openObject(
   const reader = await storage.open(object);
   if (reader === undefined)
     throw new BackupError("BACKUP_IO", `cannot read ${name}: it is missing`);
+  return sourceOf(reader, name);
+}
+
+function sourceOf(reader: ObjectReader, name: string): Source {
   return {
     name,
     size: reader.size,

@@ -1,5 +1,5 @@
 /** All kinds of storage behave alike. */
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -111,6 +111,16 @@ test("a backup that is replaced or removed after its verification is still read"
   const source = await openSource(join(directory, "k"), true);
   await storage.delete("k");
   expect(text(await source.reread(1)(9))).toBe("bc");
+  await source.close();
+});
+
+test("a file is found through the parent of a linked directory", async () => {
+  const directory = newDirectory();
+  for (const name of ["real/k", "real/sub/k"])
+    await openStorage(directory).write(name, bytes(name));
+  symlinkSync(join(directory, "real/sub"), join(directory, "link"));
+  const source = await openSource(`${directory}/link/../k`, false);
+  expect(text(await source.read(99))).toBe("real/k");
   await source.close();
 });
 

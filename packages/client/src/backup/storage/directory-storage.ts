@@ -220,7 +220,7 @@ class FileWriter implements ObjectWriter {
   }
 }
 
-async function openReader(path: string, offset: number): Promise<ObjectReader> {
+export async function openReader(path: string, offset: number): Promise<ObjectReader> {
   const file = await open(path, "r");
   try {
     const { size } = await file.stat();
