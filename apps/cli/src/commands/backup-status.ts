@@ -26,7 +26,8 @@ export async function runForget(context: CommandContext, given: string): Ending 
 
 function findTarget({ backups }: ClusterStatus, given: string): string {
   const known = backups?.continuous.map(({ target }) => target) ?? [];
-  const found = known.find((target) => target === given || target === resolve(given));
+  const spellings = [given, given.replace(/\/+$/, ""), resolve(given)];
+  const found = known.find((target) => spellings.includes(target));
   if (found !== undefined) return found;
   const choices = [...known, "all"].join(", ");
   throw new UsageError(`no follower has reported that target; choose one of: ${choices}`);

@@ -2,7 +2,7 @@
 
 import { type IncomingMessage, request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
-import { posixCode, reasonOf } from "@titan/platform";
+import { onAbort, posixCode, reasonOf } from "@titan/platform";
 
 /** A page of 1,000 keys of 1,024 bytes, each percent-encoded, is about 3.5 MiB. */
 const MAX_XML_BYTES = 16 * 1024 * 1024;
@@ -73,11 +73,14 @@ export function connectionFailure(error: unknown): RequestFailure {
 export async function exchange(one: Exchange): Promise<IncomingMessage> {
   const { method, url, body, ca, idleMs, signal } = one;
   const length = method === "GET" || method === "DELETE" ? {} : { "content-length": sizeOf(body) };
-  const options = { method, headers: { ...one.headers, ...length }, ca, signal, timeout: idleMs };
+  const options = { method, headers: { ...one.headers, ...length }, ca, timeout: idleMs };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     let received: IncomingMessage | undefined;
     const request = (url.startsWith("https:") ? secureRequest : plainRequest)(url, options);
     request.on("error", (error) => reject(connectionFailure(error)));
+    // The option `signal` adds a listener for each request, and Node warns of more than ten.
+    const abort = (): void => void request.destroy(new RequestFailure("aborted", "ABORT_ERR"));
+    if (signal !== undefined) request.once("close", onAbort(signal, abort));
     request.on("timeout", () => {
       (received ?? request).destroy(new RequestFailure(`no data for ${idleMs} ms`, "ETIMEDOUT"));
     });
