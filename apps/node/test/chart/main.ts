@@ -113,6 +113,8 @@ async function checkFollowers(): Promise<void> {
   const standby = await render({ standby: { enabled: true, volume: VOLUME, path: "primary" } });
   assert.match(resource(standby, "StatefulSet"), /"standby": true/);
   assert.match(resource(standby, "Deployment"), /restore\s+- \/backups\/primary\s+- --follow/);
+  // `titan promote` needs the pod even if the restorer fails.
+  assert.match(resource(standby, "Deployment"), /until\s+titan/);
   assert.match(await podOf({ standby: IN_BUCKET }), /titan-restorer.*s3:.*name: aws/s);
   assert.doesNotMatch(
     await render({ standby: null, continuousBackup: null }),

@@ -45,8 +45,8 @@ spec:
 {{- $standby := .Values.standby }}
 {{- if and $standby.volume (not $standby.path) }}{{ fail "standby.volume requires standby.path" }}{{ end }}
 {{- $location := include "titan.feedLocation" (dict "name" "standby" "values" $standby "directory" $standby.path) }}
-{{- /* `titan promote` runs in this pod, so it must outlast the restorer, which ends with the promotion. */}}
-{{- $script := "trap 'kill $! 2>/dev/null; exit 0' TERM; titan \"$@\" & wait $! || exit; sleep infinity & wait" }}
+{{- /* `titan promote` runs in this pod, so it must stay up when the restorer fails, as after losing the storage, or ends. */}}
+{{- $script := "trap 'kill $! 2>/dev/null; exit 0' TERM; until titan \"$@\" & wait $!; do sleep 10 & wait; done; sleep infinity & wait" }}
 {{- $pod := dict "root" . "component" "restorer" "command" (list "sh" "-c" $script "titan") "backup" $standby }}
 {{- include "titan.cliDeployment" (merge (dict "args" (list "restore" $location "--follow")) $pod) }}
 {{- end }}
