@@ -89,12 +89,12 @@ export function OverviewPage(): VNode {
 }
 
 function Standby({ standby }: { standby: NonNullable<Cluster["standby"]> }): VNode {
-  const { state, moment, lagMs = 0 } = standby;
+  const { moment, lagMs = 0 } = standby;
   return (
     <Notice tone="info" title="This cluster is a standby, and refuses writes.">
       {moment === undefined
-        ? `It has no moment of its primary (${state}).`
-        : `It has reached ${moment}, ${formatDuration(lagMs)} ago.`}
+        ? "It has no complete copy of its primary yet."
+        : `It has its primary's data as of ${moment}, ${formatDuration(lagMs)} ago.`}
     </Notice>
   );
 }
