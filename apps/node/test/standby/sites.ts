@@ -22,13 +22,16 @@ export class Sites implements AsyncDisposable {
   readonly warnings: string[] = [];
   readonly primary: TestCluster;
   readonly standby: TestCluster;
+  /** A change applies to the nodes that start afterwards. */
+  readonly standbyOptions: TestClusterOptions;
   readonly from: TitanClient;
   readonly to: TitanClient;
   readonly #running: Running<unknown>[] = [];
   readonly #clients: TitanClient[] = [];
   #saved: FollowProgress | undefined;
 
-  private constructor(primary: TestCluster, standby: TestCluster) {
+  private constructor(primary: TestCluster, standby: TestCluster, options: TestClusterOptions) {
+    this.standbyOptions = options;
     this.primary = primary;
     this.standby = standby;
     this.from = this.connect(primary);
@@ -37,11 +40,12 @@ export class Sites implements AsyncDisposable {
 
   static async start(standby: TestClusterOptions = {}): Promise<Sites> {
     const waitTimeoutMs = 120_000;
+    const options = { nodes: 1, shards: 3, standby: true, waitTimeoutMs, ...standby };
     const clusters = await Promise.all([
       TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs }),
-      TestCluster.start({ nodes: 1, shards: 3, standby: true, waitTimeoutMs, ...standby }),
+      TestCluster.start(options),
     ]);
-    return new Sites(...clusters);
+    return new Sites(...clusters, options);
   }
 
   connect(cluster: TestCluster, options: Partial<ClientOptions> = {}): TitanClient {

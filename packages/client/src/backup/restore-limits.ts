@@ -162,7 +162,10 @@ function* unchecked(
   yield `the limits and free space of these nodes could not be checked: ${names}`;
 }
 
-function* sizeProblems({ largest }: Demand, nodes: readonly NodeCapacity[]): Generator<string> {
+export function* sizeProblems(
+  { largest }: { readonly largest: Record<"keyBytes" | "valueBytes" | "batchBytes", number> },
+  nodes: readonly Pick<NodeCapacity, "status">[],
+): Generator<string> {
   for (const [field, what, flag] of SIZE_LIMITS) {
     const limit = Math.min(...nodes.map(({ status }) => status?.limits?.[field] ?? Infinity));
     if (largest[field] <= limit) continue;

@@ -16,11 +16,13 @@ import {
   type AccessState,
   accessSchema,
   allRoles,
+  NO_ACCESS_STATE,
   type Role,
   tokenIdOf,
   type User,
 } from "../../model/map/access-state.js";
 import { lockoutReason } from "../../model/map/admin-lockout.js";
+import { followAccess } from "../../model/map/standby.js";
 import type { Calls, RequestContext, ServiceHandlers } from "../rpc/calls.js";
 import { type AccessAdmin, toAccessChange } from "./access-admin.js";
 import type { Authorizer } from "./authorizer.js";
@@ -106,7 +108,12 @@ async function importRules(
   const { users, roles } = decodeRules(checkRules ?? rules);
   const change = toAccessChange({ kind: "import", users, roles });
   await admin.requireLevel();
-  const after = await admin.preview(change, caller.certificateNames);
+  // A standby's restorer replaces the users that it has brought, where an import keeps them.
+  const { standby, access = NO_ACCESS_STATE } = authorizer.cluster.map.current;
+  const after =
+    standby !== undefined && checkRules !== undefined
+      ? followAccess(access, standby, { users, roles }).access
+      : await admin.preview(change, caller.certificateNames);
   const kept = [...differing("user", users, after.users), ...differing("role", roles, after.roles)];
   if (checkRules !== undefined) return { kept, lockout: lockoutIn(after, authorizer, caller) };
   await admin.change(change, caller.certificateNames);

@@ -198,7 +198,6 @@ class Restorer {
       }
       if (clock.monotonicMs() >= upkeepMs) {
         upkeepMs = clock.monotonicMs() + UPKEEP_MS;
-        await this.#persist(() => loader.retryAccessMode());
         this.#copy(loader).catch(() => {});
       }
       const workedMs = clock.monotonicMs() - restedMs;

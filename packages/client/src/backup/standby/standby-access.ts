@@ -1,7 +1,7 @@
-/** Gives a standby the access mode of its primary, unless that would lock the restorer out. */
+/** Gives a standby the access mode of its primary, or refuses the keys that it cannot protect. */
 
 import type { StandbyCatalog } from "@titan/proto";
-import { type ClusterCalls, hasReason } from "../cluster-calls.js";
+import type { ClusterCalls } from "../cluster-calls.js";
 import type { FeedCatalog } from "../feed/types.js";
 import { planAccess, protectionWarnings } from "../restore-protection.js";
 
@@ -17,7 +17,7 @@ export function toStandbyCatalog(
 }
 
 /**
- * For the first load. It changes nothing.
+ * It changes nothing.
  * @returns warnings
  * @throws BackupError `BACKUP_MISMATCH` if protected keys would be exposed
  */
@@ -27,15 +27,12 @@ export async function checkProtection(
   access: boolean | undefined,
 ): Promise<string[]> {
   const status = await calls.read("getStatus", {});
-  await planAccess(calls, settings, status, {
-    access,
-    isWholeCluster: true,
-    mayBeUnconfirmed: false,
-  });
+  const choice = { access, isWholeCluster: true, mayBeUnconfirmed: false };
+  if (status.accessMode !== "on") await planAccess(calls, settings, status, choice);
   return protectionWarnings(settings, status);
 }
 
-/** It never lowers the mode. @returns a warning if the standby stays open */
+/** It never lowers the mode. @returns a warning if the user has chosen to leave the standby open */
 export async function followAccessMode(
   calls: ClusterCalls,
   { settings }: FeedCatalog,
@@ -47,11 +44,6 @@ export async function followAccessMode(
   if (accessMode === "on" || accessMode === mode) return undefined;
   const open = "access control is on in the primary, and anybody can read this standby";
   if (!withAccess) return mode === "on" ? `${open}: run titan access enable` : undefined;
-  try {
-    await calls.write("setAccessMode", { mode, adminToken: "", force: false });
-    return undefined;
-  } catch (error) {
-    if (!hasReason(error, "CLUSTER_STATE")) throw error;
-    return `${open}: run the restorer with an administrator's credentials, while all nodes are up`;
-  }
+  await calls.write("setAccessMode", { mode, adminToken: "", force: false });
+  return undefined;
 }

@@ -14,6 +14,7 @@ import { baseChanges, deltaChanges } from "../restore-changes.js";
 import type { SteppedWriter } from "../stepped-writer.js";
 import { loadQuorumCopy } from "./quorum-copies.js";
 import { checkProtection, followAccessMode, toStandbyCatalog } from "./standby-access.js";
+import { StandbyLimits } from "./standby-limits.js";
 import { checkPrimary, type StandbyTerm } from "./standby-term.js";
 
 /** Kept by the standby as JSON. */
@@ -41,7 +42,7 @@ interface LoaderOptions {
 }
 
 /** Deltas that are applied together. Consistent reads wait meanwhile. */
-const BATCH = { deltas: 32, bytes: 8 * 1024 * 1024 };
+const BATCH = { deltas: 32, changes: 2048, bytes: 8 * 1024 * 1024 };
 /** A delta of up to this size is read before its first write, so losing the storage cannot split it. */
 const BUFFERED_BYTES = 64 * 1024 * 1024;
 
@@ -52,6 +53,7 @@ export function positionOf(progress: StandbyProgress | undefined): Position | un
 export class StandbyLoader {
   readonly #term: StandbyTerm;
   readonly #options: LoaderOptions;
+  readonly #limits: StandbyLimits;
   #feed: Feed;
   #writer: SteppedWriter | undefined;
   /** These three may be ahead of the standby's record after a failed update, but never wrong. */
@@ -61,13 +63,13 @@ export class StandbyLoader {
   #saved: StandbyProgress | undefined;
   /** The catalog that the standby has, and the cut that it is from. */
   #catalog: (FeedCatalog & { readonly at: number }) | undefined;
-  #isModeBehind = false;
   #copying: { readonly done: Promise<void>; readonly cancel: AbortController } | undefined;
 
   constructor(term: StandbyTerm, feed: Feed, options: LoaderOptions) {
     this.#term = term;
     this.#feed = feed;
     this.#options = options;
+    this.#limits = new StandbyLimits(term.calls);
     this.#saved = term.inherited;
     this.#position = positionOf(term.inherited);
     this.#copy = this.#position?.copy;
@@ -137,18 +139,6 @@ export class StandbyLoader {
     await this.#copying?.done.catch(() => {});
   }
 
-  /** Tries again to enable access control, if that has failed. */
-  async retryAccessMode(): Promise<void> {
-    if (!this.#isModeBehind || this.#catalog === undefined) return;
-    await this.#followMode(this.#catalog);
-  }
-
-  async #followMode(catalog: FeedCatalog): Promise<void> {
-    const warning = await followAccessMode(this.#term.calls, catalog, this.#withAccess);
-    this.#isModeBehind = warning !== undefined;
-    if (warning !== undefined) await this.#options.warn(warning);
-  }
-
   get #withAccess(): boolean {
     return this.#feed.identity.access && this.#options.access !== false;
   }
@@ -167,10 +157,12 @@ export class StandbyLoader {
     const deltas: Delta[] = [];
     let last: FeedStep | undefined;
     try {
-      for (let bytes = 0; deltas.length < BATCH.deltas && bytes < BATCH.bytes; ) {
+      let [changes, bytes] = [0, 0];
+      while (deltas.length < BATCH.deltas && changes < BATCH.changes && bytes < BATCH.bytes) {
         last = await this.#feed.next(after + deltas.length);
         if (last.type !== "delta") break;
         deltas.push(await buffered(last.delta));
+        changes += last.delta.cut.changes;
         bytes += last.delta.cut.bytes;
       }
       return { deltas, last };
@@ -187,9 +179,10 @@ export class StandbyLoader {
     const isKnown = known && !deltas.some((one) => one.catalog && one.cut.sequence > known.at);
     // Keys of keyspaces that are dropped by then need not be written.
     const catalog = isKnown ? known : { ...(await this.#feed.catalog(ready)), at: ready };
+    const names = namesOf(catalog);
+    for (const delta of deltas) await this.#limits.check(deltaChanges(delta, names));
     await this.#save({ ...before, ready }, catalog);
     const writer = await this.#openWriter();
-    const names = namesOf(catalog);
     for (const delta of deltas) await writer.step(deltaChanges(delta, names));
     await this.#reach({ ...before, ready }, cut, catalog);
   }
@@ -217,6 +210,8 @@ export class StandbyLoader {
     try {
       const { base, cut } = plan;
       const from = await feed.cut(base.from);
+      const names = namesOf(plan.catalog);
+      await this.#limits.check(baseChanges(chain.pages(), names));
       await this.stopCopying();
       await onLoading?.();
       const position = {
@@ -232,7 +227,6 @@ export class StandbyLoader {
       const writer = await this.#openWriter();
       // A delayed write of an earlier step must not land after the listing.
       await writer.fence();
-      const names = namesOf(catalog);
       for (const name of new Set(["default", ...names.values()]))
         await writer.step(this.#term.deletions(name));
       await writer.step(baseChanges(chain.pages(), names));
@@ -258,6 +252,11 @@ export class StandbyLoader {
   }
 
   async #save(position: Position, catalog: FeedCatalog & { readonly at: number }): Promise<void> {
+    const { calls } = this.#term;
+    const isNew = catalog !== this.#catalog;
+    // A refusal must leave the standby whole.
+    if (isNew && catalog.settings.protection?.accessMode === "on")
+      await checkProtection(calls, catalog, this.#options.access);
     this.#position = position;
     const progress = {
       primaryClusterId: this.#feed.identity.clusterId,
@@ -265,7 +264,6 @@ export class StandbyLoader {
       partial: isPartial(position),
       position: JSON.stringify({ ...position, copy: this.#copy }),
     };
-    const isNew = catalog !== this.#catalog;
     if (!isNew && isDeepStrictEqual(progress, this.#saved)) return;
     if (isNew) {
       // A copy addresses keyspaces by name, which may be about to mean another one.
@@ -279,7 +277,8 @@ export class StandbyLoader {
     for (const warning of warnings) await this.#options.warn(warning);
     if (!isNew) return;
     // Access control comes before the first key that it protects.
-    await this.#followMode(catalog);
+    const exposure = await followAccessMode(calls, catalog, this.#withAccess);
+    if (exposure !== undefined) await this.#options.warn(exposure);
     this.#catalog = catalog;
   }
 }

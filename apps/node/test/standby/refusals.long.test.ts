@@ -1,0 +1,59 @@
+/** A restorer stops before changes that the standby cannot take, and leaves it whole. */
+import { promote } from "@titan/client/backup";
+import { expect, test } from "vitest";
+import { contents, Sites } from "./sites.js";
+
+test.concurrent("keys that the primary protects later never reach an open standby", async () => {
+  await using sites = await Sites.start();
+  const { primary, standby, to, storage } = sites;
+  await sites.from.access.createUser("shipper", { roles: ["admin"] });
+  await sites.from.access.createUser("owner", { roles: ["admin"] });
+  const { token: shipper } = await sites.from.access.createToken("shipper");
+  const from = sites.connect(primary, { token: shipper });
+  await from.put("public", "1");
+  sites.follow({}, from);
+  await sites.saved();
+  const anonymous = sites.restore();
+  await sites.shipped();
+  const refused = /access control was on.*--token-file/;
+  await from.access.setMode("on");
+  // The standby has this user already, without the token.
+  const { token } = await from.access.createToken("owner");
+  await from.put("secret", "1");
+  expect(await anonymous.ended).toMatchObject({ message: expect.stringMatching(refused) });
+  await sites.saved();
+  await expect(promote(to, storage, { force: true })).rejects.toThrow(refused);
+  expect((await to.status()).cluster?.standby?.state).toBe("following");
+  expect(await contents(to)).toEqual({ public: "1" });
+
+  const owner = sites.connect(standby, { token });
+  sites.restore({}, owner);
+  await sites.shipped(owner);
+  expect(await owner.get("secret")).toBe("1");
+  await expect(to.get("public")).rejects.toMatchObject({ reason: "UNAUTHENTICATED" });
+});
+
+test.concurrent.for(["base", "delta"])(
+  "a %s with a value above the standby's limit is applied once that is raised",
+  async (where) => {
+    await using sites = await Sites.start({ maxValueBytes: 1_000 });
+    const { from, to, standby } = sites;
+    const writeLarge = () => from.put("large", "x".repeat(2_000));
+    await from.put("a", "1");
+    if (where === "base") await writeLarge();
+    sites.follow();
+    await sites.saved();
+    const restorer = sites.restore();
+    if (where === "delta") await sites.shipped().then(writeLarge);
+    expect(String(await restorer.ended)).toMatch(/2000 bytes.*--max-value-bytes from 1000/);
+    const kept = await to.getMany(["a", "large"], { consistent: true });
+    expect(kept).toEqual([where === "base" ? undefined : "1", undefined]);
+
+    await standby.stop("n1");
+    Object.assign(sites.standbyOptions, { maxValueBytes: 2_000 });
+    await standby.start("n1");
+    sites.restore();
+    await sites.shipped();
+    expect(await contents(to)).toEqual(await contents(from));
+  },
+);
