@@ -1,15 +1,12 @@
-/** Turns the contents of backups, deltas and keyspaces into the changes of a stepped write. */
+/** Turns the contents of backups and deltas into the changes of a stepped write. */
 
 import type { KeyValue, RestoredKey } from "@titan/proto";
-import type { ClusterCalls } from "./cluster-calls.js";
 import type { Delta } from "./feed/types.js";
 import type { KeyChanges } from "./stepped-writer.js";
 import type { Page } from "./verify.js";
 
 /** The names of the keyspaces to write, by their ids in the backup. Other keyspaces are skipped. */
 type Names = ReadonlyMap<number, string>;
-
-const DELETIONS_AT_ONCE = 2048;
 
 /** @param asOfMs the time from which the entry's times to live count */
 export function toRestoredKey(entry: KeyValue, asOfMs: number): RestoredKey {
@@ -38,18 +35,4 @@ export async function* deltaChanges(delta: Delta, names: Names): AsyncGenerator<
     const written = puts.map((entry) => toRestoredKey(entry, asOfMs));
     yield { keyspace, keys: [...written, ...deletes.map((key) => ({ key, values: [] }))] };
   }
-}
-
-/** Deletes every key that a listing of the keyspace shows. */
-export async function* deletions(
-  { client, options }: ClusterCalls,
-  keyspace: string,
-): AsyncGenerator<KeyChanges> {
-  let keys: RestoredKey[] = [];
-  for await (const key of client.view({ keyspace, keys: "bytes" }).keys(options)) {
-    if (keys.push({ key, values: [] }) < DELETIONS_AT_ONCE) continue;
-    yield { keyspace, keys };
-    keys = [];
-  }
-  yield { keyspace, keys };
 }
