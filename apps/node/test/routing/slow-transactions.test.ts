@@ -29,7 +29,7 @@ async function patiencesOf(attemptsMs: readonly number[], isAborted: (round: num
     clock,
     random: { nextInt: () => 0 },
     stats: new TransactionStats(),
-    view: { replica: () => ({ isLeader: true }) },
+    view: { map: {}, replica: () => ({ isLeader: true }) },
     requests: { write },
     finisher: { abort: () => undefined, release: () => undefined },
   };

@@ -22,7 +22,8 @@ async function replace(name: string, idleMs: number, more: object, options: Rest
   const startedAt = new Date(CUT_MS).toISOString();
   const manifest = { startedAt, keyspaces, selection: { prefix: "" }, missingShards: [], ...more };
   const cut = { timeMs: CUT_MS, revisions: [] };
-  const plan = { cut, throughMs: CUT_MS + idleMs, catalog: { keyspaces }, base: { manifest } };
+  const times = { asOfMs: CUT_MS, throughMs: CUT_MS + idleMs };
+  const plan = { cut, ...times, catalog: { keyspaces }, base: { manifest } };
   const feed = { plan: async () => plan, verify: async () => ({}) } as unknown as Feed;
   const all = { keyspaces: [name], existing: "replace", ...options } as const;
   return restoreLive(calls, await momentSource(calls, feed, CUT_MS + 60_000, all), all);
