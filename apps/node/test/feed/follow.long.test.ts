@@ -22,7 +22,8 @@ function connect(cluster: TestCluster) {
 
 function fill(client: TitanClient, prefix: string, count: number, value: string): Promise<unknown> {
   const keys = Array.from({ length: count }, (_, at) => `${prefix}${at}`);
-  return client.batch(keys.map((key) => ({ type: "put", key, value })));
+  const puts = keys.map((key) => ({ type: "put", key, value }) as const);
+  return client.batch(puts, { retryUnknown: true });
 }
 
 async function contents(client: TitanClient): Promise<Map<string, string>> {

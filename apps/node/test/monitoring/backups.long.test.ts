@@ -71,7 +71,8 @@ test("status, metrics and the doctor show backups of all keys and followers, thr
   expect([mapFindings([7, 8]).length, mapFindings([7, 9]).length]).toEqual([0, 1]);
 
   await again.alter.forgetBackups(storage.location);
-  expect(await metrics()).not.toMatch(/^titan_backup_lag_seconds/m);
+  // A node reuses its page of metrics for a moment.
+  await expect.poll(metrics, WAIT).not.toMatch(/^titan_backup_lag_seconds/m);
   await again.alter.forgetBackups();
   expect((await again.status()).cluster?.backups).toBeUndefined();
 }, 120_000);

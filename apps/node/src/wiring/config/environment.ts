@@ -11,7 +11,7 @@ export const CONTAINER_VARIABLE = "TITAN_CONTAINER_HOSTNAME";
 
 /** Variables of the `titan` command and of the test tools. */
 const OTHER_PROGRAMS =
-  /^TITAN_(ENDPOINTS|HISTORY|TOKEN(_FILE)?|LOCK_\w+|TLS_INSECURE_SKIP_VERIFY|VERSION|DIR|SEED|RUNS|SECONDS|THOROUGH|REQUIRE_PROMTOOL)$/;
+  /^TITAN_(ENDPOINTS|HISTORY|TOKEN(_FILE)?|LOCK_\w+|TLS_INSECURE_SKIP_VERIFY|VERSION|DIR|SEED|RUNS|SECONDS|THOROUGH|REQUIRE_(PROMTOOL|SEAWEEDFS))$/;
 /** Kubernetes sets these for each service whose name begins with "titan". */
 const SERVICE_LINK = /^\w*(_SERVICE_(HOST|PORT)|_PORT_\d+_|_PORT=(tcp|udp|sctp):)/;
 
