@@ -22,8 +22,7 @@ function connect(cluster: TestCluster) {
 
 function fill(client: TitanClient, prefix: string, count: number, value: string): Promise<unknown> {
   const keys = Array.from({ length: count }, (_, at) => `${prefix}${at}`);
-  const puts = keys.map((key) => ({ type: "put", key, value }) as const);
-  return client.batch(puts, { retryUnknown: true });
+  return client.batch(keys.map((key) => ({ type: "put", key, value })));
 }
 
 async function contents(client: TitanClient): Promise<Map<string, string>> {
@@ -117,7 +116,9 @@ test("every kind of write is restored, across a split, a crash and a pause of th
   await note();
 
   await cluster.crash(await cluster.leaderOf(0));
-  await fill(client, "c/", 50, "after the crash");
+  // The client may not have noticed the crash yet.
+  const put = (at: number) => client.put(`c/${at}`, "after the crash", { retryUnknown: true });
+  await Promise.all(Array.from({ length: 50 }, (_, at) => put(at)));
   await note();
   await backup.stop();
 
