@@ -11,11 +11,16 @@ import * as referenceAccess from "./gen/titan/v1/access.js";
 import * as referenceAlter from "./gen/titan/v1/alter.js";
 import * as referenceBackup from "./gen/titan/v1/backup.js";
 import * as referenceCluster from "./gen/titan/v1/cluster.js";
+import * as referenceFeed from "./gen/titan/v1/feed.js";
 import * as referenceKv from "./gen/titan/v1/kv.js";
 import * as referenceMonitoring from "./gen/titan/v1/monitoring.js";
 import * as referencePipeline from "./gen/titan/v1/pipeline.js";
 import * as referenceQuorum from "./gen/titan/v1/quorum.js";
 import * as referenceQuota from "./gen/titan/v1/quota.js";
+import * as referenceRescue from "./gen/titan/v1/rescue.js";
+import * as referenceRestore from "./gen/titan/v1/restore.js";
+import * as referenceSnapshot from "./gen/titan/v1/snapshot.js";
+import * as referenceStandby from "./gen/titan/v1/standby.js";
 import * as referenceWatch from "./gen/titan/v1/watch.js";
 
 type Fields = Record<string, unknown>;
@@ -37,6 +42,11 @@ const theirs = {
   ...referenceCluster,
   ...referenceKv,
   ...referencePipeline,
+  ...referenceFeed,
+  ...referenceRescue,
+  ...referenceRestore,
+  ...referenceSnapshot,
+  ...referenceStandby,
   ...referenceWatch,
   ...referenceReflection,
 } as unknown as Record<string, Codec>;
