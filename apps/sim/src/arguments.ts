@@ -23,6 +23,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
   --plant NAME              plant one bug; with --planted, search only for that bug
+  --share 2/3               with --planted: only the second of every three bugs
   --record                  with --planted: save the seeds, to be tried first next time
   --twice                   run each seed twice and compare the traces
   --keep-going              list all failing seeds without explaining them
@@ -43,6 +44,7 @@ const OPTIONS = {
   plant: TEXT,
   jobs: TEXT,
   scale: TEXT,
+  share: TEXT,
   quorum: SWITCH,
   transactions: SWITCH,
   splits: SWITCH,
@@ -83,8 +85,15 @@ export function parseArguments(args: string[]) {
     faults: toList(values.faults)?.map((text) => toWhole("--faults", text, 1, 100)),
     workloads: toList(values.workloads)?.map((name) => oneOf(name, Object.keys(WORKLOADS))),
     bug,
+    share: toShare(values.share ?? "1/1"),
     sizes: values.scale?.split(",").map(toSize),
   };
+}
+
+function toShare(text: string): { readonly part: number; readonly parts: number } {
+  const [part = "", ...rest] = text.split("/");
+  const parts = toWhole("the number after the / of --share", rest.join("/"), 1, 100);
+  return { part: toWhole("--share", part, 1, parts), parts };
 }
 
 function toSize(text: string): Size {

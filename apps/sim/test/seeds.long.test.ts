@@ -42,10 +42,13 @@ test("transaction seeds pass, twice with the same trace, and check backups and w
   expect(countOf("batches: shard orders checked"), output).toBeGreaterThan(0);
 });
 
-// Each bug needs its own bundle and process: about six minutes of CPU time in all.
-test("all planted bugs are found", { timeout: 3_600_000 }, async () => {
-  const { code, output } = await sim("--planted --jobs 1");
+// Each bug needs its own bundle and process, about ten minutes of CPU time in all, so they take turns.
+const THIRD = 1 + (Math.floor(Date.now() / 3_600_000) % 3);
+
+test(`share ${THIRD}/3 of the planted bugs is found`, { timeout: 3_600_000 }, async () => {
+  const { code, output } = await sim(`--planted --share ${THIRD}/3 --jobs 1`);
   expect(code, output).toBe(0);
+  expect(output).toMatch(/^(\d\d+) of \1 found/m);
 });
 
 test("a failure prints its history and a smaller schedule, whose command fails too", async () => {
