@@ -96,7 +96,12 @@ export async function warmUp(store: Store, durationMs: number): Promise<void> {
  * thus shows in every call that was due meanwhile (G. Tene's "coordinated omission").
  * @throws Error when the store cannot keep up
  */
-export async function measureOpen(call: Call, perSecond: number, durationMs: number) {
+export async function measureOpen(
+  call: Call,
+  perSecond: number,
+  durationMs: number,
+  maxInFlight = MAX_IN_FLIGHT,
+) {
   const latencies: number[] = [];
   const calls: Promise<void>[] = [];
   const total = Math.floor((perSecond * durationMs) / 1_000);
@@ -111,7 +116,7 @@ export async function measureOpen(call: Call, perSecond: number, durationMs: num
   while (calls.length < total) {
     const due = Math.min(total, ((performance.now() - start) * perSecond) / 1_000);
     while (calls.length < due) calls.push(begin(calls.length));
-    if (calls.length - latencies.length > MAX_IN_FLIGHT)
+    if (calls.length - latencies.length > maxInFlight)
       throw new Error(`the store cannot sustain ${perSecond} calls per second`);
     // Spinning would take a processor away from the stores.
     await sleep(1);

@@ -36,7 +36,9 @@ export function follow(keys: number): Part {
       const before = { cpu: cpuMicros(titan.pids), puts };
       let p99Ms = 0;
       for (let leftMs = durationMs; leftMs > 0; leftMs -= STEP_MS) {
-        p99Ms = Math.max(p99Ms, (await measureOpen(put, rate, Math.min(leftMs, STEP_MS))).p99Ms);
+        // A step bounds its calls, so a stall shows in the latency and does not end the run.
+        const step = await measureOpen(put, rate, Math.min(leftMs, STEP_MS), Infinity);
+        p99Ms = Math.max(p99Ms, step.p99Ms);
       }
       return { cpuMicros: (cpuMicros(titan.pids) - before.cpu) / (puts - before.puts), p99Ms };
     };
@@ -76,7 +78,7 @@ export function follow(keys: number): Part {
         .map((one) => fixed(one))
         .join(" / "),
       "With ÷ without": stage.ratio("followed", "plain", "cpuMicros"),
-      "p99 ms, without / with": both("p99Ms")
+      "Worst p99 of 10 s, ms, without / with": both("p99Ms")
         .map((one) => fixed(one, 1))
         .join(" / "),
     };
