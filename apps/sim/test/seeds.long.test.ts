@@ -28,6 +28,7 @@ test.each([
   ["the fixed seeds pass", "--seeds 1..15,77 --jobs 1"],
   ["quorum seeds pass, twice with the same trace", "--quorum --twice --seeds 1..3,84,912 --jobs 1"],
   ["a node that missed a split hands over the new shard", "--splits --seeds 1777 --jobs 1"],
+  ["a snapshot whose cut uses up its time is no internal error", "--recovery --seeds 590 --jobs 1"],
   ["fresh seeds pass", "--minutes 0.3 --jobs 1"],
 ])("%s", async (_title, words) => {
   const { code, output } = await sim(words);

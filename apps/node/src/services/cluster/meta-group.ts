@@ -82,7 +82,8 @@ export class MetaGroup {
   /** Resolves when this node's map holds every change made before the call. @throws KvError */
   async refresh(limits: RequestScope): Promise<void> {
     try {
-      await this.#deps.group.readIndex({ timeoutMs: limits.timeoutMs });
+      // A caller may have used up its time, and Raft refuses a timeout of 0 as a programming error.
+      await this.#deps.group.readIndex({ timeoutMs: Math.max(1, limits.timeoutMs) });
     } catch (error) {
       throw ofMap(toShardError(error, this.leader));
     }
