@@ -33,7 +33,7 @@ const MAX_EXTRAS_BYTES = MAX_PAYLOAD_BYTES - 1024;
  */
 export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, void, undefined> {
   store.assertReadable();
-  const frozen = await freezeFiles(store, Number.POSITIVE_INFINITY);
+  const frozen = await freezeFiles(store);
   try {
     const { manifest, files } = frozen;
     const extras = extrasOf(manifest);

@@ -8,6 +8,7 @@ import { checkOptions, createSyncedFile, posixCode, unlinkIfPresent } from "@tit
 import type { ImageCopy } from "../../engine/open/image-saver.js";
 import type { Store } from "../../engine/store.js";
 import { dataFileName, hintFileName } from "../../files/data-file.js";
+import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import { IMAGE_NAME } from "../../files/format/image-format.js";
 import type { Manifest } from "../../files/format/manifest.js";
 import { type BitcaskOptions, resolveOptions } from "../../model/options.js";
@@ -52,8 +53,12 @@ export async function makeCheckpoint(
   const copy = async (target: CopyTarget, freezeIndex?: () => ImageCopy | undefined) => {
     let image: ImageCopy | undefined;
     if (freezeIndex !== undefined) store.merger.deferHints(HINT_DELAY_MS);
-    const frozen = await freezeFiles(store, MAX_COPIED_BYTES, index === "disk", () => {
-      image = freezeIndex?.();
+    const frozen = await freezeFiles(store, {
+      keepsRuns: index === "disk",
+      prepare: () => syncTail(store),
+      onFrozen: () => {
+        image = freezeIndex?.();
+      },
     });
     try {
       const named = image && { imageCrc: await copyImage(image, target), nextImageCrc: undefined };
@@ -72,6 +77,13 @@ export async function makeCheckpoint(
   } catch (error) {
     throw writeFailure(error, "create a checkpoint in", directory);
   }
+}
+
+/** The tail is copied unchecked, so it must be durable: a failed sync can drop unsynced pages. */
+async function syncTail({ parts: { health, log } }: Store): Promise<void> {
+  health.assertSound();
+  if (log.file.size - DATA_HEADER_BYTES > MAX_COPIED_BYTES) await log.rotate();
+  else await log.sync();
 }
 
 async function fill(

@@ -6,7 +6,6 @@ import { turnOfEventLoop } from "@titan/platform";
 import type { Store } from "../../engine/store.js";
 import type { DataFile } from "../../files/data-file.js";
 import type { FileSet } from "../../files/file-set.js";
-import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import type { Manifest } from "../../files/format/manifest.js";
 import { withProgress, withTime } from "../../files/manifest-store.js";
 
@@ -27,18 +26,17 @@ export interface FrozenFiles {
   release(): void;
 }
 
-/**
- * Freezes the store between two groups of writes.
- * @param maxTailBytes an active file with more records than this is sealed first
- * @param keepsRuns whether the copy includes a disk index, rather than rebuilding it
- * @param onFrozen called at the very moment, in a store that takes writes
- */
-export function freezeFiles(
-  store: Store,
-  maxTailBytes: number,
-  keepsRuns = false,
-  onFrozen?: () => void,
-): Promise<FrozenFiles> {
+interface FreezeOptions {
+  /** Whether the copy includes a disk index, rather than rebuilding it. */
+  readonly keepsRuns?: boolean;
+  /** Runs first, while writes wait. Only a store that takes writes calls it and `onFrozen`. */
+  readonly prepare?: () => Promise<void>;
+  /** Called at the very moment. */
+  readonly onFrozen?: () => void;
+}
+
+/** Freezes the store between two groups of writes. */
+export function freezeFiles(store: Store, options: FreezeOptions = {}): Promise<FrozenFiles> {
   const { files, manifest, log, time, keydir } = store.parts;
   if (store.isReadOnly) {
     const { current } = manifest;
@@ -48,7 +46,7 @@ export function freezeFiles(
     return Promise.resolve(freeze(files, files.list(), { ...known, nextSequence }));
   }
   return store.queue.exclusively(async () => {
-    if (log.file.size - DATA_HEADER_BYTES > maxTailBytes) await log.rotate();
+    await options.prepare?.();
     // Reading the time notices a wall clock that was set, which may queue a new manifest.
     time.now();
     await manifest.settled();
@@ -58,8 +56,8 @@ export function freezeFiles(
       keydir.persistent?.matches(manifest.current) !== false;
     while (!isInUse()) await turnOfEventLoop();
     const listed = manifest.current.files.map(({ id }) => files.get(id));
-    const runs = keepsRuns ? keydir.persistent?.pinRuns() : undefined;
-    onFrozen?.();
+    const runs = options.keepsRuns ? keydir.persistent?.pinRuns() : undefined;
+    options.onFrozen?.();
     return freeze(files, listed, withProgress(manifest.current, time, log), runs);
   });
 }

@@ -120,7 +120,7 @@ export class ImageSaver {
 
   /**
    * Runs a checkpoint in place of the store's own saves, since the index has only one frozen view.
-   * @param use may call `freeze` once, between two groups of writes
+   * @param use may call `freeze` once, between two groups of writes, when the log is synced
    */
   async lend<Result>(
     use: (freeze: () => ImageCopy | undefined) => Promise<Result>,
@@ -132,19 +132,7 @@ export class ImageSaver {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     this.#isLent = true;
-    let synced: Promise<void> | undefined;
-    const freeze = (): ImageCopy | undefined => {
-      const copy = this.#freezeForCopy();
-      synced = this.#capture?.synced;
-      return copy;
-    };
-    const used = this.#awaitWholeIndex().then(async () => {
-      try {
-        return await use(freeze);
-      } finally {
-        await synced;
-      }
-    });
+    const used = this.#awaitWholeIndex().then(() => use(() => this.#freezeForCopy()));
     const end = (): void => {
       this.#release();
       this.#isLent = false;
