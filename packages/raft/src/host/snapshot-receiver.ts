@@ -57,7 +57,7 @@ export class SnapshotReceiver {
     }
     if (group.history.admit(decoded.message, decoded.history) === undefined) {
       this.#host.wake();
-      const message = `group ${group.id} on this host comes from another founding`;
+      const message = `group ${group.id} on this host has another history`;
       throw refusal("RAFT_HOST_OTHER_HISTORY", message);
     }
     if (this.#isClosed || this.#inFlight.size >= MAX_TRANSFERS) {

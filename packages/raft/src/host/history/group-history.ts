@@ -27,6 +27,7 @@ import {
   type WireMessage,
 } from "../wire/host-message.js";
 import { Conflict } from "./conflict.js";
+import { findFork } from "./fork.js";
 import type { HistoryGroup } from "./history-group.js";
 import { haveOtherFounders, judge } from "./relation.js";
 
@@ -75,7 +76,7 @@ export class GroupHistory {
     message: PeerMessage | HostMessage | HistoryMessage,
     theirs: History | undefined,
   ): PeerMessage | HostMessage | undefined {
-    if (theirs === undefined) return isHistoryMessage(message) ? undefined : message;
+    if (theirs === undefined) return this.#unlessForked(message);
     const { core, host, id } = this.#group;
     const verdict = judge(this.own, theirs, message, core);
     if (message.type === "history-request") {
@@ -85,7 +86,7 @@ export class GroupHistory {
     if (verdict === "accept") {
       const isConfirmation = message.type === "history-response" && theirs.id === this.own.id;
       if (isConfirmation) this.#conflict?.hearConfirmation(message);
-      return isHistoryMessage(message) ? undefined : message;
+      return this.#unlessForked(message);
     }
     if (verdict === "needs-snapshot" && message.type === "append-request") {
       // No entry has term 0, so the core answers that it has nothing in common with the leader.
@@ -171,10 +172,26 @@ export class GroupHistory {
     }
   }
 
+  #unlessForked(
+    message: PeerMessage | HostMessage | HistoryMessage,
+  ): PeerMessage | HostMessage | undefined {
+    if (isHistoryMessage(message)) return undefined;
+    const fork = findFork(message, this.#group.core);
+    if (fork === undefined) return message;
+    if (!fork.isCertain) return undefined;
+    this.#fail(
+      `node ${message.from} has committed another entry at index ${fork.index}, as after a ` +
+        "majority has lost its directories or unsynced writes. This node's data is unchanged",
+    );
+    return undefined;
+  }
+
   #adopt(theirs: History): void {
-    if (theirs.id === 0) return;
+    const { core } = this.#group;
+    // A member without entries may still found another history, which needs an ID of its own.
+    if (theirs.id === 0 || core.lastIndex < FIRST_ENTRY) return;
     const { index, term } = theirs.start;
-    if (theirs.isCommitted || this.#group.core.termAt(index) === term) this.own = theirs;
+    if (theirs.isCommitted || core.termAt(index) === term) this.own = theirs;
   }
 
   #draw(index: LogIndex, founders: number): void {
@@ -194,8 +211,12 @@ export class GroupHistory {
     const advice = haveOtherFounders(this.own, theirs)
       ? "Their `founders` differ: give all founders the same list, and later members none"
       : `This node has history ${hex(this.own)} and they have ${hex(theirs)}, as after directories were emptied`;
+    this.#fail(`${reason}. ${advice}. Nothing was mixed, and this node's data is unchanged`);
+  }
+
+  #fail(finding: string): void {
     const message =
-      `${reason}. ${advice}. Nothing was mixed, and this node's data is unchanged. To keep the other ` +
+      `${finding}. To keep the other ` +
       "history, replace this node by one with an empty directory and a new node ID; to keep this " +
       "one, stop the other's members or remove this node from their group, and restart it " +
       "(docs/raft/operations.md)";
