@@ -187,7 +187,8 @@ export interface InternalOptions extends BitcaskOptions {
   readonly countedIndexBytes?: number | undefined;
   /** Called when a writable store is locked and its directory listed, before it is loaded. */
   readonly onLocked?: (() => Promise<void>) | undefined;
-  /** Stores that are given the same object share their `valueCacheBytes`. @default none */
+  /** Stores that are given the same object share their `valueCacheBytes`, and the rate of merges
+   *  during writes. @default none */
   readonly cacheGroup?: object | undefined;
 }
 

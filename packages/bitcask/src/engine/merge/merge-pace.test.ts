@@ -105,3 +105,20 @@ test("the ration is back for the next merge in the background", async () => {
   await restOf(bench, BURST);
   expect(await restOf(bench, MIB / 2)).toBe(500);
 });
+
+test("the stores of a group share the rate while any of them was written to lately", async () => {
+  const clock = new ManualClock();
+  const group = {};
+  const member = (writes: number) => {
+    const load = { pressure: () => 0, waitingWrites: () => 0, owedBytes: () => 0 };
+    const pace = new MergePace(clock, MIB, { ...load, foregroundWrites: () => writes }, group);
+    return { clock, pace };
+  };
+  const [written, quiet] = [member(1), member(0)];
+  expect(await restOf(written, BURST)).toBe(0);
+  expect(await restOf(quiet, MIB / 4)).toBe(1000);
+  expect(await restOf(written, MIB / 4)).toBe(1000);
+  // Two seconds have passed, so each has its own full rate again.
+  expect([await restOf(written, BURST), await restOf(quiet, BURST)]).toEqual([0, 0]);
+  expect(await restOf(quiet, MIB / 2)).toBe(500);
+});

@@ -2,6 +2,8 @@
  * Paces a merge. It works in slices and lets the event loop turn after each. While there is little
  * to reclaim, slices are small and the rate is limited, more so while the store is written to. As
  * garbage piles up, the limit ends and slices grow: a full disk is worse than latency.
+ *
+ * Evenly loaded stores become due at the same moment, so those of a group share the lower rate.
  */
 import { type Clock, turnOfEventLoop, waitFor } from "@titan/platform";
 import type { ScanPauses } from "../../files/record-scanner.js";
@@ -14,6 +16,28 @@ const BURST_BYTES = 1024 * 1024;
 /** The shares of the rate and of a slice that are left while the store is written to. */
 const BUSY_RATE_SHARE = 0.25;
 const BUSY_SLICE_SHARE = 0.5;
+/** A group counts as busy for this long after a write. A server's shards write once a second. */
+const GROUP_BUSY_MS = 2000;
+
+class TokenBucket {
+  #tokens = BURST_BYTES;
+  #refilledAtMs = Number.NEGATIVE_INFINITY;
+
+  /** @returns the milliseconds until `bytes` are paid for */
+  take(bytes: number, bytesPerSecond: number, nowMs: number): number {
+    const earned = ((nowMs - this.#refilledAtMs) / 1000) * bytesPerSecond;
+    this.#refilledAtMs = nowMs;
+    this.#tokens = Math.min(this.#tokens + earned, BURST_BYTES) - bytes;
+    return Math.ceil((-this.#tokens / bytesPerSecond) * 1000);
+  }
+}
+
+interface GroupPace {
+  readonly bucket: TokenBucket;
+  busyUntilMs: number;
+}
+
+const groups = new WeakMap<object, GroupPace>();
 
 export interface MergeLoad {
   /** Garbage relative to its allowance. From 1 on the rate is not limited. */
@@ -29,19 +53,21 @@ export class MergePace implements ScanPauses {
   readonly #clock: Clock;
   readonly #bytesPerSecond: number;
   readonly #load: MergeLoad;
-  #tokens = BURST_BYTES;
-  #refilledAtMs: number;
+  readonly #bucket = new TokenBucket();
+  readonly #group: GroupPace | undefined;
   #lastWrites = 0;
   #wasBusy = false;
   #wake: (() => void) | undefined;
   #isHurrying = false;
   #isRateLimited = true;
 
-  constructor(clock: Clock, bytesPerSecond: number, load: MergeLoad) {
+  constructor(clock: Clock, bytesPerSecond: number, load: MergeLoad, group?: object) {
     this.#clock = clock;
     this.#bytesPerSecond = bytesPerSecond;
     this.#load = load;
-    this.#refilledAtMs = clock.monotonicMs();
+    if (group === undefined) return;
+    this.#group = groups.get(group) ?? { bucket: new TokenBucket(), busyUntilMs: -Infinity };
+    groups.set(group, this.#group);
   }
 
   /** Bytes to process before the next {@link MergePace.pause}. */
@@ -59,11 +85,9 @@ export class MergePace implements ScanPauses {
     this.#wasBusy = this.#isBusy();
     if (this.#isHurrying || !this.#isRateLimited || this.#load.pressure() >= 1) return;
     const rate = this.#bytesPerSecond * (this.#wasBusy ? BUSY_RATE_SHARE : 1);
-    const now = this.#clock.monotonicMs();
-    const earned = ((now - this.#refilledAtMs) / 1000) * rate;
-    this.#refilledAtMs = now;
-    this.#tokens = Math.min(this.#tokens + earned, BURST_BYTES) - bytes;
-    if (this.#tokens < 0) await this.#sleep(Math.ceil((-this.#tokens / rate) * 1000));
+    const bucket = this.#wasBusy && this.#group ? this.#group.bucket : this.#bucket;
+    const restMs = bucket.take(bytes, rate, this.#clock.monotonicMs());
+    if (restMs > 0) await this.#sleep(restMs);
   }
 
   /** Limits the rate from now on, for a merge in the background. */
@@ -92,7 +116,10 @@ export class MergePace implements ScanPauses {
     const writes = this.#load.foregroundWrites();
     const isBusy = writes > this.#lastWrites || this.#load.waitingWrites() > 0;
     this.#lastWrites = writes;
-    return isBusy;
+    if (this.#group === undefined) return isBusy;
+    const nowMs = this.#clock.monotonicMs();
+    if (isBusy) this.#group.busyUntilMs = nowMs + GROUP_BUSY_MS;
+    return nowMs < this.#group.busyUntilMs;
   }
 
   #sleep(ms: number): Promise<void> {

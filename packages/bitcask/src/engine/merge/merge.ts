@@ -90,12 +90,14 @@ export class Merger {
     const { options, queue } = parts;
     this.#parts = parts;
     this.#options = options;
-    this.#pace = new MergePace(options.clock, options.mergeBytesPerSecond, {
+    const load = {
       pressure: () => this.#pressure(),
       foregroundWrites: () => queue.written.groupCount,
       waitingWrites: () => queue.queuedWrites,
       owedBytes: () => this.#throttle.owedBytes,
-    });
+    };
+    const { clock, mergeBytesPerSecond, cacheGroup } = options;
+    this.#pace = new MergePace(clock, mergeBytesPerSecond, load, cacheGroup);
     parts.files.onUnpinned = (file) => void this.#enqueue(() => this.#unlink(file));
     parts.log.onSealed = (file) => this.#sealed(file);
     this.#fullDisk = new FullDiskWatch(options.clock, parts.files, () =>
