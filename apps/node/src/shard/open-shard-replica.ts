@@ -199,10 +199,6 @@ export class OpenShardReplica implements ShardReplica {
     return this.#machine.loss ?? this.#damage ?? damageOf(this.group);
   }
 
-  get keyMemoryBytes(): number {
-    return this.#machine.stats()?.indexBytes ?? 0;
-  }
-
   /** Usage by keyspace as of `appliedIndex`; undefined while the store is not open. */
   get usage(): ShardUsage | undefined {
     return this.#machine.usage;

@@ -83,6 +83,7 @@ interface GrpcFrontEndDeps {
 }
 
 interface Routing extends SnapshotParts {
+  readonly localPins: LocalPins;
   readonly router: Router;
   readonly pins: ClusterPins;
   readonly rescue: RescuePins;
@@ -148,6 +149,10 @@ export class GrpcFrontEnd {
 
   get leases(): SnapshotParts["leases"] {
     return started(this.#routing).leases;
+  }
+
+  get localPins(): LocalPins {
+    return started(this.#routing).localPins;
   }
 
   get cuts(): Cuts {
@@ -268,11 +273,10 @@ export class GrpcFrontEnd {
       peers: parts.calls,
       ports,
       stopping,
-      isMemoryFull: () => this.#open?.keyMemory.isFull === true,
     });
     const changes = new ClusterChanges({ view, clock, random, ...routing }, snapshots);
     changes.serve(parts.calls);
-    this.#routing = { router, pins, rescue, cuts, changes, ...snapshots };
+    this.#routing = { router, pins, localPins, rescue, cuts, changes, ...snapshots };
   }
 
   open(cluster: Cluster): void {
@@ -284,6 +288,7 @@ export class GrpcFrontEnd {
     this.#admission.memory = cluster.memory;
     cluster.memory.govern(Object.values(this.#budgets));
     this.#open = { ...cluster, ...started(this.#routing) };
+    cluster.keyMemory.govern([this.leases, this.localPins]);
     this.router.recovery.start(loggerOf(this.#deps.logger, "cluster"));
     this.webConsole?.start();
   }

@@ -15,7 +15,6 @@ interface SnapshotDeps {
   readonly peers: Pick<PeerCalls, "serve">;
   readonly ports: StorePorts;
   readonly stopping: AbortSignal;
-  readonly isMemoryFull: () => boolean;
 }
 
 export interface SnapshotParts {
@@ -35,7 +34,6 @@ export function openSnapshots(settings: Settings, deps: SnapshotDeps): SnapshotP
       maxAgeMs: settings.maxSnapshotAge,
     },
     claim: (shard, limits) => cuts.claim(shard, limits),
-    isMemoryFull: deps.isMemoryFull,
     isDiskLow: () =>
       fileSystem.freeBytes(settings.dataDir).then(
         (bytes) => bytes < 2 * settings.minFreeBytes,

@@ -117,6 +117,7 @@ export class Store {
       keys: this.keydir.size,
       keydirBytes: this.keydir.allocatedBytes,
       keydirUsedBytes: this.keydir.usedBytes,
+      keydirRetainedBytes: this.keydir.retainedBytes ?? 0,
       liveBytes: files.reduce((sum, { liveBytes }) => sum + liveBytes, 0),
       deadBytes: files.reduce((sum, { deadBytes }) => sum + deadBytes, 0),
       files,

@@ -50,6 +50,8 @@ export interface KeyIndex {
   readonly allocatedBytes: number;
   /** The memory that is in use, without what is allocated and free for further keys. */
   readonly usedBytes: number;
+  /** The part of `usedBytes` that only snapshots and scans need. A disk index does not tell. */
+  readonly retainedBytes?: number;
   /**
    * Looks a key up, as of now or of a snapshot. @throws BitcaskError `BITCASK_SNAPSHOT_GONE`
    * @returns whether the key is there; only then `out` has its location

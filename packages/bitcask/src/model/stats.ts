@@ -137,6 +137,8 @@ export interface BitcaskStats {
   readonly keydirBytes: number;
   /** Memory that the present keys use: 64 bytes each, and the rest of those over 16 bytes. */
   readonly keydirUsedBytes: number;
+  /** The part of that which holds overwritten and deleted keys for snapshots; 0 with a disk index. */
+  readonly keydirRetainedBytes?: number;
   readonly liveBytes: number;
   readonly deadBytes: number;
   readonly files: readonly DataFileStats[];

@@ -24,7 +24,7 @@ test("snapshots are bounded, and released when their shard is done or their leas
       return { view: view as unknown as StoreView, nowMs: 0 };
     },
   });
-  const clock = { schedule, wallMs: () => 0 } as unknown as Clock;
+  const clock = { schedule, wallMs: () => 0, monotonicMs: () => 0 } as unknown as Clock;
   const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
   const pin = (id: number) => pins.pin(String(id), { shard: 0 }, false, { timeoutMs: 1 });
   const open = () => views.filter(({ isOpen }) => isOpen).length;
@@ -54,7 +54,11 @@ test("a retry that pins a later cut leaves the earlier pin readable", async () =
       return { view: view as unknown as StoreView, nowMs: 0 };
     },
   });
-  const clock = { schedule: () => () => {}, wallMs: () => lastCommit } as unknown as Clock;
+  const clock = {
+    schedule: () => () => {},
+    wallMs: () => lastCommit,
+    monotonicMs: () => 0,
+  } as unknown as Clock;
   const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
   const pinAt = (cut: number) =>
     pins.pin("id", { shard: 0, lastCommit: cut }, false, { timeoutMs: 1 });
@@ -83,7 +87,11 @@ test("a stale pin covers its range exactly, whether its replica is behind a spli
     status: () => ({ keys: 0 }) as ShardStatus,
     pin: async () => ({ view, nowMs: 0, layout }) as never,
   });
-  const clock = { schedule: () => () => {}, wallMs: () => 0 } as unknown as Clock;
+  const clock = {
+    schedule: () => () => {},
+    wallMs: () => 0,
+    monotonicMs: () => 0,
+  } as unknown as Clock;
   const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
   const lowerHalf = { shard: 0, shardCount: 2, endToken: "8000000000000000" };
 

@@ -31,6 +31,9 @@ interface Lease {
   /** Retries may overlap, so a shard has a pin for each cut that was tried. */
   readonly pins: Set<Pinned>;
   readonly cancel: () => void;
+  readonly openedMs: number;
+  /** Set once its pins were released to free memory. */
+  isFreed: boolean;
 }
 
 const LEASE_MS = 600_000;
@@ -44,6 +47,8 @@ const PAGE_SLICES = 64;
 const SLICE_BYTES = 512 * 1024;
 const READ_COST_BYTES = 1024;
 export const NOT_HELD = "the node no longer holds its snapshot";
+const FREED =
+  "its snapshot was ended to free memory (its old versions do not fit --max-key-memory)";
 const NOTHING = new Uint8Array(0);
 const ANY_AGE: Freshness = { type: "stale", maxStalenessMs: 0, atLeast: 0 };
 
@@ -53,6 +58,23 @@ export class LocalPins {
 
   constructor(deps: LocalPinsDeps) {
     this.#deps = deps;
+  }
+
+  get oldestAgeMs(): number {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const holding = [...this.#leases.values()].filter(({ pins }) => pins.size > 0);
+    return Math.max(0, ...holding.map(({ openedMs }) => nowMs - openedMs));
+  }
+
+  /** Their backups continue on other replicas or with new pins, or start over. */
+  freeMemory(ageMs: number): void {
+    const latestMs = this.#deps.clock.monotonicMs() - ageMs;
+    for (const lease of this.#leases.values()) {
+      if (lease.openedMs > latestMs) continue;
+      for (const { view } of lease.pins) view.release();
+      lease.pins.clear();
+      lease.isFreed = true;
+    }
   }
 
   /**
@@ -143,7 +165,9 @@ export class LocalPins {
   /** @throws what reading the store throws */
   async read(request: ReadPinRequest): Promise<ReadPinResponse> {
     const held = this.#find(request);
-    if (held === undefined) return lostPin(NOT_HELD);
+    if (held === undefined) {
+      return lostPin(this.#leases.get(request.backupId)?.isFreed === true ? FREED : NOT_HELD);
+    }
     // The base's revision of the parent says nothing about later writes to a child.
     if (request.sinceRevision > (held.splitRevision ?? Infinity)) throw shardsChanged();
     this.#extend(request.backupId);
@@ -208,8 +232,10 @@ export class LocalPins {
     }
     lease?.cancel();
     const pins = lease?.pins ?? new Set<Pinned>();
-    const cancel = this.#deps.clock.schedule(LEASE_MS, () => this.#release(id));
-    this.#leases.set(id, { pins, cancel });
+    const { clock } = this.#deps;
+    const cancel = clock.schedule(LEASE_MS, () => this.#release(id));
+    const openedMs = lease !== undefined && pins.size > 0 ? lease.openedMs : clock.monotonicMs();
+    this.#leases.set(id, { pins, cancel, openedMs, isFreed: lease?.isFreed ?? false });
     return pins;
   }
 

@@ -9,11 +9,24 @@ test("keys may take half of the memory", () => {
 
 test("it is full while the keys of all replicas together reach the limit", () => {
   const clock = new ManualClock();
-  const replica = { keyMemoryBytes: 0 };
+  const replica = { indexBytes: 0 };
   const memory = new KeyMemory(clock, () => [replica, replica], 100);
   for (const bytes of [0, 50, 49, 50]) {
-    replica.keyMemoryBytes = bytes;
+    replica.indexBytes = bytes;
     clock.advance(1_000);
     expect(memory).toMatchObject({ usedBytes: 2 * bytes, isFull: bytes === 50 });
   }
+});
+
+test.each([
+  { indexBytes: 700, retainedBytes: 200, ages: [60_000, 0], ended: [] },
+  { indexBytes: 700, retainedBytes: 201, ages: [1_000, 60_000], ended: [30_000, 30_000] },
+  { indexBytes: 900, retainedBytes: 100, ages: [60_000], ended: [] },
+  { indexBytes: 900, retainedBytes: 101, ages: [6_000], ended: [5_000] },
+])("old versions never fill it, but end the oldest views: %j", ({ ages, ended, ...store }) => {
+  const memory = new KeyMemory(new ManualClock(), () => [store, undefined], 800);
+  const asked: number[] = [];
+  const freeMemory = (ageMs: number): void => void asked.push(ageMs);
+  memory.govern(ages.map((oldestAgeMs) => ({ oldestAgeMs, freeMemory })));
+  expect([memory.isFull, asked]).toEqual([store.indexBytes >= 800, ended]);
 });

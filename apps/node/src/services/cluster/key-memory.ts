@@ -1,39 +1,74 @@
 /**
  * The memory that the keys of this node's replicas use. A shard's leader checks it before it
  * proposes, so that a replica never refuses what the others have applied.
+ *
+ * The old versions that snapshots and backups keep do not count, so they make no write fail. They may
+ * use what the keys leave free and an eighth of the limit. Beyond that, the oldest views are ended.
  */
 import type { Clock } from "@titan/platform";
+import type { StoreStats } from "../../shard/store/shard-store.js";
 
-interface KeyHolder {
-  readonly keyMemoryBytes: number;
+/** Undefined for a store that is not open. */
+type StoreMemory = Pick<StoreStats, "indexBytes" | "retainedBytes"> | undefined;
+
+/** Keeps views of the stores open for clients. */
+export interface ViewHolder {
+  /** 0 if it has none. */
+  readonly oldestAgeMs: number;
+  /** Ends the views that are at least this old. */
+  freeMemory(ageMs: number): void;
 }
 
 /** How long the result of a check is reused. */
 const CHECK_MS = 1_000;
+const RETAINED_SHARE = 1 / 8;
+/** A cut's views stay this long in any case. */
+const MIN_ENDED_AGE_MS = 5_000;
 
 export class KeyMemory {
   readonly maxBytes: number;
   readonly #clock: Clock;
-  readonly #replicas: () => readonly KeyHolder[];
+  readonly #stores: () => readonly StoreMemory[];
+  #holders: readonly ViewHolder[] = [];
   #isFull = false;
   #checkedMs = -Infinity;
 
-  constructor(clock: Clock, replicas: () => readonly KeyHolder[], maxBytes: number) {
+  constructor(clock: Clock, stores: () => readonly StoreMemory[], maxBytes: number) {
     this.#clock = clock;
-    this.#replicas = replicas;
+    this.#stores = stores;
     this.maxBytes = maxBytes;
   }
 
   get usedBytes(): number {
-    return this.#replicas().reduce((sum, { keyMemoryBytes }) => sum + keyMemoryBytes, 0);
+    return sumOf(this.#stores(), "indexBytes");
   }
 
+  /** Leaders ask their replicas' nodes while they write, so a check runs whenever memory can grow. */
   get isFull(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#checkedMs >= CHECK_MS) {
       this.#checkedMs = nowMs;
-      this.#isFull = this.usedBytes >= this.maxBytes;
+      this.#check();
     }
     return this.#isFull;
   }
+
+  govern(holders: readonly ViewHolder[]): void {
+    this.#holders = holders;
+  }
+
+  #check(): void {
+    const stores = this.#stores();
+    const freeBytes = this.maxBytes - sumOf(stores, "indexBytes");
+    this.#isFull = freeBytes <= 0;
+    const allowedBytes = Math.max(0, freeBytes) + RETAINED_SHARE * this.maxBytes;
+    if (sumOf(stores, "retainedBytes") <= allowedBytes) return;
+    // Halving the age frees memory within a few checks, however many views are open.
+    const ages = this.#holders.map(({ oldestAgeMs }) => oldestAgeMs / 2);
+    for (const holder of this.#holders) holder.freeMemory(Math.max(MIN_ENDED_AGE_MS, ...ages));
+  }
+}
+
+function sumOf(stores: readonly StoreMemory[], field: "indexBytes" | "retainedBytes"): number {
+  return stores.reduce((sum, store) => sum + (store?.[field] ?? 0), 0);
 }

@@ -10,12 +10,11 @@ const idOf = (name: string): Uint8Array => Buffer.from(name);
 function rig() {
   const clock = new ManualClock();
   const views: { isOpen: boolean }[] = [];
-  const world = { isDiskLow: false, isMemoryFull: false, claimed: Promise.resolve() };
+  const world = { isDiskLow: false, claimed: Promise.resolve() };
   const leases = new SnapshotLeases({
     clock,
     limits: { cuts: 3, clientCuts: 2, maxAgeMs: 60_000 },
     isDiskLow: async () => world.isDiskLow,
-    isMemoryFull: () => world.isMemoryFull,
     async claim({ shard, revision }) {
       if (shard === 1) await world.claimed;
       const view = { shard, revision, isOpen: true, release: () => void (view.isOpen = false) };
@@ -68,21 +67,14 @@ test("a low disk ends old snapshots, also those of backups, but not new ones", a
   expect([leases.size, openViews()]).toEqual([1, 2]);
 });
 
-test("full key memory ends the snapshots that may have filled it, but not those taken since", async () => {
-  const { clock, leases, hold, world } = rig();
-  const pass = (isMemoryFull: boolean) => {
-    world.isMemoryFull = isMemoryFull;
-    return clock.advanceAsync(1_000);
-  };
-  await hold("before");
-  await pass(true);
-  expect(() => leases.view(idOf("before"), 0)).toThrow("--max-key-memory");
-  await hold("since");
-  await pass(true);
-  await pass(false);
-  expect(leases.size).toBe(1);
-  await pass(true);
-  expect([leases.size, leases.ends.memory]).toEqual([0, 2]);
+test("memory is freed by ending the old snapshots, also those of backups", async () => {
+  const { clock, leases, hold, openViews } = rig();
+  await hold("old", "old", { forBackup: true });
+  await clock.advanceAsync(5_000);
+  await hold("new");
+  leases.freeMemory(5_000);
+  expect(() => leases.view(idOf("old"), 0)).toThrow("--max-key-memory");
+  expect([leases.size, leases.ends.memory, openViews()]).toEqual([1, 1, 2]);
 });
 
 test("clients, the node and backups have separate limits", async () => {

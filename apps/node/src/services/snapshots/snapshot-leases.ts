@@ -24,8 +24,6 @@ interface SnapshotLeasesDeps {
   readonly claim: (shard: ShardCut, limits: RequestScope) => Promise<CutView>;
   /** Never rejects. */
   readonly isDiskLow: () => Promise<boolean>;
-  /** Whether new keys are refused for lack of memory. */
-  readonly isMemoryFull: () => boolean;
 }
 
 interface HeldCut {
@@ -43,8 +41,6 @@ interface Lease {
   readonly pools: readonly string[];
   readonly openedMs: number;
   renewedMs: number;
-  /** False while key memory has been full since it was opened. A full node can still be exported. */
-  hadRoom: boolean;
 }
 
 export const LEASE_MS = 30_000;
@@ -61,7 +57,7 @@ const END_REASONS = {
   expired: `it was not renewed for ${LEASE_MS / 1_000} s`,
   age: "it is older than --max-snapshot-age",
   disk: "it was ended to free disk space (less than twice --min-free-bytes is left)",
-  memory: "it was ended to free memory (--max-key-memory is reached)",
+  memory: "it was ended to free memory (its old versions do not fit --max-key-memory)",
 } as const;
 
 export type EndReason = keyof typeof END_REASONS;
@@ -146,6 +142,10 @@ export class SnapshotLeases {
     });
   }
 
+  freeMemory(ageMs: number): void {
+    this.#endOpenedBy(this.#deps.clock.monotonicMs() - ageMs, "memory");
+  }
+
   stop(): void {
     this.#isStopped = true;
     for (const name of this.#leases.keys()) this.#end(name, "released");
@@ -187,8 +187,7 @@ export class SnapshotLeases {
     const pools = allowances.map(([pool]) => pool);
     for (const pool of pools) this.#pools.set(pool, (this.#pools.get(pool) ?? new Pool()).add(cut));
     const nowMs = clock.monotonicMs();
-    const hadRoom = !this.#deps.isMemoryFull();
-    const lease = { cut, forBackup, pools, openedMs: nowMs, renewedMs: nowMs, hadRoom };
+    const lease = { cut, forBackup, pools, openedMs: nowMs, renewedMs: nowMs };
     this.#leases.set(name, lease);
     this.#cuts.set(cut.id, cut);
     cut.leases += 1;
@@ -214,14 +213,9 @@ export class SnapshotLeases {
     const { clock, limits } = this.#deps;
     const nowMs = clock.monotonicMs();
     this.#cancelSweep = clock.schedule(SWEEP_MS, () => this.#sweep());
-    const isFull = this.#deps.isMemoryFull();
-    for (const [name, lease] of this.#leases) {
-      const { renewedMs, openedMs, forBackup } = lease;
-      lease.hadRoom ||= !isFull;
+    for (const [name, { renewedMs, openedMs, forBackup }] of this.#leases) {
       if (nowMs - renewedMs >= LEASE_MS) this.#end(name, "expired");
       else if (!forBackup && nowMs - openedMs >= limits.maxAgeMs) this.#end(name, "age");
-      // The versions that a view keeps count as keys, so they may be why writes are refused.
-      else if (isFull && lease.hadRoom) this.#end(name, "memory");
     }
     if (this.oldestAgeMs >= LEASE_MS && !this.#isCheckingDisk) void this.#freeDisk(nowMs);
   }
@@ -231,9 +225,12 @@ export class SnapshotLeases {
     this.#isCheckingDisk = true;
     const isLow = await this.#deps.isDiskLow();
     this.#isCheckingDisk = false;
-    if (!isLow) return;
+    if (isLow) this.#endOpenedBy(nowMs - LEASE_MS, "disk");
+  }
+
+  #endOpenedBy(latestMs: number, reason: EndReason): void {
     for (const [name, { openedMs }] of this.#leases) {
-      if (nowMs - openedMs >= LEASE_MS) this.#end(name, "disk");
+      if (openedMs <= latestMs) this.#end(name, reason);
     }
   }
 

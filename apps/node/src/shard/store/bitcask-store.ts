@@ -48,7 +48,8 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
     close: () => db.close(),
     stats() {
       const stats = db.stats();
-      return { ...stats, indexBytes: stats.index === undefined ? stats.keydirUsedBytes : 0 };
+      const { keydirUsedBytes, keydirRetainedBytes: retainedBytes = 0, index } = stats;
+      return { ...stats, retainedBytes, indexBytes: index ? 0 : keydirUsedBytes - retainedBytes };
     },
     async checkpoint(target) {
       await db.checkpoint(target, PORTABLE);

@@ -58,6 +58,8 @@ type Counters<Name extends string> = Readonly<Record<Name, number>>;
 export interface StoreStats extends Counters<"keys" | "indexBytes" | "liveBytes" | "deadBytes"> {
   /** Present with a disk index, whose `indexBytes` are 0. */
   readonly index?: IndexStats;
+  /** What a memory index keeps for open views, beside its `indexBytes`. */
+  readonly retainedBytes?: number;
   readonly files: { readonly length: number };
   readonly writes: Counters<"bytes">;
   readonly cache: Counters<"bytes" | "hits" | "misses">;

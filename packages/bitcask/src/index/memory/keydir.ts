@@ -113,6 +113,8 @@ export class Keydir implements MemoryIndex {
   #peakBytes = 0;
   /** Deleted keys that stay in the hash for a snapshot. */
   #tombstones = 0;
+  /** What the ends of their keys take. */
+  #tombstoneSuffixBytes = 0;
   #loader: KeydirLoader | undefined;
 
   /**
@@ -122,7 +124,7 @@ export class Keydir implements MemoryIndex {
   constructor(deps: { readonly random: Random }, options: KeydirOptions = {}) {
     const seed = { k0: deps.random.nextInt(2 ** 32) | 0, k1: deps.random.nextInt(2 ** 32) | 0 };
     const tables = new KeydirTables(resolveKeydirOptions(options), seed, (id) => {
-      this.#tombstones--;
+      this.#countTombstone(id, -1);
       this.#takeOut(id);
     });
     this.tables = tables;
@@ -156,6 +158,11 @@ export class Keydir implements MemoryIndex {
     // Writes free old versions, but a caller that finds the memory full makes no more of them.
     this.#history.trim(TRIM_PER_READING);
     return this.#records.usedBytes;
+  }
+
+  get retainedBytes(): number {
+    const records = this.#history.versionCount + this.#tombstones;
+    return records * BYTES_PER_KEY + this.#tombstoneSuffixBytes;
   }
 
   get highestSequence(): number {
@@ -214,7 +221,7 @@ export class Keydir implements MemoryIndex {
       this.tables.hidden.noteOverwrite(id, this.probe);
     }
     this.#keepIfSeen(id);
-    if (was === "none") this.#tombstones--;
+    if (was === "none") this.#countTombstone(id, -1);
     else if (displaced !== undefined) this.#records.readLocation(id, displaced);
     this.#records.writeLocation(id, location);
     this.#highest = Math.max(this.#highest, location.sequence);
@@ -411,7 +418,14 @@ export class Keydir implements MemoryIndex {
       return;
     }
     this.#records.writeTombstone(id, sequence);
-    this.#tombstones++;
+    this.#countTombstone(id, 1);
+  }
+
+  #countTombstone(id: number, change: 1 | -1): void {
+    this.#tombstones += change;
+    const bytes = this.#tombstoneSuffixBytes + change * suffixBytes(this.#records.keyLength(id));
+    // An image does not record the sum for its tombstones, which are all dropped on opening.
+    this.#tombstoneSuffixBytes = Math.max(0, bytes);
   }
 
   #keepIfSeen(id: number): void {
