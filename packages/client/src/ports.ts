@@ -82,6 +82,8 @@ export interface Transport {
    * @param onLeader is called when the server says which node leads a shard
    */
   connect(endpoint: Endpoint, signal: AbortSignal, onLeader: OnLeader): Promise<Connection>;
+  /** A transport that sends no token, for addresses that may belong to anybody. */
+  withoutToken?(): Transport;
 }
 
 /**

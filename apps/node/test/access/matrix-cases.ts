@@ -69,7 +69,7 @@ const ADMIN = [{ request: {}, allowed: ADMINS }];
 const ANY_USER = [{ request: {}, allowed: USERS, succeeds: true }];
 
 export const CASES: {
-  readonly [Name in Exclude<MethodName, "pipeline" | "watchMany">]: readonly Case<
+  readonly [Name in Exclude<MethodName, "pipeline" | "watchMany" | "probeCluster">]: readonly Case<
     DeepPartial<RequestOf<Name>>
   >[];
 } = {

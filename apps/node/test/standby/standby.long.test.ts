@@ -179,6 +179,7 @@ test.concurrent("without the backup, a promotion within a delta needs consent an
   await using sites = await Sites.start();
   const { to } = sites;
   await crashWithinDelta(sites);
+  await sites.primary.stop("n1");
   await expect(promote(to, memoryStorage())).rejects.toThrow(/without a location/);
   await expect(promote(to, undefined)).rejects.toThrow(/part of the changes after.*accept-partial/);
   expect(await promote(to, undefined, { acceptPartial: true })).toMatchObject({ isPartial: true });

@@ -8,7 +8,7 @@ import { READ, REPEATABLE_WRITE } from "../call/natures.js";
 import { isClientError } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { KvClient } from "../kv-client.js";
-import type { Clock, Random } from "../ports.js";
+import type { Clock, Random, Transport } from "../ports.js";
 import type { CallOptions } from "../requests.js";
 import type { BackupKeyspace, BackupPlan } from "./manifest.js";
 import type { BackupClient, TransferOptions } from "./options.js";
@@ -32,6 +32,15 @@ export class ClusterCalls {
     this.random = caller.context.random;
     this.options = { timeoutMs, signal };
     this.#caller = caller;
+  }
+
+  /** The addresses that the user gave. */
+  get endpoints(): string[] {
+    return this.#caller.options.endpoints.map(({ address }) => address);
+  }
+
+  get transport(): Transport {
+    return this.#caller.ports.transport;
   }
 
   wallMs(): number {

@@ -56,7 +56,7 @@ export class Caller {
 
   constructor(
     readonly options: ResolvedOptions,
-    ports: ClientPorts,
+    readonly ports: ClientPorts,
   ) {
     const { retry, logger } = options;
     const { clock, random } = ports;

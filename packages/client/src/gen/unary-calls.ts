@@ -66,4 +66,5 @@ export interface UnaryCalls {
   updateStandby: [proto.UpdateStandbyRequest, proto.UpdateStandbyResponse];
   listStandbyKeys: [proto.ListStandbyKeysRequest, proto.ListStandbyKeysResponse];
   promoteStandby: [proto.PromoteStandbyRequest, proto.PromoteStandbyResponse];
+  probeCluster: [proto.ProbeClusterRequest, proto.ProbeClusterResponse];
 }

@@ -95,6 +95,11 @@ export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock)
   return {
     connect: (endpoint, signal, onLeader) =>
       openConnection(endpoint, { ...given, onLeader }, signal, credentials),
+    withoutToken: () => {
+      const tls = options.credentials?.tls;
+      const anonymous = tls && { tls, token: undefined, tokenFile: undefined };
+      return createGrpcTransport({ ...options, credentials: anonymous }, clock);
+    },
   };
 }
 

@@ -118,7 +118,7 @@ export class Rig {
 
   #client(): BackupClient {
     const handlers: Record<string, Handler> = {
-      getClusterMap: () => ({ clusterId: this.clusterId, shards: [{}] }),
+      getClusterMap: () => ({ clusterId: this.clusterId, shards: [{}], nodes: [] }),
       getStatus: () => ({}),
       listQuotas: () => ({ quotas: [] }),
       exportAccess: () => ({ rules: new Uint8Array(0) }),
@@ -146,7 +146,7 @@ export class Rig {
       return { answer: handlers[method]?.(request) ?? {} };
     };
     const random = { nextInt: () => (this.#draws += 1) };
-    const caller = { context: { clock: this.clock, random }, call };
+    const caller = { context: { clock: this.clock, random }, options: { endpoints: [] }, call };
     return { shared: { caller } } as unknown as BackupClient;
   }
 

@@ -3,7 +3,9 @@ import { KvError } from "./kv-error.js";
 const REFUSALS = {
   write:
     "this cluster is a standby and refuses writes: send them to the primary, or promote this cluster with titan promote",
-  backup: "this cluster is a standby and cannot be backed up: back up its primary",
+  backup:
+    "this cluster is a standby and cannot be backed up: back up its primary, copy the continuous " +
+    "backup that it follows, or save a keyspace with titan export",
   loading:
     "this standby is loading a backup of its primary, and refuses reads until that is complete; see titan status",
   applying:

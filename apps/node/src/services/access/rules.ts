@@ -187,6 +187,8 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   updateStandby: ADMIN_STEP,
   listStandbyKeys: ADMIN_STEP,
   promoteStandby: ADMIN,
+  // It only confirms a random ID that the caller knows already.
+  probeCluster: { callers: "anybody" },
   takeCut: ADMIN_STEP,
   listChanges: ADMIN_STEP,
 

@@ -122,7 +122,8 @@ export class Cuts {
     if (layout.count !== revisions.length) return undefined;
     const check = async (revision: number, shard: number): Promise<number> => {
       const probed = await probeShard(this.#deps, shard, layout.generationOf(shard), left);
-      return probed.latestChange > revision || probed.hasDueKeys || probed.isNewTerm
+      const mayBeRolledBack = probed.isNewTerm || probed.lastMark < revision;
+      return probed.latestChange > revision || probed.hasDueKeys || mayBeRolledBack
         ? -1
         : probed.atMs;
     };

@@ -6,7 +6,7 @@ import type { RoutingDeps } from "../../routing/attempts.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import { HistoryReader } from "../../routing/watch/history-reader.js";
 import type { ShardHistory } from "../../shard/shard-replica.js";
-import { erasOf } from "../../shard/state/transaction-records.js";
+import { hasMark, lastMarkMsOf } from "../../shard/state/transaction-records.js";
 import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
 import { scopeOf } from "../snapshots/snapshot-id.js";
 import type { SnapshotLeases } from "../snapshots/snapshot-leases.js";
@@ -63,12 +63,10 @@ export class ClusterChanges {
       this.#readHistory(shard, from, deadline, expiry.signal);
     try {
       const source = { view, map: routing.view.map, shardCount, clock, history };
-      const eras = erasOf(view.store);
       const { era, position } = request;
-      const diverged =
-        era !== undefined &&
-        !eras.some(({ id, through }) => id === era && through >= (position?.after ?? 0));
-      return { ...(await readChangePage(source, request)), era: eras[0]?.id ?? 0, diverged };
+      const diverged = era !== undefined && !hasMark(view.store, era, position?.after ?? 0);
+      const identity = { era: lastMarkMsOf(view.store), diverged };
+      return { ...(await readChangePage(source, request)), ...identity };
     } catch (error) {
       // This throws the loss in the form that makes the caller try another replica.
       if (!view.isOpen) held();

@@ -62,6 +62,7 @@ const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>)
   claimStandby: "allowed",
   updateStandby: "allowed",
   promoteStandby: "allowed",
+  probeCluster: "allowed",
 
   getStatus: "allowed",
   getClusterMap: "allowed",

@@ -3,10 +3,15 @@
  * for the cluster map.
  */
 
-import { type ClusterStatus, StandbyProgress, type StandbyStatus } from "@titan/proto";
+import {
+  type ClusterStatus,
+  StandbyProgress,
+  type StandbyStatus,
+  type UpdateStandbyRequest,
+} from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { ClusterMap, Standby } from "../../model/map/cluster-map.js";
-import { PROGRESS_KEYSPACE } from "../../model/map/standby.js";
+import { PROGRESS_KEYSPACE, SUPERSEDED } from "../../model/map/standby.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import type { Cluster } from "../admin/cluster.js";
@@ -48,6 +53,22 @@ export async function progressIn(
   return read?.entry && StandbyProgress.decode(read.entry.value);
 }
 
+/**
+ * A restorer that outlives a rollback of the standby would skip the deltas that were lost.
+ * @throws KvError `CLUSTER_STATE`
+ */
+export async function requireConfirmed(
+  router: Router,
+  { term, confirmedSequence }: UpdateStandbyRequest,
+  limits: RequestScope,
+): Promise<void> {
+  if (confirmedSequence === 0) return;
+  const saved = await readProgress(router, limits);
+  if (saved?.term === term && (saved.sequence ?? 0) >= confirmedSequence) return;
+  const message = "the standby no longer has the progress that this restorer has recorded";
+  throw new KvError({ code: "CLUSTER_STATE", message, metadata: SUPERSEDED });
+}
+
 /** Fails if a later term or sequence has been written. */
 export async function writeProgress(
   router: Router,
@@ -55,7 +76,7 @@ export async function writeProgress(
   progress: StandbyProgress,
   limits: RequestScope,
 ): Promise<void> {
-  const value = StandbyProgress.encode(progress).finish();
+  const value = StandbyProgress.encode({ ...progress, term, sequence }).finish();
   await router.restores.write(
     {
       type: "restore-write",

@@ -2,6 +2,7 @@
 
 import type {
   ClaimStandbyRequest,
+  GetStandbyRequest,
   ListStandbyKeysRequest,
   PromoteStandbyRequest,
   UpdateStandbyRequest,
@@ -15,11 +16,13 @@ import type { AccessControl } from "../access/access-control.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE, changeEverywhere } from "../admin/cluster-admin.js";
 import { requireTerm, STANDBY_RESTORE } from "../admin/standby-term.js";
+import { nodeCapacities } from "../backup/node-capacities.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { toCatalog } from "./standby-catalog.js";
 import {
   PROGRESS_RESTORE,
   readProgress,
+  requireConfirmed,
   toPromotion,
   toStatus,
   writeProgress,
@@ -48,12 +51,15 @@ export function createStandbyService(
 ): ServiceHandlers<"standby"> {
   return {
     listStandbyKeys: calls.read((request) => listKeys(parts(), request)),
-    getStandby: calls.read(() => describe(parts())),
+    getStandby: calls.read((request) => describe(parts(), request)),
     claimStandby: calls.write((request) => claim(parts(), request)),
     updateStandby: calls.write((request, context) =>
       update(parts(), request, (rules) => access.adminIn(rules, context)),
     ),
     promoteStandby: calls.write((request) => promote(parts(), request)),
+    probeCluster: calls.read(async ({ clusterId }) => ({
+      isMember: parts().map.current.clusterId === clusterId,
+    })),
   };
 }
 
@@ -66,14 +72,16 @@ async function listKeys({ router }: Parts, { keyspace, cursor }: ListStandbyKeys
   return {};
 }
 
-async function describe({ map, meta, router, clock, clusterClock }: Parts) {
+async function describe(parts: Parts, { withNodes }: GetStandbyRequest) {
+  const { map, meta, router, clock, clusterClock } = parts;
   await meta.refresh(ADMIN_CHANGE);
   const { standby } = map.current;
   if (standby === undefined) return { promotion: toPromotion(map.current) };
   const progress = await readProgress(router, ADMIN_CHANGE);
   const { term, holder } = standby;
   const status = toStatus(standby, progress, clusterClock.nowMs());
-  return { standby: status, term, holder, progress, wallMs: Math.floor(clock.wallMs()) };
+  const nodes = withNodes === true ? await nodeCapacities(parts, 0, ADMIN_CHANGE.timeoutMs) : [];
+  return { standby: status, term, holder, progress, nodes, wallMs: Math.floor(clock.wallMs()) };
 }
 
 async function claim(parts: Parts, { term, holder, promoting }: ClaimStandbyRequest) {
@@ -106,6 +114,7 @@ async function update(
   // This node may have missed a change of `isLoading`, or of the users.
   await parts.meta.refresh(ADMIN_CHANGE);
   const standby = await requireTerm(parts, term, ADMIN_CHANGE);
+  await requireConfirmed(parts.router, request, ADMIN_CHANGE);
   const context = { map: parts.map.current, standby, adminIn };
   const { catalog, warnings = [] } = request.catalog
     ? toCatalog(request.catalog, { ...context, secret: parts.quorum.newSecret() })

@@ -31,6 +31,8 @@ export const PROBED = struct({
   hasDueKeys: flag,
   /** Whether this term has no mark yet. The shard may have been rolled back. */
   isNewTerm: flag,
+  /** The revision of the last mark. */
+  lastMark: varint,
   /** The cluster's time when the probe arrived. */
   atMs: varint,
 });

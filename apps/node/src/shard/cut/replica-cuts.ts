@@ -76,8 +76,9 @@ export class ReplicaCuts {
     generations.assert(generation);
     this.#assertLeader();
     const hasDueKeys = machine.state.hasDueKeys || machine.earliestExpiryMs <= shardClock.nowMs();
-    const isNewTerm = machine.state.transactions.markTerm !== group.term;
-    return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, atMs };
+    const { markTerm, markRevision: lastMark } = machine.state.transactions;
+    const isNewTerm = markTerm !== group.term;
+    return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, lastMark, atMs };
   }
 
   /** Proposes a mark, and holds all later commands. @returns also the cluster's time after it */

@@ -18,6 +18,7 @@ const GATES = 1;
 const CUTS = 2;
 const FINISH_COUNT = 3;
 const ERAS = 4;
+const MARKS = 5;
 const FIRST_FINISHES = 128;
 const FIRST_EFFECTS = 256;
 const FIRST_VERDICTS = 512;
@@ -28,6 +29,7 @@ const MAX_VERDICTS = 4096;
 const MAX_GATES = 16;
 const MAX_CUTS = 32;
 const MAX_ERAS = 32;
+const MAX_MARKS = 32;
 const FINISHES_PER_PAGE = 32;
 const FINISH_PAGES = 128;
 
@@ -42,17 +44,6 @@ const EFFECT_PAGES = 60;
 interface Named {
   readonly id: Uint8Array;
   readonly values: readonly number[];
-}
-
-/**
- * The marks of one Raft term. A shard that is rolled back repeats revisions and terms, but not
- * times. It also starts a new term, so its earlier eras never reach the marks that were lost.
- */
-interface Era {
-  /** The shard's clock at the first mark. */
-  readonly id: number;
-  /** The revision of the last mark. */
-  readonly through: number;
 }
 
 export class TransactionRecords {
@@ -195,11 +186,17 @@ export class TransactionRecords {
     return this.#get(ERAS)[0] ?? 0;
   }
 
-  /** Extends the newest {@link Era}, or begins one if the term has changed. */
+  /** The revision of the last mark, or 0. */
+  get markRevision(): number {
+    return this.#get(MARKS)[1] ?? 0;
+  }
+
+  /** Also extends its era: the time of the term's first mark, and the revision of its last. */
   noteMark(term: number, revision: number, nowMs: number): void {
     const [lastTerm, ...eras] = this.#get(ERAS);
     const [id = nowMs] = lastTerm === term ? eras.splice(0, 2) : [];
     this.#set(ERAS, [term, id, revision, ...eras.slice(0, 2 * (MAX_ERAS - 1))]);
+    this.#set(MARKS, [nowMs, revision, ...this.#get(MARKS).slice(0, 2 * (MAX_MARKS - 1))]);
   }
 
   noteEffect(revision: number, effect: Effect): void {
@@ -242,10 +239,28 @@ export function lastCommitOf(view: StoreReader): number {
   return decode(view.getSync(transactionKey(LAST_COMMIT)))[0] ?? 0;
 }
 
-/** The newest first. */
-export function erasOf(view: StoreReader): Era[] {
-  const [, ...pairs] = decode(view.getSync(transactionKey(ERAS)));
-  return pairs.flatMap((id, at) => (at % 2 === 0 ? { id, through: pairs[at + 1] ?? 0 } : []));
+/** The shard's clock at the last mark, or 0. With its revision, it identifies the mark. */
+export function lastMarkMsOf(view: StoreReader): number {
+  return decode(view.getSync(transactionKey(MARKS)))[0] ?? 0;
+}
+
+/**
+ * Whether a mark is part of the shard's past. A shard that is rolled back repeats revisions, and
+ * one that resumes from a memory image also keeps its term. Only recent marks are known exactly.
+ */
+export function hasMark(view: StoreReader, timeMs: number, revision: number): boolean {
+  const marks = pairsOf(decode(view.getSync(transactionKey(MARKS))));
+  const isForgotten = revision < (marks[MAX_MARKS - 1]?.revision ?? 0);
+  if (!isForgotten) return marks.some((one) => one.timeMs === timeMs && one.revision === revision);
+  // A restart begins a new term, so the mark's era never reaches the marks that were lost.
+  const eras = pairsOf(decode(view.getSync(transactionKey(ERAS))).slice(1));
+  return (eras.find((one) => one.timeMs <= timeMs)?.revision ?? -1) >= revision;
+}
+
+function pairsOf(values: readonly number[]): { timeMs: number; revision: number }[] {
+  return values.flatMap((timeMs, at) =>
+    at % 2 === 0 ? { timeMs, revision: values[at + 1] ?? 0 } : [],
+  );
 }
 
 /** The verdicts that a home's view has; undefined for a part that may still commit. */

@@ -86,6 +86,16 @@ export class CompatExtension implements NodeExtension {
 
   /** Nodes that start together all try, and one succeeds. */
   async #createKeyspace(cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<void> {
+    if (cluster.map.current.standby !== undefined) {
+      // Until its promotion, a standby has only its primary's keyspaces.
+      const stopListening = cluster.map.onChange(() => {
+        if (cluster.map.current.standby !== undefined) return;
+        stopListening();
+        // It fails only when the node stops.
+        this.#createKeyspace(cluster, logger, signal).catch(() => {});
+      });
+      return;
+    }
     const name = this.#name;
     const exists = () => cluster.map.current.keyspaces.some((keyspace) => keyspace.name === name);
     for (let attempt = 0; !exists(); attempt += 1) {

@@ -5,6 +5,7 @@
 
 import { randomHex } from "@titan/platform";
 import type { TakeCutResponse } from "@titan/proto";
+import { WITHOUT_WAITING } from "../../routing/cluster-identity.js";
 import { type ClusterCalls, readSettings } from "../cluster-calls.js";
 import { BackupError, mismatch } from "../errors.js";
 import { PROGRESS_KEYSPACE } from "../options.js";
@@ -21,6 +22,7 @@ const STALE_MS = 30_000;
 /** A clock that goes back further starts a new run, and a smaller step is evened out. */
 const MAX_CLOCK_STEP_MS = 60_000;
 const MAX_SKEW_MS = 5_000;
+const MAX_ENDPOINTS = 8;
 const RELEASE_MS = 2_000;
 /** One cut of an older follower may be the late write of one that has crashed. */
 const SIGHTINGS_TO_YIELD = 2;
@@ -69,7 +71,12 @@ export class CutWriter {
    */
   async advance(forBase: boolean): Promise<boolean> {
     const calls = this.#calls;
-    if (calls.clock.monotonicMs() - this.#checkedMs > STALE_MS) await this.#findHead();
+    // The monotonic clock misses the time in which the machine was suspended.
+    const pausedMs = Math.max(
+      calls.clock.monotonicMs() - this.#checkedMs,
+      calls.wallMs() - this.throughMs,
+    );
+    if (pausedMs > STALE_MS) await this.#findHead();
     const { last } = this;
     const mayBeIdle = !forBase && (last?.cut.changes ?? 0) < BUSY_CHANGES;
     const askedMs = calls.wallMs();
@@ -230,7 +237,8 @@ export class CutWriter {
     const keyspaces = all.filter(
       ({ name }) => selection.keyspaces?.includes(name) ?? !PROGRESS_KEYSPACE.test(name),
     );
-    const catalog = { keyspaces, settings: await readSettings(this.#calls, { keyspaces }, access) };
+    const settings = await readSettings(this.#calls, { keyspaces }, access);
+    const catalog = { keyspaces, settings, endpoints: await endpointsOf(this.#calls) };
     const isSame = known !== undefined && JSON.stringify(known.catalog) === JSON.stringify(catalog);
     return isSame ? known.catalog : catalog;
   }
@@ -260,6 +268,13 @@ export class CutWriter {
       `this machine's clock differs from a node's by ${Math.round(skewMs / 1000)} s, and the backup's times are this machine's`,
     );
   }
+}
+
+/** The follower's own endpoints may be a load balancer, and the only ones that other sites reach. */
+async function endpointsOf(calls: ClusterCalls): Promise<string[]> {
+  const { nodes } = await calls.read("getClusterMap", WITHOUT_WAITING);
+  const given = calls.endpoints.slice(0, MAX_ENDPOINTS / 2);
+  return [...new Set([...given, ...nodes.map(({ grpcAddr }) => grpcAddr)])].slice(0, MAX_ENDPOINTS);
 }
 
 export function checkCluster({ identity, storage }: FeedStore, clusterId: string): void {

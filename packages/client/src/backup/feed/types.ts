@@ -37,6 +37,8 @@ export interface FeedCatalog {
   /** Keys of a keyspace whose id is not here were dropped with it. */
   readonly keyspaces: readonly BackupKeyspace[];
   readonly settings: ClusterSettings;
+  /** Some addresses of the cluster, at which a promotion checks that it has stopped. */
+  readonly endpoints?: readonly string[];
 }
 
 /**

@@ -58,6 +58,8 @@ const APPEAR_MS = 3_000;
 const CHECK_MS = 1_000;
 const REPEAT_WARNING_MS = 60_000;
 const MAX_REMEMBERED_WARNINGS = 64;
+const ROLLED_BACK =
+  "the standby has gone back to an earlier state: the restorer continues from there";
 const TRANSIENT: readonly ClientErrorCode[] = [
   "CLIENT_UNAVAILABLE",
   "CLIENT_TIMEOUT",
@@ -133,23 +135,27 @@ class Restorer {
     if (state.promotion !== undefined) return "promoted";
     const feed = await this.#awaitFeed();
     checkPrimary(state.progress, feed.identity);
-    for (let mayTakeOver = true; state.promotion === undefined; mayTakeOver = false) {
+    for (let mayTakeOver = true; state.promotion === undefined; ) {
       this.#momentMs = state.progress?.momentMs ?? 0;
+      let heldTerm = -1;
       if (state.standby?.state === "promoting") {
         await this.#report("waiting");
         await this.#warn(
           "the standby is being promoted: repeat titan promote if it was interrupted",
         );
         await pause(calls, this.#pollMs);
-      } else if (mayTakeOver || state.holder === "") await this.#hold(state, feed);
+      } else if (mayTakeOver || state.holder === "") heldTerm = await this.#hold(state, feed);
       else throw mismatch("another restorer has taken over this standby: run only one");
       state = await this.#persist(() => readStandby(calls));
+      // It was refused, although nobody has claimed a later term.
+      mayTakeOver = state.promotion === undefined && state.term <= heldTerm;
+      if (mayTakeOver) await this.#warn(ROLLED_BACK);
     }
     return "promoted";
   }
 
-  /** Follows the backup until somebody else claims the standby. */
-  async #hold(seen: GetStandbyResponse, feed: Feed): Promise<void> {
+  /** Follows the backup until the standby refuses it. @returns its term, or -1 if it got none */
+  async #hold(seen: GetStandbyResponse, feed: Feed): Promise<number> {
     let loader: StandbyLoader | undefined;
     try {
       const claim = StandbyTerm.claimer(this.#calls, seen, false);
@@ -167,6 +173,7 @@ class Restorer {
     } finally {
       await loader?.stopCopying();
     }
+    return loader === undefined ? -1 : seen.term + 1;
   }
 
   async #follow(loader: StandbyLoader, term: number): Promise<void> {

@@ -1,5 +1,8 @@
-/** Tells from a continuous backup whether its cluster is still running. */
+/** Tells whether a primary is still running: by its backup, and by asking its nodes. */
 
+import { onTimeoutOrAbort } from "@titan/platform";
+import type { Transport } from "../../ports.js";
+import { parseEndpoint } from "../../routing/endpoint-address.js";
 import type { ClusterCalls } from "../cluster-calls.js";
 import { isBackupError, mismatch } from "../errors.js";
 import type { Feed } from "../feed/feed.js";
@@ -11,18 +14,69 @@ import { pause } from "./follow-restore.js";
 const SETTLE_MS = 500;
 const QUIET = { intervals: 2.5, minMs: 2_500, maxMs: 15_000 };
 const POLL_MS = 250;
+const PROBE_MS = 2_000;
 const ADVICE = "stop the primary and its follower first, or use --force";
+
+interface Primary {
+  readonly clusterId: string;
+  readonly endpoints: readonly string[];
+}
+
+/**
+ * A backup also stops growing when only its follower has stopped.
+ * @returns a warning, since silence proves nothing
+ * @throws BackupError `BACKUP_MISMATCH` if a node of the primary answers
+ */
+export async function checkSilent(calls: ClusterCalls, primary: Primary): Promise<string> {
+  const { clusterId, endpoints } = primary;
+  const transport = calls.transport.withoutToken?.();
+  const advice = "make sure that it is stopped, or that no client can reach it";
+  if (transport === undefined || endpoints.length === 0)
+    return `the primary could not be asked whether it is running: ${advice}`;
+  const { signal } = calls.options;
+  const end = new AbortController();
+  const cancel = onTimeoutOrAbort(calls.clock, PROBE_MS, signal, () => end.abort());
+  const running = await Promise.any(
+    endpoints.map((address) => askNode(transport, address, clusterId, end.signal)),
+  ).catch(() => undefined);
+  cancel();
+  end.abort();
+  signal?.throwIfAborted();
+  if (running === undefined)
+    return `the primary does not answer at ${endpoints.join(", ")}, but it may only be cut off from here: ${advice}`;
+  throw mismatch(
+    `the primary is running at ${running}, and both clusters would accept writes: stop its nodes first, or use --force`,
+  );
+}
+
+/** @returns the address. It rejects unless a node of that cluster answers there. */
+async function askNode(
+  transport: Transport,
+  address: string,
+  clusterId: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const connection = await transport.connect(parseEndpoint(address), signal, () => {});
+  try {
+    const { isMember } = await connection.call("probeCluster", { clusterId }, signal, PROBE_MS);
+    if (isMember) return address;
+    throw new Error(`${address} belongs to another cluster`);
+  } finally {
+    connection.close();
+  }
+}
 
 /**
  * Watches the backup, since the clocks of two sites may differ. Only a follower's interval that is too
  * long to wait for is judged by the clock.
+ * @returns the primary's addresses, if the backup has a moment
  * @throws BackupError `BACKUP_MISMATCH` if the primary may be running
  */
 export async function checkStopped(
   calls: ClusterCalls,
   feed: Feed,
   storage: BackupStorage,
-): Promise<void> {
+): Promise<readonly string[] | undefined> {
   const plan = await feed.plan("latest").catch((error: unknown) => {
     if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
   });
@@ -49,4 +103,5 @@ export async function checkStopped(
       `the backup is still growing, so the primary is running, and both clusters would accept writes: ${ADVICE}`,
     );
   }
+  return plan?.catalog.endpoints;
 }

@@ -11,12 +11,12 @@ import { latestNodeTime, MAX_MIN_TOKEN, revisionFloorOf } from "../restore-revis
 import { isSuperseded } from "../stepped-writer.js";
 import type { BackupStorage } from "../storage/storage.js";
 import { pause, STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
-import { checkStopped } from "./primary-liveness.js";
+import { checkSilent, checkStopped } from "./primary-liveness.js";
 import { positionOf, StandbyLoader } from "./standby-loader.js";
 import { checkPrimary, readStandby, StandbyTerm } from "./standby-term.js";
 
 export interface PromoteOptions extends StandbyOptions {
-  /** Promotes without checking that the backup has stopped growing. @default false */
+  /** Promotes without checking that the primary has stopped. @default false */
   readonly force?: boolean | undefined;
   /** Promotes a standby that is empty, or in which transactions may be partial. @default false */
   readonly acceptPartial?: boolean | undefined;
@@ -92,10 +92,10 @@ async function run(
   first: GetStandbyResponse,
 ): Promise<Promotion> {
   const { calls, options } = job;
-  const feed =
-    location === undefined ? undefined : await inspect(job, location, first).catch(withAdvice);
-  if (feed === undefined)
-    await job.warn("without the backup, nothing shows whether the primary is still running");
+  const { feed, endpoints = positionOf(first.progress)?.endpoints ?? [] } =
+    location === undefined ? {} : await inspect(job, location, first).catch(withAdvice);
+  const clusterId = feed?.identity.clusterId ?? first.progress?.primaryClusterId ?? "";
+  if (options.force !== true) await job.warn(await checkSilent(calls, { clusterId, endpoints }));
   for (let attempt = 1; ; attempt += 1) {
     const state = feed === undefined ? await betweenDeltas(calls) : await readStandby(calls);
     if (state.promotion !== undefined) return state.promotion;
@@ -148,8 +148,8 @@ async function inspect(job: Job, location: string | BackupStorage, state: GetSta
   const storage = toStorage(location, signal);
   const feed = await openFeed(storage, { encryptionKey, signal });
   checkPrimary(state.progress, feed.identity);
-  if (force !== true) await checkStopped(job.calls, feed, storage);
-  return feed;
+  const endpoints = force === true ? undefined : await checkStopped(job.calls, feed, storage);
+  return { feed, endpoints };
 }
 
 /** Applies all closed deltas and the newest copy of the quorum keyspaces. */

@@ -6,7 +6,14 @@ import type { FeedBase } from "../feed/types.js";
 import type { BackupKeyspace } from "../manifest.js";
 import { baseChanges } from "../restore-changes.js";
 import type { KeyChanges } from "../stepped-writer.js";
+import type { StandbyLimits } from "./standby-limits.js";
 import type { StandbyTerm } from "./standby-term.js";
+
+interface Copy {
+  readonly feed: Feed;
+  readonly base: FeedBase;
+  readonly limits: StandbyLimits;
+}
 
 /** Bounds the hashes in memory. A larger copy is read several times. */
 const KEYS_PER_PASS = 2_000_000;
@@ -18,7 +25,7 @@ const HASH_BYTES = 6;
  */
 export async function loadQuorumCopy(
   term: StandbyTerm,
-  { feed, base }: { readonly feed: Feed; readonly base: FeedBase },
+  { feed, base, limits }: Copy,
   keyspaces: readonly BackupKeyspace[],
   signal: AbortSignal,
 ): Promise<void> {
@@ -36,6 +43,7 @@ export async function loadQuorumCopy(
     }
   }
   try {
+    await limits.check(baseChanges(chain.pages(), names), signal);
     await writer.step(counted(baseChanges(chain.pages(), names)));
     const passes = Math.max(1, Math.ceil(count / KEYS_PER_PASS));
     for (let pass = 0; pass < passes; pass += 1) {

@@ -16,9 +16,11 @@ export class StandbyLimits {
   }
 
   /** @throws BackupError `BACKUP_MISMATCH`, which names every limit that is too low */
-  async check(changes: AsyncIterable<KeyChanges>): Promise<void> {
-    const largest = { ...this.#passed };
+  async check(changes: AsyncIterable<KeyChanges>, signal?: AbortSignal): Promise<void> {
+    const passed = this.#passed;
+    const largest = { ...passed };
     for await (const { keys } of changes) {
+      signal?.throwIfAborted();
       for (const { key, values } of keys) {
         const valueBytes = Math.max(0, ...values.map(({ value }) => value.length));
         largest.keyBytes = Math.max(largest.keyBytes, key.length);
@@ -26,9 +28,9 @@ export class StandbyLimits {
         largest.batchBytes = Math.max(largest.batchBytes, key.length + valueBytes);
       }
     }
-    if (isDeepStrictEqual(largest, this.#passed)) return;
-    const status = await this.#calls.read("getStatus", {});
-    const problems = [...sizeProblems({ largest }, [{ status }])];
+    if (isDeepStrictEqual(largest, passed)) return;
+    const { nodes } = await this.#calls.read("getStandby", { withNodes: true });
+    const problems = [...sizeProblems({ largest }, nodes)];
     if (problems.length > 0) {
       throw mismatch(
         `the backup does not fit this standby: ${problems.join("; ")}. Then repeat the command`,

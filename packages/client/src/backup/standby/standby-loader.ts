@@ -30,6 +30,8 @@ export interface Position {
   readonly revision: number;
   /** The base from which the quorum keyspaces were last copied, and when it began. */
   readonly copy?: { readonly name: string; readonly startedAt: string } | undefined;
+  /** The primary's addresses, for a promotion without the backup. */
+  readonly endpoints?: FeedCatalog["endpoints"];
 }
 
 /** `blocked`: no delta leads on, and the backup has no newer base yet. */
@@ -149,7 +151,7 @@ export class StandbyLoader {
     const feed = this.#feed;
     const base = (await feed.bases()).at(-1);
     if (base === undefined || base.manifest.startedAt <= (this.#copy?.startedAt ?? "")) return;
-    await loadQuorumCopy(this.#term, { feed, base }, keyspaces, signal);
+    await loadQuorumCopy(this.#term, { feed, base, limits: this.#limits }, keyspaces, signal);
     this.#copy = { name: base.name, startedAt: base.manifest.startedAt };
   }
 
@@ -262,7 +264,7 @@ export class StandbyLoader {
       primaryClusterId: this.#feed.identity.clusterId,
       momentMs: this.#momentMs,
       partial: isPartial(position),
-      position: JSON.stringify({ ...position, copy: this.#copy }),
+      position: JSON.stringify({ ...position, copy: this.#copy, endpoints: catalog.endpoints }),
     };
     if (!isNew && isDeepStrictEqual(progress, this.#saved)) return;
     if (isNew) {

@@ -37,6 +37,7 @@ export class StandbyTerm {
   /** What earlier terms have left. */
   readonly inherited: StandbyProgress | undefined;
   #sequence = 0;
+  #confirmedSequence = 0;
 
   private constructor(calls: ClusterCalls, number: number, inherited: StandbyProgress | undefined) {
     this.calls = calls;
@@ -74,8 +75,11 @@ export class StandbyTerm {
   /** @returns warnings */
   async update(progress: StandbyProgress, catalog?: StandbyCatalog): Promise<readonly string[]> {
     this.#sequence += 1;
-    const request = { term: this.number, sequence: this.#sequence, progress, catalog };
-    return (await this.calls.write("updateStandby", request)).warnings;
+    const order = { sequence: this.#sequence, confirmedSequence: this.#confirmedSequence };
+    const request = { term: this.number, ...order, progress, catalog };
+    const { warnings } = await this.calls.write("updateStandby", request);
+    this.#confirmedSequence = order.sequence;
+    return warnings;
   }
 
   /** Deletes the keys of a keyspace, also while the standby refuses reads. */

@@ -93,6 +93,7 @@ export type Methods = {
   readonly updateStandby: codec.StandbyServiceDefinition["methods"]["updateStandby"];
   readonly listStandbyKeys: codec.StandbyServiceDefinition["methods"]["listStandbyKeys"];
   readonly promoteStandby: codec.StandbyServiceDefinition["methods"]["promoteStandby"];
+  readonly probeCluster: codec.StandbyServiceDefinition["methods"]["probeCluster"];
   readonly watchMany: codec.WatchServiceDefinition["methods"]["watchMany"];
 };
 
@@ -802,6 +803,16 @@ export const CALLS = {
   promoteStandby: {
     service: "standby",
     kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  probeCluster: {
+    service: "standby",
+    kind: "read",
     isUnary: true,
     isOnKeys: false,
     hasWriteId: false,

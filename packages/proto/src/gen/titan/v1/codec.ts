@@ -9967,6 +9967,8 @@ function writeStandbyProgress($w: WireWriter, $m: standby.DeepPartial<standby.St
   if ($m.momentMs != null && !($m.momentMs === 0)) $w.uint64(16, $m.momentMs);
   if ($m.partial != null && !($m.partial === false)) $w.bool(24, $m.partial);
   if ($m.position != null && !($m.position === "")) $w.string(34, $m.position);
+  if ($m.term != null) { $w.uint64(40, $m.term); }
+  if ($m.sequence != null) { $w.uint64(48, $m.sequence); }
 }
 
 function readStandbyProgress($r: WireReader, $end: number): standby.StandbyProgress {
@@ -9974,6 +9976,8 @@ function readStandbyProgress($r: WireReader, $end: number): standby.StandbyProgr
   let momentMs: standby.StandbyProgress["momentMs"] = 0;
   let partial: standby.StandbyProgress["partial"] = false;
   let position: standby.StandbyProgress["position"] = "";
+  let term: standby.StandbyProgress["term"] = undefined;
+  let sequence: standby.StandbyProgress["sequence"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -9989,12 +9993,18 @@ function readStandbyProgress($r: WireReader, $end: number): standby.StandbyProgr
       case 34:
         position = $r.stringVerify();
         break;
+      case 40:
+        term = $r.safeUint64();
+        break;
+      case 48:
+        sequence = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { primaryClusterId, momentMs, partial, position };
+  return { primaryClusterId, momentMs, partial, position, term, sequence };
 }
 
 function completeStandbyProgress($m: standby.DeepPartial<standby.StandbyProgress>): standby.StandbyProgress {
@@ -10003,6 +10013,8 @@ function completeStandbyProgress($m: standby.DeepPartial<standby.StandbyProgress
     momentMs: $m.momentMs ?? 0,
     partial: $m.partial ?? false,
     position: $m.position ?? "",
+    term: $m.term ?? undefined,
+    sequence: $m.sequence ?? undefined,
   };
 }
 
@@ -10013,23 +10025,29 @@ export const StandbyProgress = /* @__PURE__ */ messageType<standby.StandbyProgre
   readStandbyProgress,
 );
 
-function writeGetStandbyRequest(_$w: WireWriter, _$m: standby.DeepPartial<standby.GetStandbyRequest>): void {
+function writeGetStandbyRequest($w: WireWriter, $m: standby.DeepPartial<standby.GetStandbyRequest>): void {
+  if ($m.withNodes != null) { $w.bool(8, $m.withNodes); }
 }
 
 function readGetStandbyRequest($r: WireReader, $end: number): standby.GetStandbyRequest {
+  let withNodes: standby.GetStandbyRequest["withNodes"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
+      case 8:
+        withNodes = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return {  };
+  return { withNodes };
 }
 
-function completeGetStandbyRequest(_$m: standby.DeepPartial<standby.GetStandbyRequest>): standby.GetStandbyRequest {
+function completeGetStandbyRequest($m: standby.DeepPartial<standby.GetStandbyRequest>): standby.GetStandbyRequest {
   return {
+    withNodes: $m.withNodes ?? undefined,
   };
 }
 
@@ -10047,6 +10065,10 @@ function writeGetStandbyResponse($w: WireWriter, $m: standby.DeepPartial<standby
   if ($m.holder != null && !($m.holder === "")) $w.string(34, $m.holder);
   if ($m.progress != null) { $w.open(42); writeStandbyProgress($w, $m.progress); $w.close(); }
   if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(48, $m.wallMs);
+  if ($m.nodes != null) {
+    checkCount($m.nodes);
+    for (const $element of $m.nodes) { $w.open(58); writeNodeCapacity($w, $element); $w.close(); }
+  }
 }
 
 function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandbyResponse {
@@ -10056,6 +10078,7 @@ function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandb
   let holder: standby.GetStandbyResponse["holder"] = "";
   let progress: standby.GetStandbyResponse["progress"] = undefined;
   let wallMs: standby.GetStandbyResponse["wallMs"] = 0;
+  let nodes: standby.GetStandbyResponse["nodes"] = [];
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10077,12 +10100,15 @@ function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandb
       case 48:
         wallMs = $r.safeUint64();
         break;
+      case 58:
+        append(nodes, readNodeCapacity($r, $r.nestedEnd()));
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { standby, promotion, term, holder, progress, wallMs };
+  return { standby, promotion, term, holder, progress, wallMs, nodes };
 }
 
 function completeGetStandbyResponse($m: standby.DeepPartial<standby.GetStandbyResponse>): standby.GetStandbyResponse {
@@ -10093,6 +10119,7 @@ function completeGetStandbyResponse($m: standby.DeepPartial<standby.GetStandbyRe
     holder: $m.holder ?? "",
     progress: $m.progress == null ? undefined : completeStandbyProgress($m.progress),
     wallMs: $m.wallMs ?? 0,
+    nodes: $m.nodes?.map(completeNodeCapacity) ?? [],
   };
 }
 
@@ -10237,6 +10264,7 @@ function writeUpdateStandbyRequest($w: WireWriter, $m: standby.DeepPartial<stand
   if ($m.sequence != null && !($m.sequence === 0)) $w.uint64(16, $m.sequence);
   if ($m.progress != null) { $w.open(26); writeStandbyProgress($w, $m.progress); $w.close(); }
   if ($m.catalog != null) { $w.open(34); writeStandbyCatalog($w, $m.catalog); $w.close(); }
+  if ($m.confirmedSequence != null && !($m.confirmedSequence === 0)) $w.uint64(40, $m.confirmedSequence);
 }
 
 function readUpdateStandbyRequest($r: WireReader, $end: number): standby.UpdateStandbyRequest {
@@ -10244,6 +10272,7 @@ function readUpdateStandbyRequest($r: WireReader, $end: number): standby.UpdateS
   let sequence: standby.UpdateStandbyRequest["sequence"] = 0;
   let progress: standby.UpdateStandbyRequest["progress"] = undefined;
   let catalog: standby.UpdateStandbyRequest["catalog"] = undefined;
+  let confirmedSequence: standby.UpdateStandbyRequest["confirmedSequence"] = 0;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10259,12 +10288,15 @@ function readUpdateStandbyRequest($r: WireReader, $end: number): standby.UpdateS
       case 34:
         catalog = readStandbyCatalog($r, $r.nestedEnd());
         break;
+      case 40:
+        confirmedSequence = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { term, sequence, progress, catalog };
+  return { term, sequence, progress, catalog, confirmedSequence };
 }
 
 function completeUpdateStandbyRequest($m: standby.DeepPartial<standby.UpdateStandbyRequest>): standby.UpdateStandbyRequest {
@@ -10273,6 +10305,7 @@ function completeUpdateStandbyRequest($m: standby.DeepPartial<standby.UpdateStan
     sequence: $m.sequence ?? 0,
     progress: $m.progress == null ? undefined : completeStandbyProgress($m.progress),
     catalog: $m.catalog == null ? undefined : completeStandbyCatalog($m.catalog),
+    confirmedSequence: $m.confirmedSequence ?? 0,
   };
 }
 
@@ -10476,6 +10509,72 @@ export const PromoteStandbyResponse = /* @__PURE__ */ messageType<standby.Promot
   completePromoteStandbyResponse,
   writePromoteStandbyResponse,
   readPromoteStandbyResponse,
+);
+
+function writeProbeClusterRequest($w: WireWriter, $m: standby.DeepPartial<standby.ProbeClusterRequest>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+}
+
+function readProbeClusterRequest($r: WireReader, $end: number): standby.ProbeClusterRequest {
+  let clusterId: standby.ProbeClusterRequest["clusterId"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId };
+}
+
+function completeProbeClusterRequest($m: standby.DeepPartial<standby.ProbeClusterRequest>): standby.ProbeClusterRequest {
+  return {
+    clusterId: $m.clusterId ?? "",
+  };
+}
+
+export type ProbeClusterRequest = standby.ProbeClusterRequest;
+export const ProbeClusterRequest = /* @__PURE__ */ messageType<standby.ProbeClusterRequest, standby.DeepPartial<standby.ProbeClusterRequest>>(
+  completeProbeClusterRequest,
+  writeProbeClusterRequest,
+  readProbeClusterRequest,
+);
+
+function writeProbeClusterResponse($w: WireWriter, $m: standby.DeepPartial<standby.ProbeClusterResponse>): void {
+  if ($m.isMember != null && !($m.isMember === false)) $w.bool(8, $m.isMember);
+}
+
+function readProbeClusterResponse($r: WireReader, $end: number): standby.ProbeClusterResponse {
+  let isMember: standby.ProbeClusterResponse["isMember"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        isMember = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { isMember };
+}
+
+function completeProbeClusterResponse($m: standby.DeepPartial<standby.ProbeClusterResponse>): standby.ProbeClusterResponse {
+  return {
+    isMember: $m.isMember ?? false,
+  };
+}
+
+export type ProbeClusterResponse = standby.ProbeClusterResponse;
+export const ProbeClusterResponse = /* @__PURE__ */ messageType<standby.ProbeClusterResponse, standby.DeepPartial<standby.ProbeClusterResponse>>(
+  completeProbeClusterResponse,
+  writeProbeClusterResponse,
+  readProbeClusterResponse,
 );
 
 function writeWatchManyRequest($w: WireWriter, $m: watch.DeepPartial<watch.WatchManyRequest>): void {
@@ -11454,6 +11553,14 @@ export const StandbyServiceDefinition = {
       responseType: /* @__PURE__ */ onTheWire(PromoteStandbyResponse),
       responseStream: false,
       options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    probeCluster: {
+      name: "ProbeCluster",
+      requestType: /* @__PURE__ */ onTheWire(ProbeClusterRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ProbeClusterResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
     },
   },
 } as const;

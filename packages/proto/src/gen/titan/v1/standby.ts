@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import type { CallContext, CallOptions } from "nice-grpc-common";
-import type { PinnedKeyspace } from "./backup.js";
+import type { NodeCapacity, PinnedKeyspace } from "./backup.js";
 import type { Promotion, StandbyStatus } from "./cluster.js";
 import type { SetQuotaRequest } from "./quota.js";
 
@@ -26,10 +26,18 @@ export interface StandbyProgress {
   partial: boolean;
   /** The restorer's position, in at most 4,096 bytes. It must change whenever keys of Raft keyspaces do. */
   position: string;
+  /** The term of the update that recorded it. The node sets this. */
+  term?:
+    | number
+    | undefined;
+  /** The sequence number of that update. The node sets this. */
+  sequence?: number | undefined;
 }
 
 /** Asks for the state of a standby. */
 export interface GetStandbyRequest {
+  /** Asks for `nodes` in the response. */
+  withNodes?: boolean | undefined;
 }
 
 /** Without `standby` and `promotion`, the cluster has never been a standby. */
@@ -52,6 +60,8 @@ export interface GetStandbyResponse {
     | undefined;
   /** The responding node's clock, in milliseconds since the Unix epoch. */
   wallMs: number;
+  /** The nodes that answered, with their limits. */
+  nodes: NodeCapacity[];
 }
 
 /** Fails if another holder has that term or a later one. */
@@ -91,7 +101,14 @@ export interface UpdateStandbyRequest {
     | StandbyProgress
     | undefined;
   /** Unset if nothing has changed. */
-  catalog?: StandbyCatalog | undefined;
+  catalog?:
+    | StandbyCatalog
+    | undefined;
+  /**
+   * The last update of this term that succeeded, or 0. If the standby has lost it, the call fails as
+   * superseded.
+   */
+  confirmedSequence: number;
 }
 
 /** The update is durable. */
@@ -132,6 +149,18 @@ export interface PromoteStandbyResponse {
   promotion: Promotion | undefined;
 }
 
+/** Asks whether the responding node belongs to a cluster. */
+export interface ProbeClusterRequest {
+  /** The ID of the cluster. */
+  clusterId: string;
+}
+
+/** It reveals nothing else about the node. */
+export interface ProbeClusterResponse {
+  /** Whether the node belongs to that cluster. */
+  isMember: boolean;
+}
+
 export interface StandbyServiceImplementation<CallContextExt = {}> {
   /** Reads the current term and progress. */
   getStandby(
@@ -158,6 +187,11 @@ export interface StandbyServiceImplementation<CallContextExt = {}> {
     request: PromoteStandbyRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<PromoteStandbyResponse>>;
+  /** Tells a promotion whether a node of the primary is still running. It needs no credentials. */
+  probeCluster(
+    request: ProbeClusterRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<ProbeClusterResponse>>;
 }
 
 export interface StandbyServiceClient<CallOptionsExt = {}> {
@@ -186,6 +220,11 @@ export interface StandbyServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<PromoteStandbyRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<PromoteStandbyResponse>;
+  /** Tells a promotion whether a node of the primary is still running. It needs no credentials. */
+  probeCluster(
+    request: DeepPartial<ProbeClusterRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<ProbeClusterResponse>;
 }
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;

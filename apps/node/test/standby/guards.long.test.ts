@@ -1,0 +1,74 @@
+/** What keeps a standby from being promoted too early, or from missing changes. */
+import { cp, rm } from "node:fs/promises";
+import { promote } from "@titan/client/backup";
+import { expect, test } from "vitest";
+import { contents, Sites } from "./sites.js";
+
+test.concurrent("a promotion finds a running primary whose follower has stopped", async () => {
+  await using sites = await Sites.start();
+  const { primary, standby, storage } = sites;
+  await sites.from.access.createUser("owner", { roles: ["admin"] });
+  const { token } = await sites.from.access.createToken("owner");
+  const [from, to] = [sites.connect(primary, { token }), sites.connect(standby, { token })];
+  await from.access.setMode("on");
+  const follower = sites.follow({}, from);
+  await sites.saved();
+  sites.restore({}, to);
+  await sites.shipped(to);
+  await follower.stop();
+
+  const running = `the primary is running at ${primary.endpoint("n1")}`;
+  await Promise.all(
+    [storage, undefined].map((location) => expect(promote(to, location)).rejects.toThrow(running)),
+  );
+  expect((await to.status()).cluster?.standby).toBeDefined();
+
+  await primary.stop("n1");
+  const { warnings } = await promote(to, undefined);
+  expect(warnings).toContainEqual(expect.stringContaining("may only be cut off"));
+  await to.put("a", "1");
+});
+
+test.concurrent("the lowest limit of any node stops a restorer before a delta", async () => {
+  await using sites = await Sites.start({ nodes: 2, shards: 1 });
+  const { from, standby } = sites;
+  await standby.stop("n2");
+  Object.assign(sites.standbyOptions, { maxValueBytes: 1_000 });
+  await standby.start("n2");
+  await from.put("large", "x".repeat(2_000));
+  sites.follow();
+  await sites.saved();
+  const atFirst = sites.connect(standby, { endpoints: [standby.endpoint("n1")], discovery: false });
+  await standby.until("n2 is heard", async () =>
+    (await atFirst.status()).cluster?.nodes.every(({ reachable }) => reachable),
+  );
+  const ended = await sites.restore({}, atFirst).ended;
+  expect(String(ended)).toMatch(/2000 bytes.*--max-value-bytes from 1000/);
+});
+
+test.concurrent("a restorer that outlives a rollback of the standby repeats what was lost", async ({
+  onTestFinished,
+}) => {
+  await using sites = await Sites.start({ storage: "temporary", shards: 1 });
+  const { from, to, standby } = sites;
+  const [directory, saved] = [standby.dataDir("n1"), `${standby.dataDir("n1")}.saved`];
+  onTestFinished(() => rm(saved, { recursive: true, force: true }));
+  sites.follow();
+  await sites.saved();
+  sites.restore();
+  await sites.shipped();
+  await standby.stop("n1");
+  await cp(directory, saved, { recursive: true });
+  await standby.start("n1");
+  await from.put("lost", "1");
+  await sites.shipped();
+
+  await standby.stop("n1");
+  await rm(directory, { recursive: true });
+  await cp(saved, directory, { recursive: true });
+  await standby.start("n1");
+  await from.put("later", "1");
+  await sites.shipped();
+  expect(await contents(to)).toEqual({ later: "1", lost: "1" });
+  expect(sites.warnings).toContainEqual(expect.stringContaining("gone back"));
+});
