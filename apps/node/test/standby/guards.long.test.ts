@@ -1,6 +1,6 @@
 /** What keeps a standby from being promoted too early, or from missing changes. */
 import { cp, rm } from "node:fs/promises";
-import { promote } from "@titan/client/backup";
+import { promote, restore } from "@titan/client/backup";
 import { expect, test } from "vitest";
 import { contents, Sites } from "./sites.js";
 
@@ -71,4 +71,61 @@ test.concurrent("a restorer that outlives a rollback of the standby repeats what
   await sites.shipped();
   expect(await contents(to)).toEqual({ later: "1", lost: "1" });
   expect(sites.warnings).toContainEqual(expect.stringContaining("gone back"));
+});
+
+test.concurrent("a backup of some keyspaces is reported, and a forgotten --follow is named", async () => {
+  await using sites = await Sites.start({ shards: 1 });
+  const { to, storage } = sites;
+  sites.follow({ keyspaces: ["default"] });
+  await sites.saved();
+  await expect(restore(to, storage)).rejects.toThrow("titan restore --follow");
+  sites.restore();
+  await sites.shipped();
+  const omission = expect.stringContaining("the backup covers only default");
+  expect(sites.warnings).toContainEqual(omission);
+  expect((await promote(to, storage, { force: true })).warnings).toContainEqual(omission);
+});
+
+test.concurrent("a restorer moves on to a backup that was started anew in the same place", async () => {
+  await using sites = await Sites.start({ shards: 1 });
+  const { from, to, objects } = sites;
+  const follower = sites.follow();
+  await sites.saved();
+  sites.restore();
+  // The new backup must not reach the number of the next delta.
+  for (let cuts = 0; cuts < 4; cuts += 1) await from.put("old", "1").then(() => sites.saved());
+  await sites.shipped();
+  await follower.stop();
+  objects.clear();
+  await Promise.all([from.delete("old"), from.put("new", "1")]);
+  const next = sites.follow();
+  await sites.saved();
+  await next.stop();
+  await sites.standby.until("the reload", async () => {
+    return (await to.get("new").catch(() => undefined)) === "1";
+  });
+  expect(await contents(to)).toEqual({ new: "1" });
+});
+
+test.concurrent("a standby reloads when its backup is rolled back and repeats its cuts' numbers", async () => {
+  await using sites = await Sites.start({ shards: 1 });
+  const { from, to, objects } = sites;
+  const cuts = () => [...objects.keys()].filter((name) => name.startsWith("deltas/")).length;
+  const follower = sites.follow();
+  await sites.saved();
+  const image = new Map(objects);
+  const restorer = sites.restore();
+  await from.put("a", "1");
+  await sites.shipped();
+  await Promise.all([restorer.stop(), follower.stop()]);
+  const reached = cuts();
+  objects.clear();
+  for (const [name, bytes] of image) objects.set(name, bytes);
+
+  await from.put("skipped", "1");
+  sites.follow();
+  while (cuts() <= reached) await from.put("a", "2").then(() => sites.saved());
+  sites.restore();
+  await sites.shipped();
+  expect(await contents(to)).toEqual({ a: "2", skipped: "1" });
 });

@@ -3,6 +3,8 @@ import { KvError } from "./kv-error.js";
 const REFUSALS = {
   write:
     "this cluster is a standby and refuses writes: send them to the primary, or promote this cluster with titan promote",
+  restore:
+    "this cluster is a standby and refuses writes: fill it from a continuous backup with titan restore --follow",
   backup:
     "this cluster is a standby and cannot be backed up: back up its primary, copy the continuous " +
     "backup that it follows, or save a keyspace with titan export",
@@ -14,6 +16,6 @@ const REFUSALS = {
 } as const;
 
 export function standbyRefusal(reason: keyof typeof REFUSALS): KvError {
-  const metadata = { standby: reason };
+  const metadata = { standby: reason === "restore" ? "write" : reason };
   return new KvError({ code: "CLUSTER_STATE", message: REFUSALS[reason], metadata });
 }

@@ -10,7 +10,7 @@ import type { KvCall } from "../rpc/kv-calls.js";
 import { type ReadParts, readBetweenDeltas, snapshotBetweenDeltas } from "./between-deltas.js";
 
 /** A `consistent` read sees several keys at one instant, which must lie between two deltas. */
-type Kind = "allowed" | "read" | "consistent" | "write" | "backup";
+type Kind = "allowed" | "read" | "consistent" | "write" | "restore" | "backup";
 
 /** A method without a kind does not compile. */
 const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>) => Kind) } = {
@@ -47,7 +47,7 @@ const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>)
   dropKeyspace: "write",
   alterKeyspace: "write",
   setQuota: "write",
-  restoreEntries: "write",
+  restoreEntries: "restore",
   pinShards: "backup",
   renewPins: "backup",
   readPin: "backup",
@@ -166,7 +166,7 @@ class StandbyCaller implements Caller {
     if (standby === undefined) return "allowed";
     const rule = KINDS[method] as Kind | ((request: unknown) => Kind);
     const kind = typeof rule === "function" ? rule(request) : rule;
-    if (kind === "write" || kind === "backup") throw standbyRefusal(kind);
+    if (kind === "write" || kind === "restore" || kind === "backup") throw standbyRefusal(kind);
     if (kind !== "allowed" && standby.isLoading) throw standbyRefusal("loading");
     return kind;
   }

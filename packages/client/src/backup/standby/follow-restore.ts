@@ -6,11 +6,12 @@ import { type ClientErrorCode, isClientError } from "../../errors.js";
 import { ClusterCalls } from "../cluster-calls.js";
 import { isBackupError, mismatch } from "../errors.js";
 import { type Feed, openFeed } from "../feed/feed.js";
+import { isDamage } from "../feed/feed-store.js";
 import { isFeed } from "../feed/location.js";
 import type { BackupClient, TransferOptions } from "../options.js";
 import { isSuperseded } from "../stepped-writer.js";
 import type { BackupStorage } from "../storage/storage.js";
-import { isDamage, StandbyLoader } from "./standby-loader.js";
+import { StandbyLoader } from "./standby-loader.js";
 import { checkPrimary, readStandby, StandbyTerm } from "./standby-term.js";
 
 export interface StandbyOptions
@@ -54,6 +55,8 @@ const BACKOFF = { baseMs: 250, maxMs: 10_000 };
 const TURN = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
 /** How often it looks for a new copy of the quorum keyspaces. */
 const UPKEEP_MS = 10_000;
+/** After so many looks without news, it opens the backup again. */
+const STALLED_POLLS = 15;
 const APPEAR_MS = 3_000;
 const CHECK_MS = 1_000;
 const REPEAT_WARNING_MS = 60_000;
@@ -181,10 +184,13 @@ class Restorer {
     let restedMs = clock.monotonicMs();
     let checkedMs = restedMs;
     let upkeepMs = restedMs;
+    let reopenMs = restedMs + UPKEEP_MS;
     const isReplaced = async () => (await readStandby(this.#calls)).term !== term;
     for (let blocked = 0; ; ) {
       const result = await this.#persist(async (failures) => {
-        if (failures + blocked > 0) {
+        // A backup that was lost, or started anew, looks like one without news.
+        if (failures + blocked > 0 || clock.monotonicMs() >= reopenMs) {
+          reopenMs = clock.monotonicMs() + UPKEEP_MS;
           // A promotion must also end the waiting for a storage that is lost.
           if (await isReplaced()) return undefined;
           loader.use(await this.#openFeed());
@@ -192,7 +198,10 @@ class Restorer {
         return loader.advance();
       });
       if (result === undefined) return;
-      this.#momentMs = loader.progress?.momentMs ?? 0;
+      const momentMs = loader.progress?.momentMs ?? 0;
+      if (momentMs !== this.#momentMs)
+        reopenMs = clock.monotonicMs() + Math.min(STALLED_POLLS * this.#pollMs, UPKEEP_MS);
+      this.#momentMs = momentMs;
       const phase = this.#momentMs === 0 ? "loading" : "following";
       await this.#report(result === "blocked" ? "waiting" : phase);
       blocked = result === "blocked" ? blocked + 1 : 0;

@@ -13,7 +13,7 @@ import type { BackupStorage } from "../storage/storage.js";
 import { pause, STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
 import { checkSilent, checkStopped } from "./primary-liveness.js";
 import { positionOf, StandbyLoader } from "./standby-loader.js";
-import { checkPrimary, readStandby, StandbyTerm } from "./standby-term.js";
+import { checkPrimary, readStandby, StandbyTerm, selectionWarning } from "./standby-term.js";
 
 export interface PromoteOptions extends StandbyOptions {
   /** Promotes without checking that the primary has stopped. @default false */
@@ -162,6 +162,8 @@ async function drain(term: StandbyTerm, feed: Feed, { options, warn }: Job) {
     result = await loader.advance();
   if (result === "blocked" && loader.progress !== undefined)
     await warn("the backup has later changes after a gap, but no base to apply them to");
+  const omission = selectionWarning(feed.identity);
+  if (omission !== undefined) await warn(omission);
   await loader.finishQuorumKeyspaces();
   return loader.progress;
 }

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { StandbyProgress } from "@titan/proto";
 import { isBackupError } from "../errors.js";
 import type { Feed } from "../feed/feed.js";
+import { isDamage, unlessDamaged } from "../feed/feed-store.js";
 import type { Delta, DeltaPage, FeedCatalog, FeedCut, FeedPlan, FeedStep } from "../feed/types.js";
 import type { BackupKeyspace } from "../manifest.js";
 import { baseChanges, deltaChanges } from "../restore-changes.js";
@@ -15,7 +16,7 @@ import type { SteppedWriter } from "../stepped-writer.js";
 import { loadQuorumCopy } from "./quorum-copies.js";
 import { checkProtection, followAccessMode, toStandbyCatalog } from "./standby-access.js";
 import { StandbyLimits } from "./standby-limits.js";
-import { checkPrimary, type StandbyTerm } from "./standby-term.js";
+import { checkPrimary, type StandbyTerm, selectionWarning } from "./standby-term.js";
 
 /** Kept by the standby as JSON. */
 export interface Position {
@@ -26,6 +27,8 @@ export interface Position {
   readonly applied?: number;
   /** The keys are consistent from this cut on. */
   readonly ready: number;
+  /** The time of that cut. A backup that is rolled back gives its number to another one. */
+  readonly readyMs: number;
   /** The primary's highest revision that is known. */
   readonly revision: number;
   /** The base from which the quorum keyspaces were last copied, and when it began. */
@@ -57,6 +60,8 @@ export class StandbyLoader {
   readonly #options: LoaderOptions;
   readonly #limits: StandbyLimits;
   #feed: Feed;
+  /** Whether `#feed` is known to have the cuts that the standby has. */
+  #isSameHistory = false;
   #writer: SteppedWriter | undefined;
   /** These three may be ahead of the standby's record after a failed update, but never wrong. */
   #position: Position | undefined;
@@ -88,12 +93,13 @@ export class StandbyLoader {
   use(feed: Feed): void {
     checkPrimary(this.#saved, feed.identity);
     this.#feed = feed;
+    this.#isSameHistory = false;
   }
 
   /** May be called again after any failure. */
   async advance(): Promise<Advance> {
     const position = this.#position;
-    if (position?.applied === undefined || position.feedId !== this.#feed.identity.id)
+    if (position?.applied === undefined || (await this.#hasDiverged(position)))
       return this.#reload();
     const { deltas, last, damage } = await this.#nextDeltas(position.applied);
     if (deltas.length > 0) {
@@ -145,6 +151,14 @@ export class StandbyLoader {
     return this.#feed.identity.access && this.#options.access !== false;
   }
 
+  async #hasDiverged({ feedId, ready, readyMs }: Position): Promise<boolean> {
+    if (feedId !== this.#feed.identity.id) return true;
+    if (this.#isSameHistory) return false;
+    const cut = await unlessDamaged(this.#feed.cut(ready));
+    this.#isSameHistory = cut?.timeMs === readyMs;
+    return cut !== undefined && !this.#isSameHistory;
+  }
+
   async #copyNewest(signal: AbortSignal): Promise<void> {
     const keyspaces = quorumOf(this.#catalog);
     if (keyspaces.length === 0 || this.#momentMs === 0) return;
@@ -176,17 +190,21 @@ export class StandbyLoader {
 
   async #apply(before: Position, deltas: readonly Delta[]): Promise<void> {
     const { cut } = deltas.at(-1) as Delta;
-    const ready = Math.max(before.ready, cut.sequence);
+    const position =
+      cut.sequence > before.ready
+        ? { ...before, ready: cut.sequence, readyMs: cut.timeMs }
+        : before;
+    const { ready } = position;
     const known = this.#catalog;
     const isKnown = known && !deltas.some((one) => one.catalog && one.cut.sequence > known.at);
     // Keys of keyspaces that are dropped by then need not be written.
     const catalog = isKnown ? known : { ...(await this.#feed.catalog(ready)), at: ready };
     const names = namesOf(catalog);
     for (const delta of deltas) await this.#limits.check(deltaChanges(delta, names));
-    await this.#save({ ...before, ready }, catalog);
+    await this.#save(position, catalog);
     const writer = await this.#openWriter();
     for (const delta of deltas) await writer.step(deltaChanges(delta, names));
-    await this.#reach({ ...before, ready }, cut, catalog);
+    await this.#reach(position, cut, catalog);
   }
 
   async #reach(before: Position, cut: FeedCut, catalog: FeedCatalog & { at: number }) {
@@ -201,12 +219,14 @@ export class StandbyLoader {
     const plan = await feed.plan("latest").catch((error: unknown) => {
       if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
     });
-    if (plan === undefined || !this.#gainsFrom(plan)) return "blocked";
+    if (plan === undefined || !(await this.#gainsFrom(plan))) return "blocked";
     const { calls } = this.#term;
     const { access, warn, onLoading } = this.#options;
     const isFirst = this.#position === undefined;
     const warnings = isFirst ? await checkProtection(calls, plan.catalog, access) : [];
     if (this.#momentMs > 0) warnings.push(RELOADING);
+    const omission = selectionWarning(feed.identity);
+    if (omission !== undefined) warnings.push(omission);
     for (const warning of warnings) await warn(warning);
     const chain = await feed.verify(plan);
     try {
@@ -220,6 +240,7 @@ export class StandbyLoader {
         feedId: feed.identity.id,
         load: `${this.#term.number}/${base.name}`,
         ready: cut.sequence,
+        readyMs: cut.timeMs,
         revision: Math.max(this.#position?.revision ?? 0, ...cut.revisions),
       };
       const catalog = { ...plan.catalog, at: cut.sequence };
@@ -240,10 +261,11 @@ export class StandbyLoader {
     }
   }
 
-  #gainsFrom({ base, cut }: FeedPlan): boolean {
+  async #gainsFrom({ base, cut }: FeedPlan): Promise<boolean> {
     const position = this.#position;
     if (position === undefined || isPartial(position)) return true;
-    if (position.feedId !== this.#feed.identity.id) return cut.timeMs > this.#momentMs;
+    if (cut.sequence < position.ready || (await this.#hasDiverged(position)))
+      return cut.timeMs > this.#momentMs;
     // An older base needs the delta that is missing.
     return base.from > (position.applied ?? 0);
   }
@@ -288,11 +310,6 @@ export class StandbyLoader {
 const RELOADING =
   "the backup has no changes that lead on from the standby's moment, because of a gap, damage or " +
   "retention: the standby loads a newer base, and refuses reads meanwhile";
-
-/** Retention may also remove a file while it is being read. */
-export function isDamage(error: unknown): boolean {
-  return isBackupError(error) && ["BACKUP_CORRUPT", "BACKUP_INCOMPLETE"].includes(error.code);
-}
 
 function isPartial({ applied = -1, ready }: Position): boolean {
   return applied < ready;

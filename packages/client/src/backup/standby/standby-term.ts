@@ -6,6 +6,7 @@ import { isClientError } from "../../errors.js";
 import type { ClusterCalls } from "../cluster-calls.js";
 import { mismatch } from "../errors.js";
 import type { FeedIdentity } from "../feed/types.js";
+import { isEverything } from "../options.js";
 import { type KeyChanges, SteppedWriter } from "../stepped-writer.js";
 
 const RESTORE_ID = "standby";
@@ -29,6 +30,14 @@ export function checkPrimary(progress: StandbyProgress | undefined, feed: FeedId
     `this standby follows cluster ${progress.primaryClusterId}, and the backup is of cluster ` +
       `${feed.clusterId}: check the location, or create another standby`,
   );
+}
+
+/** @returns a warning if the backup leaves out keys of the primary */
+export function selectionWarning({ selection }: FeedIdentity): string | undefined {
+  if (isEverything(selection)) return undefined;
+  const prefix = selection.prefix === "" ? "" : "one prefix in ";
+  const keyspaces = selection.keyspaces?.join(", ") ?? "each keyspace";
+  return `the backup covers only ${prefix}${keyspaces}, so the standby lacks the primary's other keys`;
 }
 
 export class StandbyTerm {
