@@ -139,6 +139,24 @@ test("callers on all nodes share ten cuts a second, and writes go on between the
   expect((await writing).length).toBeGreaterThan(200);
 });
 
+test("a caller that never pauses holds writes for a tenth of the time, after a burst", async () => {
+  const cluster = await CutWorld.start();
+  const { clock } = cluster.world;
+  cluster.intercept = (step, send) =>
+    step === "markShard 1"
+      ? new Promise((resolve) => clock.schedule(70, () => resolve(send())))
+      : send();
+  const shareOf = async (cuts: number): Promise<number> => {
+    const startedMs = clock.monotonicMs();
+    let heldMs = 0;
+    cluster.cuts().stats.onHold = (ms) => (heldMs += ms);
+    for (let cut = 0; cut < cuts; cut += 1) await cluster.take();
+    return heldMs / (clock.monotonicMs() - startedMs);
+  };
+  expect(await shareOf(12)).toBeGreaterThan(0.2);
+  expect(await shareOf(4)).toBeCloseTo(0.1, 2);
+});
+
 test("a shard without a leader makes no other shard hold or log anything", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;

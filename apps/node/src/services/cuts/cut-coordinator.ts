@@ -19,6 +19,11 @@ export const ID_DIGITS = 12;
 const SPACING_MS = 100;
 /** After a hold, writes run freely for this many times as long. */
 const REST_PER_HOLD = 3;
+/**
+ * Callers that never pause get a tenth of the time, so a cut is charged ten times its hold. They may
+ * be `creditMs` ahead, and wait `maxPauseMs` at most for this.
+ */
+const SUSTAINED = { chargePerHold: 10, creditMs: 5_000, maxPauseMs: 1_000 };
 const MAX_BACKOFF_MS = 1_000;
 const MIN_HOLD_MS = 250;
 /** This and the time of a step grow to the election timeout, where that is longer. */
@@ -45,6 +50,7 @@ export class CutCoordinator {
   #begun: Begun | undefined;
   #isRunning = false;
   #nextStartMs = -Infinity;
+  #paidUntilMs = -Infinity;
   #holdMs = MIN_HOLD_MS;
   #failures = 0;
   #lastAtMs = 0;
@@ -135,8 +141,17 @@ export class CutCoordinator {
     this.#nextStartMs = Math.max(startedMs + spacingMs, restedMs);
     this.#stats.record(hasFailed, heldMs);
     if (hasFailed) return result;
+    this.#charge(heldMs ?? 0);
     this.#lastAtMs = Math.max(this.#lastAtMs + 1, result.atMs);
     return { ...result, atMs: this.#lastAtMs };
+  }
+
+  #charge(heldMs: number): void {
+    const { chargePerHold, creditMs, maxPauseMs } = SUSTAINED;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + chargePerHold * heldMs;
+    this.#paidUntilMs = Math.min(paidUntilMs, nowMs + creditMs + maxPauseMs);
+    this.#nextStartMs = Math.max(this.#nextStartMs, this.#paidUntilMs - creditMs);
   }
 
   #refusal(): KvError | undefined {
