@@ -206,7 +206,7 @@ const STORAGE_SETTINGS = {
   mergeBytesPerSecond: setting(
     byteSize(MiB, 1024 ** 4).default(64 * MiB),
     "SIZE",
-    "Read rate limit for the merges of each shard. It is exceeded when merging falls behind.",
+    "Read rate limit for the merges of each shard. During writes, all shards share a quarter of it. It is exceeded when merging falls behind.",
   ),
 };
 

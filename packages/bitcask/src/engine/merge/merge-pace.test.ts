@@ -109,13 +109,19 @@ test("the ration is back for the next merge in the background", async () => {
 test("the stores of a group share the rate while any of them was written to lately", async () => {
   const clock = new ManualClock();
   const group = {};
-  const member = (writes: number) => {
+  const member = (writes: number, isCrowded = false) => {
     const load = { pressure: () => 0, waitingWrites: () => 0, owedBytes: () => 0 };
-    const pace = new MergePace(clock, MIB, { ...load, foregroundWrites: () => writes }, group);
+    const pace = new MergePace(
+      clock,
+      MIB,
+      { ...load, foregroundWrites: () => writes, isCrowded: () => isCrowded },
+      group,
+    );
     return { clock, pace };
   };
   const [written, quiet] = [member(1), member(0)];
   expect(await restOf(written, BURST)).toBe(0);
+  expect(await restOf(member(1, true), BURST)).toBe(0);
   expect(await restOf(quiet, MIB / 4)).toBe(1000);
   expect(await restOf(written, MIB / 4)).toBe(1000);
   // Two seconds have passed, so each has its own full rate again.

@@ -47,6 +47,8 @@ export interface MergeLoad {
   waitingWrites(): number;
   /** Bytes to be merged before writers that are held back may go on. */
   owedBytes(): number;
+  /** On a crowded disk, a store does not wait for the others of its group. */
+  isCrowded?(): boolean;
 }
 
 export class MergePace implements ScanPauses {
@@ -85,7 +87,8 @@ export class MergePace implements ScanPauses {
     this.#wasBusy = this.#isBusy();
     if (this.#isHurrying || !this.#isRateLimited || this.#load.pressure() >= 1) return;
     const rate = this.#bytesPerSecond * (this.#wasBusy ? BUSY_RATE_SHARE : 1);
-    const bucket = this.#wasBusy && this.#group ? this.#group.bucket : this.#bucket;
+    const isShared = this.#wasBusy && this.#load.isCrowded?.() !== true;
+    const bucket = isShared && this.#group ? this.#group.bucket : this.#bucket;
     const restMs = bucket.take(bytes, rate, this.#clock.monotonicMs());
     if (restMs > 0) await this.#sleep(restMs);
   }
@@ -116,7 +119,7 @@ export class MergePace implements ScanPauses {
     const writes = this.#load.foregroundWrites();
     const isBusy = writes > this.#lastWrites || this.#load.waitingWrites() > 0;
     this.#lastWrites = writes;
-    if (this.#group === undefined) return isBusy;
+    if (this.#group === undefined || this.#load.isCrowded?.() === true) return isBusy;
     const nowMs = this.#clock.monotonicMs();
     if (isBusy) this.#group.busyUntilMs = nowMs + GROUP_BUSY_MS;
     return nowMs < this.#group.busyUntilMs;

@@ -95,6 +95,7 @@ export class Merger {
       foregroundWrites: () => queue.written.groupCount,
       waitingWrites: () => queue.queuedWrites,
       owedBytes: () => this.#throttle.owedBytes,
+      isCrowded: () => parts.log.disk.isCrowded,
     };
     const { clock, mergeBytesPerSecond, cacheGroup } = options;
     this.#pace = new MergePace(clock, mergeBytesPerSecond, load, cacheGroup);
