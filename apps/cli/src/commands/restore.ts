@@ -1,6 +1,7 @@
 /** `restore`. It loads the SDK's backup code only when it runs. */
 
 import type { RestoreChange, RestoreResult } from "@titan/client/backup";
+import { reasonOf } from "@titan/platform";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { formatCount, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
@@ -46,7 +47,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--only-missing", "put back the keys that are missing, and keep all others")
     .option("--into <keyspace>", "restore one keyspace under this name, beside the current data")
     .option("--replace", "make the keyspace or prefix as it was: overwrite and delete keys")
-    .option("--force", "replace even from a backup that is empty there, incomplete or too old")
+    .option("--force", "replace despite an empty, incomplete or old backup, or possible locks")
     .option("--dry-run", "check and report what would change, and write nothing")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
@@ -120,11 +121,15 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
     const hasBegun = (error as { outcome?: string }).outcome === "unknown";
     if (dryRun || (!hasBegun && !context.call.signal.aborted)) throw error;
     const at = restoredAt === undefined ? "" : ` --at ${restoredAt}`;
+    const isTakenOver = /has taken over/.test(reasonOf(error));
+    const when = isTakenOver
+      ? " once the other restore has ended, unless that replaces this one"
+      : "";
     throw new StoppedMidway(error, {
       text: "the restore is unfinished",
       counts: { unknown: 1 },
       outcome: "unknown",
-      advice: `To continue, repeat the command with --resume${at}.`,
+      advice: `To continue, repeat the command with --resume${at}${when}.`,
     });
   });
   await print.done(summarize(result, samples).join("\n  "), result);

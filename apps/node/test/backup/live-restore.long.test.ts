@@ -184,7 +184,12 @@ test("a replace keeps held locks and deadlines, and watches see it", async () =>
   const watch = view.watch({ key: "forever" });
   expect((await watch.next()).value).toMatchObject({ type: "progress" });
   const options = { existing: "replace", keyspaces: ["held"] } as const;
-  const { changes } = await restore(client, join(directory, "held"), options);
+  await expect(restore(client, join(directory, "held"), options)).rejects.toThrow(
+    /look like locks.*1, such as "session" in held.*--force/,
+  );
+  const forced = { ...options, force: true };
+  const { changes, warnings } = await restore(client, join(directory, "held"), forced);
+  expect(warnings).toContainEqual(expect.stringContaining("look like locks"));
   expect(changes).toEqual({ ...NONE, created: 1, overwritten: 1, locks: 1 });
   for await (const event of watch) {
     if (event.type === "progress") continue;
@@ -242,6 +247,58 @@ test("a resumed restore starts over if its keyspace was dropped meanwhile", asyn
   await restore(client, path, { resume: true });
   expect(Object.keys(await contents("redone"))).toHaveLength(17);
 });
+
+/** Runs `work` once, when a restore has sent its first batch. */
+function midway(work: () => Promise<unknown>) {
+  let done: Promise<unknown> | undefined;
+  return ({ phase }: BackupProgress) => (phase === "restore" ? (done ??= work()) : undefined);
+}
+
+async function recreate(keyspace: string): Promise<void> {
+  await client.admin.dropKeyspace(keyspace);
+  await client.admin.createKeyspace(keyspace);
+}
+
+test("a restore notices that its keyspace was dropped and created again", async () => {
+  const path = join(directory, "redone");
+  const interrupt = ({ phase, keys }: BackupProgress) => {
+    if (phase === "restore" && keys >= 16) throw new Error("interrupted");
+  };
+  await recreate("redone");
+  await expect(restore(client, path, { onProgress: interrupt })).rejects.toThrow("interrupted");
+  await recreate("redone");
+  await client.view({ keyspace: "redone" }).put("new", "v");
+  await expect(restore(client, path, { resume: true })).rejects.toThrow("drop it, then resume");
+  await recreate("redone");
+  await restore(client, path, { resume: true });
+  expect(Object.keys(await contents("redone"))).toHaveLength(17);
+
+  const { run } = await damaged("renewed");
+  const onProgress = midway(() => recreate("renewed"));
+  await expect(run({ existing: "keep", onProgress })).rejects.toThrow(
+    'keyspace "renewed" was dropped during the restore',
+  );
+});
+
+test.each(KINDS)(
+  "%s: restores of one keyspace are ordered, whatever else they cover",
+  async (kind, settings) => {
+    const [name, other] = [`overlap-${kind}`, `apart-${kind}`];
+    const [{ run, path }, apart] = [await damaged(name, settings), await damaged(other)];
+    await backup(client, `${path}-2`, { keyspaces: [name, "default"] });
+    const later = () =>
+      restore(client, `${path}-2`, { existing: "replace", keyspaces: [name, "default"] });
+    await expect(run({ existing: "replace", onProgress: midway(later) })).rejects.toThrow(
+      "has taken over",
+    );
+    expect((await contents(name))["o/4"]).toBe("new");
+    await run({
+      existing: "replace",
+      onProgress: midway(() => apart.run({ existing: "replace" })),
+    });
+    expect([await contents(name), await contents(other)]).toEqual([REPLACED, REPLACED]);
+  },
+);
 
 test("a later restore takes over from a stalled one, also on shards that split meanwhile", async () => {
   const keys = Array.from({ length: 40 }, (_, at) => `s/${at}`);

@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
 import { toStoreKey } from "../../src/model/kv/keyspace.js";
+import { encode, list, struct, versioned } from "../../src/model/layout.js";
+import { RESTORE_STEP, RestoreStepTable } from "../../src/shard/state/restore-steps.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 const SUPERSEDED = { code: "CLUSTER_STATE", metadata: { restore: "superseded" } };
@@ -34,15 +36,15 @@ test("a delayed write undoes neither a later step nor a later run, also after a 
   expect(valueOf(bench, "a")).toBe("other");
 });
 
-test("only the 32 latest restores are remembered", async () => {
-  const bench = await MachineBench.open();
-  const fence = (id: number, run: number) =>
-    bench.run({ type: "restore-fence", at: at(run, 0, `${id}`) });
-  for (let id = 0; id <= 32; id += 1) await fence(id, 5);
-  expect([await fence(0, 0), await fence(1, 0)]).toMatchObject([
-    { highestRun: 0 },
-    { highestRun: 5 },
-  ]);
+test("only the 2,048 latest restores are remembered", () => {
+  const steps = Array.from({ length: 2048 }, (_, id) => at(5, 0, `${id}`));
+  const record = encode(versioned(1, "steps", struct({ steps: list(RESTORE_STEP, 3) })), { steps });
+  const table = new RestoreStepTable(
+    { getSync: () => record } as never,
+    { putRecord() {} } as never,
+  );
+  table.raise(at(5, 0, "new"));
+  expect(["0", "1", "new"].map((id) => table.highest(id).run)).toEqual([0, 5, 5]);
 });
 
 test("an expiry is absolute, and existing keys can be kept", async () => {

@@ -64,15 +64,15 @@ export function backup(
   destination: string | BackupStream | BackupStorage,
   options: BackupOptions = {},
 ): Promise<BackupManifest> {
-  return takeBackup(client, destination, options, true);
+  return takeBackup(client, destination, options, () => true);
 }
 
-/** @param mayResume whether the nodes should keep their snapshots after a failure */
+/** @param mayResume whether the nodes should keep their snapshots after that failure */
 export async function takeBackup(
   client: BackupClient,
   destination: string | BackupStream | BackupStorage,
   options: BackupOptions,
-  mayResume: boolean,
+  mayResume: (error: unknown) => boolean,
 ): Promise<BackupManifest> {
   checkOptions(options, OPTIONS, "backup()");
   const { signal } = options;
@@ -94,7 +94,10 @@ export async function takeBackup(
       : streamSink(target, signal);
     try {
       const writer = await BackupWriter.open(sink, options);
-      return await run({ calls, writer, base, options }, isDirectory && mayResume);
+      return await run(
+        { calls, writer, base, options },
+        (error) => isDirectory && mayResume(error),
+      );
     } catch (cause) {
       if (!isSnapshotLost(cause)) throw cause;
       if (sink.discard === undefined || starts === MAX_STARTS) {
@@ -122,7 +125,7 @@ async function loadBase({ base, encryptionKey, signal }: BackupOptions) {
   return manifest;
 }
 
-async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
+async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<BackupManifest> {
   const { calls, writer, base, options } = job;
   const { stale = false, allowMissingShards = false, series } = options;
   const selection = toSelection(options);
@@ -135,6 +138,7 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
   const begun = writer.tally.shards.find(({ pin }) => pin !== undefined)?.pin;
   const shardCount = begun?.shardCount ?? shards.length;
   const pins = new Pins(calls, { backupId, shardCount, stale, allowMissingShards });
+  let isResumable = false;
   try {
     if (plan === undefined) {
       const startedAt = new Date(calls.wallMs()).toISOString();
@@ -168,7 +172,7 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
     if (!stale && isEverything(selection)) await reportBackup(calls, Date.parse(plan.startedAt));
     return manifest;
   } catch (error) {
-    if (isResumable && isSnapshotLost(error)) await pins.release();
+    isResumable = !isSnapshotLost(error) && mayResume(error);
     throw error;
   } finally {
     pins.stopRenewing();

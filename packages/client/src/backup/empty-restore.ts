@@ -19,7 +19,14 @@ import {
 } from "./restore-protection.js";
 import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
 import { choose, hasPrefix, type RestoreSource, sourceWarnings } from "./restore-source.js";
-import { type Checkpoint, NO_PROGRESS, type RestorePlan, RestoreTarget } from "./restore-target.js";
+import {
+  type Checkpoint,
+  checkUndropped,
+  NO_PROGRESS,
+  newestKeyspace,
+  type RestorePlan,
+  RestoreTarget,
+} from "./restore-target.js";
 
 const BATCH_BYTES = 512 * 1024;
 const BATCH_KEYS = 2048;
@@ -160,10 +167,12 @@ async function run(job: Job, prepared: Prepared): Promise<RestoreResult> {
   // Once a dropped keyspace exists again, nothing else shows that the checkpoint is void.
   if (resumed === NO_PROGRESS) await save(job, progress);
   await target.createKeyspaces();
+  progress.newestKeyspace ??= await newestKeyspace(calls, plan.keyspaces);
   // The moment is recorded before the first key, so that a resumed run cannot choose another.
-  if (source.moment !== undefined) await save(job, progress);
+  await save(job, progress);
   await writeEntries(job, progress);
   await save(job, progress);
+  await checkUndropped(calls, plan.keyspaces, progress.newestKeyspace);
   // Quotas come after the keys, which they would slow down or refuse.
   if (plan.prefix.length === 0) await restoreQuotas(calls, source.settings, plan.keyspaces);
   keptAccess ??= await restoreAccess(calls, access);
@@ -196,6 +205,7 @@ async function writeEntries(job: Job, progress: Checkpoint): Promise<void> {
   /** Keys that expired on their way to the node. */
   let late = 0;
   const corrected = (one: Checkpoint): Checkpoint => ({
+    newestKeyspace: one.newestKeyspace,
     position: one.position,
     bytes: one.bytes,
     keys: one.keys - late,

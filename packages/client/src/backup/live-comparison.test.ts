@@ -1,9 +1,10 @@
 import type { KeyValue } from "@titan/proto";
 import { expect, test } from "vitest";
 import type { TitanClient } from "../api.js";
+import { OWNER_MARK } from "../locks/lock.js";
 import { createTestServer } from "../testing/index.js";
 import { ClusterCalls } from "./cluster-calls.js";
-import { differences } from "./live-comparison.js";
+import { type Comparison, differences } from "./live-comparison.js";
 import type { RestoreSource } from "./restore-source.js";
 
 const HOUR_MS = 3_600_000;
@@ -17,7 +18,7 @@ const entry = (key: string, value: string, ttlMs?: number): KeyValue => ({
 });
 
 /** @returns what a replace would do to each key, sorted, and how often it read the backup */
-async function compare(client: TitanClient, entries: KeyValue[], maxTableBytes = 1e6) {
+async function compare(client: TitanClient, entries: KeyValue[], more: Partial<Comparison> = {}) {
   const calls = new ClusterCalls(client, {});
   let passes = 0;
   async function* pages() {
@@ -34,7 +35,7 @@ async function compare(client: TitanClient, entries: KeyValue[], maxTableBytes =
     prefix: Buffer.alloc(0),
     replaces: true,
     ttl: "deadline",
-    maxTableBytes,
+    ...more,
   })) {
     actions.push(
       ...keys.map(({ action, wanted }) => `${Buffer.from(wanted.key).toString()} ${action}`),
@@ -54,7 +55,7 @@ test("keys that do not fit into one table are each compared once", async () => {
   const found = await compare(
     client,
     saved.map(({ key }) => entry(key, "unchanged")),
-    3_000,
+    { maxTableBytes: 3_000 },
   );
   expect(found.passes).toBeGreaterThan(4);
   expect(found.actions).toEqual(keys.map(({ key, action }) => `${key} ${action}`).sort());
@@ -83,3 +84,26 @@ test("held locks stay, and tokens that look like them do not", async () => {
     "token/shortened overwritten",
   ]);
 });
+
+test("without force, no key that may be a lock of an earlier release changes", async () => {
+  await using server = createTestServer();
+  const client = server.client();
+  for (const key of ["new", "saved"]) await client.put(key, TOKEN, { ttlMs: HOUR_MS });
+  await client.put("too-long", TOKEN, { ttlMs: 25 * HOUR_MS });
+  const saved = [entry("saved", "old"), entry("released", TOKEN, HOUR_MS)];
+  expect((await compare(client, saved, { sparesDoubtful: true })).actions).toEqual([
+    "new locks",
+    "released locks",
+    "saved locks",
+    "too-long deleted",
+  ]);
+});
+
+test.each([true, false])(
+  "a lock in the backup does not come back (replaces: %s)",
+  async (replaces) => {
+    await using server = createTestServer();
+    const saved = [entry("lock", TOKEN.slice(OWNER_MARK.length) + OWNER_MARK, HOUR_MS)];
+    expect((await compare(server.client(), saved, { replaces })).actions).toEqual(["lock locks"]);
+  },
+);

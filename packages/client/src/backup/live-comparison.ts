@@ -25,6 +25,8 @@ export interface Comparison {
   readonly prefix: Buffer;
   readonly replaces: boolean;
   readonly ttl: "deadline" | "remaining";
+  /** Leaves alone the keys that a replace would change although they may be locks. */
+  readonly sparesDoubtful?: boolean;
   readonly maxTableBytes?: number;
 }
 
@@ -36,6 +38,8 @@ export interface Difference {
   readonly entry?: KeyValue;
   /** The size of the cluster's key with its values. */
   readonly liveBytes: number;
+  /** Whether the change may remove or bring back a lock of an earlier SDK release. */
+  readonly mayBeLock?: boolean;
 }
 
 export interface Differences {
@@ -47,8 +51,12 @@ interface LiveKey {
   readonly digest: string;
   readonly expiresAtMs: number;
   readonly bytes: number;
-  readonly lock?: "certain" | "possible" | undefined;
+  readonly lock?: Likeness;
 }
+
+/** Servers do not know locks. Those of earlier releases have no mark, so they look like tokens. */
+type Likeness = "marked" | "brief" | "lasting" | undefined;
+type Verdict = Pick<Difference, "action" | "mayBeLock">;
 
 type Values = RestoredKey["values"];
 
@@ -56,6 +64,7 @@ type Values = RestoredKey["values"];
 const EXPIRY_TOLERANCE_MS = 1_000;
 /** An ordinary key that is mistaken for a lock of an earlier release is wrong for at most this long. */
 const BRIEF_MS = 60_000;
+const MAX_LOCK_MS = 86_400_000;
 const LOCK_OWNER = new RegExp(`^[0-9a-f]{${OWNER_DIGITS}}$`);
 const KEYS_AT_ONCE = 2048;
 const UNREAD: LiveKey = { digest: "", expiresAtMs: 0, bytes: 0 };
@@ -85,34 +94,51 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
           continue;
         }
         const [live, wanted] = [table.get(name), toRestoredKey(entry, nowMs)];
-        const action = actionOn(live, wanted.values, comparison, nowMs);
-        keys.push({ action, wanted, entry, liveBytes: live?.bytes ?? 0 });
+        const lock = entry.versions === undefined ? lockIn(entry.value, entry.ttlMs) : undefined;
+        const verdict = verdictOn(live, summarize(wanted.values, 0, lock), comparison, nowMs);
+        keys.push({ ...verdict, wanted, entry, liveBytes: live?.bytes ?? 0 });
         table.delete(name);
       }
       yield { keyspace, keys };
     }
-    if (comparison.replaces) yield* surplus(table, names);
+    if (comparison.replaces) yield* surplus(table, names, comparison);
   }
 }
 
-function actionOn(
+function verdictOn(
   live: LiveKey | undefined,
-  values: Values,
-  { replaces }: Comparison,
+  saved: LiveKey,
+  comparison: Comparison,
   nowMs: number,
-) {
-  if (live === undefined) return "created";
-  if (!replaces) return "kept";
-  const { digest, expiresAtMs } = summarize(values);
-  const isBrief = expiresAtMs > 0 && expiresAtMs <= nowMs + BRIEF_MS;
-  if (live.lock === "certain" || (live.lock === "possible" && isBrief)) return "locks";
-  const isOnTime = Math.abs(expiresAtMs - live.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
-  return digest === live.digest && isOnTime ? "unchanged" : "overwritten";
+): Verdict {
+  const { replaces } = comparison;
+  if (live !== undefined && !replaces) return { action: "kept" };
+  // A lock that came back could be renewed by a holder whose token is older than the last one.
+  if (live?.lock === "marked" || saved.lock === "marked") return { action: "locks" };
+  if (live === undefined) {
+    if (!replaces) return { action: "created", mayBeLock: saved.lock !== undefined };
+    return saved.lock === "brief" ? { action: "locks" } : change("created", saved.lock, comparison);
+  }
+  const isBrief = saved.expiresAtMs > 0 && saved.expiresAtMs <= nowMs + BRIEF_MS;
+  if (live.lock === "brief" && isBrief) return { action: "locks" };
+  const isOnTime = Math.abs(saved.expiresAtMs - live.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
+  if (saved.digest === live.digest && isOnTime) return { action: "unchanged" };
+  return change("overwritten", live.lock ?? saved.lock, comparison);
+}
+
+function change(
+  action: Difference["action"],
+  lock: Likeness,
+  { sparesDoubtful }: Comparison,
+): Verdict {
+  if (lock === undefined) return { action };
+  return { action: sparesDoubtful ? "locks" : action, mayBeLock: true };
 }
 
 function* surplus(
   table: KeyTable<LiveKey>,
   names: ReadonlyMap<number, string>,
+  comparison: Comparison,
 ): Generator<Differences> {
   let page = { keyspace: "", keys: [] as Difference[] };
   for (const [name, { lock, bytes }] of table.entries()) {
@@ -122,8 +148,9 @@ function* surplus(
       if (page.keys.length > 0) yield page;
       page = { keyspace, keys: [] };
     }
-    const action = lock === undefined ? "deleted" : "locks";
-    page.keys.push({ action, wanted: { key, values: [] }, liveBytes: bytes });
+    const isLock = lock === "marked" || lock === "brief";
+    const verdict: Verdict = isLock ? { action: "locks" } : change("deleted", lock, comparison);
+    page.keys.push({ ...verdict, wanted: { key, values: [] }, liveBytes: bytes });
   }
   if (page.keys.length > 0) yield page;
 }
@@ -157,16 +184,16 @@ async function* liveKeys(
   }
 }
 
-/** Servers do not know locks. Those of earlier releases have no mark, so they look like tokens. */
-function lockIn(value: Uint8Array, ttlMs: number | undefined): LiveKey["lock"] {
+function lockIn(value: Uint8Array, ttlMs: number | undefined): Likeness {
   if (ttlMs === undefined) return undefined;
   const owner = String.fromCharCode(...value.subarray(0, OWNER_DIGITS));
   if (!LOCK_OWNER.test(owner)) return undefined;
-  if (owner.endsWith(OWNER_MARK)) return "certain";
-  return ttlMs <= BRIEF_MS ? "possible" : undefined;
+  if (owner.endsWith(OWNER_MARK)) return "marked";
+  if (ttlMs > MAX_LOCK_MS) return undefined;
+  return ttlMs <= BRIEF_MS ? "brief" : "lasting";
 }
 
-function summarize(values: Values, keyBytes = 0, lock?: LiveKey["lock"]): LiveKey {
+function summarize(values: Values, keyBytes = 0, lock?: Likeness): LiveKey {
   const hash = createHash("sha256");
   let [bytes, expiresAtMs] = [keyBytes, 0];
   for (const one of values) {

@@ -3,7 +3,7 @@
  * no progress: running it again continues it. It changes no users and no existing keyspace's settings.
  */
 
-import type { GetStatusResponse, KeyspaceQuota } from "@titan/proto";
+import type { GetStatusResponse, Keyspace, KeyspaceQuota } from "@titan/proto";
 import { type ClusterCalls, quotasOf } from "./cluster-calls.js";
 import { BackupError, mismatch, partlyRestored } from "./errors.js";
 import {
@@ -12,7 +12,6 @@ import {
   differences,
   type LiveTarget,
 } from "./live-comparison.js";
-import { checksumOf } from "./manifest.js";
 import {
   PROGRESS_KEYSPACE,
   type RestoreOptions,
@@ -33,7 +32,10 @@ import {
 import {
   checkCreatable,
   checkKind,
+  checkUndropped,
   createKeyspace,
+  currentKeyspaces,
+  newestKeyspace,
   notEmpty,
   type Support,
 } from "./restore-target.js";
@@ -48,11 +50,19 @@ interface Growth extends Record<"puts" | "deletes", { keys: number; bytes: numbe
   isBackedUp: boolean;
 }
 
+/** The keys that are to change although they may be locks of an earlier SDK release. */
+interface Doubts {
+  count: number;
+  first: string;
+}
+
 interface Job extends Comparison {
   readonly options: RestoreOptions;
 }
 
 const PUTS: readonly Action[] = ["created", "overwritten"];
+const UNFINISHED =
+  "a restore into empty keyspaces is unfinished: if it is running or gets resumed, it overwrites keys without comparing them";
 const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
 
 export async function restoreLive(
@@ -64,22 +74,24 @@ export async function restoreLive(
   checkChoice(source, chosen, options);
   const probe = { keyspace: "", entries: [], withCapacity: true };
   const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);
-  // A later restore of the same keys takes over from this one.
-  const names = chosen.keyspaces.map(({ name }) => options.into ?? name);
-  const id = checksumOf([names, chosen.prefix.toString("hex")]).slice(0, 32);
-  await SteppedWriter.check(calls, id);
+  await SteppedWriter.check(calls);
   const status = await calls.read("getStatus", {});
   const { quotas } = await calls.read("listQuotas", {});
   const support = { status, supportsQuorum: maxSiblingBytes > 0 };
-  const targets = await targetsOf(calls, chosen, options, support);
+  const { keyspaces } = await calls.read("listKeyspaces", {});
+  const targets = await targetsOf(calls, keyspaces, chosen, options, support);
   const [replaces, ttl] = [options.existing === "replace", options.ttl ?? "deadline"];
-  const job = { calls, source, targets, prefix: chosen.prefix, replaces, ttl, options };
+  const [{ prefix }, sparesDoubtful] = [chosen, options.force !== true];
+  const job = { calls, source, targets, prefix, replaces, ttl, sparesDoubtful, options };
   const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
+  if (keyspaces.some(({ name }) => PROGRESS_KEYSPACE.test(name))) warnings.push(UNFINISHED);
   const [planned, growths] = [noCounts(), new Map<string, Growth>()];
+  const doubts: Doubts = { count: 0, first: "" };
   const { spaceCheck, minToken } = options;
   const limits = { status, quotas: [], maxSiblingBytes, nodes: capacity?.nodes, spaceCheck };
-  warnings.push(...(await checkLimits(plan(job, planned, growths), 0, limits)));
+  warnings.push(...(await checkLimits(plan(job, planned, growths, doubts), 0, limits)));
   if (!options.force) checkDeletes(growths, planned);
+  warnings.push(...checkLocks(job, doubts));
   const deletesFirst = checkQuotas(growths, quotas);
   const needed = { ...job, targets: targets.filter((one) => isNeeded(job, one, growths)) };
   warnings.push(...originWarnings(needed, status), ...planWarnings(needed, planned, quotas));
@@ -95,7 +107,12 @@ export async function restoreLive(
     warnings,
   });
   if (options.dryRun) return { ...resultOf(planned), dryRun: true };
-  const writer = await SteppedWriter.open(calls, id);
+  const scope = needed.targets.map(({ name, saved }) => ({ name, isQuorum: !!saved.quorum }));
+  const writer = await SteppedWriter.open(calls, scope, capacity?.nodes);
+  const warn = (warning: string): unknown => {
+    warnings.push(warning);
+    return options.onWarning?.(warning);
+  };
   try {
     // Within one cluster, revisions are past those of its backups already.
     if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined) {
@@ -105,10 +122,11 @@ export async function restoreLive(
         minToken,
         revision: source.revision,
       });
-      if (fencing !== undefined) await options.onWarning?.(fencing);
-      if (fencing !== undefined) warnings.push(fencing);
+      if (fencing !== undefined) await warn(fencing);
     }
-    return resultOf(await write(needed, writer, planned, deletesFirst));
+    const counts = await write(needed, writer, planned, deletesFirst);
+    if (counts.locks > planned.locks) await warn(locksWarning(counts));
+    return resultOf(counts);
   } catch (error) {
     throw partlyRestored(error);
   }
@@ -159,6 +177,19 @@ function checkDeletes(growths: ReadonlyMap<string, Growth>, { expired }: Counts)
   }
 }
 
+function checkLocks({ replaces, options }: Job, { count, first }: Doubts): string[] {
+  if (count === 0) return [];
+  const problem = `keys that look like locks of an earlier SDK release are to change (${count}, such as ${first}). If they are locks, they may get two holders`;
+  if (!replaces || options.force) return [problem];
+  throw mismatch(
+    `${problem}: choose a --prefix without them, or pass --force if they are not locks or their holders are stopped`,
+  );
+}
+
+function locksWarning({ locks }: Counts): string {
+  return `locks are neither removed nor brought back (${locks})`;
+}
+
 /** A prefix alone does not bring back a dropped keyspace that had no keys under it. */
 function isNeeded(job: Job, { name, exists }: LiveTarget, growths: ReadonlyMap<string, Growth>) {
   if (exists || job.prefix.length === 0 || isNamed(job)) return true;
@@ -185,11 +216,11 @@ function* originWarnings(job: Job, { cluster }: GetStatusResponse): Generator<st
 
 async function targetsOf(
   calls: ClusterCalls,
+  keyspaces: readonly Keyspace[],
   chosen: Chosen,
   { into, existing, resume }: RestoreOptions,
   support: Support,
 ): Promise<LiveTarget[]> {
-  const { keyspaces } = await calls.read("listKeyspaces", {});
   const targets: LiveTarget[] = [];
   for (const saved of chosen.keyspaces) {
     const name = into ?? saved.name;
@@ -229,6 +260,7 @@ async function* plan(
   job: Job,
   counts: Counts,
   growths: Map<string, Growth>,
+  doubts: Doubts,
 ): AsyncGenerator<PlannedWrites> {
   const { onChange, onProgress } = job.options;
   const progress = { keys: 0, bytes: 0 };
@@ -236,8 +268,12 @@ async function* plan(
     const none = { puts: { keys: 0, bytes: 0 }, deletes: { keys: 0, bytes: 0 } };
     const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
     growths.set(keyspace, growth);
-    for (const { action, wanted, liveBytes } of keys) {
+    for (const { action, wanted, liveBytes, mayBeLock } of keys) {
       counts[action] += 1;
+      if (mayBeLock) {
+        doubts.count += 1;
+        doubts.first ||= `${JSON.stringify(Buffer.from(wanted.key).toString())} in ${keyspace}`;
+      }
       growth.isBackedUp ||= wanted.values.length > 0;
       progress.keys += 1;
       progress.bytes += bytesOf(wanted);
@@ -290,9 +326,7 @@ function* planWarnings(job: Job, planned: Counts, quotas: readonly KeyspaceQuota
   if (created + overwritten + unchanged + kept + expired + locks === 0) {
     yield "the backup has no keys there: check the keyspace, the prefix and the time";
   }
-  if (locks > 0) {
-    yield `held locks stay as they are (${locks})`;
-  }
+  if (locks > 0) yield locksWarning(planned);
   for (const target of job.targets) {
     const isLimited = quotas.some(({ keyspace }) => keyspace === target.name);
     if (isLimited || savedQuota(job, target) === undefined || isRecreated(job, target)) continue;
@@ -312,13 +346,20 @@ function isRecreated({ prefix }: Job, { saved, name, exists }: LiveTarget): bool
 
 async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFirst: boolean) {
   const { calls, targets, replaces, options } = job;
-  for (const { saved, name, exists } of targets) {
+  // The plan may be outdated, since an earlier restore could write until the takeover.
+  const present = new Set((await currentKeyspaces(calls, targets)).map(({ name }) => name));
+  const now = {
+    ...job,
+    targets: targets.map((one) => ({ ...one, exists: present.has(one.name) })),
+  };
+  for (const { saved, name, exists } of now.targets) {
     if (!exists) await createKeyspace(calls, { ...saved, name });
   }
+  const newest = await newestKeyspace(calls, targets);
   const total = planned.created + planned.overwritten + planned.deleted;
   const progress = { keys: 0, bytes: 0 };
   async function* changes(chosen: readonly Action[], counts: Counts): AsyncGenerator<KeyChanges> {
-    for await (const { keyspace, keys: all } of differences(job)) {
+    for await (const { keyspace, keys: all } of differences(now)) {
       for (const { action } of all) counts[action] += 1;
       const keys = all.filter(({ action }) => chosen.includes(action)).map(({ wanted }) => wanted);
       if (keys.length === 0) continue;
@@ -329,13 +370,15 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
       await options.onProgress?.({ phase: "restore", ...progress, fraction });
     }
   }
-  const [early, counts] = [noCounts(), total === 0 ? planned : noCounts()];
+  const [early, counts] = [noCounts(), noCounts()];
   if (deletesFirst) await writer.step(changes(["deleted"], early));
-  const kept = await writer.step(total === 0 ? [] : changes([...PUTS, "deleted"], counts), {
+  const kept = await writer.step(changes([...PUTS, "deleted"], counts), {
     onlyAbsent: !replaces,
   });
   // No delayed copy of these writes may overwrite what applications write from now on.
-  if (!(await writer.fence())) throw mismatch("another restore of the same keys has taken over");
+  if (!(await writer.fence()))
+    throw mismatch("a later restore of the same keyspace has taken over");
+  await checkUndropped(calls, targets, newest);
   for (const target of targets) {
     const quota = savedQuota(job, target);
     if (quota !== undefined && isRecreated(job, target)) await calls.write("setQuota", quota);

@@ -97,7 +97,7 @@ export interface RestoreOptions extends TransferOptions {
   readonly existing?: "keep" | "replace" | undefined;
   /**
    * With `"replace"`, goes on although the backup has no keys there, is incomplete, or is older than
-   * the moment that was asked for. @default false
+   * the moment that was asked for, or keys may be locks of an earlier SDK release. @default false
    */
   readonly force?: boolean | undefined;
   /** Restores one keyspace under this name, into a cluster that may be in use. @default its own */
@@ -123,7 +123,7 @@ export interface RestoreChanges {
   readonly unchanged: number;
   /** With `"keep"`, those of the backup that the cluster already had, with any value. */
   readonly kept: number;
-  /** With `"replace"`, those that were left alone because they are held locks. */
+  /** Those that were left alone because they are locks, in the cluster or in the backup. */
   readonly locks: number;
 }
 

@@ -29,6 +29,8 @@ export interface Checkpoint {
   restoredAt?: string | undefined;
   /** The base of that cut, on which `position` depends. */
   baseId?: string | undefined;
+  /** See {@link newestKeyspace}. Absent with earlier releases. */
+  newestKeyspace?: number | undefined;
 }
 
 export interface Support {
@@ -118,7 +120,17 @@ export class RestoreTarget {
     // A keyspace that was dropped since has lost the keys that the checkpoint counts.
     const present = new Set(keyspaces.map(({ name }) => name));
     const isIntact = this.#plan.keyspaces.every(({ name }) => present.has(name));
-    return isIntact ? loadCheckpoint(this.#calls, this.#name) : NO_PROGRESS;
+    const checkpoint = await loadCheckpoint(this.#calls, this.#name);
+    const renewed = await recreated(this.#calls, this.#plan.keyspaces, checkpoint.newestKeyspace);
+    for (const { name, quorum } of renewed) {
+      const refusal = await notEmpty(this.#calls, name, this.#plan.prefix, quorum && level);
+      if (refusal === undefined) continue;
+      throw new BackupError(
+        "BACKUP_NOT_EMPTY",
+        `${refusal}, and was dropped and created again since the restore began: drop it, then resume`,
+      );
+    }
+    return isIntact && renewed.length === 0 ? checkpoint : NO_PROGRESS;
   }
 
   async createKeyspaces(): Promise<void> {
@@ -179,6 +191,49 @@ export async function loadCheckpoint(calls: ClusterCalls, keyspace: string): Pro
   const progress = calls.client.view<Checkpoint>({ keyspace, values: "json" });
   const saved = await calls.onNewKeyspace(() => progress.get(CHECKPOINT_KEY, calls.options));
   return saved ?? NO_PROGRESS;
+}
+
+type Named = readonly { readonly name: string }[];
+
+/** Those of the keyspaces that exist. An earlier release reports none. */
+export async function currentKeyspaces(
+  calls: ClusterCalls,
+  keyspaces: Named,
+): Promise<BackupKeyspace[]> {
+  const request = { keyspace: "", entries: [], withKeyspaces: true };
+  const { current } = await calls.read("restoreEntries", request);
+  const names = new Set(keyspaces.map(({ name }) => name));
+  return current?.keyspaces.filter(({ name }) => names.has(name)) ?? [];
+}
+
+/** The highest id of the keyspaces. One that is dropped and created again gets a higher one. */
+export async function newestKeyspace(
+  calls: ClusterCalls,
+  keyspaces: Named,
+): Promise<number | undefined> {
+  const ids = (await currentKeyspaces(calls, keyspaces)).map(({ id }) => id);
+  return ids.length === 0 ? undefined : Math.max(...ids);
+}
+
+async function recreated(calls: ClusterCalls, keyspaces: Named, newest: number | undefined) {
+  if (newest === undefined) return [];
+  return (await currentKeyspaces(calls, keyspaces)).filter(({ id }) => id > newest);
+}
+
+/** @throws BackupError `BACKUP_MISMATCH` if a keyspace has lost what was restored into it */
+export async function checkUndropped(
+  calls: ClusterCalls,
+  keyspaces: Named,
+  newest: number | undefined,
+): Promise<void> {
+  if (newest === undefined) return;
+  const current = await currentKeyspaces(calls, keyspaces);
+  const intact = new Set(current.filter(({ id }) => id <= newest).map(({ name }) => name));
+  const lost = keyspaces.find(({ name }) => !intact.has(name));
+  if (lost === undefined) return;
+  throw mismatch(
+    `keyspace "${lost.name}" was dropped during the restore, with the keys that it had by then`,
+  );
 }
 
 /** @returns the start of a refusal, if the keyspace has a key with the prefix */

@@ -1,9 +1,10 @@
 /** Writes and deletes keys in steps, so that no delayed or repeated call undoes a later step. */
 
-import type { RestoredKey, RestoreStep } from "@titan/proto";
+import type { NodeCapacity, RestoredKey, RestoreStep } from "@titan/proto";
 import { isClientError } from "../errors.js";
 import type { ClusterCalls } from "./cluster-calls.js";
 import { mismatch } from "./errors.js";
+import { checksumOf } from "./manifest.js";
 
 /** Keys of one keyspace, in any number. A key without values is deleted. */
 export interface KeyChanges {
@@ -18,44 +19,63 @@ interface BatchLimits {
 
 const BATCH: BatchLimits = { batchBytes: 512 * 1024, batchOperations: 2048 };
 const BATCHES_IN_FLIGHT = 4;
+const FENCES_IN_FLIGHT = 16;
+/** A fence at this position only reads. */
+const UNSTARTED = { run: 0, step: 0 };
 /** The low part of a run is random, which orders writers that open at the same time. */
 const RUN_SPACING = 2 ** 24;
+
+/** The keyspaces of a live restore. Each has its own ID, so restores that share one are ordered. */
+type Scope = readonly { readonly name: string; readonly isQuorum: boolean }[];
+type Nodes = readonly Pick<NodeCapacity, "status">[];
+type Position = Omit<RestoreStep, "restoreId">;
 
 export class SteppedWriter {
   readonly #calls: ClusterCalls;
   readonly #limits: BatchLimits;
-  #at: RestoreStep;
+  readonly #idOf: (keyspace: string) => string;
+  readonly #scope: Scope;
+  #at: Position;
 
-  private constructor(calls: ClusterCalls, limits: BatchLimits, at: RestoreStep) {
+  private constructor(
+    calls: ClusterCalls,
+    limits: BatchLimits,
+    at: Position,
+    idOf: (keyspace: string) => string,
+    scope: Scope,
+  ) {
     this.#calls = calls;
     this.#limits = limits;
     this.#at = at;
+    this.#idOf = idOf;
+    this.#scope = scope;
   }
 
   /** Fails where {@link open} would, and takes over from nobody. */
-  static async check(calls: ClusterCalls, restoreId: string): Promise<void> {
-    await fence(calls, { restoreId, run: 0, step: 0 });
+  static async check(calls: ClusterCalls): Promise<void> {
+    await fence(calls, [{ name: "", isQuorum: false }], UNSTARTED);
   }
 
   /**
-   * Takes over from all earlier writers with this ID, whose writes fail from then on.
+   * Takes over from all earlier writers of these keyspaces, whose writes to them fail from then on.
    * @throws BackupError `BACKUP_MISMATCH` for an older release; ClientError
    */
-  static async open(calls: ClusterCalls, restoreId: string): Promise<SteppedWriter> {
-    const highest = await fence(calls, { restoreId, run: 0, step: 0 });
+  static async open(calls: ClusterCalls, scope: Scope, nodes: Nodes = []): Promise<SteppedWriter> {
+    const highest = await fence(calls, scope, UNSTARTED);
     const run =
       (Math.floor(highest / RUN_SPACING) + 1) * RUN_SPACING + calls.random.nextInt(RUN_SPACING);
-    const at = { restoreId, run, step: 0 };
-    await fence(calls, at);
-    return SteppedWriter.after(calls, at);
+    const at = { run, step: 0 };
+    await fence(calls, scope, at);
+    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, restoreIdOf, scope);
   }
 
-  /** For a caller that chooses its own runs. The first step is the one after `at`. */
-  static async after(calls: ClusterCalls, at: RestoreStep): Promise<SteppedWriter> {
-    const { limits = BATCH } = await calls.read("getStatus", {});
-    const batchBytes = Math.min(BATCH.batchBytes, limits.batchBytes);
-    const batchOperations = Math.min(BATCH.batchOperations, limits.batchOperations);
-    return new SteppedWriter(calls, { batchBytes, batchOperations }, at);
+  /** For a caller that chooses its own ID and runs. The first step is the one after `at`. */
+  static async after(
+    calls: ClusterCalls,
+    at: RestoreStep,
+    nodes: Nodes = [],
+  ): Promise<SteppedWriter> {
+    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, () => at.restoreId, []);
   }
 
   /**
@@ -68,11 +88,12 @@ export class SteppedWriter {
     changes: Iterable<KeyChanges> | AsyncIterable<KeyChanges>,
     { onlyAbsent = false }: { readonly onlyAbsent?: boolean } = {},
   ): Promise<number> {
-    const at = this.#next();
+    const position = this.#next();
     const inFlight: Promise<{ readonly kept: number }>[] = [];
     let kept = 0;
     try {
       for await (const { keyspace, keys: all } of changes) {
+        const at = { ...position, restoreId: this.#idOf(keyspace) };
         for (const keys of inBatches(all, this.#limits)) {
           const write = this.#calls.write("writeStep", { at, keyspace, keys, onlyAbsent });
           write.catch(() => {});
@@ -87,12 +108,12 @@ export class SteppedWriter {
     }
   }
 
-  /** Makes all shards refuse the steps so far. @returns false if another writer has taken over */
+  /** Makes the cluster refuse the steps since {@link open}. @returns false if another writer has taken over */
   async fence(): Promise<boolean> {
-    return (await fence(this.#calls, this.#next())) === this.#at.run;
+    return (await fence(this.#calls, this.#scope, this.#next())) <= this.#at.run;
   }
 
-  #next(): RestoreStep {
+  #next(): Position {
     this.#at = { ...this.#at, step: this.#at.step + 1 };
     return this.#at;
   }
@@ -107,9 +128,36 @@ export function bytesOf({ key, values }: RestoredKey): number {
   return values.reduce((sum, { value }) => sum + value.length, key.length);
 }
 
-async function fence(calls: ClusterCalls, at: RestoreStep): Promise<number> {
+function restoreIdOf(keyspace: string): string {
+  return checksumOf([keyspace]).slice(0, 16);
+}
+
+/** What every node accepts, since any may receive a batch. */
+async function limitsOf(calls: ClusterCalls, nodes: Nodes): Promise<BatchLimits> {
+  const statuses = [await calls.read("getStatus", {}), ...nodes.map(({ status }) => status)];
+  const all = [BATCH, ...statuses.flatMap((status) => status?.limits ?? [])];
+  return {
+    batchBytes: Math.min(...all.map(({ batchBytes }) => batchBytes)),
+    batchOperations: Math.min(...all.map(({ batchOperations }) => batchOperations)),
+  };
+}
+
+/** @returns the highest run in any of the keyspaces */
+async function fence(calls: ClusterCalls, scope: Scope, position: Position): Promise<number> {
+  const raise = async (name: string, quorum = false): Promise<number> => {
+    const at = { ...position, restoreId: restoreIdOf(name) };
+    return (await calls.write("fenceSteps", { at, quorum })).highestRun;
+  };
   try {
-    return (await calls.write("fenceSteps", { at })).highestRun;
+    let highest = 0;
+    for (let from = 0; from < scope.length; from += FENCES_IN_FLIGHT) {
+      const some = scope.slice(from, from + FENCES_IN_FLIGHT);
+      highest = Math.max(highest, ...(await Promise.all(some.map(({ name }) => raise(name)))));
+    }
+    // One quorum fence serves all keyspaces, once their steps are raised.
+    const quorum = scope.find(({ isQuorum }) => isQuorum);
+    if (quorum !== undefined && position !== UNSTARTED) await raise(quorum.name, true);
+    return highest;
   } catch (error) {
     if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
     throw mismatch("this cluster runs an older release, which cannot do this: upgrade every node");

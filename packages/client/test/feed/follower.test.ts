@@ -378,10 +378,10 @@ describe("faults", () => {
     expect([String(follower.error), rig.clock.timerCount]).toEqual(["Error: no node", 0]);
   });
 
-  test("a base that fails is removed and taken again", async () => {
+  test("a base that fills the target is removed and taken again", async () => {
     const rig = new Rig();
     rig.put("first", "1");
-    rig.onCall = (method) => method === "readPin" && failing("BACKUP_IO");
+    rig.onCall = (method) => method === "readPin" && failing("BACKUP_DISK_FULL");
     rig.follow();
     await rig.busy(2);
     expect(rig.names(/^bases/)).toEqual([]);

@@ -50,6 +50,7 @@ export const PEER_METHODS = {
   quorumStore: 62,
   quorumWrite: 63,
   quorumList: 64,
+  quorumRestore: 65,
   quorumRepair: 69,
 } as const;
 

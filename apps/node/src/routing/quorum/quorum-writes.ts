@@ -38,6 +38,8 @@ export interface QuorumWrite {
   /** None for a delete, and several for a restore. */
   readonly values: readonly QuorumValue[];
   readonly levels: QuorumSettings;
+  /** For a restore, the epoch at which its step was checked. A later fence refuses the write. */
+  readonly admittedAt?: number | undefined;
   /** Collects the attempts to store the write on its holders. */
   readonly copies?: Promise<void>[];
 }
@@ -182,6 +184,7 @@ async function runWrite(
     request.seen === undefined ? await readVersions(parts, storeKey, levels, deadline) : EMPTY;
   const { leftMs } = deadline;
   if (leftMs <= 0) throw deadline.timedOut("the write did not start");
+  if (request.admittedAt !== undefined) parts.epochs.check(request.admittedAt);
   parts.local.assertHolder(storeKey);
   const round = new WriteRound(parts, request);
   let existed = false;

@@ -16,6 +16,7 @@ import { Contexts } from "./contexts.js";
 import { listQuorum } from "./quorum-list.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import { readQuorum } from "./quorum-reads.js";
+import type { QuorumWrite } from "./quorum-writes.js";
 import { NO_BYTES, type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
 import {
   assertUnexpired,
@@ -41,6 +42,8 @@ interface DeleteRequest extends QuorumLevels {
   /** Without one, the write replaces what R holders have. An empty one replaces nothing. */
   readonly context?: Uint8Array | undefined;
 }
+
+type WriteRequest = DeleteRequest & Pick<QuorumWrite, "admittedAt">;
 
 interface PutRequest extends DeleteRequest {
   readonly value: Uint8Array;
@@ -186,7 +189,7 @@ export class VersionedCalls {
     key: Uint8Array,
     values: readonly Omit<QuorumValue, "writeId">[],
     scope: RequestScope,
-    context?: Uint8Array,
+    how: Pick<WriteRequest, "context" | "admittedAt"> = {},
   ): Promise<void> {
     for (const { value } of values) checkValue(value, this.#limits);
     const siblings = values
@@ -195,7 +198,7 @@ export class VersionedCalls {
         writeId: Buffer.concat([RESTORE_ID, Buffer.from(String(at))]),
       }))
       .reverse();
-    await this.#write(keyspace, { key, context }, siblings, scope);
+    await this.#write(keyspace, { key, ...how }, siblings, scope);
   }
 
   /** One page of the keys that have a value. It is empty only at the end of the range. */
@@ -248,7 +251,7 @@ export class VersionedCalls {
 
   async #write(
     keyspace: MapKeyspace,
-    request: DeleteRequest,
+    request: WriteRequest,
     values: readonly QuorumValue[],
     scope: RequestScope,
   ): Written {
@@ -264,7 +267,7 @@ export class VersionedCalls {
     try {
       const { record, existed } = await routeWrite(
         parts,
-        { storeKey, seen, values, levels },
+        { storeKey, seen, values, levels, admittedAt: request.admittedAt },
         deadline,
       );
       const versions = new KeyVersions(parts, this.#contexts, storeKey, record);

@@ -49,25 +49,29 @@ export function routeWrite(
     return writeQuorum(parts, request, deadline);
   }
   return acrossEpochs(deadline, async () => {
-    const epoch = epochs.current;
+    const epoch = request.admittedAt ?? epochs.current;
+    const method = request.admittedAt === undefined ? "quorumWrite" : "quorumRestore";
     const holder = await chooseHolder(parts, placement.of(request.storeKey).holders, deadline);
     const body = encode(WRITE_REQUEST, request);
-    const response = await epochs.call(holder, "quorumWrite", epoch, body, deadline.limits());
+    const response = await epochs.call(holder, method, epoch, body, deadline.limits());
     return decodeStart(WRITE_RESULT, response);
   });
 }
 
 export function serveWrites(parts: QuorumParts): void {
-  parts.epochs.serve(
-    "quorumWrite",
-    async (_from, body, scope) => {
-      const request = decodeStart(WRITE_REQUEST, body);
-      const result = await writeQuorum(parts, request, new Deadline(parts.clock, scope));
-      checkRecordSize(result.record, "unknown");
-      return encode(WRITE_RESULT, result);
-    },
-    (body) => [decodeStart(WRITE_REQUEST, body).storeKey],
-  );
+  for (const method of ["quorumWrite", "quorumRestore"] as const) {
+    parts.epochs.serve(
+      method,
+      async (_from, body, scope, epoch) => {
+        const sent = decodeStart(WRITE_REQUEST, body);
+        const request = method === "quorumWrite" ? sent : { ...sent, admittedAt: epoch };
+        const result = await writeQuorum(parts, request, new Deadline(parts.clock, scope));
+        checkRecordSize(result.record, "unknown");
+        return encode(WRITE_RESULT, result);
+      },
+      (body) => [decodeStart(WRITE_REQUEST, body).storeKey],
+    );
+  }
 }
 
 /** If no holder is writable, any is chosen: it may have recovered, and otherwise reports why not. */

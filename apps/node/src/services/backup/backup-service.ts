@@ -15,8 +15,6 @@ import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
-import type { Router } from "../../routing/router.js";
-import type { Cluster } from "../admin/cluster.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { toKeyspaceMessage } from "../rpc/quorum-codec.js";
 import type { ClusterPins } from "./cluster-pins.js";
@@ -24,13 +22,12 @@ import { PAGE_BYTES } from "./local-pins.js";
 import { areDisksFull, nodeCapacities } from "./node-capacities.js";
 import { checkReader, restoreSiblings } from "./quorum-entries.js";
 import type { RescuePins } from "./rescue/rescue-pins.js";
-import { createRestoreService } from "./restore-service.js";
+import { createRestoreService, type RestoreParts } from "./restore-service.js";
 
 /** What a request with one key may take beside the key and its values. */
 const ENCODING_BYTES = 64 * 1024;
 
-type Parts = Pick<Cluster, "map" | "meta" | "calls" | "clock" | "clusterClock"> & {
-  router: Router;
+type Parts = RestoreParts & {
   pins: ClusterPins;
   rescue: RescuePins;
 };
@@ -57,6 +54,7 @@ export function createBackupService(
     ...(await restoreEntries(parts(), request, limits)),
     maxSiblingBytes,
     capacity: request.withCapacity ? await capacityOf(parts(), settings, limits) : undefined,
+    current: request.withKeyspaces ? await currentKeyspaces(parts(), limits) : undefined,
   });
   return {
     ...createRestoreService(parts, calls, requestTimeoutMs),
@@ -109,6 +107,11 @@ export function pinnedKeyspaces({ keyspaces, replicationFactor }: ClusterMap): P
     ...toKeyspaceMessage(keyspace, replicationFactor),
     id: keyspace.number,
   }));
+}
+
+async function currentKeyspaces({ map, meta }: Parts, { timeoutMs }: RequestScope) {
+  await meta.refresh({ timeoutMs });
+  return { keyspaces: pinnedKeyspaces(map.current) };
 }
 
 async function capacityOf(parts: Parts, settings: Settings, { timeoutMs }: RequestScope) {

@@ -4,8 +4,9 @@ import type { KeyValue, ReadPinRequest, ReadPinResponse } from "@titan/proto";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { type ClusterMap, holdersOf, type MapKeyspace } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
-import type { RequestScope } from "../../model/request-scope.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { withUnknownOutcome } from "../../routing/attempts.js";
+import { acrossEpochs } from "../../routing/quorum/tally.js";
 import type { Router } from "../../routing/router.js";
 import { behind, toShardRange } from "../../routing/scan-range.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
@@ -94,37 +95,58 @@ function keyspaceOf(map: ClusterMap, id: number): MapKeyspace {
   throw new KvError({ code: "CLUSTER_STATE", message });
 }
 
+interface Restoring {
+  /** Keeps keys that exist; a concurrent write becomes a sibling. */
+  readonly onlyAbsent?: boolean;
+  /** How many replicas' values a write replaces. @default "quorum" */
+  readonly r?: "quorum" | "all";
+  /** Gives the epoch at which the write's step was checked. */
+  readonly admit?: () => Promise<number>;
+}
+
 /**
  * Uses at least a majority for R and W, so that a repeated call replaces the earlier one.
- * @param onlyAbsent keeps keys that exist; a concurrent write becomes a sibling
  * @returns how many keys were kept
  */
 export async function restoreSiblings(
-  { router, map, clusterClock }: Pick<Cluster, "map" | "clusterClock"> & { router: Router },
+  {
+    router,
+    map,
+    clock,
+    clusterClock,
+  }: Pick<Cluster, "map" | "clock" | "clusterClock"> & { router: Router },
   keyspace: MapKeyspace,
   entries: readonly KeyValue[],
   scope: RequestScope,
-  onlyAbsent = false,
+  { onlyAbsent = false, r = "quorum", admit }: Restoring = {},
 ): Promise<number> {
   const { w: usual = 1 } = keyspace.quorum ?? {};
   // While the replication factor is falling, shards have more replicas than it says.
   const { replicationFactor, shards } = map.current;
   const most = Math.max(replicationFactor, ...shards.map(({ replicas }) => replicas.length));
   const w = typeof usual === "number" && 2 * usual <= most ? "quorum" : usual;
-  const strict = { ...keyspace, quorum: { r: "quorum", w, sloppy: false } } as const;
+  const strict = { ...keyspace, quorum: { r, w, sloppy: false } } as const;
   const nowMs = clusterClock.nowMs();
+  const deadline = new Deadline(clock, scope);
   let kept = 0;
   const restore = async ({ key, versions }: KeyValue): Promise<void> => {
     const values = (versions?.siblings ?? []).map(({ value, writtenAtMs, ttlMs }) => {
       return { value, writtenAtMs, expiresAtMs: ttlMs === undefined ? undefined : nowMs + ttlMs };
     });
+    const admittedAt = await admit?.();
     const current = onlyAbsent ? await router.quorum.get(strict, key, {}, scope) : undefined;
     if (current?.siblings.length) kept += 1;
-    else await router.quorum.restore(strict, key, values, scope, current?.context);
+    else
+      await router.quorum.restore(strict, key, values, scope, {
+        context: current?.context,
+        admittedAt,
+      });
   };
   for (let at = 0; at < entries.length; at += CONCURRENT_WRITES) {
     const results = await Promise.allSettled(
-      entries.slice(at, at + CONCURRENT_WRITES).map(restore),
+      entries
+        .slice(at, at + CONCURRENT_WRITES)
+        .map((entry) => acrossEpochs(deadline, () => restore(entry))),
     );
     const error: unknown = results.find((result) => result.status === "rejected")?.reason;
     if (error instanceof KvError) throw withUnknownOutcome(error);

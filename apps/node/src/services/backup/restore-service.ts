@@ -3,18 +3,23 @@
 import type { FenceStepsRequest, KeyValue, RestoredKey, WriteStepRequest } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
-import type { RequestScope } from "../../model/request-scope.js";
+import { presentNodes } from "../../model/map/cluster-map.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import type { RestoreStep } from "../../shard/state/restore-steps.js";
 import type { Cluster } from "../admin/cluster.js";
 import { admitStep, STANDBY_RESTORE } from "../admin/standby-term.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { restoreSiblings } from "./quorum-entries.js";
+import { admission, fenceQuorumWrites } from "./quorum-fence.js";
 
-type Parts = Pick<Cluster, "map" | "meta" | "clusterClock"> & { router: Router };
+export type RestoreParts = Pick<
+  Cluster,
+  "self" | "map" | "meta" | "calls" | "clock" | "clusterClock" | "repair"
+> & { router: Router };
 
 export function createRestoreService(
-  parts: () => Parts,
+  parts: () => RestoreParts,
   calls: Calls,
   timeoutMs: number,
 ): ServiceHandlers<"restore"> {
@@ -23,7 +28,10 @@ export function createRestoreService(
   });
   const fence = async (request: FenceStepsRequest, scope: RequestScope) => {
     await admitStep(parts(), stepOf(request), false, scope);
-    return { highestRun: await parts().router.restores.fence(stepOf(request), scope) };
+    const deadline = new Deadline(parts().clock, scope);
+    const highestRun = await parts().router.restores.fence(stepOf(request), scope);
+    if (request.quorum === true) await fenceQuorumWrites(parts(), deadline.limits());
+    return { highestRun };
   };
   return {
     writeStep: calls.unary({ kind: "write", weigh: bytesOf, serve: write }, timeoutMs),
@@ -36,19 +44,28 @@ function stepOf({ at }: FenceStepsRequest): RestoreStep {
   return { restoreId: at.restoreId, run: at.run, step: at.step };
 }
 
-async function writeStep(parts: Parts, request: WriteStepRequest, scope: RequestScope) {
-  const { router, clusterClock } = parts;
+async function writeStep(parts: RestoreParts, request: WriteStepRequest, scope: RequestScope) {
+  const { router, map, calls, self, clusterClock } = parts;
   const { keys, onlyAbsent } = request;
   const at = stepOf(request);
   const keyspace = router.keyspace(request.keyspace);
-  await admitStep(parts, at, keyspace.quorum !== undefined, scope);
   if (keyspace.quorum !== undefined) {
     const limits = await router.restores.requireLevel(scope);
-    // The term of a standby has been checked against the current map.
-    if (at.restoreId !== STANDBY_RESTORE) await router.restores.admit(at, keyspace.number, limits);
+    const isLive = at.restoreId !== STANDBY_RESTORE;
+    const admit = admission(map, async () => {
+      await admitStep(parts, at, true, limits);
+      if (isLive) await router.restores.admit(at, keyspace.number, limits);
+    });
+    await admit();
+    // A value that only one replica has would otherwise outlive a replace.
+    const areAllUp = presentNodes(map.current).every(
+      ({ number }) => number === self || calls.isReachable(number),
+    );
+    const r = isLive && !onlyAbsent && areAllUp ? "all" : "quorum";
     const entries = keys.map((one) => toSiblings(one, clusterClock.nowMs()));
-    return restoreSiblings(parts, keyspace, entries, limits, onlyAbsent);
+    return restoreSiblings(parts, keyspace, entries, limits, { onlyAbsent, r, admit });
   }
+  await admitStep(parts, at, false, scope);
   const operations = keys.map(({ key, values: [one, ...others] }) => {
     if (others.length > 0) throw invalidField("keys.values", "only a quorum keyspace has siblings");
     if (one === undefined) return { type: "delete", key } as const;

@@ -134,6 +134,11 @@ export class QuorumRepair {
     return pollTransfers(this.#context.peers, this.#deps.map.current, reachable);
   }
 
+  /** Resolves when the node has saved a map of this epoch, and the writes that it began before. */
+  async adopt(node: number, epoch: number): Promise<void> {
+    await this.#context.peers.call(node, epoch, { type: "adopt" });
+  }
+
   async #pass(): Promise<void> {
     const { quorum, meta, clusterClock } = this.#deps;
     const context = this.#context;

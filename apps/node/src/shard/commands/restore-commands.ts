@@ -52,7 +52,7 @@ export const RESTORE_WRITE = keyWrite({
     if (state.restoreSteps?.isSuperseded(at)) {
       // The watch history is rebuilt from the log, which must skip this command.
       state.transactions?.noteEffect(state.revision, "locked");
-      const message = "a later run of this restore has taken over, or the restore has ended";
+      const message = "a later restore of the same keyspace has taken over, or this one has ended";
       throw new KvError({ code: "CLUSTER_STATE", message, metadata: { restore: "superseded" } });
     }
     state.restoreSteps?.raise(at);

@@ -10,7 +10,8 @@ export interface RestoreStep {
   readonly step: number;
 }
 
-const MAX_RESTORES = 32;
+/** A live restore uses one ID for each keyspace, and a cluster has at most 1,024. */
+const MAX_RESTORES = 2048;
 export const RESTORE_STEP = struct({ restoreId: text, run: varint, step: varint });
 const RECORD = versioned(1, "the steps of restores", struct({ steps: list(RESTORE_STEP, 3) }));
 

@@ -1,14 +1,23 @@
 /** Takes a feed's base backups when they are due, beside its deltas. */
 
-import { backoffMs, randomHex, reasonOf } from "@titan/platform";
+import { backoffMs, randomHex, reasonOf, waitFor } from "@titan/platform";
 import { takeBackup } from "../backup.js";
 import type { ClusterCalls } from "../cluster-calls.js";
+import { isBackupError } from "../errors.js";
 import type { BackupManifest } from "../manifest.js";
 import type { BackupOptions, BackupProgress } from "../options.js";
 import { DATA_FILE, MANIFEST_FILE } from "../sources.js";
 import { listNames } from "../storage/storage.js";
+import { verifyBackup } from "../verify.js";
 import { type BaseRecord, type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
-import { type BaseEntry, baseName, entryName, pendingName } from "./names.js";
+import {
+  type BaseEntry,
+  baseName,
+  entryName,
+  isFullBase,
+  pendingName,
+  startOfBase,
+} from "./names.js";
 import { removeBase } from "./retention.js";
 import type { FeedBase, FeedCut } from "./types.js";
 
@@ -25,12 +34,25 @@ interface BaseKeeperDeps {
 
 /** After a base that failed, or that a gap made useless. */
 const BACKOFF = { baseMs: 1_000, maxMs: 300_000 };
+/** Within this many cuts, a second follower meets the first and stops, before it touches its base. */
+const RIVAL_CUTS = 5;
+const RIVAL_PAUSE_MS = 1_000;
+const MAX_STALLS = 3;
+
+interface Unfinished {
+  readonly name: string;
+  /** The attempts since one copied anything. */
+  stalls: number;
+  /** Set if another process began it. */
+  cutsToWait?: number;
+}
 
 export class BaseKeeper {
   /** The newest base that leads to a cut. */
   newest: BaseEntry | undefined;
-  /** The base that is being taken. */
-  current: { readonly name: string; progress: BackupProgress | undefined } | undefined;
+  /** The base that is being taken, or that was interrupted. */
+  unfinished: Unfinished | undefined;
+  copying: BackupProgress | undefined;
   readonly #deps: BaseKeeperDeps;
   #failures = 0;
   /** By the monotonic clock. */
@@ -42,7 +64,12 @@ export class BaseKeeper {
   }
 
   async load(): Promise<void> {
-    this.newest = (await this.#deps.store.entries()).findLast(({ run }) => run !== 0);
+    const { store } = this.#deps;
+    const entries = await store.entries();
+    this.newest = entries.findLast(({ run }) => run !== 0);
+    const lastFrom = entries.at(-1)?.from ?? 0;
+    const name = (await store.baseNames()).findLast((one) => (startOfBase(one) ?? 0) > lastFrom);
+    if (name !== undefined) this.unfinished = { name, stalls: 0, cutsToWait: RIVAL_CUTS };
   }
 
   isDue({ run, timeMs }: Pick<FeedCut, "run" | "timeMs">): boolean {
@@ -65,7 +92,7 @@ export class BaseKeeper {
     } catch (error) {
       if (!options.signal?.aborted) await warn(`a base backup failed: ${reasonOf(error)}`);
     } finally {
-      this.current = undefined;
+      this.copying = undefined;
     }
     const nowMs = calls.clock.monotonicMs();
     this.#failures = isUseful ? 0 : this.#failures + 1;
@@ -75,39 +102,93 @@ export class BaseKeeper {
   }
 
   async #take(): Promise<BaseEntry> {
-    const { calls, store, options, nextCut } = this.#deps;
-    const start = await nextCut();
-    // One of the chosen keyspaces may have been dropped.
-    const names = (await store.catalogOf(start)).keyspaces.map(({ name }) => name).sort();
-    const keyspaces = options.keyspaces && names.length > 0 ? names : options.keyspaces;
-    const parent = await this.#parentFor(start, keyspaces);
+    const { calls, store, nextCut } = this.#deps;
+    const now = await nextCut();
+    const resumed = await this.#resumable(now);
+    const start = resumed ?? now;
     const from = start.cut.sequence;
+    const { keyspaces, parent } = await this.#planAt(start);
     const isFull = parent === undefined;
-    const name = baseName(from, randomHex(calls.random, 8), isFull);
-    const storage = store.baseStorage(name);
-    const current: typeof this.current = { name, progress: undefined };
-    this.current = current;
-    const onProgress = (progress: BackupProgress): void => void (current.progress = progress);
-    const own = { ...options, keyspaces, base: parent?.manifest, onProgress };
-    let manifest: BackupManifest;
-    let ready: FeedCut;
+    const kept = resumed && this.unfinished;
+    const base = kept ?? { name: baseName(from, randomHex(calls.random, 8), isFull), stalls: 0 };
+    const { name } = base;
+    this.unfinished = base;
+    base.stalls += 1;
     try {
       await store.storage.write(pendingName(name), new Uint8Array(0));
-      manifest = await takeBackup(calls.client, storage, own, false);
-      ready = await this.#firstReady(start, await nextCut(), manifest);
+      const manifest = await this.#copy(base, {
+        keyspaces,
+        base: parent?.manifest,
+        resume: !!kept,
+      });
+      const ready = await this.#firstReady(start, await nextCut(), manifest);
       await store.storage.delete(pendingName(name));
       // A second follower may have taken it for abandoned.
       if (!(await this.#isPresent(name))) store.missing(`bases/${name}`);
+      const run = ready.run === start.cut.run ? ready.run : 0;
+      const entry = { name, isFull, from, ready: ready.sequence, readyMs: ready.timeMs, run };
+      const record: BaseRecord = { manifest, parent: parent?.name };
+      await store.storage.write(entryName(entry), await store.encode(entryName(entry), record));
+      this.unfinished = undefined;
+      return entry;
     } catch (error) {
-      // Otherwise it would keep a full disk full.
-      await removeBase(store, name).catch(() => {});
+      if (!isWorthResuming(base, error)) await this.#discard(name).catch(() => {});
       throw error;
     }
-    const run = ready.run === start.cut.run ? ready.run : 0;
-    const entry = { name, isFull, from, ready: ready.sequence, readyMs: ready.timeMs, run };
-    const record: BaseRecord = { manifest, parent: parent?.name };
-    await store.storage.write(entryName(entry), await store.encode(entryName(entry), record));
-    return entry;
+  }
+
+  async #copy(base: Unfinished, more: BackupOptions): Promise<BackupManifest> {
+    const { calls, store, options } = this.#deps;
+    const { encryptionKey, signal } = options;
+    const storage = store.baseStorage(base.name);
+    const onProgress = (progress: BackupProgress): void => {
+      this.copying = progress;
+      if (progress.phase === "backup") base.stalls = 0;
+    };
+    if (!more.resume || !(await this.#isPresent(base.name))) {
+      const own = { ...options, ...more, onProgress };
+      const mayResume = (error: unknown): boolean => isWorthResuming(base, error);
+      const manifest = await takeBackup(calls.client, storage, own, mayResume);
+      if (!more.resume) return manifest;
+    }
+    // The follower that began it may only have been paused, and have written to it since.
+    return verifyBackup(storage, { encryptionKey, signal });
+  }
+
+  /** @returns the cut at which the unfinished base began, if it is of use to continue that */
+  async #resumable({ cut, lineage }: CutRecord): Promise<CutRecord | undefined> {
+    const { calls, store, options, fullIntervalMs, nextCut } = this.#deps;
+    const base = this.unfinished;
+    if (base === undefined) return undefined;
+    const from = startOfBase(base.name) ?? 0;
+    const isNewest = (await store.entries()).every((entry) => entry.from < from);
+    const start = isNewest && from >= lineage ? await store.readableCut(from) : undefined;
+    if (start === undefined || cut.timeMs - start.cut.timeMs >= fullIntervalMs) return undefined;
+    const isFull = (await this.#planAt(start)).parent === undefined;
+    // After a gap, a full base leads to no cut, but a quick incremental one can build on it.
+    if (isFull !== isFullBase(base.name) || (!isFull && start.cut.run !== cut.run))
+      return undefined;
+    for (; base.cutsToWait; base.cutsToWait -= 1) {
+      await waitFor(calls.clock, RIVAL_PAUSE_MS, options.signal);
+      await nextCut();
+    }
+    return start;
+  }
+
+  async #planAt(start: CutRecord) {
+    const { store, options } = this.#deps;
+    // One of the chosen keyspaces may have been dropped.
+    const names = (await store.catalogOf(start)).keyspaces.map(({ name }) => name).sort();
+    const keyspaces = options.keyspaces && names.length > 0 ? names : options.keyspaces;
+    return { keyspaces, parent: await this.#parentFor(start, keyspaces) };
+  }
+
+  async #discard(name: string): Promise<void> {
+    const { store } = this.#deps;
+    this.unfinished = undefined;
+    // Another follower may have finished it.
+    if ((await store.entries()).every((entry) => entry.name !== name))
+      await removeBase(store, name);
   }
 
   /** The full backup to build on; undefined if a new one is due. */
@@ -149,4 +230,9 @@ export class BaseKeeper {
     const early = await store.lastWhere(start, end.cut.sequence - 1, isEarly);
     return (await store.cutRecord(early.cut.sequence + 1)).cut;
   }
+}
+
+/** A base that is damaged or mismatched cannot be continued, and one on a full disk would keep it full. */
+function isWorthResuming({ stalls }: Unfinished, error: unknown): boolean {
+  return stalls < MAX_STALLS && (!isBackupError(error) || error.code === "BACKUP_IO");
 }

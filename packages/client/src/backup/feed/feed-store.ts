@@ -195,6 +195,12 @@ export class FeedStore {
     return names.flatMap((name) => parseEntryName(name) ?? []);
   }
 
+  /** All that `bases/` has, finished or not, oldest first. */
+  async baseNames(): Promise<string[]> {
+    const listed = await listNames(this.storage, { prefix: BASES, shallow: true });
+    return [...new Set(listed.map((one) => one.slice(BASES.length).split(/[./]/)[0] ?? ""))];
+  }
+
   async base(entry: BaseEntry): Promise<FeedBase> {
     const name = entryName(entry);
     const { manifest, parent } = (await this.record<BaseRecord>(name)) ?? this.missing(name);

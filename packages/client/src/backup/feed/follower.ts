@@ -204,7 +204,7 @@ export class Follower {
     const { signal } = this.#background;
     this.#isPruningDue = false;
     const settledMs = nowMs - this.#timing.baseIntervalMs;
-    const isInUse = (name: string): boolean => name === this.#bases.current?.name;
+    const isInUse = (name: string): boolean => name === this.#bases.unfinished?.name;
     try {
       await prune(this.#store, { keep, encryptionKey, signal, settledMs, isInUse });
     } catch (error) {
@@ -214,7 +214,7 @@ export class Follower {
 
   #progress(): FollowProgress {
     const { last, throughMs, saved } = this.#cuts;
-    const { newest, current } = this.#bases;
+    const { newest, copying } = this.#bases;
     return {
       id: this.#store.identity.id,
       location: this.#store.storage.location,
@@ -225,7 +225,7 @@ export class Follower {
       gaps: last?.gaps.count ?? 0,
       lastGapMs: last?.gaps.lastMs,
       lastBaseMs: newest?.readyMs,
-      copying: current?.progress,
+      copying,
       ...saved,
       error: this.#error,
     };

@@ -59,13 +59,17 @@ export function startOfBase(name: string): number | undefined {
   return from === undefined ? undefined : Number(from);
 }
 
+export function isFullBase(name: string): boolean {
+  return name.endsWith("-full");
+}
+
 export function entryName({ ready, readyMs, run, name }: BaseEntry): string {
   return `${INDEX}${padded(ready)}-${readyMs}-${run}.${name}`;
 }
 
 export function parseEntryName(entry: string): BaseEntry | undefined {
   const [, ready, readyMs, run, name = ""] = ENTRY.exec(entry) ?? [];
-  const [, from, kind] = BASE.exec(name) ?? [];
+  const [, from] = BASE.exec(name) ?? [];
   if (from === undefined) return undefined;
   return {
     name,
@@ -73,6 +77,6 @@ export function parseEntryName(entry: string): BaseEntry | undefined {
     ready: Number(ready),
     readyMs: Number(readyMs),
     run: Number(run),
-    isFull: kind === "full",
+    isFull: isFullBase(name),
   };
 }

@@ -10,7 +10,6 @@ import { listNames } from "../storage/storage.js";
 import { verifyBackup } from "../verify.js";
 import type { FeedStore } from "./feed-store.js";
 import {
-  BASES,
   type BaseEntry,
   DELTAS,
   entryName,
@@ -34,8 +33,7 @@ export async function prune(store: FeedStore, retention: Retention): Promise<voi
   const entries = await dropEntries(store, retention);
   const floor = keep === undefined ? 0 : Math.min(...entries.map(({ from }) => from));
   const isKept = new Set(entries.map(({ name }) => name));
-  const listed = await listNames(store.storage, { prefix: BASES, shallow: true });
-  for (const name of new Set(listed.map((one) => one.slice(BASES.length).split(/[./]/)[0] ?? ""))) {
+  for (const name of await store.baseNames()) {
     const from = startOfBase(name);
     if (from === undefined || isKept.has(name) || isInUse(name)) continue;
     const isOld = entries.length > 0 && from < floor;

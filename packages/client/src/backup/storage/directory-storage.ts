@@ -13,9 +13,10 @@ import {
   rmdir,
   stat,
   truncate,
+  unlink,
   writeFile,
 } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { NodeFileSystem, posixCode, syncNames } from "@titan/platform";
 import { io } from "../errors.js";
 import {
@@ -28,9 +29,10 @@ import {
   type StoredObject,
 } from "./storage.js";
 
-const TEMPORARY = /^\.titan-[\da-f-]{36}\.tmp$/;
+const TEMPORARY = /^\.titan-([\da-f-]{36}\.tmp|.+\.claim)$/;
 /** A temporary file that is older than this was left by a crash. */
 const ABANDONED_MS = 3_600_000;
+const MAX_CLAIMS = 3;
 const NO_HARD_LINKS = new Set([
   "EPERM",
   "ENOSYS",
@@ -101,19 +103,12 @@ export class DirectoryStorage implements BackupStorage {
   create(name: string, bytes: Uint8Array): Promise<boolean> {
     return this.#publish(name, bytes, async (temporary, path) => {
       try {
-        await link(temporary, path).catch(async (error: unknown) => {
-          if (!NO_HARD_LINKS.has(posixCode(error) ?? "")) throw error;
-          // On FAT and some shares, an empty file reserves the name.
-          await writeFile(path, "", { flag: "wx", mode: 0o600 });
-          await rename(temporary, path).catch(async (failure: unknown) => {
-            await rm(path, { force: true });
-            throw failure;
-          });
-        });
+        await link(temporary, path);
         return true;
       } catch (error) {
         if (posixCode(error) === "EEXIST") return false;
-        throw error;
+        if (!NO_HARD_LINKS.has(posixCode(error) ?? "")) throw error;
+        return nameWithoutLink(temporary, path);
       }
     });
   }
@@ -160,6 +155,42 @@ export class DirectoryStorage implements BackupStorage {
       await makeDirectory(dirname(path));
       return new FileWriter(path, (await ifPresent(stat(path))) !== undefined);
     });
+  }
+}
+
+/**
+ * Names a file unless the name is taken, on FAT and some shares. A file may be renamed only from the
+ * name's claim directory, which holds one file at most, since a rename never replaces a directory that
+ * has entries. Any writer completes a claim that it finds, so a crash blocks nobody.
+ */
+async function nameWithoutLink(temporary: string, path: string): Promise<boolean> {
+  const claim = join(dirname(path), `.titan-${basename(path)}.claim`);
+  const staging = join(dirname(path), `.titan-${randomUUID()}.tmp`);
+  const own = basename(temporary);
+  const isTaken = async () => (await ifPresent(stat(path))) !== undefined;
+  const complete = async (file: string): Promise<void> => {
+    if (!(await isTaken())) await ifPresent(rename(join(claim, file), path));
+  };
+  try {
+    await mkdir(staging, { mode: 0o700 });
+    await rename(temporary, join(staging, own));
+    for (let attempt = 1; !(await isTaken()); attempt += 1) {
+      try {
+        await rename(staging, claim);
+      } catch (error) {
+        if (attempt === MAX_CLAIMS) throw error;
+        for (const file of (await ifPresent(readdir(claim))) ?? []) await complete(file);
+        await rmdir(claim).catch(() => {});
+        continue;
+      }
+      await complete(own);
+      // If it is gone, this writer or another has given it the name.
+      return (await ifPresent(unlink(join(claim, own)).then(() => false))) ?? true;
+    }
+    return false;
+  } finally {
+    await rm(staging, { recursive: true, force: true }).catch(() => {});
+    await rmdir(claim).catch(() => {});
   }
 }
 
@@ -268,7 +299,7 @@ async function removeIfEmpty(path: string): Promise<boolean> {
     for await (const { name } of await opendir(path)) {
       if (!TEMPORARY.test(name)) return false;
       const { mtimeMs } = await stat(join(path, name));
-      if (Date.now() - mtimeMs > ABANDONED_MS) await rm(join(path, name));
+      if (Date.now() - mtimeMs > ABANDONED_MS) await rm(join(path, name), { recursive: true });
     }
     await rmdir(path);
     return true;

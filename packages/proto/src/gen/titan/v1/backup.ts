@@ -183,7 +183,17 @@ export interface RestoreEntriesRequest {
     | number
     | undefined;
   /** Asks for `capacity` in the response. */
-  withCapacity?: boolean | undefined;
+  withCapacity?:
+    | boolean
+    | undefined;
+  /** Asks for `current` in the response. */
+  withKeyspaces?: boolean | undefined;
+}
+
+/** The keyspaces by the current cluster map. One that is dropped and created again has a new id. */
+export interface CurrentKeyspaces {
+  /** All of them. */
+  keyspaces: PinnedKeyspace[];
 }
 
 /** What one node can store. */
@@ -228,7 +238,11 @@ export interface RestoreEntriesResponse {
     | ClusterCapacity
     | undefined;
   /** The entries that were skipped because of `as_of_ms`. */
-  expired?: number | undefined;
+  expired?:
+    | number
+    | undefined;
+  /** Set if it was asked for, except by older releases. */
+  current?: CurrentKeyspaces | undefined;
 }
 
 export interface BackupServiceImplementation<CallContextExt = {}> {

@@ -7335,6 +7335,7 @@ function writeRestoreEntriesRequest($w: WireWriter, $m: backup.DeepPartial<backu
   if ($m.revisionFloor != null) { $w.uint64(24, $m.revisionFloor); }
   if ($m.asOfMs != null) { $w.uint64(32, $m.asOfMs); }
   if ($m.withCapacity != null) { $w.bool(40, $m.withCapacity); }
+  if ($m.withKeyspaces != null) { $w.bool(48, $m.withKeyspaces); }
 }
 
 function readRestoreEntriesRequest($r: WireReader, $end: number): backup.RestoreEntriesRequest {
@@ -7343,6 +7344,7 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
   let revisionFloor: backup.RestoreEntriesRequest["revisionFloor"] = undefined;
   let asOfMs: backup.RestoreEntriesRequest["asOfMs"] = undefined;
   let withCapacity: backup.RestoreEntriesRequest["withCapacity"] = undefined;
+  let withKeyspaces: backup.RestoreEntriesRequest["withKeyspaces"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7361,12 +7363,15 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
       case 40:
         withCapacity = $r.bool();
         break;
+      case 48:
+        withKeyspaces = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keyspace, entries, revisionFloor, asOfMs, withCapacity };
+  return { keyspace, entries, revisionFloor, asOfMs, withCapacity, withKeyspaces };
 }
 
 function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntriesRequest>): backup.RestoreEntriesRequest {
@@ -7376,6 +7381,7 @@ function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntr
     revisionFloor: $m.revisionFloor ?? undefined,
     asOfMs: $m.asOfMs ?? undefined,
     withCapacity: $m.withCapacity ?? undefined,
+    withKeyspaces: $m.withKeyspaces ?? undefined,
   };
 }
 
@@ -7384,6 +7390,42 @@ export const RestoreEntriesRequest = /* @__PURE__ */ messageType<backup.RestoreE
   completeRestoreEntriesRequest,
   writeRestoreEntriesRequest,
   readRestoreEntriesRequest,
+);
+
+function writeCurrentKeyspaces($w: WireWriter, $m: backup.DeepPartial<backup.CurrentKeyspaces>): void {
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.open(10); writePinnedKeyspace($w, $element); $w.close(); }
+  }
+}
+
+function readCurrentKeyspaces($r: WireReader, $end: number): backup.CurrentKeyspaces {
+  let keyspaces: backup.CurrentKeyspaces["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(keyspaces, readPinnedKeyspace($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspaces };
+}
+
+function completeCurrentKeyspaces($m: backup.DeepPartial<backup.CurrentKeyspaces>): backup.CurrentKeyspaces {
+  return {
+    keyspaces: $m.keyspaces?.map(completePinnedKeyspace) ?? [],
+  };
+}
+
+export type CurrentKeyspaces = backup.CurrentKeyspaces;
+export const CurrentKeyspaces = /* @__PURE__ */ messageType<backup.CurrentKeyspaces, backup.DeepPartial<backup.CurrentKeyspaces>>(
+  completeCurrentKeyspaces,
+  writeCurrentKeyspaces,
+  readCurrentKeyspaces,
 );
 
 function writeNodeCapacity($w: WireWriter, $m: backup.DeepPartial<backup.NodeCapacity>): void {
@@ -7490,6 +7532,7 @@ function writeRestoreEntriesResponse($w: WireWriter, $m: backup.DeepPartial<back
   if ($m.maxSiblingBytes != null) { $w.uint64(16, $m.maxSiblingBytes); }
   if ($m.capacity != null) { $w.open(26); writeClusterCapacity($w, $m.capacity); $w.close(); }
   if ($m.expired != null) { $w.uint32(32, $m.expired); }
+  if ($m.current != null) { $w.open(42); writeCurrentKeyspaces($w, $m.current); $w.close(); }
 }
 
 function readRestoreEntriesResponse($r: WireReader, $end: number): backup.RestoreEntriesResponse {
@@ -7497,6 +7540,7 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
   let maxSiblingBytes: backup.RestoreEntriesResponse["maxSiblingBytes"] = undefined;
   let capacity: backup.RestoreEntriesResponse["capacity"] = undefined;
   let expired: backup.RestoreEntriesResponse["expired"] = undefined;
+  let current: backup.RestoreEntriesResponse["current"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7512,12 +7556,15 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
       case 32:
         expired = $r.uint32();
         break;
+      case 42:
+        current = readCurrentKeyspaces($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { revisionsRaised, maxSiblingBytes, capacity, expired };
+  return { revisionsRaised, maxSiblingBytes, capacity, expired, current };
 }
 
 function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
@@ -7526,6 +7573,7 @@ function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEnt
     maxSiblingBytes: $m.maxSiblingBytes ?? undefined,
     capacity: $m.capacity == null ? undefined : completeClusterCapacity($m.capacity),
     expired: $m.expired ?? undefined,
+    current: $m.current == null ? undefined : completeCurrentKeyspaces($m.current),
   };
 }
 
@@ -9478,27 +9526,33 @@ export const WriteStepResponse = /* @__PURE__ */ messageType<restore.WriteStepRe
 
 function writeFenceStepsRequest($w: WireWriter, $m: restore.DeepPartial<restore.FenceStepsRequest>): void {
   if ($m.at != null) { $w.open(10); writeRestoreStep($w, $m.at); $w.close(); }
+  if ($m.quorum != null) { $w.bool(16, $m.quorum); }
 }
 
 function readFenceStepsRequest($r: WireReader, $end: number): restore.FenceStepsRequest {
   let at: restore.FenceStepsRequest["at"] = undefined;
+  let quorum: restore.FenceStepsRequest["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         at = readRestoreStep($r, $r.nestedEnd());
         break;
+      case 16:
+        quorum = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { at };
+  return { at, quorum };
 }
 
 function completeFenceStepsRequest($m: restore.DeepPartial<restore.FenceStepsRequest>): restore.FenceStepsRequest {
   return {
     at: $m.at == null ? undefined : completeRestoreStep($m.at),
+    quorum: $m.quorum ?? undefined,
   };
 }
 

@@ -61,7 +61,11 @@ export interface WriteStepResponse {
 /** Refuses all lower steps from now on. */
 export interface FenceStepsRequest {
   /** The step. With run 0 and step 0, the call only reads. */
-  at: RestoreStep | undefined;
+  at:
+    | RestoreStep
+    | undefined;
+  /** Also stops the writes to quorum keyspaces that nodes have accepted under a lower step. */
+  quorum?: boolean | undefined;
 }
 
 /** Every shard is at the given step or a higher one. */
@@ -74,7 +78,7 @@ export interface RestoreServiceImplementation<CallContextExt = {}> {
   /**
    * Writes and deletes keys like a non-atomic batch, without the keyspace's default time to live.
    * Fails with CLUSTER_STATE and the metadata `restore: superseded` if a shard has seen a higher step.
-   * In a quorum keyspace, the step is checked when the call arrives, and not again with each key.
+   * In a quorum keyspace, the step is checked when the call arrives, and after each `quorum` fence.
    */
   writeStep(request: WriteStepRequest, context: CallContext & CallContextExt): Promise<DeepPartial<WriteStepResponse>>;
   /** Raises the step on every shard. A shard that has seen a higher one keeps it. */
@@ -88,7 +92,7 @@ export interface RestoreServiceClient<CallOptionsExt = {}> {
   /**
    * Writes and deletes keys like a non-atomic batch, without the keyspace's default time to live.
    * Fails with CLUSTER_STATE and the metadata `restore: superseded` if a shard has seen a higher step.
-   * In a quorum keyspace, the step is checked when the call arrives, and not again with each key.
+   * In a quorum keyspace, the step is checked when the call arrives, and after each `quorum` fence.
    */
   writeStep(request: DeepPartial<WriteStepRequest>, options?: CallOptions & CallOptionsExt): Promise<WriteStepResponse>;
   /** Raises the step on every shard. A shard that has seen a higher one keeps it. */
