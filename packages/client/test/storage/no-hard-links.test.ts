@@ -1,4 +1,5 @@
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import type * as fs from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -9,7 +10,7 @@ import { listNames, readObject } from "../../src/backup/storage/storage.js";
 const crash = vi.hoisted(() => ({ atRename: 0, onCrash: (): void => {} }));
 
 vi.mock("node:fs/promises", async (original) => {
-  const real = await original<typeof import("node:fs/promises")>();
+  const real = await original<typeof fs>();
   return {
     ...real,
     link: () => Promise.reject(Object.assign(new Error("no hard links"), { code: "EPERM" })),
@@ -45,7 +46,7 @@ test.each([
 
 test("one of several writers creates the object", async () => {
   const { directory, storage, read } = newStorage();
-  const texts = [..."abcdefgh"];
+  const texts = "a b c d e f g h".split(" ");
   const results = await Promise.all(texts.map((one) => storage.create("k", Buffer.from(one))));
   expect(texts.filter((_, at) => results[at])).toEqual([await read()]);
   expect(readdirSync(directory)).toEqual(["k"]);
