@@ -1,11 +1,10 @@
 /**
  * Enforces the quotas of the cluster map. A shard's leader checks sizes before it proposes, so that
  * replicas never disagree (`quota-gate.ts`); the node that a client calls checks rates.
- * While there are quotas, nodes ask each other every second for what they cannot see themselves.
+ * While there are quotas, a node asks some peers every second for what it cannot see itself.
  */
 
 import type { TokenRanges } from "@titan/ring";
-import { z } from "zod";
 import { decodeJson, encodeJson } from "../../model/json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -20,37 +19,24 @@ import { isKeyWrite, keyWriteOf } from "../../shard/commands/key-writes.js";
 import { cellsOf } from "../../shard/state/cell-usage.js";
 import type { ShardUsage, Usage } from "../../shard/state/shard-usage.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
+import { PeerRotation } from "./peer-rotation.js";
 import type { QuorumUsage } from "./quorum-usage.js";
 import { add, excess, type GatedWrite, NO_USAGE, QuotaGate, subtract } from "./quota-gate.js";
 import { KeyspaceRate } from "./rates.js";
+import {
+  EVERYTHING,
+  largestSamples,
+  ONLY_DEMAND,
+  type Report,
+  reportSchema,
+  type Sample,
+} from "./usage-report.js";
 
 interface QuotasDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "replicas" | "clock"> {
   /** How long a peer may take to answer. */
   readonly askMs: number;
   readonly quorumUsage: QuorumUsage;
 }
-
-/** A replica's complete count as of an index of its log. */
-const sampleSchema = z.object({
-  shard: z.int(),
-  index: z.int(),
-  keys: z.int(),
-  bytes: z.int(),
-  /** The shard's generation, unless it is 0. A count of another one covers another range. */
-  generation: z.int().optional(),
-});
-const usageSchema = z.object({ keys: z.int(), bytes: z.int() });
-const reportSchema = z.array(
-  z.object({
-    keyspace: z.int(),
-    demand: z.number().min(0),
-    samples: z.array(sampleSchema),
-    /** Older releases send none. */
-    claims: z.object({ reserved: usageSchema, intent: usageSchema }).optional(),
-  }),
-);
-type Sample = z.output<typeof sampleSchema>;
-type Report = z.output<typeof reportSchema>;
 
 interface Limited {
   readonly name: string;
@@ -78,6 +64,7 @@ export class Quotas {
   #byName = new Map<string, Limited>();
   /** The peers whose last answer failed. Writes do not wait for them. */
   readonly #silent = new Set<number>();
+  readonly #rotation: PeerRotation;
   #cancel: (() => void) | undefined;
   #cancelCount: (() => void) | undefined;
   #isRunning = false;
@@ -85,7 +72,8 @@ export class Quotas {
 
   constructor(deps: QuotasDeps) {
     this.#deps = deps;
-    deps.calls.serve("usage", async () => encodeJson(this.#report()));
+    this.#rotation = new PeerRotation(deps.self);
+    deps.calls.serve("usage", async (_from, body) => encodeJson(this.#report(body.length === 0)));
   }
 
   start(): void {
@@ -313,7 +301,7 @@ export class Quotas {
     if (!this.#isRunning || this.#byNumber.size === 0) return;
     const { clock } = this.#deps;
     const startedMs = clock.monotonicMs();
-    void this.refresh();
+    this.#poll();
     this.#cancel = clock.schedule(ROUND_MS, () => {
       for (const limited of this.#byNumber.values()) {
         limited.rate.endRound(clock.monotonicMs() - startedMs, [...limited.demands.values()]);
@@ -324,6 +312,30 @@ export class Quotas {
     });
   }
 
+  #poll(): void {
+    const { map, self } = this.#deps;
+    const peers = map.current.nodes.flatMap(({ number, state }) =>
+      number === self || state === "left" ? [] : [number],
+    );
+    const all = [...this.#byNumber.values()];
+    const isCounting = all.some(({ lastCounted }) => lastCounted === undefined);
+    const due = isCounting ? new Set(peers) : this.#rotation.take(peers);
+    // Writes ask a silent peer again only after it has answered here.
+    const skipped = new Set(peers.filter((peer) => !due.has(peer) && !this.#silent.has(peer)));
+    void this.refresh(skipped);
+    // A node gets an equal share of a rate whatever the others ask for.
+    const needsMore = all.some(
+      ({ quota: { maxRate }, rate }) => maxRate > 0 && rate.demand * (peers.length + 1) > maxRate,
+    );
+    if (needsMore) for (const peer of skipped) void this.#refreshDemand(peer);
+  }
+
+  /** Leaves the peer's claims alone, which are valid only with the samples of the same moment. */
+  async #refreshDemand(peer: number): Promise<void> {
+    for (const { keyspace, demand } of await this.#ask(peer, ONLY_DEMAND))
+      this.#byNumber.get(keyspace)?.demands.set(peer, demand);
+  }
+
   /** Asks the peers for their usage. Never rejects. */
   async refresh(except?: ReadonlySet<number>): Promise<void> {
     if (this.#byNumber.size === 0) return;
@@ -331,15 +343,15 @@ export class Quotas {
     const peers = map.current.nodes.filter(({ number }) => number !== self && !except?.has(number));
     await Promise.all(
       peers.map(async ({ number, state }) => {
-        this.#learn(number, state === "left" ? [] : await this.#ask(number));
+        this.#learn(number, state === "left" ? [] : await this.#ask(number, EVERYTHING));
       }),
     );
   }
 
-  async #ask(peer: number): Promise<Report> {
+  async #ask(peer: number, request: Uint8Array): Promise<Report> {
     const { calls, askMs } = this.#deps;
     try {
-      const answer = await calls.call(peer, "usage", new Uint8Array(0), { timeoutMs: askMs });
+      const answer = await calls.call(peer, "usage", request, { timeoutMs: askMs });
       this.#silent.delete(peer);
       return decodeJson(reportSchema, answer);
     } catch {
@@ -374,12 +386,13 @@ export class Quotas {
     }
   }
 
-  #report(): Report {
+  #report(hasSamples: boolean): Report {
+    const shards = hasSamples ? this.#deps.map.current.shards : [];
     return [...this.#byNumber.values()].map((limited) => ({
       keyspace: limited.number,
       demand: limited.rate.demand,
       claims: limited.gate.claims,
-      samples: this.#deps.map.current.shards.flatMap((place) => {
+      samples: shards.flatMap((place) => {
         const { own, index, generation } = this.#ownCount(limited, place);
         if (own === undefined || own.cursor !== undefined) return [];
         return [
@@ -394,20 +407,6 @@ export class Quotas {
       }),
     }));
   }
-}
-
-/** A replica that was asked before a write reached it must not hide the write. */
-function largestSamples(byPeer: Limited["peerSamples"]): Iterable<Sample> {
-  const largest = new Map<number, Sample>();
-  for (const sample of [...byPeer.values()].flat()) {
-    const known = largest.get(sample.shard) ?? sample;
-    const age = (sample.generation ?? 0) - (known.generation ?? 0);
-    if (age < 0) continue;
-    const { keys, bytes } = age > 0 ? sample : known;
-    const most = { keys: Math.max(keys, sample.keys), bytes: Math.max(bytes, sample.bytes) };
-    largest.set(sample.shard, { ...sample, ...most });
-  }
-  return largest.values();
 }
 
 function limitOf({ maxKeys = 0, maxBytes = 0 }: Partial<Quota> = {}): Usage {
