@@ -18,6 +18,8 @@ const KEY_COUNT = 20_000;
 const DURATION_FACTOR = 5;
 /** So many nodes on few cores may hold an election. */
 const RETRY = { retryUnknown: true };
+/** The SDK's default would leave each of twelve nodes fewer calls at once than the others get. */
+const MAX_CALLS = 65_536;
 /** Callers and warm-up are per node, since each node batches and optimizes its code by itself. */
 const LOADS = {
   Put: { callers: 128, warmUpMs: 2_000 },
@@ -51,10 +53,11 @@ async function measureSize(stage: Stage, own: Stage, size: number): Promise<void
   const isEven = async (): Promise<boolean> => {
     const nodes = (await titan.first.administration.getStatus({})).cluster?.nodes ?? [];
     const isLed = nodes.reduce((sum, { leads }) => sum + leads, 0) === SHARDS;
+    // Earlier commits, which `--before` measures, can be off by one.
     return isLed && nodes.every(({ leads }) => Math.abs(leads - SHARDS / size) <= 1);
   };
   await waitUntil(isEven, { what: "even leaders" });
-  const calls = await callsOf(await titan.connect());
+  const calls = await callsOf(await titan.connect({ maxConcurrentCalls: MAX_CALLS }));
   const used = (): number[] => titan.pids.map((pid) => cpuMicros([pid]));
   for (const work of WORKS) {
     const { callers, warmUpMs } = LOADS[work];

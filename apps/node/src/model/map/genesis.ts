@@ -2,6 +2,7 @@
 import { placeShards, Ring, TokenRanges } from "@titan/ring";
 import { DEFAULT_KEYSPACE, DEFAULT_KEYSPACE_NUMBER } from "../kv/keyspace.js";
 import type { ClusterMap, MapNode, MapShard } from "./cluster-map.js";
+import { evenLeaders } from "./even-leaders.js";
 import type { NodeFacts } from "./map-command.js";
 import { formatToken, layoutOf } from "./shard-layout.js";
 import { NEW_STANDBY } from "./standby.js";
@@ -78,5 +79,8 @@ export function placeReplicas(
   const before = previous?.map(({ replicas }) => replicas.flatMap((node) => idOf.get(node) ?? []));
   const sizes = previous && layoutOf({ shards: previous }).sizes;
   const wanted = { shards, replicas: replicationFactor, previous: before, sizes };
-  return placeShards(ring, wanted).map((ids) => ids.flatMap((id) => numberOf.get(id) ?? []));
+  const placed = placeShards(ring, wanted).map((ids) =>
+    ids.flatMap((id) => numberOf.get(id) ?? []),
+  );
+  return evenLeaders(placed, nodes, sizes);
 }
