@@ -68,6 +68,19 @@ test("auto and stop reach the cluster", async () => {
   expect(stop).toHaveBeenCalledOnce();
 });
 
+test("every command that allows splits warns about earlier clients", async () => {
+  const warns = async (line: string, ...states: ClusterStatus[]) => {
+    const { client, run } = start(...states);
+    vi.spyOn(client.alter, "autoSplit").mockResolvedValue();
+    return (await run(line)).stderr.includes("upgrade clients");
+  };
+  expect(await warns("shards auto")).toBe(true);
+  expect(await warns("shards auto off")).toBe(false);
+  expect(await warns("shards grow 7", GROWING, GROWN)).toBe(true);
+  expect(await warns("shards grow 7", GROWN)).toBe(true);
+  expect(await warns("shards grow 6")).toBe(false);
+});
+
 test("shards, status and doctor give the reason and the obstacles", async () => {
   expect((await start(GROWN).run("shards")).stdout).toMatch(/^6 .*from 0 \(data size\)$/m);
   expect((await start(GROWING).run("status")).stdout).toContain(

@@ -82,6 +82,7 @@ function plan(action: string | undefined, value: string | undefined, flags: Shar
 
 async function setAuto({ client, call, print }: CommandContext, autoSplit: boolean): Ending {
   await client.alter.autoSplit(autoSplit, call);
+  if (autoSplit && !print.isJson) await print.aside(EARLIER_CLIENTS, {});
   await print.done(`Automatic splits are ${autoSplit ? "on" : "off"}`, { autoSplit });
 }
 
@@ -97,9 +98,9 @@ async function grow(context: CommandContext, target: number, flags: ShardsFlags)
   const endMs = ports.clock.monotonicMs() + (flags.detach ? 0 : (flags.wait ?? Infinity));
   const poll = poller(context);
   let cluster = await clusterOf(context);
-  const isFirstSplit =
-    cluster.shards.length < target && !cluster.shards.some(({ origin }) => origin);
-  if (isFirstSplit && !print.isJson) await print.aside(EARLIER_CLIENTS, {});
+  // The first split may be over already.
+  const hasSplits = cluster.shards.length < target || cluster.shards.some(({ origin }) => origin);
+  if (hasSplits && !print.isJson) await print.aside(EARLIER_CLIENTS, {});
   let reported = "";
   // The first node to answer may not have the new map yet.
   let looksWithoutGrowth = 0;

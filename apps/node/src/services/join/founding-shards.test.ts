@@ -1,7 +1,7 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { silentLogger } from "../../model/logger.js";
 import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
-import { foundingMap } from "./membership.js";
+import { foundAlone, foundingMap } from "./membership.js";
 
 const nodeOf = (id: string) => {
   return { id, joinToken: id, zone: "", weight: 1, grpcAddr: `${id}:1`, raftAddr: `${id}:2` };
@@ -16,4 +16,21 @@ test.each([
   const deps = { self: nodeOf("a"), shape, random: { nextInt: () => 0 }, logger: silentLogger };
   const map = foundingMap([greeting as never], deps as never);
   expect([map.shards.length, map.isAutoSplit]).toEqual([count, isAutoSplit]);
+});
+
+test.each([
+  ["auto", 2],
+  [16, 0],
+])("founding with --shards %s warns about earlier clients %i times", async (shards, count) => {
+  const warn = vi.fn<(fields: object, message: string) => void>();
+  const deps = {
+    self: nodeOf("a"),
+    shape: { shards, replicationFactor: 3, virtualNodes: 4 },
+    random: { nextInt: () => 0 },
+    logger: { warn },
+    formerCaller: async () => undefined,
+  };
+  await foundAlone(deps as never);
+  foundingMap([], deps as never);
+  expect(warn.mock.calls.filter(([, text]) => text.includes("locate()"))).toHaveLength(count);
 });

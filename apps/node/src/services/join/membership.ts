@@ -59,6 +59,7 @@ export async function foundAlone(deps: MembershipDeps): Promise<ClusterMap> {
   const caller = await formerCaller();
   if (caller === undefined) {
     const map = genesisMap(randomHex(random, CLUSTER_ID_DIGITS), shape, [self]);
+    warnOfEarlierClients(shape, deps);
     return { ...map, featureLevel: FEATURE_LEVEL };
   }
   throw refused(
@@ -135,7 +136,17 @@ export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): 
       `a founder's release cannot split shards, so the cluster gets ${DEFAULT_SHARDS}: run \`titan shards auto\` after upgrading it`,
     );
   }
+  warnOfEarlierClients(shape, deps);
   return genesisMap(clusterId, shape, [deps.self, ...founders]);
+}
+
+/** They compute a key's shard from its rank in the map, which no server can correct. */
+function warnOfEarlierClients(shape: MembershipDeps["shape"], { logger }: MembershipDeps): void {
+  if (shape.shards !== "auto") return;
+  logger.warn(
+    {},
+    "shards will split automatically: upgrade clients of release 0.1.0 and earlier that use locate() or the shard of initial watch entries",
+  );
 }
 
 export function describeMissing({ peer, answer, problem }: Greeting): object {
