@@ -152,6 +152,28 @@ describe("the balancer", () => {
     expect(growthObstacle(cluster.facts().reports, cluster.map, 3)).toMatch(/has 512 MiB/);
   });
 
+  test.each(["memory", "disk"])(
+    "leaves %s for writes while an earlier split is trimmed",
+    (kind) => {
+      const cluster = new SplittingCluster(3, 4);
+      cluster.grow(8);
+      const planWith = (free: number, isTrimming: boolean) => {
+        cluster.statusOf = (shard) => ({
+          keys: 1,
+          liveBytes: 100,
+          isTrimming: isTrimming && shard < 1,
+        });
+        const keyMemory = { usedBytes: 400, maxBytes: 400 + free };
+        const room = kind === "memory" ? { keyMemory } : { diskBytes: free + 100 };
+        cluster.reports.set(2, { room });
+        return cluster.plan({ placement: "load" });
+      };
+      expect(planWith(150, true)).toEqual(waitFor(/^shard 0 is removing/));
+      expect(planWith(150, false)).toMatchObject({ step: { type: "begin-split", shard: 0 } });
+      expect(planWith(400, true)).toMatchObject({ step: { type: "begin-split", shard: 1 } });
+    },
+  );
+
   test("does not count the index of quorum keyspaces as part of a clone", () => {
     const cluster = new SplittingCluster(3, 1);
     cluster.statusOf = () => ({ keys: 1_000 });
@@ -225,6 +247,20 @@ describe("automatic splits", () => {
     });
     expect(counts).toEqual([1, 1, 2, 4, 8, 8, 8]);
     expect(new Set(reasonsOf(cluster))).toEqual(new Set([reason]));
+  });
+
+  test("say what to do about a shard that has outgrown half of the key memory", () => {
+    const cluster = new SplittingCluster(3, "auto");
+    cluster.statusOf = (shard) => ({ keys: 1_000 * shareOf(cluster, shard) });
+    const limitTo = (maxBytes: number) =>
+      cluster.reports.set(2, { room: { keyMemory: { usedBytes: GIB, maxBytes } } });
+    limitTo(1.5 * GIB);
+    expect(cluster.settle()).toEqual(
+      waitFor(/^cannot split: node n2 .* restart it with --max-key-memory above 2048 MiB/),
+    );
+    limitTo(2 * GIB + 1);
+    expect(cluster.settle()).toEqual({ type: "even" });
+    expect(reasonsOf(cluster)).toEqual(["keys", "keys", "keys"]);
   });
 
   test("do not begin because other files have filled a disk", () => {

@@ -93,13 +93,17 @@ function reasonToGrow(
   return isSaturated && nodes > count ? "load" : undefined;
 }
 
-/** The shards that are too large for a node, and that it still has room to split. */
+/**
+ * The shards that are too large for a node, and that it still has room to split. One that takes over
+ * half of the key memory counts too: no new node would relieve it, so the operator must be told.
+ */
 function crowdingShards(report: SplitReport, resource: "disk" | "memory"): readonly number[] {
   const missing = SHARDS_PER_FULL_NODE - report.shards.length;
   if (missing <= 0 || report.shards.some(({ isTrimming }) => isTrimming)) return [];
+  const half = resource === "memory" ? (report.room?.keyMemory?.maxBytes ?? 0) / 2 : Infinity;
   return report.shards.flatMap(({ shard }) => {
     const { needed = 0, free = 0 } = demandOf(report, shard)[resource] ?? {};
-    return needed <= free && free < missing * needed ? [shard] : [];
+    return needed > half || (needed <= free && free < missing * needed) ? [shard] : [];
   });
 }
 

@@ -105,7 +105,8 @@ function lackOfRoom(name: string, report: SplitReport, shard: number): string | 
     return `${name} needs ${needed(disk.needed)} of disk space above --min-free-bytes to split shard ${shard}, and has ${left(freeDisk)}: free some, or add nodes`;
   }
   if (memory !== undefined && (report.isMemoryFull === true || memory.free < memory.needed)) {
-    return `${name} needs ${needed(memory.needed)} of key memory to split shard ${shard}, and has ${left(memory.free)}: raise --max-key-memory, or use --index disk`;
+    const { usedBytes = 0 } = report.room?.keyMemory ?? {};
+    return `${name} needs ${needed(memory.needed)} of key memory to split shard ${shard}, and has ${left(memory.free)}: restart it with --max-key-memory above ${needed(usedBytes + memory.needed)} or with --index disk, or delete keys`;
   }
   if (report.writeRate === undefined) return undefined;
   return `${name} is too near its memory limit to split shard ${shard}: raise --max-memory`;

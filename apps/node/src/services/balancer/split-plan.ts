@@ -8,12 +8,14 @@ import { layoutOf } from "../../model/map/shard-layout.js";
 import { splittingShard } from "../../model/map/splits.js";
 import type { ClusterFacts, Plan, PlanOptions } from "./facts.js";
 import { step } from "./move-step.js";
-import { shardObstacle, splitOrder, upgradeObstacle } from "./split-obstacles.js";
+import { demandOf, shardObstacle, splitOrder, upgradeObstacle } from "./split-obstacles.js";
 
 type Facts = Omit<ClusterFacts, "settling">;
 
 /** `titan doctor` and `titan shards grow` look for this in the balancer's activity. */
 const BLOCKED = "cannot split: ";
+/** Splits that overlap on a node must leave room for writes: each takes at most this share of it. */
+const OVERLAP_SHARE = 1 / 3;
 
 export function splitUnderWay(
   facts: ClusterFacts,
@@ -70,9 +72,10 @@ export function isChanging(facts: Facts, shard: number, ignoresTrim = false): bo
 
 function delayOf(
   { shard, replicas, move }: MapShard,
-  { map, shards, reports }: ClusterFacts,
+  facts: ClusterFacts,
   { caughtUpLag }: PlanOptions,
 ): string | undefined {
+  const { map, shards, reports } = facts;
   const group = shards.get(shard);
   if (group === undefined) return "no leader is responding";
   const isSteady =
@@ -89,12 +92,20 @@ function delayOf(
     if (status.isSealed === true) return `${name} has not finished the previous split`;
     const lag = group.lag.get(node) ?? committed - status.appliedIndex;
     if (lag > caughtUpLag) return `${name} is ${lag} entries behind`;
+    if (wouldCrowd(facts, node, shard)) return `${name} is freeing the space of an earlier split`;
   }
   return undefined;
 
   function statusOf(node: number) {
     return reports?.get(node)?.shards.find((one) => one.shard === shard);
   }
+}
+
+function wouldCrowd(facts: ClusterFacts, node: number, shard: number): boolean {
+  const report = facts.reports?.get(node);
+  if (report?.shards.some((one) => isChanging(facts, one.shard)) !== true) return false;
+  const { disk, memory = disk } = demandOf(report, shard);
+  return [disk, memory].some(({ needed, free }) => needed > OVERLAP_SHARE * free);
 }
 
 function wait(reason: string): Plan {
