@@ -161,16 +161,18 @@ describe("the balancer", () => {
         cluster.statusOf = (shard) => ({
           keys: 1,
           liveBytes: 100,
-          isTrimming: isTrimming && shard < 1,
+          isTrimming: isTrimming && shard === 3,
         });
         const keyMemory = { usedBytes: 400, maxBytes: 400 + free };
         const room = kind === "memory" ? { keyMemory } : { diskBytes: free + 100 };
         cluster.reports.set(2, { room });
         return cluster.plan({ placement: "load" });
       };
-      expect(planWith(150, true)).toEqual(waitFor(/^shard 0 is removing/));
+      // Even a lack of room is no obstacle while more is being freed.
+      for (const free of [50, 150])
+        expect(planWith(free, true)).toEqual(waitFor(/^node n2 is freeing/));
       expect(planWith(150, false)).toMatchObject({ step: { type: "begin-split", shard: 0 } });
-      expect(planWith(400, true)).toMatchObject({ step: { type: "begin-split", shard: 1 } });
+      expect(planWith(400, true)).toMatchObject({ step: { type: "begin-split", shard: 0 } });
     },
   );
 

@@ -47,6 +47,11 @@ export function nextSplit(facts: ClusterFacts, options: PlanOptions): Plan | und
       delay ??= `shard ${place.shard} is removing the keys of its other half`;
       continue;
     }
+    const crowded = place.replicas.find((node) => wouldCrowd(facts, node, place.shard));
+    if (crowded !== undefined) {
+      delay ??= `node ${nodeOf(map, crowded)?.id} is freeing the space of an earlier split`;
+      continue;
+    }
     const lasting = shardObstacle(map, reports, place);
     const passing = lasting ?? delayOf(place, facts, options);
     if (passing === undefined) return step({ type: "begin-split", shard: place.shard });
@@ -72,10 +77,9 @@ export function isChanging(facts: Facts, shard: number, ignoresTrim = false): bo
 
 function delayOf(
   { shard, replicas, move }: MapShard,
-  facts: ClusterFacts,
+  { map, shards, reports }: ClusterFacts,
   { caughtUpLag }: PlanOptions,
 ): string | undefined {
-  const { map, shards, reports } = facts;
   const group = shards.get(shard);
   if (group === undefined) return "no leader is responding";
   const isSteady =
@@ -92,7 +96,6 @@ function delayOf(
     if (status.isSealed === true) return `${name} has not finished the previous split`;
     const lag = group.lag.get(node) ?? committed - status.appliedIndex;
     if (lag > caughtUpLag) return `${name} is ${lag} entries behind`;
-    if (wouldCrowd(facts, node, shard)) return `${name} is freeing the space of an earlier split`;
   }
   return undefined;
 
