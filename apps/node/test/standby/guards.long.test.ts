@@ -2,6 +2,7 @@
 import { cp, rm } from "node:fs/promises";
 import { promote, restore } from "@titan/client/backup";
 import { expect, test } from "vitest";
+import { partsOf } from "../../src/wiring/running-node.js";
 import { contents, Sites } from "./sites.js";
 
 test.concurrent("a promotion finds a running primary whose follower has stopped", async () => {
@@ -128,4 +129,29 @@ test.concurrent("a standby reloads when its backup is rolled back and repeats it
   sites.restore();
   await sites.shipped();
   expect(await contents(to)).toEqual({ a: "2", skipped: "1" });
+});
+
+test.concurrent("a quorum write that was accepted before the promotion does not land after it", async () => {
+  await using sites = await Sites.start({ shards: 1 });
+  const { from, to, standby, storage } = sites;
+  await from.admin.createKeyspace("carts", { quorum: {} });
+  await from.view({ keyspace: "carts" }).put("cart", "old");
+  sites.follow();
+  await sites.saved();
+  const { quorum } = partsOf(standby.node("n1")).front.router;
+  const write = quorum.restore.bind(quorum);
+  const delayed = new Promise<Parameters<typeof write>>((resolve) => {
+    quorum.restore = async (...call) => {
+      quorum.restore = write;
+      resolve(call);
+    };
+  });
+  const restorer = sites.restore();
+  const [keyspace, key, values, , how] = await delayed;
+  await promote(to, storage, { force: true });
+  await restorer.ended;
+  const carts = to.view({ keyspace: "carts" });
+  await carts.put("cart", "new");
+  await write(keyspace, key, values, { timeoutMs: 30_000 }, how).catch(() => {});
+  expect(await carts.get("cart")).toBe("new");
 });

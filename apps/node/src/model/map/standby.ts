@@ -13,6 +13,7 @@ import { FEATURE_LEVELS } from "./feature-level.js";
 import {
   changed,
   done,
+  fenced,
   type MapChange,
   type MapCommand,
   type PartOf,
@@ -70,7 +71,8 @@ export function changeStandby(map: ClusterMap, command: StandbyCommand): MapChan
   }
   const { standby: _, ...promoted } = map;
   const droppedKeyspaces = [...map.droppedKeyspaces, PROGRESS_KEYSPACE];
-  return changed(promoted, { droppedKeyspaces, promotion: command.promotion });
+  // The quorum writes of the promotion's own term were admitted until now.
+  return fenced(changed(promoted, { droppedKeyspaces, promotion: command.promotion }));
 }
 
 function update(

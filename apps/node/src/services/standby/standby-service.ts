@@ -17,6 +17,7 @@ import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE, changeEverywhere } from "../admin/cluster-admin.js";
 import { requireTerm, STANDBY_RESTORE } from "../admin/standby-term.js";
 import { nodeCapacities } from "../backup/node-capacities.js";
+import { fenceQuorumWrites } from "../backup/quorum-fence.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { toCatalog } from "./standby-catalog.js";
 import {
@@ -95,9 +96,10 @@ async function claim(parts: Parts, { term, holder, promoting }: ClaimStandbyRequ
   return { progress: await readProgress(parts.router, ADMIN_CHANGE) };
 }
 
-async function fence({ router }: Parts, run: number, step: number): Promise<void> {
+async function fence(parts: Parts, run: number, step: number): Promise<void> {
   for (const restoreId of [STANDBY_RESTORE, PROGRESS_RESTORE])
-    await router.restores.fence({ restoreId, run, step }, ADMIN_CHANGE);
+    await parts.router.restores.fence({ restoreId, run, step }, ADMIN_CHANGE);
+  await fenceQuorumWrites(parts, ADMIN_CHANGE);
 }
 
 /** The progress comes first: it announces a change of keyspaces, and completes a load. */

@@ -77,8 +77,10 @@ export class StandbyTerm {
   }
 
   /** Raft keyspaces need one writer for the whole term. Quorum keyspaces ignore its steps. */
-  openWriter(): Promise<SteppedWriter> {
-    return SteppedWriter.after(this.calls, { restoreId: RESTORE_ID, run: this.number, step: 0 });
+  async openWriter(): Promise<SteppedWriter> {
+    const { nodes } = await this.calls.read("getStandby", { withNodes: true });
+    const at = { restoreId: RESTORE_ID, run: this.number, step: 0 };
+    return SteppedWriter.after(this.calls, at, nodes);
   }
 
   /** @returns warnings */
