@@ -57,15 +57,17 @@ test("a follower continues after kill -9, and saves the last writes on SIGTERM",
   expect(await second.event()).toMatchObject({ event: "stopped", gaps: 0 });
   expect(await second.exited).toEqual([0, null]);
 
-  const [listed, verified, keyless, restored] = await Promise.all([
+  const [listed, verified, keyless, restored, series] = await Promise.all([
     titan("backup", "list", feed, "--json", ...KEY),
     titan("backup", "verify", feed, ...KEY),
     titan("backup", "list", feed),
     titan("restore", feed, "--keyspace", "default", "--into", "copy", ...KEY),
+    titan("backup", feed, "--keep", "2", ...KEY),
   ]);
   expect(JSON.parse(listed.slice(3))).toMatchObject({ encrypted: true, intervals: [{}] });
   expect(verified).toMatch(/^0: OK: Verified 1 base backup and \d+ deltas.*restorable \S+ to /s);
   expect(keyless).toMatch(/^1: .*is encrypted/);
+  expect(series).toMatch(/^2: .*is a continuous backup: add --follow/);
   expect(restored).toMatch(/^0: /);
   const values = await client.keyspace("copy").getMany(["in-the-base", "while-away", "last"]);
   expect(values).toEqual(["1", "2", "3"]);

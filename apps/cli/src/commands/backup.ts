@@ -174,8 +174,13 @@ async function runSeries(
   keep: number,
   flags: BackupFlags,
 ): Ending {
-  const { inspectBackup } = await import("@titan/client/backup");
+  const { inspectBackup, isFeed } = await import("@titan/client/backup");
   const options = { encryptionKey: await readKey(flags, context), signal: context.call.signal };
+  if (await isFeed(directory, { signal: options.signal })) {
+    throw new UsageError(
+      `${directory} is a continuous backup: add --follow, or use another directory`,
+    );
+  }
   const { manifest, path, removed } = await addToSeries(directory, keep, {
     create: (partial) => createBackup(context, partial, flags, absolute(directory)),
     inspect: (one) => inspectBackup(one, options),

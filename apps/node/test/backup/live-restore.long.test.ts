@@ -348,3 +348,19 @@ test("protected keys do not go into an open cluster unasked, and its users stay"
   await restore(client, path, { ...options, access: false });
   expect(await client.access.list()).toMatchObject({ mode: "off", users: [] });
 });
+
+test("with a node down, a quorum keyspace gets its missing keys, but is not replaced", async () => {
+  await using three = await TestCluster.start({ nodes: 3, shards: 1, waitTimeoutMs: 120_000 });
+  await using own = new TitanClient({ endpoints: [three.endpoint("n1")], timeoutMs: 60_000 });
+  await own.admin.createKeyspace("carts", { quorum: {} });
+  const [carts, path] = [own.view({ keyspace: "carts" }), join(directory, "degraded")];
+  await carts.put("k", "v");
+  await backup(own, path);
+  await carts.delete("k");
+  await three.stop("n3");
+  await expect(restore(own, path, { existing: "replace", keyspaces: ["carts"] })).rejects.toThrow(
+    "node n3 is not responding",
+  );
+  await restore(own, path, { existing: "keep" });
+  expect(await carts.get("k")).toBe("v");
+});

@@ -16,6 +16,8 @@ export interface LiveTarget {
   readonly saved: BackupKeyspace;
   readonly name: string;
   readonly exists: boolean;
+  /** Whether a replica is down, so that a majority must do to list a quorum keyspace. */
+  readonly isDegraded?: boolean;
 }
 
 export interface Comparison {
@@ -157,12 +159,12 @@ function* surplus(
 
 async function* liveKeys(
   { calls, prefix, replaces }: Comparison,
-  { name: keyspace, saved }: LiveTarget,
+  { name: keyspace, saved, isDegraded }: LiveTarget,
 ): AsyncGenerator<readonly [Uint8Array, LiveKey]> {
   const view = calls.client.view({ keyspace, keys: "bytes", values: "bytes" });
   // At the keyspace's own R, a listing could miss keys.
-  const all = saved.quorum === undefined ? {} : ({ consistency: "all" } as const);
-  const whole = { ...calls.options, ...all, prefix };
+  const level = saved.quorum && ({ consistency: isDegraded ? "quorum" : "all" } as const);
+  const whole = { ...calls.options, ...level, prefix };
   const deadline = (ttlMs?: number) => (ttlMs === undefined ? 0 : calls.wallMs() + ttlMs);
   // The listing ends at the last key so far, since applications may append faster than it reads.
   for await (const lte of view.keys({ ...whole, reverse: true, limit: 1 })) {

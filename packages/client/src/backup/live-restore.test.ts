@@ -45,3 +45,9 @@ test("an idle cluster's old cut needs no force, and missing shards are refused e
     "lacks whole shards",
   );
 });
+
+test("a keyspace that is missing at the moment may exist at another", async () => {
+  await expect(replace("dropped", 0, {}, {})).rejects.toThrow(
+    /no keyspace "dropped" at 1970\S+ pass --at .* shop, carts/,
+  );
+});

@@ -35,9 +35,11 @@ import {
   checkUndropped,
   createKeyspace,
   currentKeyspaces,
+  holderDown,
   newestKeyspace,
   notEmpty,
   type Support,
+  unreachableHolder,
 } from "./restore-target.js";
 import { bytesOf, type KeyChanges, SteppedWriter } from "./stepped-writer.js";
 
@@ -222,12 +224,16 @@ async function targetsOf(
   support: Support,
 ): Promise<LiveTarget[]> {
   const targets: LiveTarget[] = [];
+  const down = unreachableHolder(support.status);
   for (const saved of chosen.keyspaces) {
     const name = into ?? saved.name;
     const present = keyspaces.find((one) => one.name === name);
-    targets.push({ saved, name, exists: present !== undefined });
+    targets.push({ saved, name, exists: present !== undefined, isDegraded: down !== undefined });
     if (present === undefined) checkCreatable({ ...saved, name }, support);
     else checkKind({ ...saved, name }, present);
+    // A key that a listing misses must not outlive a replace, or be taken for absent in a new keyspace.
+    const needsAll = existing === "replace" || (existing === undefined && !resume);
+    if (present?.quorum && down !== undefined && needsAll) throw holderDown(down, name);
     if (present === undefined || existing !== undefined || resume) continue;
     const { prefix } = chosen;
     const refusal = await notEmpty(calls, name, prefix, present.quorum && "all");

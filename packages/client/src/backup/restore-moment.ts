@@ -8,11 +8,12 @@ import type { KeyValue } from "@titan/proto";
 import { throwIfAborted } from "../retry/call-scope.js";
 import type { ClusterCalls } from "./cluster-calls.js";
 import { aged } from "./entries.js";
+import { mismatch } from "./errors.js";
 import type { Feed } from "./feed/feed.js";
 import type { DeltaPage, FeedPlan } from "./feed/types.js";
 import { KeyTable, nameOf } from "./key-table.js";
 import type { BackupKeyspace, BackupManifest } from "./manifest.js";
-import type { RestoreOptions } from "./options.js";
+import { type RestoreOptions, toSelection } from "./options.js";
 import {
   type Chosen,
   choose,
@@ -40,8 +41,9 @@ export async function momentSource(
   const plan = await feed.plan(atMs ?? "latest");
   const { cut, catalog, base } = plan;
   const { manifest } = base;
-  const chosen = choose({ manifest, keyspaces: catalog.keyspaces }, options);
   const restoredAt = new Date(cut.timeMs).toISOString();
+  checkKeyspaces(catalog.keyspaces, options, restoredAt);
+  const chosen = choose({ manifest, keyspaces: catalog.keyspaces }, options);
   await options.onMoment?.(restoredAt);
   const chain = await feed.verify(plan);
   const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
@@ -63,6 +65,20 @@ export async function momentSource(
     pages: () => fold(parts, chosen, plan.asOfMs),
     close: () => chain.close(),
   };
+}
+
+/** Whoever has dropped a keyspace by mistake must not conclude that the backup lacks it. */
+function checkKeyspaces(
+  all: readonly BackupKeyspace[],
+  options: RestoreOptions,
+  time: string,
+): void {
+  const names = all.map(({ name }) => name);
+  const unknown = toSelection(options).keyspaces?.find((name) => !names.includes(name));
+  if (unknown === undefined) return;
+  throw mismatch(
+    `the backup has no keyspace "${unknown}" at ${time}: pass --at with a time at which it existed, or choose from ${names.join(", ")}`,
+  );
 }
 
 async function awaitMoment(calls: ClusterCalls, feed: Feed, atMs: number): Promise<void> {

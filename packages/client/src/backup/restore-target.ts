@@ -84,11 +84,7 @@ export class RestoreTarget {
     const level = down === undefined ? "all" : "quorum";
     for (const { name, defaultTtlMs, quorum } of keyspaces) {
       const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
-      if (!isResumed && saved && quorum && down !== undefined) {
-        throw mismatch(
-          `node ${down} is not responding and may have keys of quorum keyspace "${name}": start it, remove it with \`titan leave ${down} --force\` if it is lost, or choose other keyspaces with --keyspace`,
-        );
-      }
+      if (!isResumed && saved && quorum && down !== undefined) throw holderDown(down, name);
       if (!isResumed && (saved || this.#plan.isWholeCluster))
         await this.#checkEmpty(name, quorum && level);
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
@@ -267,7 +263,13 @@ export function checkKind({ name, quorum }: BackupKeyspace, present: Keyspace): 
   );
 }
 
-function unreachableHolder(status: GetStatusResponse | undefined): string | undefined {
+export function holderDown(node: string, keyspace: string): BackupError {
+  return mismatch(
+    `node ${node} is not responding and may have keys of quorum keyspace "${keyspace}": start it, remove it with \`titan leave ${node} --force\` if it is lost, or choose other keyspaces with --keyspace`,
+  );
+}
+
+export function unreachableHolder(status: GetStatusResponse | undefined): string | undefined {
   const { nodes = [], shards = [] } = status?.cluster ?? {};
   const holders = new Set(shards.flatMap(({ replicas }) => replicas.map((one) => one.nodeNumber)));
   return nodes.find(({ node, reachable }) => !reachable && holders.has(node?.number ?? 0))?.node

@@ -61,6 +61,8 @@ export async function restore(
   let progressKeyspace: string | undefined;
   if (feed === undefined) source = await openBackup(sources, options);
   else {
+    // Verifying may take hours, so a wrong endpoint or token must show before it.
+    await calls.read("restoreEntries", { keyspace: "", entries: [] });
     const { ttl = "deadline" } = options;
     progressKeyspace = progressKeyspaceOf([feed.identity.id, toSelection(options), ttl]);
     const resumed = await resumedMoment(calls, feed, progressKeyspace, options);
