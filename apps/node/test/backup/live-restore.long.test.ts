@@ -5,6 +5,7 @@ import { TitanClient } from "@titan/client";
 import { type BackupProgress, backup, type RestoreOptions, restore } from "@titan/client/backup";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
+import { partsOf } from "../../src/wiring/running-node.js";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 
@@ -169,6 +170,20 @@ test("a stalled restore of a quorum keyspace cannot undo the one that took over"
     metadata: { restore: "superseded" },
   });
   expect(await view.get("o/4")).toBe("new");
+});
+
+test("a restore of a quorum keyspace sets a quorum fence when it begins and when it ends", async () => {
+  const { run } = await damaged("epochs", { quorum: {} });
+  const { map } = partsOf(cluster.node("n1")).cluster;
+  const before = map.current.epoch;
+  let during = 0;
+  const onProgress = midway(async () => {
+    expect(map.current.quorumFence).toBeGreaterThan(before);
+    during = map.current.epoch;
+  });
+  await run({ existing: "replace", onProgress });
+  expect(during).toBeGreaterThan(before);
+  expect(map.current.quorumFence).toBeGreaterThan(during);
 });
 
 test("a replace keeps held locks and deadlines, and watches see it", async () => {

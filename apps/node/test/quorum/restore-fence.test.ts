@@ -6,14 +6,22 @@ import { admission, fenceQuorumWrites } from "../../src/services/backup/quorum-f
 import { QuorumNodes, SCOPE } from "../support/quorum-nodes.js";
 
 /** Restores `k` through a node. `check` stands for the check of the step. */
-function restore(world: QuorumNodes, through: number, check: () => Promise<void>) {
+function restore(
+  world: QuorumNodes,
+  through: number,
+  check: () => Promise<void>,
+  r: "quorum" | "all" = "quorum",
+) {
   const { map, calls, time } = world.node(through);
   const router = { quorum: calls } as unknown as Router;
   const parts = { router, map, clock: world.clock, clusterClock: time as never };
   const siblings = [{ value: Buffer.from("restored"), writtenAtMs: 1 }];
   const versions = { count: 1, siblings };
   const entry = { key: Buffer.from("k"), value: new Uint8Array(0), revision: 0, versions };
-  return restoreSiblings(parts, world.keyspace, [entry], SCOPE, { admit: admission(map, check) });
+  return restoreSiblings(parts, world.keyspace, [entry], SCOPE, {
+    r,
+    admit: admission(map, check),
+  });
 }
 
 test.each([
@@ -43,6 +51,15 @@ test.each([1, 4])("another fence only makes node %i check the step again", async
     if (checks === 1) world.change({ type: "fence-quorum" });
   });
   expect([checks, await world.node(2).values("k")]).toEqual([2, ["restored"]]);
+});
+
+test("a replace covers a value that only one replica has", async () => {
+  const world = await QuorumNodes.start({ r: 1, w: 1 });
+  world.isolated = [3];
+  await world.node(3).put("k", "wrong");
+  world.isolated = [];
+  await restore(world, 1, async () => {}, "all");
+  expect(await world.node(2).values("k", { r: "all" })).toEqual(["restored"]);
 });
 
 test("a takeover needs the fence on a majority of each shard", async () => {
