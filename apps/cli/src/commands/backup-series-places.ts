@@ -1,8 +1,8 @@
 /** How dated backups appear in a series and leave it, without ever being there by half. */
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import type { BackupManifest } from "@titan/client/backup";
 import { NodeFileSystem, reasonOf, syncNames } from "@titan/platform";
 import { UsageError } from "../errors.js";
@@ -21,6 +21,8 @@ export interface SeriesPlace {
   /** Adds the new backup, once it is verified. @returns its path */
   publish(manifest: BackupManifest): Promise<string>;
   remove(path: string): Promise<void>;
+  /** Removes the directories that were made for the series, if they are empty. It never fails. */
+  abandon?(): Promise<void>;
 }
 
 export function datedName(startedAt: string): string {
@@ -28,11 +30,16 @@ export function datedName(startedAt: string): string {
 }
 
 export async function directoryPlace(directory: string): Promise<SeriesPlace> {
-  const names = await mkdir(directory, { recursive: true, mode: 0o700 })
-    .then(() => readdir(directory))
-    .catch((cause: unknown) => {
-      throw new UsageError(`cannot keep backups in ${directory}: ${reasonOf(cause)}`, { cause });
-    });
+  const refuse = (cause: unknown): never => {
+    throw new UsageError(`cannot keep backups in ${directory}: ${reasonOf(cause)}`, { cause });
+  };
+  const first = await mkdir(resolve(directory), { recursive: true, mode: 0o700 }).catch(refuse);
+  const names = await readdir(directory).catch(refuse);
+  const abandon = async (): Promise<void> => {
+    if (first === undefined) return;
+    for (let at = resolve(directory); at.length >= first.length; at = dirname(at))
+      await rmdir(at).catch(() => {});
+  };
   const newPartial = (): string => join(directory, `titan-${randomUUID()}.partial`);
   // Renaming first means that no crash or concurrent run leaves half a backup under a dated name.
   const remove = async (old: string): Promise<void> => {
@@ -48,7 +55,8 @@ export async function directoryPlace(directory: string): Promise<SeriesPlace> {
     await syncNames(new NodeFileSystem(), directory);
     return path;
   };
-  return { earlier: names.map((name) => join(directory, name)), partial, publish, remove };
+  const earlier = names.map((name) => join(directory, name));
+  return { earlier, partial, publish, remove, abandon };
 }
 
 /**

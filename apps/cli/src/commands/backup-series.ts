@@ -41,7 +41,10 @@ export async function addToSeries(
   const place = await (isUrl(directory)
     ? bucketPlace(directory, nowMs, signal)
     : directoryPlace(directory));
-  await steps.create(place.partial);
+  await steps.create(place.partial).catch(async (error: unknown) => {
+    await place.abandon?.();
+    throw error;
+  });
   const newest = await steps.inspect(place.partial);
   const { manifest } = newest;
   const path = await place.publish(manifest);

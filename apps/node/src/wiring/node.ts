@@ -216,7 +216,10 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
     },
   };
   const entered = await enterCluster(directory, identity, settings, entryDeps);
-  const sync = withLogSync(data.logs, settings, clock, (error) => failure.fail(error));
+  // A standby that kept its progress, but not the keys before it, would never fetch them again.
+  let mayBeStandby = (): boolean => true;
+  const mustSync = () => mayBeStandby();
+  const sync = withLogSync(data.logs, settings, clock, mustSync, (error) => failure.fail(error));
   opened.push(() => sync.close());
   const { left, onLeft } = departure(directory, logger);
   const guard = new IdentityGuard({ ...outside, directory, failure, self });
@@ -235,6 +238,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
     onForeignCaller: () => guard.noteForeignCaller(),
   });
   opened.push(() => cluster.close());
+  mayBeStandby = () => cluster.map.current.standby !== undefined;
   guard.start(cluster, entered.holding);
   front.onHello = (request) => guard.hear(request);
   return { cluster, sync, left, guard };

@@ -59,12 +59,14 @@ interface LogSync {
  * Applies `--sync` to the log. With `interval` and `never`, appends are answered before they are
  * durable. Raft relies on acknowledged entries staying, so a power cut, in the worst case even of
  * one machine, can then lose answered writes. The crash of a process loses nothing.
+ * @param mustSync whether to sync in any mode
  * @param onFailed called when a timed sync fails; the log then refuses every append as well
  */
 export function withLogSync(
   log: SyncableLog,
   { sync: mode, syncInterval }: Pick<Settings, "sync" | "syncInterval">,
   clock: Clock,
+  mustSync: () => boolean,
   onFailed: (error: unknown) => void,
 ): LogSync {
   if (mode === "always") return { logs: log, close: () => Promise.resolve() };
@@ -85,6 +87,7 @@ export function withLogSync(
     groupIds: () => log.groupIds(),
     storage: (group) => log.storage(group),
     append: (updates, { sync }) => {
+      if (mustSync()) return log.append(updates, { sync });
       const isDue = sync && mode === "interval" && !isClosed;
       if (isDue) cancelTimer ??= clock.schedule(syncInterval, syncNow);
       return log.append(updates, { sync: false });

@@ -231,14 +231,30 @@ test("an earlier cut is current until a key changes or is due, and asking writes
     return world.settled(cluster.cuts(3).unchangedAt(revisions, LIMITS));
   };
   await cluster.run(1, put("a", "1", 400));
-  const first = await cluster.take();
-  const second = await cluster.take();
+  const take = () => world.settled(cluster.cuts(1).take(LIMITS, true));
+  const first = await take();
+  const second = await take();
   expect(await check(first)).toBeGreaterThanOrEqual(second.atMs);
   expect(cluster.leader(1).appliedIndex).toBe(second.shards[1]?.revision);
   expect(await check({ shards: first.shards.slice(0, 1) })).toBeUndefined();
   await world.run(400);
   expect(await check(second)).toBeUndefined();
-  const third = await cluster.take();
+  const third = await take();
   await cluster.run(0, put("b", "1"));
   expect(await check(third)).toBeUndefined();
+});
+
+test("only a cut that a backup has asked for is remembered, also if it is shared", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  const isCurrent = async ({ shards }: { shards: readonly { revision: number }[] }) => {
+    const revisions = shards.map(({ revision }) => revision);
+    return (await world.settled(cluster.cuts(1).unchangedAt(revisions, LIMITS))) !== undefined;
+  };
+  await cluster.take();
+  const asked = [1, 2, 3].map((node) => cluster.cuts(node).take(LIMITS, node === 2));
+  const shared = await world.settled(Promise.all(asked));
+  expect(new Set(shared.map(({ id }) => id)).size).toBe(1);
+  for (const cut of shared) expect(await isCurrent(cut)).toBe(true);
+  expect(await isCurrent(await cluster.take())).toBe(false);
 });

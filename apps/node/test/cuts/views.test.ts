@@ -13,7 +13,7 @@ import { LIMITS } from "../support/shard-world.js";
 import { decide, finish, get, prepare, put, remove } from "../support/transaction-commands.js";
 import { CutWorld, textOf } from "./cut-world.js";
 
-const MARK = { type: "mark" } as const;
+const MARK = { type: "mark", forBackup: false } as const;
 
 /** Commits, at its home, a part that shard 0 has prepared. */
 function commit(prepared: ShardAnswer, hold = true) {

@@ -3,7 +3,7 @@ import { hasMark, lastMarkMsOf } from "../../src/shard/state/transaction-records
 import { MachineBench } from "../support/shard-machine.js";
 
 async function mark(bench: MachineBench, atMs: number): Promise<[number, number]> {
-  await bench.run({ type: "mark" }, atMs);
+  await bench.run({ type: "mark", forBackup: true }, atMs);
   return [lastMarkMsOf(bench.machine.db), bench.machine.state.revision];
 }
 
@@ -16,17 +16,20 @@ test.each([0, 1, 5])(
     await original.put("lost", "1");
     const lost = await mark(original, 2_000);
     for (let at = 0; at < writes; at += 1) await resumed.put("other", "1");
-    await mark(resumed, 2_500);
+    for (let at = 0; at < 40; at += 1) await mark(resumed, 2_500 + at);
     expect(hasMark(resumed.machine.db, ...shared)).toBe(true);
     expect(hasMark(resumed.machine.db, ...lost)).toBe(false);
   },
 );
 
-test("every mark stays part of the past, however many follow", async () => {
+test("a shard knows its last 4,096 marks for backups, however many snapshots follow", async () => {
   const bench = await MachineBench.open();
   const marks: [number, number][] = [];
-  for (let at = 1; at <= 40; at += 1) marks.push(await mark(bench, at * 1_000));
-  expect(marks.filter((one) => !hasMark(bench.machine.db, ...one))).toEqual([]);
-  // Before the first era.
-  expect(hasMark(bench.machine.db, 500, 1)).toBe(false);
+  for (let at = 1; at <= 4_096; at += 1) marks.push(await mark(bench, at));
+  for (let at = 0; at < 40; at += 1) await bench.run({ type: "mark", forBackup: false }, 5_000);
+  const areKnown = (...chosen: number[]) =>
+    chosen.map((at) => hasMark(bench.machine.db, ...(marks[at] as [number, number])));
+  expect(areKnown(0, 31, 32, 4_095)).toEqual([true, true, true, true]);
+  marks.push(await mark(bench, 6_000));
+  expect(areKnown(0, 31, 32, 4_096)).toEqual([false, false, true, true]);
 });

@@ -46,8 +46,8 @@ test.concurrent.for(["base", "delta"])(
     const restorer = sites.restore();
     if (where === "delta") await sites.shipped().then(writeLarge);
     expect(String(await restorer.ended)).toMatch(/2000 bytes.*--max-value-bytes from 1000/);
-    const kept = await to.getMany(["a", "large"], { consistent: true });
-    expect(kept).toEqual([where === "base" ? undefined : "1", undefined]);
+    if (where === "base") expect((await to.status()).cluster?.standby?.state).toBe("empty");
+    else expect(await to.getMany(["a", "large"], { consistent: true })).toEqual(["1", undefined]);
 
     await standby.stop("n1");
     Object.assign(sites.standbyOptions, { maxValueBytes: 2_000 });

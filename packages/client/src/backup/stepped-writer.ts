@@ -27,6 +27,7 @@ const RUN_SPACING = 2 ** 24;
 
 /** The keyspaces of a live restore. Each has its own ID, so restores that share one are ordered. */
 type Scope = readonly { readonly name: string; readonly isQuorum: boolean }[];
+type Fenced = readonly { readonly restoreId: string; readonly isQuorum: boolean }[];
 type Nodes = readonly Pick<NodeCapacity, "status">[];
 type Position = Omit<RestoreStep, "restoreId">;
 
@@ -34,7 +35,7 @@ export class SteppedWriter {
   readonly #calls: ClusterCalls;
   readonly #limits: BatchLimits;
   readonly #idOf: (keyspace: string) => string;
-  readonly #scope: Scope;
+  readonly #fenced: Fenced;
   #at: Position;
 
   private constructor(
@@ -42,18 +43,18 @@ export class SteppedWriter {
     limits: BatchLimits,
     at: Position,
     idOf: (keyspace: string) => string,
-    scope: Scope,
+    fenced: Fenced,
   ) {
     this.#calls = calls;
     this.#limits = limits;
     this.#at = at;
     this.#idOf = idOf;
-    this.#scope = scope;
+    this.#fenced = fenced;
   }
 
   /** Fails where {@link open} would, and takes over from nobody. */
   static async check(calls: ClusterCalls): Promise<void> {
-    await fence(calls, [{ name: "", isQuorum: false }], UNSTARTED);
+    await fence(calls, [{ restoreId: restoreIdOf(""), isQuorum: false }], UNSTARTED);
   }
 
   /**
@@ -61,12 +62,13 @@ export class SteppedWriter {
    * @throws BackupError `BACKUP_MISMATCH` for an older release; ClientError
    */
   static async open(calls: ClusterCalls, scope: Scope, nodes: Nodes = []): Promise<SteppedWriter> {
-    const highest = await fence(calls, scope, UNSTARTED);
+    const fenced = scope.map(({ name, isQuorum }) => ({ restoreId: restoreIdOf(name), isQuorum }));
+    const highest = await fence(calls, fenced, UNSTARTED);
     const run =
       (Math.floor(highest / RUN_SPACING) + 1) * RUN_SPACING + calls.random.nextInt(RUN_SPACING);
     const at = { run, step: 0 };
-    await fence(calls, scope, at);
-    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, restoreIdOf, scope);
+    await fence(calls, fenced, at);
+    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, restoreIdOf, fenced);
   }
 
   /** For a caller that chooses its own ID and runs. The first step is the one after `at`. */
@@ -75,7 +77,9 @@ export class SteppedWriter {
     at: RestoreStep,
     nodes: Nodes = [],
   ): Promise<SteppedWriter> {
-    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, () => at.restoreId, []);
+    const { restoreId } = at;
+    const fenced = [{ restoreId, isQuorum: false }];
+    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, () => restoreId, fenced);
   }
 
   /**
@@ -108,9 +112,9 @@ export class SteppedWriter {
     }
   }
 
-  /** Makes the cluster refuse the steps since {@link open}. @returns false if another writer has taken over */
+  /** Makes the cluster refuse the steps so far. @returns false if another writer has taken over */
   async fence(): Promise<boolean> {
-    return (await fence(this.#calls, this.#scope, this.#next())) <= this.#at.run;
+    return (await fence(this.#calls, this.#fenced, this.#next())) <= this.#at.run;
   }
 
   #next(): Position {
@@ -143,20 +147,20 @@ async function limitsOf(calls: ClusterCalls, nodes: Nodes): Promise<BatchLimits>
 }
 
 /** @returns the highest run in any of the keyspaces */
-async function fence(calls: ClusterCalls, scope: Scope, position: Position): Promise<number> {
-  const raise = async (name: string, quorum = false): Promise<number> => {
-    const at = { ...position, restoreId: restoreIdOf(name) };
+async function fence(calls: ClusterCalls, scope: Fenced, position: Position): Promise<number> {
+  const raise = async (restoreId: string, quorum = false): Promise<number> => {
+    const at = { ...position, restoreId };
     return (await calls.write("fenceSteps", { at, quorum })).highestRun;
   };
   try {
     let highest = 0;
     for (let from = 0; from < scope.length; from += FENCES_IN_FLIGHT) {
       const some = scope.slice(from, from + FENCES_IN_FLIGHT);
-      highest = Math.max(highest, ...(await Promise.all(some.map(({ name }) => raise(name)))));
+      highest = Math.max(highest, ...(await Promise.all(some.map((one) => raise(one.restoreId)))));
     }
     // One quorum fence serves all keyspaces, once their steps are raised.
     const quorum = scope.find(({ isQuorum }) => isQuorum);
-    if (quorum !== undefined && position !== UNSTARTED) await raise(quorum.name, true);
+    if (quorum !== undefined && position !== UNSTARTED) await raise(quorum.restoreId, true);
     return highest;
   } catch (error) {
     if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;

@@ -9,7 +9,7 @@ const REFUSALS = {
     "this cluster is a standby and cannot be backed up: back up its primary, copy the continuous " +
     "backup that it follows, or save a keyspace with titan export",
   loading:
-    "this standby is loading a backup of its primary, and refuses reads until that is complete; see titan status",
+    "this standby refuses reads until titan restore --follow has loaded a backup of its primary; see titan status",
   applying:
     "this standby holds a part of its primary's changes, so it has no consistent state to read: " +
     "try again, and check that titan restore --follow is running",

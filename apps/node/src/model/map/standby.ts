@@ -38,7 +38,7 @@ export const NEW_STANDBY: Partial<ClusterMap> = {
     holder: "",
     sequence: 0,
     isPromoting: false,
-    isLoading: false,
+    isLoading: true,
     sources: {},
     users: [],
     roles: [],

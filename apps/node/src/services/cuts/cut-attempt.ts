@@ -17,6 +17,7 @@ export type TakenCut = ValueOf<typeof TAKEN_CUT>;
 
 export interface AttemptPlan {
   readonly id: number;
+  readonly forBackup: boolean;
   /** The time for each step that holds nothing. */
   readonly stepMs: number;
   /** The longest hold. It grows if the probes show that the shards are far away. */
@@ -95,7 +96,8 @@ export class CutAttempt {
   }
 
   async #mark({ node, shard, generation }: Leader, holdMs: number, timeoutMs: number) {
-    const request = { shard, generation, id: this.#plan.id, holdMs };
+    const { id, forBackup } = this.#plan;
+    const request = { shard, generation, id, holdMs, forBackup };
     this.unmarked.add(shard);
     const marked = await naming(shard, callStep(this.#deps, node, MARK, request, { timeoutMs }));
     this.unmarked.delete(shard);

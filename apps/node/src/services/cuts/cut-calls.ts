@@ -3,6 +3,7 @@
 import {
   decode,
   encode,
+  flag,
   join,
   type Layout,
   list,
@@ -45,7 +46,13 @@ const PROBE = step({
 
 export const MARK = step({
   method: "markShard",
-  request: struct({ shard: varint, generation: varint, id: varint, holdMs: varint }),
+  request: struct({
+    shard: varint,
+    generation: varint,
+    id: varint,
+    holdMs: varint,
+    forBackup: flag,
+  }),
   answer: join(MARKED, struct({ atMs: varint })),
   run: (cuts, request, limits) => cuts.mark(request, limits),
 });

@@ -34,9 +34,17 @@ const HOLD_MARGIN = { afterCut: 4, afterFailure: 2 };
 
 type Waiter = (result: TakenCut | Error) => void;
 
+export interface CutRequest {
+  /** Makes the shards remember the cut, so that a later one can prove that it follows. */
+  readonly forBackup: boolean;
+  /** The attempt that the same caller has waited for before, which may have begun since. */
+  readonly awaited: number | undefined;
+}
+
 /** The latest attempt. It may outlast a call, whose caller then asks again. */
 interface Begun {
   readonly id: number;
+  readonly forBackup: boolean;
   readonly waiters: Set<Waiter>;
   result?: TakenCut | Error;
 }
@@ -47,6 +55,7 @@ export class CutCoordinator {
   /** The limits on calls from clients and peers bound them. */
   #waiting = new Set<Waiter>();
   #nextId: number | undefined;
+  #isNextForBackup = false;
   #begun: Begun | undefined;
   #isRunning = false;
   #nextStartMs = -Infinity;
@@ -63,18 +72,18 @@ export class CutCoordinator {
 
   /**
    * Waits for the next attempt.
-   * @param awaited the attempt that the same caller has waited for before, which may have begun since
    * @returns its cut or failure, or its id if the time is over before
    * @throws KvError `NOT_LEADER`
    */
   async next(
-    awaited: number | undefined,
+    { forBackup, awaited }: CutRequest,
     { timeoutMs, signal }: RequestScope,
   ): Promise<TakenCut | KvError | number> {
     const refusal = this.#refusal();
     if (refusal !== undefined) throw refusal;
     const begun = this.#begun?.id === awaited ? this.#begun : undefined;
     const id = begun?.id ?? this.#idOfNext();
+    if (begun === undefined) this.#isNextForBackup ||= forBackup;
     let result = begun?.result;
     if (result === undefined) {
       await waitFor(this.#deps.clock, timeoutMs, signal, (wake) => {
@@ -105,9 +114,10 @@ export class CutCoordinator {
       const waiters = this.#waiting;
       this.#waiting = new Set();
       if (waiters.size === 0) break;
-      const begun: Begun = { id: this.#idOfNext(), waiters };
+      const begun: Begun = { id: this.#idOfNext(), forBackup: this.#isNextForBackup, waiters };
       this.#begun = begun;
       this.#nextId = undefined;
+      this.#isNextForBackup = false;
       const result = this.#refusal() ?? (await this.#attempt());
       begun.result = result;
       for (const waiter of waiters) waiter(result);
@@ -118,8 +128,10 @@ export class CutCoordinator {
   async #attempt(): Promise<TakenCut | Error> {
     const { view, clock } = this.#deps;
     const electionMs = view.electionMs ?? 0;
+    const { id, forBackup } = this.#begun as Begun;
     const attempt = new CutAttempt(this.#deps, {
-      id: (this.#begun as Begun).id,
+      id,
+      forBackup,
       stepMs: Math.max(STEP_MS, electionMs),
       holdMs: this.#holdMs,
       maxHoldMs: Math.max(MAX_HOLD_MS, electionMs),

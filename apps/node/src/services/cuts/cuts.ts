@@ -4,6 +4,7 @@ import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import {
   decode,
   encode,
+  flag,
   struct,
   text,
   trailing,
@@ -23,7 +24,12 @@ import type { CutView } from "../../shard/cut/cut-view.js";
 import { isWrongShard } from "../../shard/replica-errors.js";
 import { TAKEN_CUT, type TakenCut } from "./cut-attempt.js";
 import { type CutDeps, probeShard, serveSteps } from "./cut-calls.js";
-import { COORDINATING_SHARD, CutCoordinator, ID_DIGITS } from "./cut-coordinator.js";
+import {
+  COORDINATING_SHARD,
+  CutCoordinator,
+  type CutRequest,
+  ID_DIGITS,
+} from "./cut-coordinator.js";
 import { CutStats } from "./cut-stats.js";
 
 /** The state of all shards at one instant between a call of {@link Cuts.take} and its answer. */
@@ -47,8 +53,7 @@ const OUTCOME = union(
 );
 type Outcome = ValueOf<typeof OUTCOME>;
 
-/** The attempt that the caller has waited for already. */
-const AWAITED = trailing(varint);
+const REQUEST = struct({ forBackup: flag, awaited: trailing(varint) });
 /** A wait at the coordinator ends early, so that its answer arrives in time. */
 const WAIT_SHARE = 0.9;
 /** With less time left, another call could only replace the reason by a timeout. */
@@ -72,7 +77,7 @@ export class Cuts {
   serve(peers: Pick<PeerCalls, "serve">): void {
     serveSteps(peers, this.#deps);
     peers.serve("takeCut", async (_from, body, limits) =>
-      encode(OUTCOME, await this.#coordinate(decode(AWAITED, body), limits)),
+      encode(OUTCOME, await this.#coordinate(decode(REQUEST, body), limits)),
     );
   }
 
@@ -81,15 +86,17 @@ export class Cuts {
    * within five seconds.
    * @throws KvError `CLUSTER_STATE` below feature level 7, or why the last attempt failed
    */
-  async take(limits: RequestScope): Promise<Cut> {
+  async take(limits: RequestScope, forBackup = false): Promise<Cut> {
     const deadline = new Deadline(this.#deps.clock, await this.#requireLevel(limits));
     let failure: { readonly code: string; readonly message: string } | undefined;
     let awaited: number | undefined;
     do {
-      const outcome = await this.#ask(awaited, deadline.limits()).catch((error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        throw noCut(error.code === "TIMED_OUT" ? (failure ?? error) : error);
-      });
+      const outcome = await this.#ask({ forBackup, awaited }, deadline.limits()).catch(
+        (error: unknown) => {
+          if (!(error instanceof KvError)) throw error;
+          throw noCut(error.code === "TIMED_OUT" ? (failure ?? error) : error);
+        },
+      );
       if (outcome.type === "taken") return this.#withLayout(outcome.cut, deadline);
       if (outcome.type === "failed") failure = outcome.error;
       awaited = outcome.type === "pending" ? outcome.id : undefined;
@@ -108,7 +115,7 @@ export class Cuts {
   }
 
   /**
-   * Checks whether an earlier cut is still current. It holds and writes nothing.
+   * Checks whether an earlier cut for a backup is still current. It holds and writes nothing.
    * @param revisions the cut's, by shard number
    * @returns a cluster time during the call at which it was; undefined if something may have changed
    * @throws KvError those of a linearizable read
@@ -140,19 +147,19 @@ export class Cuts {
     return this.#features.require(FEATURE_LEVELS.corrections, "a snapshot", limits);
   }
 
-  #ask(awaited: number | undefined, limits: RequestScope): Promise<Outcome> {
+  #ask(request: CutRequest, limits: RequestScope): Promise<Outcome> {
     const { view } = this.#deps;
     const attempt = async (node: number, left: RequestScope): Promise<Outcome> =>
       node === view.nodeNumber
-        ? this.#coordinate(awaited, left)
-        : decode(OUTCOME, await view.peers.call(node, "takeCut", encode(AWAITED, awaited), left));
+        ? this.#coordinate(request, left)
+        : decode(OUTCOME, await view.peers.call(node, "takeCut", encode(REQUEST, request), left));
     const shard = COORDINATING_SHARD;
     return runAttempts(this.#deps, { shard, kind: "write", isRepeatable: true, attempt }, limits);
   }
 
-  async #coordinate(awaited: number | undefined, limits: RequestScope): Promise<Outcome> {
+  async #coordinate(request: CutRequest, limits: RequestScope): Promise<Outcome> {
     const wait = { timeoutMs: limits.timeoutMs * WAIT_SHARE, signal: limits.signal };
-    const result = await this.#coordinator.next(awaited, wait);
+    const result = await this.#coordinator.next(request, wait);
     if (typeof result === "number") return { type: "pending", id: result };
     if (result instanceof KvError) return { type: "failed", error: result };
     return { type: "taken", cut: result };

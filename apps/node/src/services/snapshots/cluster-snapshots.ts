@@ -80,7 +80,7 @@ export class ClusterSnapshots {
     let scope: SnapshotScope;
     let sourceFor: (shards: readonly number[]) => HoldCall["source"];
     if (from === undefined) {
-      const cut = await cuts.take(deadline.limits());
+      const cut = await cuts.take(deadline.limits(), forBackup);
       // The map must list every keyspace that the cut has keys of.
       await view.syncMap?.(deadline.limits());
       const nextKeyspace = view.map.nextKeyspaceNumber;

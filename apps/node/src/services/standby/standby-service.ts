@@ -137,7 +137,7 @@ async function promote(parts: Parts, request: PromoteStandbyRequest) {
   const { isPromoting } = await requireTerm(parts, term, ADMIN_CHANGE);
   if (!isPromoting) throw invalidField("term", "was not claimed for a promotion");
   await fence(parts, term, Number.MAX_SAFE_INTEGER);
-  const { momentMs = 0, partial = false } = (await readProgress(router, ADMIN_CHANGE)) ?? {};
+  const { momentMs = 0, partial = true } = (await readProgress(router, ADMIN_CHANGE)) ?? {};
   if (partial && !acceptPartial) throw standbyRefusal(momentMs === 0 ? "loading" : "applying");
   await router.raiseRevisions(Math.max(revisionFloor, PROMOTED_REVISION), ADMIN_CHANGE);
   const atMs = clusterClock.nowMs();

@@ -1,6 +1,6 @@
 /** The command at which replicas pin a cut (docs/internals/snapshots.md). It needs feature level 7. */
 
-import { join, struct } from "../../model/layout.js";
+import { flag, join, struct, trailing } from "../../model/layout.js";
 import { MARKED } from "../cut/cut-types.js";
 import { storeCommand } from "./definition.js";
 
@@ -11,12 +11,13 @@ export const MARK = storeCommand({
   freesSpace: true,
   // The view keeps a copy of the write buffer, so a large one is written first.
   walksKeys: true,
-  body: struct({ type: "mark" }),
+  body: struct({ type: "mark", forBackup: trailing(flag) }),
   result: join(struct({ type: "mark" }), MARKED),
   startsTimer: () => false,
-  apply({ state }, { type }) {
+  apply({ state }, { type, forBackup }) {
     const [revision, nowMs] = [state.revision, state.nowMs()];
-    state.transactions.noteMark(state.term, revision, nowMs);
+    // Snapshots are not recorded, since they would displace the mark that a follower continues from.
+    if (forBackup === true) state.transactions.noteMark(state.term, revision, nowMs);
     return { type, revision, nowMs, prepared: state.prepared.all() };
   },
 });

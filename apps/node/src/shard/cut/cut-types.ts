@@ -29,9 +29,9 @@ export const PROBED = struct({
   latestChange: varint,
   /** Whether a key should have expired, which the log does not show yet. */
   hasDueKeys: flag,
-  /** Whether this term has no mark yet. The shard may have been rolled back. */
+  /** Whether this term has no mark for a backup yet. The shard may have been rolled back. */
   isNewTerm: flag,
-  /** The revision of the last mark. */
+  /** The revision of the last such mark. */
   lastMark: varint,
   /** The cluster's time when the probe arrived. */
   atMs: varint,

@@ -35,6 +35,8 @@ export interface MarkRequest {
   readonly id: number;
   /** The longest hold; 0 for none. */
   readonly holdMs: number;
+  /** Makes the shard remember the mark. */
+  readonly forBackup?: boolean | undefined;
 }
 
 export interface ReleaseRequest {
@@ -76,21 +78,21 @@ export class ReplicaCuts {
     generations.assert(generation);
     this.#assertLeader();
     const hasDueKeys = machine.state.hasDueKeys || machine.earliestExpiryMs <= shardClock.nowMs();
-    const { markTerm, markRevision: lastMark } = machine.state.transactions;
-    const isNewTerm = markTerm !== group.term;
+    const { term, revision: lastMark } = machine.state.transactions.lastMark;
+    const isNewTerm = term !== group.term;
     return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, lastMark, atMs };
   }
 
   /** Proposes a mark, and holds all later commands. @returns also the cluster's time after it */
   async mark(
-    { generation, id, holdMs }: MarkRequest,
+    { generation, id, holdMs, forBackup }: MarkRequest,
     limits: RequestScope,
   ): Promise<Marked & { readonly atMs: number }> {
     const { machine, proposer, time } = this.#deps;
     this.#assertLeader();
     // Waiting for the unseal would keep the other shards held.
     if (machine.isSealed) throw wrongShard(machine.generation);
-    const body = { type: "mark" } as const;
+    const body = { type: "mark", forBackup } as const;
     const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
     if (holdMs > 0) proposer.hold.begin(id, command, holdMs);
     try {

@@ -17,10 +17,10 @@ const LAST_COMMIT = 0;
 const GATES = 1;
 const CUTS = 2;
 const FINISH_COUNT = 3;
-const ERAS = 4;
-const MARKS = 5;
+const LAST_MARK = 4;
 const FIRST_FINISHES = 128;
 const FIRST_EFFECTS = 256;
+const FIRST_MARKS = 384;
 const FIRST_VERDICTS = 512;
 const FIRST_DEPENDENCIES = 0x2_0000;
 
@@ -28,10 +28,11 @@ const FIRST_DEPENDENCIES = 0x2_0000;
 const MAX_VERDICTS = 4096;
 const MAX_GATES = 16;
 const MAX_CUTS = 32;
-const MAX_ERAS = 32;
-const MAX_MARKS = 32;
 const FINISHES_PER_PAGE = 32;
 const FINISH_PAGES = 128;
+/** Enough for an hour in which a follower retries, or another one takes a cut each second. */
+const MARKS_PER_PAGE = 32;
+const MARK_PAGES = 128;
 
 /** What a command did, where a replay of the log could not tell. */
 const EFFECTS = [undefined, "locked", "then", "otherwise"] as const;
@@ -181,22 +182,18 @@ export class TransactionRecords {
     return values;
   }
 
-  /** The Raft term of the last mark, or 0. */
-  get markTerm(): number {
-    return this.#get(ERAS)[0] ?? 0;
+  /** The last mark that was taken for a backup; zeros if there is none. */
+  get lastMark(): LogPosition {
+    const [, term = 0, revision = 0] = this.#get(LAST_MARK);
+    return { term, revision };
   }
 
-  /** The revision of the last mark, or 0. */
-  get markRevision(): number {
-    return this.#get(MARKS)[1] ?? 0;
-  }
-
-  /** Also extends its era: the time of the term's first mark, and the revision of its last. */
+  /** Records a backup's mark, in place of the oldest such record. */
   noteMark(term: number, revision: number, nowMs: number): void {
-    const [lastTerm, ...eras] = this.#get(ERAS);
-    const [id = nowMs] = lastTerm === term ? eras.splice(0, 2) : [];
-    this.#set(ERAS, [term, id, revision, ...eras.slice(0, 2 * (MAX_ERAS - 1))]);
-    this.#set(MARKS, [nowMs, revision, ...this.#get(MARKS).slice(0, 2 * (MAX_MARKS - 1))]);
+    const [count = 0] = this.#get(LAST_MARK);
+    const kept = count % MARKS_PER_PAGE === 0 ? [] : this.#get(pageOfMark(count));
+    this.#set(pageOfMark(count), [...kept, nowMs, revision]);
+    this.#set(LAST_MARK, [count + 1, term, revision, nowMs]);
   }
 
   noteEffect(revision: number, effect: Effect): void {
@@ -239,28 +236,29 @@ export function lastCommitOf(view: StoreReader): number {
   return decode(view.getSync(transactionKey(LAST_COMMIT)))[0] ?? 0;
 }
 
-/** The shard's clock at the last mark, or 0. With its revision, it identifies the mark. */
+/** The shard's clock at the last mark for a backup, or 0. With its revision, it identifies the mark. */
 export function lastMarkMsOf(view: StoreReader): number {
-  return decode(view.getSync(transactionKey(MARKS)))[0] ?? 0;
+  return decode(view.getSync(transactionKey(LAST_MARK)))[3] ?? 0;
 }
 
 /**
- * Whether a mark is part of the shard's past. A shard that is rolled back repeats revisions, and
- * one that resumes from a memory image also keeps its term. Only recent marks are known exactly.
+ * Whether a backup's mark is known to be part of the shard's past. A shard that is rolled back repeats
+ * revisions, and one that resumes from a memory image also keeps its term, so nothing else proves it.
  */
 export function hasMark(view: StoreReader, timeMs: number, revision: number): boolean {
-  const marks = pairsOf(decode(view.getSync(transactionKey(MARKS))));
-  const isForgotten = revision < (marks[MAX_MARKS - 1]?.revision ?? 0);
-  if (!isForgotten) return marks.some((one) => one.timeMs === timeMs && one.revision === revision);
-  // A restart begins a new term, so the mark's era never reaches the marks that were lost.
-  const eras = pairsOf(decode(view.getSync(transactionKey(ERAS))).slice(1));
-  return (eras.find((one) => one.timeMs <= timeMs)?.revision ?? -1) >= revision;
+  const [count = 0] = decode(view.getSync(transactionKey(LAST_MARK)));
+  const pages = Math.min(MARK_PAGES, Math.ceil(count / MARKS_PER_PAGE));
+  for (let back = 0; back < pages; back += 1) {
+    const page = pageOfMark(count - 1 - back * MARKS_PER_PAGE);
+    const pairs = decode(view.getSync(transactionKey(page)));
+    if ((pairs[1] ?? 0) > revision) continue;
+    return pairs.some((one, at) => at % 2 === 0 && one === timeMs && pairs[at + 1] === revision);
+  }
+  return false;
 }
 
-function pairsOf(values: readonly number[]): { timeMs: number; revision: number }[] {
-  return values.flatMap((timeMs, at) =>
-    at % 2 === 0 ? { timeMs, revision: values[at + 1] ?? 0 } : [],
-  );
+function pageOfMark(mark: number): number {
+  return FIRST_MARKS + (Math.floor(mark / MARKS_PER_PAGE) % MARK_PAGES);
 }
 
 /** The verdicts that a home's view has; undefined for a part that may still commit. */

@@ -11,7 +11,7 @@ import { BackupError, mismatch } from "../errors.js";
 import { PROGRESS_KEYSPACE } from "../options.js";
 import { DeltaWriter } from "./delta-writer.js";
 import { type CutRecord, type FeedStore, type IdleRecord, type Writer } from "./feed-store.js";
-import { IDLE_FILE } from "./names.js";
+import { IDLE_FILE, MAX_ENDPOINTS } from "./names.js";
 import { isoOf } from "./timeline.js";
 import type { FeedCatalog } from "./types.js";
 
@@ -22,7 +22,6 @@ const STALE_MS = 30_000;
 /** A clock that goes back further starts a new run, and a smaller step is evened out. */
 const MAX_CLOCK_STEP_MS = 60_000;
 const MAX_SKEW_MS = 5_000;
-const MAX_ENDPOINTS = 8;
 const RELEASE_MS = 2_000;
 /** One cut of an older follower may be the late write of one that has crashed. */
 const SIGHTINGS_TO_YIELD = 2;

@@ -16,7 +16,7 @@ export class DeltaWriter {
   changes = 0;
   bytes = 0;
   parts = 0;
-  /** Each shard's era at the cut, by number. */
+  /** The time of each shard's mark at the cut, by number. */
   readonly eras: number[] = [];
   /** Whether a shard's past does not include the previous cut. */
   hasDiverged = false;

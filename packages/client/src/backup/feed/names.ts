@@ -2,6 +2,8 @@
 
 export const FEED_FILE = "feed.titan";
 export const IDLE_FILE = "idle";
+/** How many addresses of its cluster a catalog has at most. */
+export const MAX_ENDPOINTS = 8;
 export const DELTAS = "deltas/";
 export const BASES = "bases/";
 export const INDEX = "index/";

@@ -1,12 +1,12 @@
 /** Tells whether a primary is still running: by its backup, and by asking its nodes. */
 
-import { onTimeoutOrAbort } from "@titan/platform";
+import { onTimeoutOrAbort, reasonOf } from "@titan/platform";
 import type { Transport } from "../../ports.js";
 import { parseEndpoint } from "../../routing/endpoint-address.js";
 import type { ClusterCalls } from "../cluster-calls.js";
 import { isBackupError, mismatch } from "../errors.js";
 import type { Feed } from "../feed/feed.js";
-import { DELTAS, deltaName, IDLE_FILE } from "../feed/names.js";
+import { DELTAS, deltaName, IDLE_FILE, MAX_ENDPOINTS } from "../feed/names.js";
 import { type BackupStorage, readObject } from "../storage/storage.js";
 import { pause } from "./follow-restore.js";
 
@@ -28,7 +28,8 @@ interface Primary {
  * @throws BackupError `BACKUP_MISMATCH` if a node of the primary answers
  */
 export async function checkSilent(calls: ClusterCalls, primary: Primary): Promise<string> {
-  const { clusterId, endpoints } = primary;
+  const { clusterId } = primary;
+  const endpoints = primary.endpoints.slice(0, MAX_ENDPOINTS);
   const transport = calls.transport.withoutToken?.();
   const advice = "make sure that it is stopped, or that no client can reach it";
   if (transport === undefined || endpoints.length === 0)
@@ -36,14 +37,19 @@ export async function checkSilent(calls: ClusterCalls, primary: Primary): Promis
   const { signal } = calls.options;
   const end = new AbortController();
   const cancel = onTimeoutOrAbort(calls.clock, PROBE_MS, signal, () => end.abort());
-  const running = await Promise.any(
-    endpoints.map((address) => askNode(transport, address, clusterId, end.signal)),
-  ).catch(() => undefined);
+  // A node that refuses this site's certificate must not pass for one that is down.
+  const failures = endpoints.map((address) => `${address}: no answer`);
+  const ask = (address: string, at: number): Promise<string> =>
+    askNode(transport, address, clusterId, end.signal).catch((error: unknown) => {
+      if (!end.signal.aborted) failures[at] = `${address}: ${reasonOf(error)}`;
+      throw error;
+    });
+  const running = await Promise.any(endpoints.map(ask)).catch(() => undefined);
   cancel();
   end.abort();
   signal?.throwIfAborted();
   if (running === undefined)
-    return `the primary does not answer at ${endpoints.join(", ")}, but it may only be cut off from here: ${advice}`;
+    return `the primary was not reached, but it may only be cut off from here: ${advice} (${failures.join("; ")})`;
   throw mismatch(
     `the primary is running at ${running}, and both clusters would accept writes: stop its nodes first, or use --force`,
   );
@@ -60,7 +66,7 @@ async function askNode(
   try {
     const { isMember } = await connection.call("probeCluster", { clusterId }, signal, PROBE_MS);
     if (isMember) return address;
-    throw new Error(`${address} belongs to another cluster`);
+    throw new Error("it belongs to another cluster");
   } finally {
     connection.close();
   }

@@ -152,8 +152,8 @@ export class DirectoryStorage implements BackupStorage {
   openWriter(name: string): Promise<ObjectWriter> {
     const path = join(this.location, name);
     return io(`write to ${this.location}`, async () => {
-      await makeDirectory(dirname(path));
-      return new FileWriter(path, (await ifPresent(stat(path))) !== undefined);
+      const made = await makeDirectory(dirname(path));
+      return new FileWriter(path, (await ifPresent(stat(path))) !== undefined, made);
     });
   }
 }
@@ -200,8 +200,11 @@ class FileWriter implements ObjectWriter {
   /** Opened by the first write, so that a backup that cannot start leaves no file. */
   #file: FileHandle | undefined;
   #size = 0;
+  /** The directories that were made for it, innermost first. */
+  readonly #made: readonly string[];
 
-  constructor(path: string, exists: boolean) {
+  constructor(path: string, exists: boolean, made: readonly string[]) {
+    this.#made = made;
     this.#path = path;
     this.exists = exists;
   }
@@ -241,7 +244,8 @@ class FileWriter implements ObjectWriter {
   }
 
   async close(): Promise<void> {
-    await this.#file?.close().catch(() => {});
+    if (this.#file !== undefined) return this.#file.close().catch(() => {});
+    for (const directory of this.#made) await rmdir(directory).catch(() => {});
   }
 
   async #ownFile(): Promise<FileHandle> {
@@ -283,14 +287,17 @@ export function fileReader(
     });
 }
 
-/** Makes a directory and its parents, durably. */
-async function makeDirectory(path: string): Promise<void> {
+/** Makes a directory and its parents, durably. @returns the new ones, innermost first */
+async function makeDirectory(path: string): Promise<string[]> {
   const first = await mkdir(resolve(path), { recursive: true, mode: 0o700 });
-  if (first === undefined) return;
+  if (first === undefined) return [];
+  const made: string[] = [];
   // On Windows, `first` has a prefix that `path` lacks, but directories are not synced there.
   for (let at = resolve(path); at.length >= first.length; at = dirname(at)) {
     await syncNames(new NodeFileSystem(), dirname(at));
+    made.push(at);
   }
+  return made;
 }
 
 /** Also removes a directory that has nothing but abandoned temporary files. */
