@@ -75,3 +75,20 @@ test("with a quorum keyspace, no move finishes while another of its wave is copy
   expect(typesWith(moves.slice(1))).toEqual(["add-learner"]);
   expect(typesWith(moves)).toEqual(moves.map(() => "finish-move"));
 });
+
+test("even a small cluster changes its preferred leaders together, so that no plan undoes a part", () => {
+  const cluster = new SplittingCluster(6, 24);
+  cluster.settle();
+  for (const { shard, replicas } of cluster.map.shards) {
+    cluster.apply({
+      type: "set-replica-order",
+      shard,
+      replicas: replicas.toSorted((a, b) => a - b),
+    });
+  }
+  const preferences = () => nextSteps(cluster).filter((step) => step.type === "prefer");
+  const steps = preferences();
+  expect(steps.length).toBeGreaterThan(1);
+  for (const step of steps) cluster.apply({ ...step, type: "set-replica-order" });
+  expect(preferences()).toEqual([]);
+});

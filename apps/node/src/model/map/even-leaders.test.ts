@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { MapShard } from "./cluster-map.js";
 import { evenLeaders } from "./even-leaders.js";
 import { genesisMap, placeReplicas } from "./genesis.js";
 
@@ -26,4 +27,14 @@ test("each of 12 nodes leads two of 24 shards, and keeps them", () => {
   const led = nodes.map(({ number }) => leadersOf(placement).filter((node) => node === number));
   expect(led.map(({ length }) => length)).toEqual(nodes.map(() => 2));
   expect(placeReplicas(nodes, shape, shards)).toEqual(placement);
+
+  // No chain begins while a replica is moving, since a part of it might have to wait.
+  const mostLed = (move: MapShard["move"]): number => {
+    const reversed = shards.map((one) => {
+      return { ...one, replicas: one.replicas.toReversed(), move };
+    });
+    const leaders = leadersOf(placeReplicas(nodes, shape, reversed));
+    return Math.max(...leaders.map((one) => leaders.filter((node) => node === one).length));
+  };
+  expect([mostLed(undefined), mostLed({ add: 1, remove: 2 })]).toEqual([2, 3]);
 });

@@ -82,5 +82,10 @@ export function placeReplicas(
   const placed = placeShards(ring, wanted).map((ids) =>
     ids.flatMap((id) => numberOf.get(id) ?? []),
   );
-  return evenLeaders(placed, nodes, sizes);
+  // A chain of leaders through a shard that has yet to move could be applied only in part.
+  const stays = ({ replicas, move }: MapShard, shard: number): boolean =>
+    move === undefined &&
+    replicas.length === placed[shard]?.length &&
+    replicas.every((node) => placed[shard]?.includes(node));
+  return (previous ?? []).every(stays) ? evenLeaders(placed, nodes, sizes) : placed;
 }

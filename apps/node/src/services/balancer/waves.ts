@@ -1,6 +1,6 @@
 /**
  * Lets a large cluster balance several shards at once, so that growing by a tenth takes about as long
- * at any size. A cluster of fewer than eight nodes takes one step at a time.
+ * at any size. A cluster of fewer than eight nodes moves one replica or leader at a time.
  */
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import type { ClusterFacts, Plan, Step } from "./facts.js";
@@ -51,6 +51,7 @@ export function dueSteps(
 /** @param steps each for another shard */
 export function batchOf([step, ...more]: readonly Step[], map: ClusterMap): Plan | undefined {
   if (step === undefined) return undefined;
-  const isAlone = more.length === 0 || widthOf(map) === 1;
+  // Preferred leaders change along chains, and a new plan may undo a part of one.
+  const isAlone = more.length === 0 || (widthOf(map) === 1 && step.type !== "prefer");
   return { type: "step", step, ...(!isAlone && { more: more.slice(0, MAX_BATCH - 1) }) };
 }
