@@ -288,7 +288,7 @@ export class GrpcFrontEnd {
     this.#admission.memory = cluster.memory;
     cluster.memory.govern(Object.values(this.#budgets));
     this.#open = { ...cluster, ...started(this.#routing) };
-    cluster.keyMemory.govern([this.leases, this.localPins]);
+    cluster.keyMemory.govern(this.leases, this.localPins, cluster.memory);
     this.router.recovery.start(loggerOf(this.#deps.logger, "cluster"));
     this.webConsole?.start();
   }

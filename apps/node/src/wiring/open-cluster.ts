@@ -211,7 +211,7 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
   const stores = () =>
     data.shard.store?.index === "disk"
       ? []
-      : [...replicas.replicas().map((replica) => replica.storeStats()), quorum.store.stats()];
+      : [...replicas.replicas().map(({ split }) => split.memoryUse()), quorum.store.stats()];
   const keyMemory: KeyMemory = new KeyMemory(clock, stores, data.memory.keyBytes);
   const askMs = askTimeoutOf(settings.electionTimeout);
   const quorumUsage = new QuorumUsage(quorum);

@@ -1,7 +1,7 @@
 /** Open snapshots and backups on a node whose keys nearly fill `--max-key-memory`. */
 import { SystemClock } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { partsOf } from "../../src/wiring/running-node.js";
 import { withNode } from "../support/test-node.js";
 
@@ -22,8 +22,9 @@ class SkippingClock extends SystemClock {
   }
 }
 
-test("old versions make no write fail, and their views end when they outgrow their allowance", () => {
+test("old versions make no write fail, and end a backup only when the process is out of memory", () => {
   const clock = new SkippingClock();
+  let residentBytes = 0;
   return withNode(
     async ({ node }) => {
       await using db = new TitanClient({ endpoints: [node.address], ...LIMITS });
@@ -58,8 +59,14 @@ test("old versions make no write fail, and their views end when they outgrow the
       await settle();
       await put(["newer"]);
       await expect(snapshot.get("new")).rejects.toThrow("--max-key-memory");
-      expect((await localPins.read(page)).lost).toContain("--max-key-memory");
+      expect((await localPins.read(page)).entries).toHaveLength(a.length);
+
+      residentBytes = cluster.memory.maxBytes;
+      await vi.waitUntil(() => cluster.memory.isExhausted, { timeout: LIMITS.timeoutMs });
+      await settle();
+      await put(["newest"]);
+      expect((await localPins.read(page)).lost).toContain("--max-memory");
     },
-    { shards: 1, maxKeyMemory: MIB, ports: { clock } },
+    { shards: 1, maxKeyMemory: MIB, ports: { clock, residentBytes: () => residentBytes } },
   );
 });

@@ -47,8 +47,7 @@ const PAGE_SLICES = 64;
 const SLICE_BYTES = 512 * 1024;
 const READ_COST_BYTES = 1024;
 export const NOT_HELD = "the node no longer holds its snapshot";
-const FREED =
-  "its snapshot was ended to free memory (its old versions do not fit --max-key-memory)";
+const FREED = "its snapshot was ended to free memory (the node has reached --max-memory)";
 const NOTHING = new Uint8Array(0);
 const ANY_AGE: Freshness = { type: "stale", maxStalenessMs: 0, atLeast: 0 };
 

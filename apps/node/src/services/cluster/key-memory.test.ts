@@ -20,13 +20,25 @@ test("it is full while the keys of all replicas together reach the limit", () =>
 
 test.each([
   { indexBytes: 700, retainedBytes: 200, ages: [60_000, 0], ended: [] },
-  { indexBytes: 700, retainedBytes: 201, ages: [1_000, 60_000], ended: [30_000, 30_000] },
+  { indexBytes: 700, retainedBytes: 201, ages: [20_000, 60_000], ended: [10_000] },
+  {
+    indexBytes: 700,
+    retainedBytes: 201,
+    ages: [1_000, 60_000],
+    ended: [30_000, 30_000],
+    isExhausted: true,
+  },
+  { indexBytes: 700, retainedBytes: 200, ages: [60_000, 60_000], ended: [], isExhausted: true },
   { indexBytes: 900, retainedBytes: 100, ages: [60_000], ended: [] },
   { indexBytes: 900, retainedBytes: 101, ages: [6_000], ended: [5_000] },
-])("old versions never fill it, but end the oldest views: %j", ({ ages, ended, ...store }) => {
-  const memory = new KeyMemory(new ManualClock(), () => [store, undefined], 800);
-  const asked: number[] = [];
-  const freeMemory = (ageMs: number): void => void asked.push(ageMs);
-  memory.govern(ages.map((oldestAgeMs) => ({ oldestAgeMs, freeMemory })));
-  expect([memory.isFull, asked]).toEqual([store.indexBytes >= 800, ended]);
-});
+])(
+  "old versions never fill it, but end the oldest views: %j",
+  ({ ages, ended, isExhausted = false, ...store }) => {
+    const memory = new KeyMemory(new ManualClock(), () => [store, undefined], 800);
+    const asked: number[] = [];
+    const freeMemory = (ageMs: number): void => void asked.push(ageMs);
+    const holder = (oldestAgeMs = 0) => ({ oldestAgeMs, freeMemory });
+    memory.govern(holder(ages[0]), holder(ages[1]), { isExhausted });
+    expect([memory.isFull, asked]).toEqual([store.indexBytes >= 800, ended]);
+  },
+);

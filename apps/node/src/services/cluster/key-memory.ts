@@ -2,14 +2,20 @@
  * The memory that the keys of this node's replicas use. A shard's leader checks it before it
  * proposes, so that a replica never refuses what the others have applied.
  *
- * The old versions that snapshots and backups keep do not count, so they make no write fail. They may
- * use what the keys leave free and an eighth of the limit. Beyond that, the oldest views are ended.
+ * Neither the copies that a split has yet to trim nor the old versions that snapshots and backups keep
+ * make a write fail. Old versions may use what the keys leave free and an eighth of the limit. Beyond
+ * that, the oldest snapshots are ended. A backup is ended only to save the process.
  */
 import type { Clock } from "@titan/platform";
 import type { StoreStats } from "../../shard/store/shard-store.js";
 
+interface MemoryUse extends Partial<Pick<StoreStats, "indexBytes" | "retainedBytes">> {
+  /** The part of `indexBytes` that belongs to the other half of a split. */
+  readonly foreignBytes?: number;
+}
+
 /** Undefined for a store that is not open. */
-type StoreMemory = Pick<StoreStats, "indexBytes" | "retainedBytes"> | undefined;
+type StoreMemory = MemoryUse | undefined;
 
 /** Keeps views of the stores open for clients. */
 export interface ViewHolder {
@@ -29,7 +35,7 @@ export class KeyMemory {
   readonly maxBytes: number;
   readonly #clock: Clock;
   readonly #stores: () => readonly StoreMemory[];
-  #holders: readonly ViewHolder[] = [];
+  #holders: () => readonly ViewHolder[] = () => [];
   #isFull = false;
   #checkedMs = -Infinity;
 
@@ -53,22 +59,27 @@ export class KeyMemory {
     return this.#isFull;
   }
 
-  govern(holders: readonly ViewHolder[]): void {
-    this.#holders = holders;
+  govern(
+    snapshots: ViewHolder,
+    backups: ViewHolder,
+    process: { readonly isExhausted: boolean },
+  ): void {
+    this.#holders = () => (process.isExhausted ? [snapshots, backups] : [snapshots]);
   }
 
   #check(): void {
     const stores = this.#stores();
-    const freeBytes = this.maxBytes - sumOf(stores, "indexBytes");
+    const freeBytes = this.maxBytes - sumOf(stores, "indexBytes") + sumOf(stores, "foreignBytes");
     this.#isFull = freeBytes <= 0;
     const allowedBytes = Math.max(0, freeBytes) + RETAINED_SHARE * this.maxBytes;
     if (sumOf(stores, "retainedBytes") <= allowedBytes) return;
     // Halving the age frees memory within a few checks, however many views are open.
-    const ages = this.#holders.map(({ oldestAgeMs }) => oldestAgeMs / 2);
-    for (const holder of this.#holders) holder.freeMemory(Math.max(MIN_ENDED_AGE_MS, ...ages));
+    const holders = this.#holders();
+    const ages = holders.map(({ oldestAgeMs }) => oldestAgeMs / 2);
+    for (const holder of holders) holder.freeMemory(Math.max(MIN_ENDED_AGE_MS, ...ages));
   }
 }
 
-function sumOf(stores: readonly StoreMemory[], field: "indexBytes" | "retainedBytes"): number {
+function sumOf(stores: readonly StoreMemory[], field: keyof MemoryUse): number {
   return stores.reduce((sum, store) => sum + (store?.[field] ?? 0), 0);
 }

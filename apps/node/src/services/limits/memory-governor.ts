@@ -58,6 +58,8 @@ export class MemoryGovernor {
   cacheShare = 1;
   /** The bytes per second that this node can take; undefined if there is no limit. */
   writeRate: number | undefined;
+  /** Whether slowing the writes has not kept the process away from its limit. */
+  isExhausted = false;
   delayedWrites = 0;
   rejectedWrites = 0;
   readonly #deps: MemoryGovernorDeps;
@@ -152,6 +154,7 @@ export class MemoryGovernor {
     else this.#collection.residentBytes = 0;
     const rate = Math.floor((MIN_RATE_ABOVE - used) * this.maxBytes * HEADROOM_SHARE);
     this.writeRate = used > THROTTLE_ABOVE ? Math.max(MIN_WRITE_RATE, rate) : undefined;
+    this.isExhausted = used > MIN_RATE_ABOVE;
     if (this.writeRate !== undefined) this.#warn(residentBytes);
     // Asking for the peers' rates polls them, which an idle node need not do.
     const asksPeers = this.#hasWrites || this.#clusterRate !== Infinity;

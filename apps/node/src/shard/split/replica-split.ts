@@ -5,6 +5,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import { type RequestScope, unlessCancelled } from "../../model/request-scope.js";
 import type { ShardMachine } from "../shard-machine.js";
 import type { ShardStatus } from "../shard-replica.js";
+import type { StoreStats } from "../store/shard-store.js";
 
 /** Until then, watches that lag can still read the other half's large values from the parent. */
 const TRIM_DELAY_MS = 10_000;
@@ -17,6 +18,10 @@ export class ReplicaSplit {
   readonly #machine: ShardMachine;
   readonly #group: RaftGroup;
   #reclaiming: Promise<void> | undefined;
+  /** What the store held when the split at `atMs` was first seen. Later keys are all its own. */
+  #inherited:
+    | { readonly atMs: number; readonly keys: number; readonly keyBytes: number }
+    | undefined;
 
   constructor(
     machine: ShardMachine,
@@ -48,6 +53,8 @@ export class ReplicaSplit {
     };
     reclaimIfTrimmed();
     machine.onChange(reclaimIfTrimmed);
+    this.#noteInherited();
+    machine.onChange(() => this.#noteInherited());
     if (machine.isSealed) machine.clone().catch(() => undefined);
   }
 
@@ -57,6 +64,26 @@ export class ReplicaSplit {
       ...(this.#reclaiming !== undefined && { isTrimming: true }),
       ...(this.problem !== undefined && { splitProblem: this.problem }),
     };
+  }
+
+  /** The store's figures, with an estimate of the key memory that the trim will free. */
+  memoryUse(): (StoreStats & { readonly foreignBytes?: number }) | undefined {
+    const stats = this.#machine.stats();
+    const trim = this.#machine.layout?.trim;
+    if (stats === undefined || trim === undefined || this.#inherited === undefined) return stats;
+    // Both halves are on this node, so their errors cancel out if the keys are divided unevenly.
+    const { keys, keyBytes } = this.#inherited;
+    const foreignBytes = Math.max(0, keys / 2 - trim.removed) * keyBytes;
+    return { ...stats, foreignBytes: Math.min(stats.indexBytes, foreignBytes) };
+  }
+
+  #noteInherited(): void {
+    const { trim, splitAtMs: atMs = 0 } = this.#machine.layout ?? {};
+    if (trim === undefined || this.#inherited?.atMs === atMs) return;
+    const stats = this.#machine.stats();
+    if (stats === undefined) return;
+    const keyBytes = stats.indexBytes / Math.max(1, stats.keys);
+    this.#inherited = { atMs, keys: stats.keys + trim.removed, keyBytes };
   }
 
   get isCloning(): boolean {
