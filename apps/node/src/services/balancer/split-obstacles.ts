@@ -74,6 +74,9 @@ export function shardObstacle(
   return undefined;
 }
 
+/** The writes that arrive during the rewrite need space too. */
+const DISK_MARGIN = 1.25;
+
 /**
  * The clone shares its files with the parent until both halves have rewritten their keys, which
  * takes the shard's live bytes once more. It has a whole index of its own until it is trimmed.
@@ -90,7 +93,7 @@ export function demandOf(
   const quorumKeys = (quorum?.keys ?? 0) + (quorum?.tombstones ?? 0);
   const allKeys = shards.reduce((sum, one) => sum + one.keys, quorumKeys);
   return {
-    disk: { needed: liveBytes, free: diskBytes - promised },
+    disk: { needed: DISK_MARGIN * liveBytes, free: diskBytes - promised },
     memory: keyMemory && {
       needed: (keyMemory.usedBytes * keys) / Math.max(1, allKeys),
       free: keyMemory.maxBytes - keyMemory.usedBytes,
