@@ -63,12 +63,13 @@ async function measureSize(stage: Stage, own: Stage, size: number): Promise<void
     const { callers, warmUpMs } = LOADS[work];
     const run = (ms: number) => measure(calls[work], size * callers, ms);
     await run(size * warmUpMs * Math.min(1, stage.settings.ms / 1_000));
-    await stage.sample(`${work}, ${size}`, async () => {
+    const sample = async () => {
       const before = used();
       const measured = await run(DURATION_FACTOR * stage.settings.ms);
       const busiest = Math.max(...used().map((micros, at) => micros - pick(before, at)));
       return { cpuMicros: busiest / measured.calls };
-    });
+    };
+    await stage.interleave([[`${work}, ${size}`, sample]]);
   }
 }
 
