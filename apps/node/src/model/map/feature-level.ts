@@ -24,6 +24,10 @@ export const FEATURE_LEVELS = {
   transactions: 6,
   /** Peers and shards know the commands and fields that docs/formats marks with level 7. */
   corrections: 7,
+  /** Shards compare JSON numbers exactly, and sessions remember which request had each write ID. */
+  exactRequests: 8,
+  /** Raft logs identify their terms, so that members can detect a forked history. */
+  forkDetection: 8,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
