@@ -75,6 +75,7 @@ export class Store {
       queue: this.queue,
       flusher: this.flusher,
       feed: this.feed,
+      cache: this.#cache,
     });
     this.saver = new ImageSaver(parts, this.queue);
     this.merger.onMerged = (created) => this.saver.noteMerge(created);

@@ -121,3 +121,27 @@ test("the default cache stays beside readers, and is emptied by overwrites alone
   }
   expect(db.stats().cache.bytes).toBe(0);
 });
+
+test.each(["deleted", "expired", "resized"])("%s values leave the cache's memory", async (fate) => {
+  const bench = new Bench();
+  await using db = await bench.open({ valueCacheBytes: 16 * 1024 * 1024, sync: "never" });
+  const kept: string[] = [];
+  for (let step = 0; step < 1000; step++) {
+    // Every segment gets a few values that stay, so none becomes empty by itself.
+    const isKept = step % 10 === 0;
+    const key = fate === "resized" && !isKept ? "document" : `key:${step}`;
+    await db.put(key, key.padEnd(8000 + step), fate === "expired" && !isKept ? { ttlMs: 10 } : {});
+    db.getSync(key);
+    if (isKept) kept.push(key);
+    else if (fate === "deleted") await db.delete(key);
+    if (step % 50 < 49) continue;
+    bench.clock.advance(5000);
+    await db.merge();
+  }
+  const { bytes, misses } = db.stats().cache;
+  expect(bytes).toBeLessThan(2 * 1024 * 1024);
+  expect(kept.map((key) => text(db.getSync(key))?.trimEnd())).toEqual(kept);
+  expect(db.stats().cache.misses).toBe(misses);
+  for (const key of kept) await db.delete(key);
+  expect(db.stats().cache.bytes).toBeLessThanOrEqual(256 * 1024);
+});

@@ -92,11 +92,12 @@ export class ExpirySweep {
     let count = 0;
     // Writes from here on report their expiries through `expect`.
     this.#earliest = Number.POSITIVE_INFINITY;
-    const { keydir, files, time, feed } = this.#parts;
+    const { keydir, files, time, feed, cache } = this.#parts;
     const sweeping = { atMs: time.certainNow(), sequence: keydir.highestSequence };
     const steps = keydir.expiries.forget(sweeping.atMs, (from, key = keydir.probe) => {
       count += 1;
       files.get(from.fileId).liveBytes -= from.size;
+      cache?.dropExpired(key);
       // Reads now find the key absent, and it must stay so after a crash.
       time.judge(from.expiresAt);
       if (!feed.isWatched) return;

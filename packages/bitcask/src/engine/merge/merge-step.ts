@@ -46,6 +46,7 @@ import { notify } from "../../model/events.js";
 import { isOutOfSpace } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { type ChangeFeed, expiryChange } from "../change-feed.js";
+import type { ValueCache } from "../read/value-cache.js";
 import type { StoreParts } from "../store-parts.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import type { WriteThrottle } from "../write/write-throttle.js";
@@ -57,6 +58,7 @@ export interface MergeParts extends StoreParts {
   readonly queue: WriteQueue;
   readonly feed: ChangeFeed;
   readonly flusher: Flusher | undefined;
+  readonly cache: ValueCache | undefined;
 }
 
 /** Entries between two turns of the event loop while the keydir is moved over. */
@@ -340,6 +342,7 @@ export class MergeStep implements ScanPauses {
     const isSame = keydir.get(key, this.#found) && this.#found.sequence === sequence;
     if (isSame && keydir.forget(key, this.#found, this.#found)) {
       files.get(this.#found.fileId).liveBytes -= this.#found.size;
+      this.#parts.cache?.dropExpired(key);
       if (!feed.isWatched) return;
       feed.publish(expiryChange(toLatin1(key), keydir.highestSequence, this.#found));
     }

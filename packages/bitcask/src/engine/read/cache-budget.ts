@@ -14,6 +14,8 @@ const MIN_SEGMENT_BYTES = 64;
 const MIN_SEGMENTS = 16;
 /** With this many segments, free and half-full ones waste about a hundredth of the budget. */
 const WANTED_SEGMENTS = 128;
+/** Free segments beyond this number are left to the garbage collector. */
+const MAX_VACANT_SEGMENTS = 16;
 const MAX_DEFAULT_BYTES = 1024 ** 3;
 /** The ESM and CommonJS builds share the budget under this key. Raise it with the interface. */
 const SHARED = Symbol.for("@titan/bitcask.cacheBudget.2");
@@ -84,7 +86,7 @@ export class CacheBudget {
   /** Takes back a segment for reuse. */
   recycle(memory: ByteView): void {
     this.#used -= 1;
-    this.#vacant.push(memory);
+    if (this.#vacant.length < MAX_VACANT_SEGMENTS) this.#vacant.push(memory);
   }
 
   /** Forgets a member, whose segments are left to the garbage collector. */

@@ -48,6 +48,8 @@ export interface Segment {
   readonly words: Int32Array;
   /** Words in use. */
   filled: number;
+  /** Words of the entries that were deleted, replaced or have expired. */
+  dead: number;
   /** Orders the segments of all caches of a budget by age. */
   readonly tick: number;
 }
@@ -68,7 +70,7 @@ export class CacheEntries {
   addSegment(source: ByteView, tick: number): Segment {
     const index = this.#freeIndexes.pop() ?? this.#segments.length;
     const words = new Int32Array(source.buffer, 0, source.bytes.length >>> 2);
-    const segment = { index, source, words, filled: 0, tick };
+    const segment = { index, source, words, filled: 0, dead: 0, tick };
     this.#segments[index] = segment;
     this.#words[index] = words;
     return segment;
@@ -171,6 +173,13 @@ export class CacheEntries {
     if (!isSameSize || ((state & HAS_EXTRAS) !== 0) !== hasExtras(version)) return false;
     this.#write(segment, at, version);
     return true;
+  }
+
+  /** Counts an entry that has left the index as dead. @returns its segment */
+  discard(address: Address): Segment {
+    const segment = this.#segmentOf(address);
+    segment.dead += wordsOfEntry(segment.words[this.#wordOf(address)] as number);
+    return segment;
   }
 
   /** Copies the entry at word `at` behind those of another segment, with another count of reads. */

@@ -18,10 +18,12 @@
  *   expired.
  * - The index has one entry of a key at most, and leads to no segment that was emptied.
  * - All caches of a budget together hold no more than it allows.
+ * - A cache compacts its half-dead segments before it grows, so its size follows the live entries.
  */
 
 import { PREFETCH_KEYS } from "../../index/key-index.js";
 import { KeyProbe } from "../../index/keys/key-probe.js";
+import type { KeyWords } from "../../index/keys/key-words.js";
 import { HashIndex } from "../../index/tables/hash-index.js";
 import { MemoryBudget } from "../../index/tables/memory-budget.js";
 import type { BudgetMember, CacheBudget } from "./cache-budget.js";
@@ -44,6 +46,8 @@ const SMALL_SHARE = 0.1;
  * room, so the next eviction drops its whole segment.
  */
 const MAX_GENTLE_EVICTIONS = 4;
+/** Compacting two half-dead segments frees at least the one that a new entry needs. */
+const MAX_COMPACTIONS = 2;
 /** A hit saves about as much time as the cache adds to so many writes. */
 const WRITES_PER_HIT = 4;
 /**
@@ -63,7 +67,9 @@ export class ValueCache implements BudgetMember {
   #builtIndex: HashIndex | undefined;
   readonly #small: Segment[] = [];
   readonly #main: Segment[] = [];
-  /** Holds the key of an entry that is being evicted. */
+  /** The segments of both queues that are at least half dead. */
+  readonly #sparse = new Set<Segment>();
+  /** Holds the key of an entry that is being evicted, moved or dropped. */
   readonly #leaving: KeyProbe;
   readonly #ahead = new Int32Array(PREFETCH_KEYS);
   /** Keeps this store's listed keys apart from those of other stores, whose hashes may be equal. */
@@ -123,6 +129,7 @@ export class ValueCache implements BudgetMember {
   clear(): void {
     const segments = [...this.#small.splice(0), ...this.#main.splice(0)];
     for (const segment of segments) this.#entries.removeSegment(segment);
+    this.#sparse.clear();
     this.#budget.leave(this, segments.length);
     this.#builtIndex = undefined;
     this.#unpaidWrites = 0;
@@ -191,10 +198,14 @@ export class ValueCache implements BudgetMember {
     const segment = this.#makeRoom(queue, words);
     if (version.expiresAt !== 0) this.hasExpiries = true;
     this.#index.reserve(probe.hash);
-    const isThere = this.#index.find(probe) !== 0;
+    const previous = this.#index.find(probe);
     const address = this.#entries.append(segment, probe, version);
-    if (isThere) this.#index.replaceFound(address);
-    else this.#index.insert(probe.hash, address);
+    if (previous === 0) {
+      this.#index.insert(probe.hash, address);
+    } else {
+      this.#index.replaceFound(address);
+      this.#discard(previous);
+    }
   }
 
   /** As {@link ValueCache.add}, unless that would evict something. */
@@ -214,12 +225,39 @@ export class ValueCache implements BudgetMember {
    * @param address the result of the latest `find`, if that was for this key
    */
   replace(probe: KeyProbe, version: CachedVersion, address = this.find(probe)): void {
-    if (address !== 0 && !this.#entries.replace(address, version)) this.#index.removeFound();
+    if (address === 0 || this.#entries.replace(address, version)) return;
+    this.#index.removeFound();
+    this.#discard(address);
   }
 
   /** Drops the entry of a key that was deleted, or whose new value is not at hand. */
   drop(probe: KeyProbe): void {
-    if (this.find(probe) !== 0) this.#index.removeFound();
+    const address = this.find(probe);
+    if (address === 0) return;
+    this.#index.removeFound();
+    this.#discard(address);
+  }
+
+  /** Drops the entry of an expired key that the keydir has forgotten. */
+  dropExpired(key: KeyWords | Uint8Array): void {
+    if (!this.hasExpiries) return;
+    if ("words" in key) this.#leaving.loadWords(key);
+    else this.#leaving.load(key);
+    this.drop(this.#leaving);
+  }
+
+  #discard(address: Address): void {
+    const segment = this.#entries.discard(address);
+    if (2 * segment.dead < segment.words.length) return;
+    if (segment.dead === segment.filled) this.#compact(segment);
+    else this.#sparse.add(segment);
+  }
+
+  /** Frees a segment, and moves its live entries to the end of their queue. */
+  #compact(segment: Segment): void {
+    const queue = this.#small.includes(segment) ? this.#small : this.#main;
+    queue.splice(queue.indexOf(segment), 1);
+    this.#empty(segment, (at, reads) => this.#moveFound(segment, at, queue, reads));
   }
 
   #mayKeep(probe: KeyProbe, { value }: CachedVersion, words: number): boolean {
@@ -255,11 +293,13 @@ export class ValueCache implements BudgetMember {
 
   /** The segment of a queue to append to; makes room by pushing out what is old. */
   #makeRoom(queue: Segment[], words: number): Segment {
-    for (let emptied = 0; ; emptied++) {
+    for (let compacted = 0, evicted = 0; ; ) {
       const young = queue.at(-1);
       if (young !== undefined && this.#fits(young, words)) return young;
-      if (this.#budget.hasRoom()) return this.#nextSegment(queue);
-      this.#budget.evictFor(this, emptied < MAX_GENTLE_EVICTIONS);
+      const [sparse] = this.#sparse;
+      if (sparse !== undefined && compacted++ < MAX_COMPACTIONS) this.#compact(sparse);
+      else if (this.#budget.hasRoom()) return this.#nextSegment(queue);
+      else this.#budget.evictFor(this, evicted++ < MAX_GENTLE_EVICTIONS);
     }
   }
 
@@ -276,34 +316,42 @@ export class ValueCache implements BudgetMember {
     const queue = this.#evictionQueue;
     const segment = queue.shift();
     if (segment === undefined) throw new Error("assertion: nothing to evict");
-    for (let at = 0; at < segment.filled; at += wordsOfEntry(segment.words[at] as number)) {
-      this.#release(segment, at, queue === this.#small, keepsHot);
-    }
-    this.#entries.removeSegment(segment);
-    this.#budget.recycle(segment.source);
+    const isSmall = queue === this.#small;
+    this.#empty(segment, (at, reads) => {
+      if (reads > 0 && keepsHot) {
+        // The count of reads restarts on entering the main queue, and drops by one per round there.
+        this.#moveFound(segment, at, this.#main, isSmall ? 0 : reads - 1);
+      } else {
+        this.#index.removeFound();
+        if (isSmall) this.#budget.ghosts.add(this.#leaving.hash);
+      }
+    });
     // An index never shrinks, so a cache that has lost most of its memory to others starts over.
     if (asker !== this && (this.#segmentCount === 0 || this.#index.isSparse)) this.clear();
   }
 
-  /** Drops an entry, or moves it to the main queue if it was read. */
-  #release(segment: Segment, at: number, isSmall: boolean, keepsHot: boolean): void {
+  /**
+   * Frees a segment that has left its queue.
+   * @param release must move or remove each live entry, which the index has just found
+   */
+  #empty(segment: Segment, release: (at: number, reads: number) => void): void {
     const entries = this.#entries;
-    const index = this.#index;
-    const leaving = this.#leaving;
-    entries.loadKey(segment, at, leaving);
-    // It was dropped, or another entry of the key has come since.
-    if (index.find(leaving) !== entries.addressOf(segment, at)) return;
-    const state = segment.words[at] as number;
-    const reads = readsOf(state);
-    if (reads === 0 || !keepsHot) {
-      index.removeFound();
-      if (isSmall) this.#budget.ghosts.add(leaving.hash);
-      return;
+    const end = segment.dead === segment.filled ? 0 : segment.filled;
+    for (let at = 0; at < end; at += wordsOfEntry(segment.words[at] as number)) {
+      entries.loadKey(segment, at, this.#leaving);
+      const isLive = this.#index.find(this.#leaving) === entries.addressOf(segment, at);
+      if (isLive) release(at, readsOf(segment.words[at] as number));
     }
-    const young = this.#main.at(-1);
-    const hasRoom = young !== undefined && this.#fits(young, wordsOfEntry(state));
-    const target = hasRoom ? young : this.#nextSegment(this.#main);
-    // The count of reads restarts on entering the main queue, and drops by one per round there.
-    index.replaceFound(entries.move(segment, at, target, isSmall ? 0 : reads - 1));
+    entries.removeSegment(segment);
+    this.#sparse.delete(segment);
+    this.#budget.recycle(segment.source);
+  }
+
+  #moveFound(segment: Segment, at: number, queue: Segment[], reads: number): void {
+    const young = queue.at(-1);
+    const words = wordsOfEntry(segment.words[at] as number);
+    const hasRoom = young !== undefined && this.#fits(young, words);
+    const target = hasRoom ? young : this.#nextSegment(queue);
+    this.#index.replaceFound(this.#entries.move(segment, at, target, reads));
   }
 }
