@@ -22,8 +22,8 @@ const SERVICES = [
   "standby",
   "monitoring",
   "console",
-  "http",
   "grpc",
+  "http",
   "grpc-web",
 ];
 const STORE_LAYERS = ["model", "files", "index", "engine", "api"];

@@ -6,7 +6,15 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { createReadStream, createWriteStream, mkdtempSync, renameSync } from "node:fs";
+import {
+  createReadStream,
+  createWriteStream,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+} from "node:fs";
+import { connect } from "node:http2";
+import { get } from "node:https";
 import { createServer, Socket } from "node:net";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
@@ -179,7 +187,7 @@ const CLUSTER = {
       "--tls-key-file",
       keyFile,
     ];
-    const [address] = await freeAddresses(1);
+    const [address, api] = await freeAddresses(2);
     const policy = ["--tls-client-auth", "RequireAndVerifyClientCert"];
     const server = await startServer(
       "tls",
@@ -187,6 +195,7 @@ const CLUSTER = {
       address,
       ...flags(files("node-n1")),
       ...policy,
+      ...["--api-addr", api],
     );
     const tls = files("client-alice");
     const client = new TitanClient({ endpoints: [address], tls, values: "json", ...PATIENT });
@@ -195,6 +204,12 @@ const CLUSTER = {
       await titan("--endpoint", address, "--timeout", "2m", ...flags(tls), "get", "a"),
       "7",
     );
+    const [ca, cert, key] = [tls.caFile, tls.certFile, tls.keyFile].map((one) => readFileSync(one));
+    const session = connect(`https://${api}`, { ca, cert, key });
+    await text(session.request({ ":method": "PUT", ":path": "/v1/kv/a" }).end("8"));
+    session.close();
+    const [response] = await once(get(`https://${api}/v1/kv/a`, { ca, cert, key }), "response");
+    strictEqual(await text(response), "8");
     await client.close();
     await kill(server);
   },

@@ -118,6 +118,8 @@ export class RunningNode {
     logger.info({}, "stopping: waiting for requests in flight");
     front.health.set("not-serving");
     front.health.close();
+    // HTTP clients and proxies may not retry a refusal, so they leave while calls still succeed.
+    await front.api?.drain(shutdownTimeout / 4);
     const resignMs = Math.max(MAX_RESIGN_MS, settings.electionTimeout);
     await cluster.resign(Math.min(resignMs, shutdownTimeout));
     front.stop();

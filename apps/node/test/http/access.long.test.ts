@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:http2";
 import { join } from "node:path";
 import type { TitanClient } from "@titan/client";
 import { TestAuthority } from "@titan/testkit";
@@ -175,6 +177,22 @@ test("a page of an allowed origin passes its preflight, and can read errors", as
   });
 });
 
+test("only a listed origin may send credentials, for which headers are named", async () => {
+  const { headers } = await as("").send("OPTIONS /v1/kv/k", undefined, {
+    origin: "https://app.example",
+    "access-control-request-method": "PUT",
+    "access-control-request-headers": "if-match,x-gateway",
+  });
+  expect(headers).toMatchObject({
+    "access-control-allow-credentials": "true",
+    "access-control-allow-headers": expect.stringContaining("if-match,x-gateway"),
+    "access-control-expose-headers": expect.stringMatching(/etag.*titan-reason/),
+  });
+  const unlisted = { host: "kv.example", origin: "http://kv.example" };
+  const answer = await as("").send("GET /v1/kv/k", undefined, unlisted);
+  expect(answer.headers["access-control-allow-credentials"]).toBeUndefined();
+});
+
 test("a denial is audited with the client's address", async () => {
   rig.log.length = 0;
   await addUser("audited", []);
@@ -217,6 +235,7 @@ test("with TLS, a client certificate names the user, and only the probe works wi
   const secure = await rig.node({
     ...SETTINGS,
     ...files,
+    apiOrigins: "https://app.example",
     tlsClientAuth: "RequireAndVerifyClientCert",
   });
   const tls = await authority.client("alice");
@@ -234,5 +253,14 @@ test("with TLS, a client certificate names the user, and only the probe works wi
     });
     expect(json.error).toMatchObject({ reason: "UNAUTHENTICATED", metadata: { layer: "tls" } });
     expect((await api.send("GET /readyz")).status).toBe(200);
+    const asking = { origin: "https://app.example", "access-control-request-method": "PUT" };
+    expect((await api.send("OPTIONS /v1/kv/k", undefined, asking)).status).toBe(204);
   }
+  const statuses = [{ ca, cert, key }, { ca }].map(async (options) => {
+    const session = connect(`https://${secure.apiAddress}`, options);
+    const [answer] = await once(session.request({ ":path": "/v1/kv/k" }).resume(), "response");
+    session.close();
+    return answer[":status"];
+  });
+  expect(await Promise.all(statuses)).toEqual([200, 401]);
 });

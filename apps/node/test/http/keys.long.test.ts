@@ -134,6 +134,8 @@ describe("a mistake", () => {
     ["DELETE /v1/kv?prefix=", "405 METHOD_NOT_ALLOWED"],
     ["POST /v1/txn", "415 MEDIA_TYPE_UNSUPPORTED"],
     ["POST /v1/batch", "400 FIELD_INVALID", { "if-match": "*" }],
+    ["DELETE /v1/sessions/00", "400 FIELD_INVALID", { "if-match": '"1"' }],
+    ["PUT /v1/kv/k", "400 FIELD_INVALID", { "if-unmodified-since": new Date(0).toUTCString() }],
     ["GET /v1/", "404 PATH_UNKNOWN"],
     ["GET /v1/kvx", "404 PATH_UNKNOWN"],
   ])("in %s is answered with %s", async (line, brief, headers = {}) => {
@@ -149,6 +151,34 @@ describe("a mistake", () => {
   });
 });
 
+test("only a refused content coding is answered with Accept-Encoding", async () => {
+  const coded = await api.send("PUT /v1/kv/k", "v", { "content-encoding": "gzip" });
+  expect([coded.status, coded.headers["accept-encoding"]]).toEqual([415, "identity"]);
+  expect((await api.send("POST /v1/txn")).headers["accept-encoding"]).toBeUndefined();
+});
+
+test.each<[Headers, "base64" | "utf8", number]>([
+  [{ accept: "application/grpc-web-text" }, "base64", 0],
+  [{ accept: "application/grpc-web-text;q=0, */*" }, "utf8", 0],
+  [{ accept: "application/grpc-web-text, application/grpc-web" }, "utf8", 0],
+  [{ "if-match": '"1"' }, "utf8", 3],
+])("gRPC-Web with %j is answered in %s with status %i", async (given, encoding, status) => {
+  const headers = { "content-type": "application/grpc-web", ...given };
+  const body = Buffer.from("00000000030a016b", "hex");
+  const { text } = await api.send("POST /titan.v1.KvService/Get", body, headers);
+  expect(Buffer.from(text, encoding).toString()).toContain(`grpc-status:${status}\r\n`);
+});
+
+test("a node that has begun to stop applies a write on a kept connection", async () => {
+  const stopping = await rig.node({ apiAddr: "127.0.0.1:0" });
+  using kept = new RawConnection(stopping.apiAddress, head("GET /readyz"));
+  await kept.sees(/"ready":true/);
+  const stopped = stopping.close();
+  kept.socket.write(head("PUT /v1/kv/k", "content-length: 0"));
+  expect(await kept.closed()).toMatch(/connection: close.*"revision"/is);
+  await stopped;
+});
+
 describe("preconditions", () => {
   // N is the key's revision.
   test.each<[Headers, number, number, number]>([
@@ -158,6 +188,8 @@ describe("preconditions", () => {
     [{ "if-match": '"x,y", "1N" , "N"' }, 200, 200, 412],
     [{ "if-match": '"1N", "2N"' }, 412, 412, 412],
     [{ "if-match": 'W/"N"' }, 412, 412, 412],
+    [{ "if-match": '"N-gzip"' }, 200, 200, 412],
+    [{ "if-none-match": '"N-br"' }, 304, 412, 200],
     [{ "if-match": '"0"' }, 412, 412, 412],
     [{ "if-match": "*" }, 200, 200, 412],
     [{ "if-none-match": "*" }, 304, 412, 200],
@@ -177,6 +209,39 @@ describe("preconditions", () => {
       expect(answer.headers.etag === `"${revision}"`).toBe(written === 412);
       await client.delete("cond");
       expect((await api.send(`${method} /v1/kv/cond`, undefined, headers)).status).toBe(missing);
+    }
+  });
+
+  test.each(["/v1/kv", "/v1/kv?prefix=none", "/v1/watch", "/v1/openapi.json", "/readyz"])(
+    "are evaluated for %s, which has no ETag",
+    async (path) => {
+      const statuses = ["if-match", "if-none-match"].flatMap((name) =>
+        ["*", '"1"'].map(
+          async (tag) => (await api.send(`HEAD ${path}`, "", { [name]: tag })).status,
+        ),
+      );
+      expect(await Promise.all(statuses)).toEqual([200, 412, 304, 200]);
+    },
+  );
+
+  test.each([
+    ['[{"key":"none","revision":0.0e3}]', 200],
+    ['[{"key":"none","revision":1.5e1}]', 200],
+    ['[{"key":"none","revision":1e-400}]', 400],
+    ['[{"key":"none","revision":1.00000000000000000001}]', 400],
+    ['[{"key":"none","revision":9007199254740993}]', 400],
+    ['[{"key":"none","revision":1,"revision":0}]', 400],
+    ['[{"key":"none","exists":true}],"if":[]', 400],
+  ])("in JSON are not rounded or dropped: %s", async (conditions, status) => {
+    const type = { "content-type": "application/json" };
+    expect((await api.send("POST /v1/txn", `{"if":${conditions}}`, type)).status).toBe(status);
+  });
+
+  test("survive a proxy that compresses, since a response with an ETag names its coding", async () => {
+    for (const method of ["PUT", "GET"]) {
+      expect((await api.send(`${method} /v1/kv/coded`)).headers["content-encoding"]).toBe(
+        "identity",
+      );
     }
   });
 

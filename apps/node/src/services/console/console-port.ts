@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import type { Socket } from "node:net";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
-import { listenHttp } from "../monitoring/http-port.js";
+import { closeInStages, hasBody, listenHttp } from "../monitoring/http-port.js";
 import type { ConnectionVerdict } from "../tls/connections.js";
 import type { NodeTls } from "../tls/node-tls.js";
 
@@ -34,7 +34,10 @@ export class ConsolePort {
     this.#server.timeout = IDLE_MS;
     tls?.secureHttp(this.#server, (socket, verdict) => register(tls, socket, verdict));
     this.#server.on("connection", (socket: Socket) => this.#admit(socket));
-    this.#server.on("request", ({ socket }) => this.touch(socket));
+    this.#server.on("request", (request) => {
+      this.touch(request.socket);
+      if (hasBody(request)) closeInStages(request.socket);
+    });
   }
 
   /** @returns `HOST:PORT` with the actual port @throws NodeError `NODE_ADDRESS` */

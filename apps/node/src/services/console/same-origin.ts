@@ -42,9 +42,13 @@ export class SameOrigin {
     return isIP(name) !== 0 || this.#names.has(name);
   }
 
+  isListed(origin: string): boolean {
+    return this.#origins.has(origin);
+  }
+
   /** The scheme may differ from that of the connection, if a proxy terminates TLS. */
   allowsOrigin(origin: string, host: string): boolean {
-    return this.#origins.has(origin) || origin === `http://${host}` || origin === `https://${host}`;
+    return this.isListed(origin) || origin === `http://${host}` || origin === `https://${host}`;
   }
 }
 

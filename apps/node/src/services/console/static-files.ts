@@ -41,7 +41,11 @@ export function sendFile(
     sendText(response.setHeader("allow", "GET, HEAD"), 405, "Use GET.");
   } else if (file !== undefined) {
     const { body, etag } = file;
-    response.writeHead(headers["if-none-match"]?.includes(etag) === true ? 304 : 200, {
+    const { "if-match": match = "*", "if-none-match": noneMatch = "" } = headers;
+    if (match !== "*" && !match.split(",").some((tag) => tag.trim() === etag)) {
+      return sendText(response, 412, "The file has another ETag.");
+    }
+    response.writeHead(noneMatch === "*" || noneMatch.includes(etag) ? 304 : 200, {
       "content-type": TYPES[extname(name)] ?? TEXT,
       "content-length": body.length,
       "cache-control": "no-cache",

@@ -118,6 +118,9 @@ export class WebConsole {
     if (method !== "POST" || !/^application\/json\s*(;|$)/i.test(headers["content-type"] ?? "")) {
       throw invalidField("request", "expected a POST of application/json");
     }
+    if (["if-match", "if-none-match", "if-unmodified-since"].some((one) => one in headers)) {
+      throw invalidField("request", "the console's calls take no conditional headers");
+    }
     const end = sharedController();
     response.once("close", () => end.abort());
     // A proxy's own Basic credentials are no token.

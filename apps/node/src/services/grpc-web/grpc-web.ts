@@ -1,19 +1,20 @@
 /**
- * The contract over gRPC-Web, on the API port. HTTP/1.1 clients send a whole request before they
+ * The contract over gRPC-Web, on the API port. Its clients send a whole request before they
  * read, so the two methods with streamed requests take all their messages in one body.
  */
 
-import type { IncomingMessage } from "node:http";
 import { reasonOf } from "@titan/platform";
-import { type MessageType, SERVICES } from "@titan/proto";
+import { CALLS, type MessageType, SERVICES } from "@titan/proto";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { toGrpcStatus } from "../grpc/grpc-status.js";
 import type { ApiProtocol } from "../http/api-port.js";
-import type { Exchange, HeaderList } from "../http/exchange.js";
+import type { Exchange, HeaderList, RequestHead } from "../http/exchange.js";
 import { HttpError, type HttpFailure, requestTooLarge } from "../http/http-failure.js";
+import { refusePreconditions } from "../http/preconditions.js";
 import type { MethodName } from "../rpc/calls.js";
 import type { FailureStatus } from "../rpc/rpc-error.js";
 import { fromText, HEADER_BYTES, splitMessages, toFrames } from "./frames.js";
+import { type Reply, ResentWrites } from "./resent-writes.js";
 
 interface Route {
   readonly method: MethodName;
@@ -47,27 +48,33 @@ const UNIT_MS = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 } as
 
 export class GrpcWeb implements ApiProtocol {
   readonly #maxMessageBytes: number;
+  readonly #clusterId: () => string;
+  readonly #resent = new ResentWrites();
 
-  constructor(maxMessageBytes: number) {
+  /** @param clusterId throws `NOT_SERVING` until the node belongs to a cluster */
+  constructor(maxMessageBytes: number, clusterId: () => string) {
+    this.#clusterId = clusterId;
     this.#maxMessageBytes = maxMessageBytes;
   }
 
-  accepts({ method, url = "", headers }: IncomingMessage): boolean {
+  accepts({ method, url = "", headers }: RequestHead): boolean {
     if (url.startsWith("/titan.v1.")) return true;
     return method === "POST" && MEDIA_TYPE.test(headers["content-type"] ?? "");
   }
 
   async serve(exchange: Exchange): Promise<void> {
     const route = routeOf(exchange.request);
+    refusePreconditions(exchange.request.headers);
     exchange.timeLeftMs = timeoutOf(exchange.request);
     const messages = await this.#read(exchange);
+    this.#checkCluster(exchange);
     if (!route.requestStream && messages.length !== 1) {
       throw invalidField("request", `expected one message, not ${messages.length}`);
     }
     const request = route.requestStream ? decodeAll(route, messages) : decode(route, messages[0]);
     try {
       if (route.responseStream) await stream(exchange, route, request);
-      else end(exchange, encode(route, await exchange.call(route.method, request as never)), OK);
+      else end(exchange, ...(await this.#call(exchange, route, request, messages[0] as Buffer)));
     } catch (error) {
       if (exchange.isGone) return;
       end(exchange, undefined, await trailerOf(exchange.failureOf(error)));
@@ -84,6 +91,35 @@ export class GrpcWeb implements ApiProtocol {
     void trailerOf({ ...failure, metadata }).then((trailer) => end(exchange, undefined, trailer));
   }
 
+  /** Names this cluster in the response, and refuses a request that names another. */
+  #checkCluster(exchange: Exchange): void {
+    const expected = exchange.request.headers["titan-cluster-id"];
+    let id: string;
+    try {
+      id = this.#clusterId();
+    } catch (error) {
+      if (expected === undefined) return;
+      throw error;
+    }
+    exchange.corsHeaders = [...(exchange.corsHeaders ?? []), "titan-cluster-id", id];
+    if (expected === undefined || expected === id) return;
+    const message = `this is cluster ${id}, and Titan-Cluster-Id names another`;
+    throw new KvError({ code: "WRONG_CLUSTER", message, metadata: { cluster_id: id } });
+  }
+
+  #call(exchange: Exchange, route: Route, request: unknown, message: Buffer): Promise<Reply> {
+    const run = async (): Promise<Reply> => {
+      try {
+        return [encode(route, await exchange.call(route.method, request as never)), OK];
+      } catch (error) {
+        return [undefined, await trailerOf(exchange.failureOf(error))];
+      }
+    };
+    const { "titan-request-id": id, authorization } = exchange.request.headers;
+    if (id === undefined || CALLS[route.method].kind === "read") return run();
+    return this.#resent.once([id, route.method, authorization], message, run);
+  }
+
   async #read(exchange: Exchange): Promise<Buffer[]> {
     const framedBytes = HEADER_BYTES + this.#maxMessageBytes;
     const isEncoded = isText(exchange);
@@ -95,7 +131,7 @@ export class GrpcWeb implements ApiProtocol {
   }
 }
 
-function routeOf({ method, url = "", headers }: IncomingMessage): Route {
+function routeOf({ method, url = "", headers }: RequestHead): Route {
   if (method !== "POST") throw new HttpError("METHOD_NOT_ALLOWED", "gRPC-Web requires POST");
   if (!MEDIA_TYPE.test(headers["content-type"] ?? "")) {
     throw new HttpError(
@@ -111,7 +147,7 @@ function routeOf({ method, url = "", headers }: IncomingMessage): Route {
   throw new KvError({ code: "NOT_IMPLEMENTED", message });
 }
 
-function timeoutOf({ headers }: IncomingMessage): number | undefined {
+function timeoutOf({ headers }: RequestHead): number | undefined {
   const text = headers["grpc-timeout"];
   if (text === undefined) return undefined;
   const [, count, unit] = /^(\d{1,8})([HMSmun])$/.exec(String(text)) ?? [];
@@ -121,6 +157,18 @@ function timeoutOf({ headers }: IncomingMessage): number | undefined {
 
 function isText({ request }: Exchange): boolean {
   return MEDIA_TYPE.exec(request.headers["content-type"] ?? "")?.[1] !== undefined;
+}
+
+/** A binary request gets a text response if its Accept header prefers that. */
+function wantsText(exchange: Exchange): boolean {
+  const weights = { text: 0, binary: 0 };
+  for (const range of exchange.request.headers.accept?.split(",") ?? []) {
+    const type = MEDIA_TYPE.exec(range.trim());
+    if (type === null) continue;
+    const weight = /;\s*q=([\d.]+)/i.exec(range)?.[1] ?? 1;
+    weights[type[1] === undefined ? "binary" : "text"] = Number(weight);
+  }
+  return weights.text > weights.binary || isText(exchange);
 }
 
 /** A malformed message becomes the error with which its handler refuses it. */
@@ -141,7 +189,7 @@ function encode({ responseType }: Route, answer: unknown): Uint8Array {
 }
 
 async function stream(exchange: Exchange, route: Route, request: unknown): Promise<void> {
-  const isEncoded = isText(exchange);
+  const isEncoded = wantsText(exchange);
   for await (const answer of exchange.stream(route.method, request as never)) {
     if (!exchange.response.headersSent) {
       exchange.begin(200, [...(isEncoded ? TEXT : BINARY), ...UNBUFFERED]);
@@ -156,10 +204,10 @@ async function stream(exchange: Exchange, route: Route, request: unknown): Promi
 
 /** The status is always in the body, which no proxy limits in size and no browser hides. */
 function end(exchange: Exchange, message: Uint8Array | undefined, trailer: string): void {
-  const isEncoded = isText(exchange);
+  const isEncoded = wantsText(exchange);
   const frames = toFrames(message, trailer);
   const body = isEncoded ? frames.toString("base64") : frames;
-  if (exchange.response.headersSent) exchange.response.end(body);
+  if (exchange.response.headersSent) exchange.end(body);
   else exchange.send(200, isEncoded ? TEXT : BINARY, body);
 }
 

@@ -1,8 +1,10 @@
-/** A connection to the HTTP API: its requests in order, and the time limits on a slow client. */
+/** What connections of HTTP/1.1 and HTTP/2 have in common, with the time limits on a slow client. */
 
 import type { Socket } from "node:net";
-import { deliveredBytes, unreadChunks } from "../../model/node-internals.js";
-import type { Exchange } from "./exchange.js";
+import type { Readable } from "node:stream";
+import { unreadChunks } from "../../model/node-internals.js";
+import type { Exchange, ExchangeDeps } from "./exchange.js";
+import { type HttpFailure, httpFailure } from "./http-failure.js";
 
 /** Limits count checks, not time, so that a pause of the node is not blamed on its clients. */
 export const CHECK_MS = 500;
@@ -12,16 +14,18 @@ export const HEAD_MS = 10_000;
 export const BODY_MS = 10_000;
 /** How long a client may leave a response unread, beside its credit for what it has read. */
 export const UNREAD_MS = 30_000;
-/** How long the rest of a body is read and dropped after its request has been answered. */
+/** The rest of a refused request is read and dropped. It may pause for this long, as a body may. */
 export const LINGER_MS = 5_000;
+/** How long that may take in total. */
+export const MAX_LINGER_MS = 60_000;
 /** Longer than the 60 s for which common proxies keep an idle connection. */
 export const IDLE_MS = 75_000;
+export const MAX_HEADERS = 2000;
 const MIN_BYTES_PER_CHECK = 512;
 /** What a buffer takes beside its bytes. */
 const CHUNK_BYTES = 256;
-const MAX_PIPELINED = 32;
 
-type Phase = "idle" | "head" | "body" | "serving" | "unread" | "linger";
+export type Phase = "idle" | "head" | "body" | "serving" | "unread" | "linger";
 
 const LIMIT_MS: Readonly<Record<Phase, number>> = {
   idle: IDLE_MS,
@@ -32,7 +36,49 @@ const LIMIT_MS: Readonly<Record<Phase, number>> = {
   linger: LINGER_MS,
 };
 
-export class ApiConnection {
+/** A draining connection stays open briefly, because a request may be on its way. */
+const DRAINING_LIMIT_MS = { ...LIMIT_MS, idle: CHECK_MS, linger: CHECK_MS, head: 4 * CHECK_MS };
+
+/** Measures how long a client stays in one phase. Moving bytes earns it more time. */
+export class PhaseTimer {
+  #limits = LIMIT_MS;
+  #phase: Phase | undefined;
+  #totalMs = 0;
+  #lateMs = 0;
+  #movedBytes = 0;
+
+  restart(): void {
+    this.#phase = undefined;
+  }
+
+  /** Applies the limits of a draining connection from now on. Idempotent. */
+  hurry(): void {
+    if (this.#limits === LIMIT_MS) this.restart();
+    this.#limits = DRAINING_LIMIT_MS;
+  }
+
+  /** Must be called once in each check. @param movedBytes a running total for this phase */
+  isOverdue(phase: Phase, movedBytes: number): boolean {
+    if (phase !== this.#phase) this.#lateMs = this.#totalMs = 0;
+    else if (phase !== "idle" && phase !== "head") {
+      const creditMs = (CHECK_MS * (movedBytes - this.#movedBytes)) / MIN_BYTES_PER_CHECK;
+      this.#lateMs = Math.max(0, this.#lateMs - creditMs);
+    }
+    this.#phase = phase;
+    this.#movedBytes = movedBytes;
+    this.#lateMs += CHECK_MS;
+    this.#totalMs += CHECK_MS;
+    if (phase === "linger" && this.#totalMs > MAX_LINGER_MS) return true;
+    return this.#lateMs > this.#limits[phase];
+  }
+}
+
+export interface ConnectionDeps extends ExchangeDeps {
+  readonly maxHeaderBytes: number;
+  serve(exchange: Exchange, connection: ApiConnection): void;
+}
+
+export abstract class ApiConnection {
   readonly socket: Socket;
   /** The client's address for access control and audit. It never equals that of a gRPC client. */
   readonly peer: string;
@@ -40,124 +86,33 @@ export class ApiConnection {
   readonly refusal: string | undefined;
   /** The last Host header that has passed the check. */
   allowedHost: string | undefined;
-  readonly #serve: (exchange: Exchange, connection: ApiConnection) => void;
-  /** Pipelined requests are served one at a time, so each sees the effect of those before it. */
-  readonly #queue: Exchange[] = [];
-  /** The latest request, until a check finds that it has arrived whole. */
-  #latest: Exchange["request"] | undefined;
-  #isDraining = false;
-  #phase: Phase = "head";
-  #lateMs = 0;
-  #movedBytes = 0;
-  /** What `bytesRead` has beyond this belongs to the headers of the next request. */
-  #parsedBytes = 0;
+  protected readonly deps: ConnectionDeps;
+  protected readonly timer = new PhaseTimer();
 
-  constructor(
-    socket: Socket,
-    refusal: string | undefined,
-    serve: (exchange: Exchange, connection: ApiConnection) => void,
-  ) {
+  constructor(socket: Socket, refusal: string | undefined, deps: ConnectionDeps) {
     this.socket = socket;
     this.peer = `api/${socket.remoteAddress}:${socket.remotePort}`;
     this.refusal = refusal;
-    this.#serve = serve;
+    this.deps = deps;
   }
 
-  get isBusy(): boolean {
-    return this.#queue.length > 0;
-  }
-
-  /** Whether part of a response has been written, so that nothing else may be. */
-  get isResponding(): boolean {
-    return this.#queue[0]?.response.headersSent ?? this.#latest?.complete === false;
-  }
-
-  /** Whether the current request has arrived whole, and so may have been applied. */
-  get isServing(): boolean {
-    return this.#queue[0]?.request.complete === true;
-  }
-
+  abstract get isBusy(): boolean;
+  /** Whether a current request has arrived whole, and so may have been applied. */
+  abstract get isServing(): boolean;
   /** About how much Node holds of requests that are not being served yet. */
-  get heldBytes(): number {
-    const headBytes = Math.max(0, this.socket.bytesRead - this.#parsedBytes);
-    return this.#queue.reduce((sum, one, at) => sum + sizeOf(one, at > 0), headBytes);
-  }
+  abstract get heldBytes(): number;
+  /** Asks the client to stop using the connection, and closes it afterwards. Idempotent. */
+  abstract drain(): void;
+  /** Enforces the time limits. It is called every {@link CHECK_MS}. */
+  abstract check(): void;
 
-  add(exchange: Exchange): void {
-    const { headers } = exchange.request;
-    const bodyBytes =
-      "transfer-encoding" in headers ? Infinity : Number(headers["content-length"] ?? 0);
-    this.#parsedBytes = this.socket.bytesRead + bodyBytes;
-    this.#latest = exchange.request;
-    const position = this.#queue.push(exchange);
-    if (position === 1) this.#start(exchange);
-    else if (position > MAX_PIPELINED) this.socket.destroy();
-  }
-
-  /** Closes the connection after its current request. */
-  drain(): void {
-    this.#isDraining = true;
-    const [current] = this.#queue;
-    if (current === undefined) this.socket.destroySoon();
-    else current.response.shouldKeepAlive = false;
-  }
-
-  /** @returns whether the headers of a request are overdue, which the caller answers */
-  check(): boolean {
-    if (this.#latest?.complete === true) {
-      this.#parsedBytes = Math.min(this.#parsedBytes, this.socket.bytesRead);
-      this.#latest = undefined;
-    }
-    const phase = this.#currentPhase();
-    const moved = phase === "unread" ? deliveredBytes(this.socket) : this.socket.bytesRead;
-    if (phase !== this.#phase) this.#lateMs = 0;
-    else if (phase === "body" || phase === "unread") {
-      const creditMs = (CHECK_MS * (moved - this.#movedBytes)) / MIN_BYTES_PER_CHECK;
-      this.#lateMs = Math.max(0, this.#lateMs - creditMs);
-    }
-    this.#phase = phase;
-    this.#movedBytes = moved;
-    this.#lateMs += CHECK_MS;
-    if (this.#lateMs <= LIMIT_MS[phase]) return false;
-    if (phase === "head" && this.heldBytes > 0) return true;
-    if (phase === "body") this.#queue[0]?.body?.timeOut();
-    else this.socket.destroy();
-    return false;
-  }
-
-  #currentPhase(): Phase {
-    const [current] = this.#queue;
-    if (current !== undefined) {
-      if (this.socket.writableLength > 0) return "unread";
-      const isReading = !current.request.complete && current.body?.isWaiting === false;
-      return isReading ? "body" : "serving";
-    }
-    if (this.#latest !== undefined) return "linger";
-    return this.#parsedBytes > 0 && this.socket.bytesRead === this.#parsedBytes ? "idle" : "head";
-  }
-
-  #start(exchange: Exchange): void {
-    this.#phase = "serving";
-    exchange.response.on("close", () => this.#finish(exchange));
-    this.#serve(exchange, this);
-  }
-
-  #finish(exchange: Exchange): void {
-    exchange.onClose();
-    this.#queue.shift();
-    const [next] = this.#queue;
-    if (this.#isDraining) this.socket.destroySoon();
-    if (!this.socket.writable) this.#queue.length = 0;
-    else if (next !== undefined) this.#start(next);
+  protected headersTooLarge(): HttpFailure {
+    const message = `the URL and headers exceed ${this.deps.maxHeaderBytes} bytes or ${MAX_HEADERS} lines`;
+    return httpFailure("HEADERS_TOO_LARGE", message);
   }
 }
 
-function sizeOf({ request }: Exchange, isQueued: boolean): number {
-  const { url = "", rawHeaders, readableLength } = request;
-  const chunkBytes = CHUNK_BYTES * unreadChunks(request);
-  if (!isQueued) return chunkBytes;
-  return rawHeaders.reduce(
-    (sum, text) => sum + text.length,
-    url.length + readableLength + chunkBytes,
-  );
+/** What the unread chunks of a body take beside their bytes. */
+export function unreadOverhead(input: Readable): number {
+  return CHUNK_BYTES * unreadChunks(input);
 }

@@ -10,6 +10,9 @@ import type { Exchange, HeaderList } from "./exchange.js";
 const METHODS = "GET, HEAD, PUT, DELETE, POST";
 /** The longest that Chromium accepts. */
 const PREFLIGHT_SECONDS = "7200";
+/** Browsers ignore the wildcard if a request has credentials. */
+const EXPOSED =
+  "*, allow, accept-encoding, date, etag, retry-after, titan-cluster-id, titan-reason, titan-siblings, titan-ttl-ms, www-authenticate";
 const EMBEDDED =
   "a page of another origin may not embed or open this: use fetch, with its origin in --api-origins";
 
@@ -41,7 +44,9 @@ export class ApiOrigins {
     }
     exchange.corsHeaders = [
       ...["access-control-allow-origin", origin],
-      ...["access-control-expose-headers", "*"],
+      ...["access-control-expose-headers", EXPOSED],
+      // An unlisted origin may be this host without TLS, whose pages anyone on the way can forge.
+      ...(this.#sameOrigin.isListed(origin) ? ["access-control-allow-credentials", "true"] : []),
       ...["vary", "origin"],
     ];
     return undefined;
@@ -61,10 +66,14 @@ export function preflightHeaders({ request, corsHeaders }: Exchange): HeaderList
   const { method, headers } = request;
   if (method !== "OPTIONS" || corsHeaders === undefined) return undefined;
   if (headers["access-control-request-method"] === undefined) return undefined;
+  const requested = headers["access-control-request-headers"];
   return [
     ...["access-control-allow-methods", METHODS],
-    // The wildcard does not include this header.
-    ...["access-control-allow-headers", "*, authorization"],
+    // The wildcard includes no header if a request has credentials, and never Authorization.
+    ...[
+      "access-control-allow-headers",
+      requested ? `*, authorization, ${requested}` : "*, authorization",
+    ],
     ...["access-control-max-age", PREFLIGHT_SECONDS],
   ];
 }

@@ -1,38 +1,38 @@
 /**
- * The listener at `--api-addr`, which speaks HTTP/1.1. It does what its protocols have in common:
- * TLS, the checks of Host and Origin, CORS, the limits on connections, and draining.
+ * The listener at `--api-addr`, which speaks HTTP/1.1, and with TLS also HTTP/2. It does what its
+ * protocols have in common: TLS, the checks of Host and Origin, CORS, the limits on connections, and
+ * draining.
  */
 
-import {
-  createServer,
-  type IncomingMessage,
-  type Server,
-  type ServerResponse,
-  STATUS_CODES,
-} from "node:http";
-import type { Socket } from "node:net";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { createServer as createHttp2Server, type Http2Server } from "node:http2";
+import { createServer as createListener, type Server, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
 import type { Clock } from "@titan/platform";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { SMALL_BYTES } from "../../model/memory-budget.js";
 import { callPlanOf, memoryPlanOf } from "../../model/settings/memory-settings.js";
-import { listenHttp } from "../monitoring/http-port.js";
+import { closeInStages, listenHttp } from "../monitoring/http-port.js";
 import { CallBatch } from "../rpc/call-batch.js";
 import type { ConnectionVerdict } from "../tls/connections.js";
 import type { NodeTls } from "../tls/node-tls.js";
-import { ApiConnection, CHECK_MS, IDLE_MS } from "./api-connection.js";
-import { ApiOrigins, preflightHeaders } from "./api-origins.js";
-import { Exchange, type ExchangeDeps } from "./exchange.js";
 import {
-  errorBodyOf,
-  HttpError,
-  type HttpFailure,
-  httpFailure,
-  statusCodeOf,
-} from "./http-failure.js";
+  type ApiConnection,
+  CHECK_MS,
+  type ConnectionDeps,
+  IDLE_MS,
+  MAX_HEADERS,
+} from "./api-connection.js";
+import { ApiOrigins, preflightHeaders } from "./api-origins.js";
+import type { Exchange, ExchangeDeps, RequestHead } from "./exchange.js";
+import { HttpError, type HttpFailure } from "./http-failure.js";
+import { Http1Connection } from "./http1-connection.js";
+import { Http2Connection, Http2Streams } from "./http2-connection.js";
 
 export interface ApiProtocol {
-  accepts(request: IncomingMessage): boolean;
+  accepts(request: RequestHead): boolean;
   /** Serves a request that has passed the port's checks. What it throws goes to `refuse`. */
   serve(exchange: Exchange): Promise<void> | void;
   /** Tells the client of a failure, possibly after the response has begun. @default as JSON */
@@ -47,10 +47,13 @@ export interface ApiPortDeps extends ExchangeDeps {
   readonly names: readonly string[];
 }
 
-/** Each watch needs a connection. This many more are left for other requests. */
+/** Each watch needs a connection or a stream. This many more are left for other requests. */
 const SPARE_CONNECTIONS = 1024;
 /** Room in the request line and headers beside a key, each byte of which may be escaped. */
 const HEADER_BYTES = 32 * 1024;
+/** Node's default length of the queue of connections that are not accepted yet. */
+const BACKLOG = 512;
+const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: IDLE_MS };
 /** A load balancer's probe has no client certificate, and may send any host. */
 export const PROBE_PATH = "/readyz";
 
@@ -58,73 +61,141 @@ export class ApiPort {
   /** `HOST:PORT`, with the actual port. */
   address = "";
   readonly #protocols: readonly ApiProtocol[];
-  readonly #deps: ApiPortDeps;
-  readonly #server: Server;
+  readonly #deps: ApiPortDeps & ConnectionDeps;
+  readonly #listener: Server;
+  readonly #http1: Server;
+  #http2: Http2Server | undefined;
+  readonly #streams: Http2Streams;
+  readonly #gate: ReturnType<NodeTls["gate"]> | undefined;
   readonly #origins: ApiOrigins;
   /** The oldest first. */
   readonly #connections = new Map<Socket, ApiConnection>();
   readonly #batch = new CallBatch();
   readonly #maxConnections: number;
-  readonly #maxHeaderBytes: number;
   #cancelCheck: (() => void) | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(protocols: readonly ApiProtocol[], deps: ApiPortDeps) {
     const { settings, tls } = deps;
     this.#protocols = protocols;
-    this.#deps = deps;
+    const maxHeaderBytes = HEADER_BYTES + 3 * settings.maxKeyBytes;
+    this.#deps = { ...deps, maxHeaderBytes, serve: this.#enqueue };
     this.#origins = new ApiOrigins(deps.names, settings);
     this.#maxConnections = callPlanOf(memoryPlanOf(settings)).watches + SPARE_CONNECTIONS;
-    this.#maxHeaderBytes = HEADER_BYTES + 3 * settings.maxKeyBytes;
-    const server = createServer({
-      maxHeaderSize: this.#maxHeaderBytes,
-      // The limits of `ApiConnection` allow for slow links, and need no timer for each request.
-      keepAliveTimeout: 0,
-      headersTimeout: 0,
-      requestTimeout: 0,
-      keepAlive: true,
-      keepAliveInitialDelay: IDLE_MS,
-    });
-    this.#server = server;
-    // Node would also close those whose last response is not sent yet.
-    server.closeIdleConnections = () => undefined;
-    server.on("request", (_request, response) => this.#receive(response, false));
-    server.on("checkContinue", (_request, response) => this.#receive(response, true));
-    server.on("clientError", (error, socket) => this.#onMalformed(error, socket as Socket));
-    if (tls === undefined) server.on("connection", (socket: Socket) => this.#admit(socket));
-    else tls.secureHttp(server, (socket, verdict) => this.#admit(socket, verdict));
+    this.#streams = new Http2Streams(this.#maxConnections, deps.uploads.fullBytes);
+    this.#http1 = this.#createHttp1();
+    this.#gate = tls?.gate("any-http", (socket, verdict) => this.#admit(socket, verdict));
+    this.#listener =
+      this.#gate === undefined
+        ? this.#http1.on("connection", (socket) => this.#admit(socket))
+        : createListener(TCP_OPTIONS, this.#gate.accept);
   }
 
   /** @throws NodeError `NODE_ADDRESS` */
   async listen(address: string): Promise<void> {
-    this.address = await listenHttp(this.#server, address, "--api-addr");
+    this.address = await listenHttp(this.#listener, address, "--api-addr");
     const { logger } = this.#deps;
-    this.#server.on("error", (error) => logger.warn({ error }, "an API connection was lost"));
+    this.#listener.on("error", (error) => logger.warn({ error }, "an API connection was lost"));
   }
 
   /**
-   * Refuses new connections, and cuts off the requests that are left after `timeoutMs`.
+   * Refuses new connections, and asks clients to leave. Requests that are on their way are served.
+   * Resolves when idle connections have had time to close, or after `timeoutMs`.
+   */
+  async drain(timeoutMs: number): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    const waitMs = Math.min(timeoutMs, 2 * CHECK_MS);
+    await Promise.race([this.#stop(), new Promise((done) => (timer = setTimeout(done, waitMs)))]);
+    clearTimeout(timer);
+  }
+
+  /**
+   * Drains, and cuts off the requests that are left after `timeoutMs`.
    * @returns whether all requests ended by themselves
    */
   async close(timeoutMs: number): Promise<boolean> {
-    this.#closed ??= new Promise((resolve) => this.#server.close(() => resolve()));
+    const closed = this.#stop();
     let isDrained = true;
-    for (const connection of this.#connections.values()) connection.drain();
+    this.#gate?.close();
     const timer = setTimeout(() => {
+      this.#listener.on("connection", (socket) => socket.destroy());
+      this.#gate?.close();
       for (const { socket, isBusy } of this.#connections.values()) {
         isDrained &&= !isBusy;
         socket.destroy();
       }
     }, timeoutMs);
-    await this.#closed;
+    await closed;
     clearTimeout(timer);
     this.#cancelCheck?.();
     return isDrained;
   }
 
+  #stop(): Promise<void> {
+    for (const connection of this.#connections.values()) connection.drain();
+    return (this.#closed ??= this.#closeListener());
+  }
+
+  /** The system resets connections that are not accepted yet, and Node accepts one in each turn. */
+  async #closeListener(): Promise<void> {
+    let quietTurns = 0;
+    this.#listener.on("connection", () => (quietTurns = 0));
+    for (let turn = 0; turn < BACKLOG && quietTurns < 2; turn += 1, quietTurns += 1)
+      await nextTurn();
+    await new Promise((resolve) => this.#listener.close(resolve));
+  }
+
+  #createHttp1(): Server {
+    const server = createServer({
+      ...TCP_OPTIONS,
+      maxHeaderSize: this.#deps.maxHeaderBytes,
+      // The limits of `ApiConnection` allow for slow links, and need no timer for each request.
+      keepAliveTimeout: 0,
+      headersTimeout: 0,
+      requestTimeout: 0,
+      // Node's own refusal would have no reason.
+      requireHostHeader: false,
+    });
+    // Node drops further headers silently, even a condition. One more shows that there are too many.
+    server.maxHeadersCount = MAX_HEADERS + 1;
+    // Node would also close those whose last response is not sent yet.
+    server.closeIdleConnections = () => undefined;
+    for (const event of ["request", "checkContinue", "checkExpectation"]) {
+      server.on(event, ({ socket }: IncomingMessage, response: ServerResponse) => {
+        const connection = this.#connections.get(socket);
+        if (connection instanceof Http1Connection) connection.add(response);
+        else socket.destroy();
+      });
+    }
+    return server.on("clientError", ({ code = "" }: NodeJS.ErrnoException, socket) => {
+      const connection = code.startsWith("HPE_") && this.#connections.get(socket as Socket);
+      if (connection instanceof Http1Connection) connection.refuseMalformed(code);
+      else socket.destroy();
+    });
+  }
+
+  #startHttp2(connection: Http2Connection): void {
+    const { settings, maxHeaderBytes } = this.#deps;
+    this.#http2 ??= createHttp2Server({
+      // In megabytes. It would count unsent answers, which the memory budgets bound already.
+      maxSessionMemory: 2 ** 20,
+      maxHeaderListPairs: MAX_HEADERS,
+      settings: {
+        maxConcurrentStreams: settings.maxStreamsPerConnection,
+        // Beyond this, Node resets the stream without a reason.
+        maxHeaderListSize: maxHeaderBytes + HEADER_BYTES,
+      },
+    });
+    this.#http2.once("session", (session) => connection.attach(session));
+    this.#http2.emit("connection", connection.socket);
+  }
+
   /** @returns what to do once the connection's certificate needs a new check */
   #admit(socket: Socket, verdict?: ConnectionVerdict): (() => void) | undefined {
-    const connection = new ApiConnection(socket, verdict?.refusal, this.#enqueue);
+    const connection =
+      (socket as TLSSocket).alpnProtocol === "h2"
+        ? new Http2Connection(socket, verdict?.refusal, this.#deps, this.#streams)
+        : new Http1Connection(socket, verdict?.refusal, this.#deps);
     const { peer } = connection;
     const verdicts = this.#deps.tls?.grpcConnections;
     // One remote port can connect to two local addresses. They must not share an identity.
@@ -138,6 +209,12 @@ export class ApiPort {
       this.#connections.delete(socket);
       verdicts?.delete(peer);
     });
+    if (connection instanceof Http2Connection) this.#startHttp2(connection);
+    else {
+      closeInStages(socket);
+      if (this.#listener !== this.#http1) this.#http1.emit("connection", socket.resume());
+    }
+    if (this.#closed !== undefined) connection.drain();
     this.#cancelCheck ??= this.#deps.clock.schedule(CHECK_MS, () => this.#check());
     return verdict?.certificate === undefined ? undefined : () => connection.drain();
   }
@@ -157,25 +234,13 @@ export class ApiPort {
   #check(): void {
     let roomBytes = this.#deps.uploads.fullBytes;
     for (const connection of this.#connections.values()) {
-      if (connection.check()) {
-        this.#cutOff(
-          connection,
-          httpFailure("REQUEST_TIMED_OUT", "the headers arrived too slowly"),
-        );
-      }
+      connection.check();
       const { heldBytes } = connection;
       if (heldBytes > SMALL_BYTES && (roomBytes -= heldBytes) < 0) connection.socket.destroy();
     }
     const { clock } = this.#deps;
     const isNeeded = this.#connections.size > 0;
     this.#cancelCheck = isNeeded ? clock.schedule(CHECK_MS, () => this.#check()) : undefined;
-  }
-
-  #receive(response: ServerResponse, expectsContinue: boolean): void {
-    const { socket } = response.req;
-    const connection = this.#connections.get(socket);
-    if (connection === undefined) socket.destroy();
-    else connection.add(new Exchange(this.#deps, response, connection.peer, expectsContinue));
   }
 
   /** A chunked body is read at once, since its unread chunks can cost far more than their bytes. */
@@ -192,6 +257,9 @@ export class ApiPort {
       if (request.url !== PROBE_PATH) this.#checkClient(exchange, connection);
       const preflight = preflightHeaders(exchange);
       if (preflight !== undefined) return exchange.send(204, preflight);
+      if (!/\b100-continue\b/i.test(exchange.expectation ?? "100-continue")) {
+        throw new HttpError("EXPECTATION_FAILED", "Expect supports only 100-continue");
+      }
       if (protocol === undefined) throw new HttpError("PATH_UNKNOWN", "nothing is served here");
       void protocol.serve(exchange)?.catch((error: unknown) => refuse(protocol, exchange, error));
     } catch (error) {
@@ -203,40 +271,13 @@ export class ApiPort {
     const { refusal, peer } = connection;
     const message = this.#origins.judge(exchange, connection);
     if (refusal !== undefined) {
+      connection.drain();
+      // Browsers send no client certificate with a preflight request.
+      if (preflightHeaders(exchange) !== undefined) return;
       this.#deps.tls?.noteRefusal(refusal, peer);
-      exchange.response.shouldKeepAlive = false;
       throw new KvError({ code: "UNAUTHENTICATED", message: refusal, metadata: { layer: "tls" } });
     }
     if (message !== undefined) throw new KvError({ code: "PERMISSION_DENIED", message });
-  }
-
-  #onMalformed(error: NodeJS.ErrnoException, socket: Socket): void {
-    const connection = this.#connections.get(socket);
-    if (connection === undefined || error.code?.startsWith("HPE_") !== true) {
-      socket.destroy();
-    } else if (connection.isServing) {
-      // The request before it may be applied, so its client must get that answer and no other.
-      connection.drain();
-    } else if (error.code === "HPE_HEADER_OVERFLOW") {
-      const message = `the URL and headers exceed ${this.#maxHeaderBytes} bytes`;
-      this.#cutOff(connection, httpFailure("HEADERS_TOO_LARGE", message));
-    } else {
-      const problem = `expected HTTP/1.1, with special characters percent-encoded (${error.code})`;
-      this.#cutOff(connection, this.#deps.describe(invalidField("request", problem)));
-    }
-  }
-
-  /** Answers where Node has made no response object, and closes the connection. */
-  #cutOff({ socket, isResponding }: ApiConnection, failure: HttpFailure): void {
-    if (socket.writable && !isResponding) {
-      const status = statusCodeOf(failure);
-      const body = `${JSON.stringify(errorBodyOf(failure))}\n`;
-      socket.write(
-        `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\ncontent-type: application/json\r\n` +
-          `content-length: ${Buffer.byteLength(body)}\r\nconnection: close\r\n\r\n${body}`,
-      );
-    }
-    socket.destroy();
   }
 }
 

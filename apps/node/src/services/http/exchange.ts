@@ -1,11 +1,11 @@
 /** One HTTP request and its response, with the way to the contract's handlers. */
 
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage } from "node:http";
+import type { Readable, Writable } from "node:stream";
 import type { MemoryBudget } from "../../model/memory-budget.js";
-import { deliveredBytes } from "../../model/node-internals.js";
 import type { Settings } from "../../model/settings/settings.js";
 import { sharedController } from "../../model/waiting.js";
-import { AnswerOutlet } from "../rpc/answer-outlet.js";
+import type { AnswerOutlet } from "../rpc/answer-outlet.js";
 import type {
   ContractHandlers,
   MethodName,
@@ -28,11 +28,13 @@ export interface ExchangeDeps {
   describe(error: unknown): FailureStatus;
 }
 
+export type RequestHead = Pick<IncomingMessage, "method" | "url" | "headers">;
+
 /** Names and values in turn. */
 export type HeaderList = readonly string[];
 
 /** No response may be cached, taken for another type, or embedded in another site's page. */
-const SAFETY_HEADERS: HeaderList = [
+export const SAFETY_HEADERS: HeaderList = [
   ...["cache-control", "no-store, no-transform"],
   ...["x-content-type-options", "nosniff"],
   ...["cross-origin-resource-policy", "same-origin"],
@@ -40,11 +42,12 @@ const SAFETY_HEADERS: HeaderList = [
 const JSON_TYPE: HeaderList = ["content-type", "application/json"];
 const GONE = new DOMException("the client has closed the connection", "AbortError");
 
-export class Exchange implements UnaryContext {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
+export abstract class Exchange implements UnaryContext {
+  readonly request: RequestHead;
+  /** The request's body. */
+  abstract readonly input: Readable;
+  abstract readonly response: Writable & { readonly headersSent: boolean };
   readonly peer: string;
-  readonly expectsContinue: boolean;
   readonly metadata: RequestContext["metadata"] = this;
   /** The contract's method that is being called. */
   method: MethodName = "get";
@@ -54,16 +57,28 @@ export class Exchange implements UnaryContext {
   isGone = false;
   corsHeaders: HeaderList | undefined;
   body: RequestBody | undefined;
+  pausedBodies: Set<RequestBody> | undefined;
   readonly #deps: ExchangeDeps;
   #controller: AbortController | undefined;
-  #outlet: HttpOutlet | undefined;
+  #outlet: AnswerOutlet | undefined;
 
-  constructor(deps: ExchangeDeps, response: ServerResponse, peer: string, expects: boolean) {
+  constructor(deps: ExchangeDeps, request: RequestHead, peer: string) {
     this.#deps = deps;
-    this.request = response.req;
-    this.response = response;
+    this.request = request;
     this.peer = peer;
-    this.expectsContinue = expects;
+  }
+
+  /** Whether the request has arrived whole. */
+  abstract get isReceived(): boolean;
+  /** Sends `100 Continue`. */
+  abstract invite(): void;
+  /** Cuts the response off, in a way that the client cannot take for its end. */
+  abstract abort(): void;
+  protected abstract writeHead(status: number, headers: HeaderList): void;
+  protected abstract createOutlet(): AnswerOutlet;
+
+  get expectation(): string | undefined {
+    return this.request.headers.expect;
   }
 
   /** Aborts when {@link Exchange.isGone} is set. */
@@ -74,7 +89,7 @@ export class Exchange implements UnaryContext {
   }
 
   get outlet(): AnswerOutlet {
-    return (this.#outlet ??= new HttpOutlet(this.response));
+    return (this.#outlet ??= this.createOutlet());
   }
 
   get(name: "authorization" | "traceparent"): string | undefined {
@@ -107,22 +122,31 @@ export class Exchange implements UnaryContext {
     return (this.#deps.handlers[name] as Handler)(request, context);
   }
 
-  /** Sends the status and headers of a response whose length is not known. */
+  /** Sends the status and headers. */
   begin(status: number, headers: HeaderList): void {
-    this.response.writeHead(status, [...headers, ...SAFETY_HEADERS, ...(this.corsHeaders ?? [])]);
+    this.writeHead(status, headers.concat(SAFETY_HEADERS, this.corsHeaders ?? []));
+  }
+
+  /** HTTP/2 ends the body at once for HEAD, and after a reset. @returns false if it must drain */
+  write(chunk: string | Uint8Array, onSent?: () => void): boolean {
+    return this.response.writableEnded || this.response.write(chunk, onSent);
   }
 
   /** Writes a message of {@link Exchange.stream}, whose memory is freed once it is sent. */
   writeMessage(chunk: string | Uint8Array): void {
-    this.response.write(chunk, () => this.outlet.sent());
+    this.write(chunk, () => this.outlet.sent());
+  }
+
+  end(chunk?: string | Uint8Array): void {
+    if (!this.response.writableEnded) this.response.end(chunk);
   }
 
   /** Sends a whole response. */
   send(status: number, headers: HeaderList, body?: string | Uint8Array): void {
     if (this.isGone) return;
     const length = body === undefined ? [] : ["content-length", String(Buffer.byteLength(body))];
-    const all = headers.concat(length, SAFETY_HEADERS, this.corsHeaders ?? []);
-    this.response.writeHead(status, all).end(body);
+    this.begin(status, headers.concat(length));
+    this.end(body);
   }
 
   sendJson(status: number, body: object, headers: HeaderList = []): void {
@@ -131,7 +155,7 @@ export class Exchange implements UnaryContext {
 
   /** Answers with an error as JSON, or cuts off a response that has begun. */
   sendFailure(failure: HttpFailure, headers: HeaderList = []): void {
-    if (this.response.headersSent) return void this.response.destroy();
+    if (this.response.headersSent) return this.abort();
     const all = [...headers, "titan-reason", failure.reason];
     const { retryMs, status } = failure;
     if (retryMs !== undefined) all.push("retry-after", String(Math.ceil(retryMs / 1000)));
@@ -144,32 +168,10 @@ export class Exchange implements UnaryContext {
     return isDescribed ? error.failure : this.#deps.describe(error);
   }
 
-  /** The port calls this when the response is complete or the connection has closed. */
+  /** Called when the response is complete or the client has gone. Idempotent. */
   onClose(): void {
     this.isGone = true;
     this.#controller?.abort(GONE);
     this.body?.release();
-  }
-}
-
-/** HTTP/1.1 has one response on a connection at a time, and no way to cancel it but to close. */
-class HttpOutlet extends AnswerOutlet {
-  readonly #response: ServerResponse;
-
-  constructor(response: ServerResponse) {
-    super(response);
-    this.#response = response;
-  }
-
-  protected writtenBytes(): number {
-    return deliveredBytes(this.#response.req.socket);
-  }
-
-  protected isSaturated(): boolean {
-    return this.#response.writableLength > 0;
-  }
-
-  protected cutOff(): void {
-    this.#response.destroy();
   }
 }

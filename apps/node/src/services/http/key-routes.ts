@@ -42,8 +42,15 @@ const ETAG = { ETag: text("The value's revision, in quotes. Absent in a quorum k
 const WRITTEN = { revision: REVISION, shard: SHARD, ...VERSIONS.omit({ siblings: true }).shape };
 const NOT_FOUND = httpFailure("KEY_NOT_FOUND", "the key has no value");
 
+/**
+ * nginx ignores `no-transform`, and makes the ETag of what it compresses weak, which then never
+ * satisfies If-Match. It leaves a response alone that names its coding.
+ */
+const UNCOMPRESSED = ["content-encoding", "identity"];
+
 /** Whatever a value holds, a browser must not run it. */
 const VALUE_HEADERS = [
+  ...UNCOMPRESSED,
   ...["content-type", "application/octet-stream"],
   ...["content-security-policy", "sandbox; default-src 'none'"],
 ];
@@ -131,7 +138,7 @@ export const PUT_KEY = route({
       : writeIf<PutResponse>(exchange, conditions, put, { $case: "put", value: put }));
     const { revision, shard, versions } = result;
     if (versions === undefined)
-      exchange.sendJson(200, { revision, shard }, ["etag", etagOf(revision)]);
+      exchange.sendJson(200, { revision, shard }, ["etag", etagOf(revision), ...UNCOMPRESSED]);
     else exchange.sendJson(200, { revision, shard, ...toVersions(versions, {}) });
   },
 });
@@ -223,5 +230,9 @@ function conditionFailed({ request }: Exchange, { found, revision }: GetResponse
   const isWeak = request.headers["if-match"]?.includes("W/") === true;
   const hint = isWeak ? "; a weak tag never satisfies If-Match, so remove its W/" : "";
   const message = `the precondition does not hold: the key ${state}${hint}`;
-  return new HttpError("CONDITION_FAILED", message, etag === undefined ? [] : ["etag", etag]);
+  return new HttpError(
+    "CONDITION_FAILED",
+    message,
+    etag === undefined ? [] : ["etag", etag, ...UNCOMPRESSED],
+  );
 }

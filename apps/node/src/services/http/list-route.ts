@@ -15,6 +15,7 @@ import {
   toRange,
   toReadOptions,
 } from "./parameters.js";
+import { answerIfNotModified } from "./preconditions.js";
 import { json, route } from "./route.js";
 import { SNAPSHOT, snapshotIdOf } from "./snapshot-routes.js";
 
@@ -59,6 +60,7 @@ export const LIST_KEYS = route({
     };
     if (snapshotId !== undefined) {
       const page = await exchange.call("scanSnapshot", { ...scan, snapshotId, pageSize: limit });
+      if (answerIfNotModified(exchange)) return;
       const entries = page.entries.map((one) => toEntry(one, query));
       return exchange.sendJson(200, { entries, cursor: toBase64Url(page.cursor) || undefined });
     }
@@ -71,6 +73,7 @@ export const LIST_KEYS = route({
         const items = JSON.stringify(page.entries.map((one) => toEntry(one, query))).slice(1, -1);
         let before = length > 0 && items !== "" ? "," : "";
         if (cursor === undefined) {
+          if (answerIfNotModified(exchange)) return;
           exchange.begin(200, ["content-type", "application/json"]);
           before = '{"entries":[';
         }
@@ -83,7 +86,7 @@ export const LIST_KEYS = route({
       // The status is sent, so the page ends early. If the cause lasts, the next request reports it.
       if (cursor === undefined || exchange.isGone) throw error;
     }
-    if (cursor === undefined) exchange.sendJson(200, { entries: [] });
-    else exchange.response.end(cursor === "" ? "]}\n" : `],"cursor":"${cursor}"}\n`);
+    if (cursor !== undefined) exchange.end(cursor === "" ? "]}\n" : `],"cursor":"${cursor}"}\n`);
+    else if (!answerIfNotModified(exchange)) exchange.sendJson(200, { entries: [] });
   },
 });

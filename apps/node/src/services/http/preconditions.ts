@@ -3,6 +3,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { type Compare, CompareOperator } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
+import type { Exchange } from "./exchange.js";
+import { HttpError } from "./http-failure.js";
 import { text } from "./parameters.js";
 
 /** Any value, or one with one of these revisions. */
@@ -21,7 +23,8 @@ export const CONDITION_HEADERS = {
 const MAX_TAGS = 64;
 /** A revision may come without its quotes, which shells remove. */
 const TAG = /[ \t,]*(?:(W\/)?"([^"]*)"|(\d+))[ \t]*(?:,[ \t,]*|$)/y;
-const REVISION = /^[1-9]\d{0,15}$/;
+/** Some proxies append the coding to the tag of a response that they compress. */
+const REVISION = /^([1-9]\d{0,15})(?:-(?:gzip|deflate|br|zstd))?$/;
 
 export function etagOf(revision: number): string {
   return `"${revision}"`;
@@ -31,11 +34,34 @@ export function etagOf(revision: number): string {
 export function preconditionsOf(headers: IncomingHttpHeaders): Preconditions | undefined {
   const match = headers["if-match"];
   const noneMatch = headers["if-none-match"];
+  if (match === undefined && headers["if-unmodified-since"] !== undefined) {
+    throw invalidField("If-Unmodified-Since", "values have no modification date: use If-Match");
+  }
   if (match === undefined && noneMatch === undefined) return undefined;
   return {
     match: match === undefined ? undefined : parseTags("If-Match", match),
     noneMatch: noneMatch === undefined ? undefined : parseTags("If-None-Match", noneMatch),
   };
+}
+
+/** For requests that cannot evaluate them. Ignoring them would make a write unconditional. */
+export function refusePreconditions(headers: IncomingHttpHeaders): void {
+  if (preconditionsOf(headers) === undefined) return;
+  throw invalidField("If-Match", 'applies only to one key: use the "if" of /v1/txn');
+}
+
+/**
+ * Evaluates the preconditions of a successful read that has no ETag, so that only `*` matches.
+ * @returns whether it has answered with 304 @throws HttpError `CONDITION_FAILED`
+ */
+export function answerIfNotModified(exchange: Exchange): boolean {
+  const { match = "*", noneMatch } = preconditionsOf(exchange.request.headers) ?? {};
+  if (match !== "*") {
+    const message = "the precondition does not hold: only single keys have an ETag";
+    throw new HttpError("CONDITION_FAILED", message);
+  }
+  if (noneMatch === "*") exchange.send(304, []);
+  return noneMatch === "*";
 }
 
 /** Leaves out the tags that can match nothing: foreign ones, and in `If-Match` weak ones. */
@@ -49,9 +75,9 @@ function parseTags(name: keyof typeof CONDITION_HEADERS, header: string): Tags {
     if (tag === null || (seen += 1) > MAX_TAGS) {
       throw invalidField(name, `expected *, or up to ${MAX_TAGS} entity tags such as "42"`);
     }
-    const opaque = tag[2] ?? tag[3] ?? "";
-    const isRevision = REVISION.test(opaque) && Number.isSafeInteger(Number(opaque));
-    if (isRevision && (tag[1] === undefined || name !== "If-Match")) revisions.push(Number(opaque));
+    const revision = Number(REVISION.exec(tag[2] ?? tag[3] ?? "")?.[1]);
+    const canMatch = tag[1] === undefined || name !== "If-Match";
+    if (canMatch && Number.isSafeInteger(revision)) revisions.push(revision);
   } while (TAG.lastIndex < header.length);
   return revisions;
 }

@@ -4,7 +4,8 @@
  * the client.
  */
 
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingHttpHeaders } from "node:http";
+import type { Readable } from "node:stream";
 import {
   type MemoryBudget,
   noMemory,
@@ -19,6 +20,8 @@ const SILENT_CHECKS = 4;
 const INCOMPLETE_CHECKS = 40;
 /** An upload that has sent less than this counts as silent. */
 const PROGRESS_BYTES = 8 * 1024;
+/** HTTP/2 lets a client send 64 KiB to a paused stream, beside what Node has read ahead. */
+const PAUSED_BYTES = 128 * 1024;
 const EMPTY = Buffer.alloc(0);
 
 export interface BodyLimit {
@@ -28,11 +31,15 @@ export interface BodyLimit {
 }
 
 interface BodySource {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
+  readonly request: { readonly headers: IncomingHttpHeaders };
+  readonly input: Readable;
+  readonly isReceived: boolean;
   readonly peer: string;
   readonly signal: AbortSignal;
-  readonly expectsContinue: boolean;
+  readonly expectation: string | undefined;
+  /** With HTTP/2, all bodies that wait for memory. They take some meanwhile, so few may wait. */
+  readonly pausedBodies: Set<RequestBody> | undefined;
+  invite(): void;
 }
 
 export class RequestBody implements Stallable {
@@ -59,23 +66,27 @@ export class RequestBody implements Stallable {
 
   /** Whether the server, and not the client, is holding the body up. */
   get isWaiting(): boolean {
-    return this.#reject !== undefined && this.#source.request.isPaused();
+    return this.#reject !== undefined && this.#source.input.isPaused();
+  }
+
+  get receivedBytes(): number {
+    return this.#size;
   }
 
   read(limit: BodyLimit): Promise<Buffer> {
-    const { request } = this.#source;
+    const { request, input, isReceived } = this.#source;
     const announced = request.headers["content-length"];
     this.#limit = limit;
     this.#mostBytes = announced === undefined ? limit.bytes : Number(announced);
     if (this.#mostBytes > limit.bytes) return Promise.reject(limit.exceeded(this.#mostBytes));
-    if (request.complete && announced !== undefined && this.#mostBytes <= SMALL_BYTES) {
+    if (isReceived && announced !== undefined && this.#mostBytes <= SMALL_BYTES) {
       // Without a size, Node 26 returns only the first chunk.
-      return Promise.resolve((request.read(this.#mostBytes) as Buffer | null) ?? EMPTY);
+      return Promise.resolve((input.read(this.#mostBytes) as Buffer | null) ?? EMPTY);
     }
     return new Promise((resolve, reject) => {
       this.#reject = reject;
-      request.on("data", (chunk: Buffer) => this.#add(chunk));
-      request.on("end", () => {
+      input.on("data", (chunk: Buffer) => this.#add(chunk));
+      input.on("end", () => {
         const whole = this.#buffer;
         if (this.#stop())
           resolve(whole.length > this.#size ? whole.subarray(0, this.#size) : whole);
@@ -110,22 +121,24 @@ export class RequestBody implements Stallable {
   }
 
   #invite(): void {
-    if (this.#source.expectsContinue) this.#source.response.writeContinue();
+    if (this.#source.expectation !== undefined) this.#source.invite();
   }
 
   #reserve(isAtStart: boolean): void {
-    const { request, signal } = this.#source;
+    const { input, signal, pausedBodies } = this.#source;
     const begin = (): void => {
       if (this.#reject === undefined) return;
+      pausedBodies?.delete(this);
       this.#budget.supervise(this);
       if (isAtStart) this.#invite();
-      request.resume();
+      input.resume();
     };
     this.#memory = new Reservation(this.#budget, this.owner);
     const turn = this.#memory.reserve(this.#mostBytes, { timeoutMs: this.#waitMs, signal });
     if (turn === undefined) return begin();
-    request.pause();
+    input.pause();
     turn.then(begin, () => this.evict());
+    if ((pausedBodies?.add(this).size ?? 0) * PAUSED_BYTES > this.#budget.fullBytes) this.evict();
   }
 
   /** Chunks are copied, since each one costs far more than its bytes if it is small. */
@@ -151,7 +164,7 @@ export class RequestBody implements Stallable {
     const reject = this.#reject;
     if (!this.#stop()) return;
     this.#memory?.release();
-    this.#source.request.resume();
+    this.#source.input.resume();
     reject?.(error);
   }
 
@@ -160,6 +173,7 @@ export class RequestBody implements Stallable {
     if (this.#reject === undefined) return false;
     this.#reject = undefined;
     this.#buffer = EMPTY;
+    this.#source.pausedBodies?.delete(this);
     if (this.#memory !== undefined) this.#budget.forget(this);
     this.#memory?.resize(this.#size);
     return true;

@@ -2,13 +2,14 @@
 
 import { addRoute, createRouter, findRoute } from "rou3";
 import { z } from "zod";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { KvError } from "../../model/kv/kv-error.js";
 import { type ApiProtocol, PROBE_PATH } from "./api-port.js";
 import type { Exchange } from "./exchange.js";
 import { HttpError } from "./http-failure.js";
 import { DELETE_KEY, GET_KEY, PUT_KEY } from "./key-routes.js";
 import { LIST_KEYS } from "./list-route.js";
 import { openApiDocument } from "./openapi.js";
+import { answerIfNotModified, refusePreconditions } from "./preconditions.js";
 import { json, parseQuery, type Route, type RouteContext, route } from "./route.js";
 import { OPEN_SNAPSHOT, RELEASE_SNAPSHOT, RENEW_SNAPSHOT } from "./snapshot-routes.js";
 import { CLOSE_SESSION, OPEN_SESSION, RUN_TXN, WRITE_BATCH } from "./transaction-routes.js";
@@ -26,6 +27,7 @@ const DESCRIBE = route({
   query: {},
   responses: { 200: { description: "The OpenAPI document.", content: json(z.looseObject({})) } },
   serve(exchange) {
+    if (answerIfNotModified(exchange)) return;
     document ??= `${JSON.stringify(openApiDocument(ROUTES))}\n`;
     exchange.send(200, ["content-type", "application/json"], document);
   },
@@ -40,8 +42,10 @@ const PROBE = route({
   query: {},
   responses: { 200: { description: "It does.", content: json(z.object({ ready: z.boolean() })) } },
   serve(exchange, _query, _rest, { health }) {
-    if (health.isServing) return exchange.sendJson(200, { ready: true });
-    throw new KvError({ code: "NOT_SERVING", message: "the node is not serving" });
+    if (!health.isServing) {
+      throw new KvError({ code: "NOT_SERVING", message: "the node is not serving" });
+    }
+    if (!answerIfNotModified(exchange)) exchange.sendJson(200, { ready: true });
   },
 });
 
@@ -99,14 +103,9 @@ export class RestApi implements ApiProtocol {
       const message = `this path does not take ${method}, but ${allowed}`;
       throw new HttpError("METHOD_NOT_ALLOWED", message, ["allow", allowed]);
     }
-    if (chosen.method === "POST") refuseConditions(exchange);
+    const isConditional = chosen.method === "GET" || chosen.headers?.["If-Match"] !== undefined;
+    if (!isConditional) refusePreconditions(exchange.request.headers);
     const query = parseQuery(chosen.query, search);
     return chosen.serve(exchange, query, percentDecode("path", path.slice(restAt)), this.#context);
   }
-}
-
-/** To ignore them would make a write unconditional. */
-function refuseConditions({ request: { headers } }: Exchange): void {
-  if ((headers["if-match"] ?? headers["if-none-match"]) === undefined) return;
-  throw invalidField("If-Match", 'applies only to one key: use the "if" of /v1/txn');
 }

@@ -2,6 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { reasonOf } from "@titan/platform";
+import { visit } from "jsonc-parser";
 import { z } from "zod";
 import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
@@ -97,12 +98,12 @@ function checked<Value>(schema: z.ZodType<Value>, value: unknown, name: string):
 
 /** Refuses a body that is not the content itself, which would be stored as it came. */
 export function checkPlainBody({ request: { headers } }: Exchange): void {
-  const coding = headers["content-encoding"] ?? "identity";
-  if (
-    !/^identity$/i.test(coding) ||
-    !/^chunked$/i.test(headers["transfer-encoding"] ?? "chunked")
-  ) {
-    throw new HttpError("MEDIA_TYPE_UNSUPPORTED", "compressed request bodies are not supported");
+  const message = "compressed request bodies are not supported";
+  if (!/^identity$/i.test(headers["content-encoding"] ?? "identity")) {
+    throw new HttpError("MEDIA_TYPE_UNSUPPORTED", message, ["accept-encoding", "identity"]);
+  }
+  if (!/^chunked$/i.test(headers["transfer-encoding"] ?? "chunked")) {
+    throw new HttpError("MEDIA_TYPE_UNSUPPORTED", message);
   }
   if (headers["content-range"] !== undefined) {
     throw invalidField("Content-Range", "a value can only be written as a whole");
@@ -126,13 +127,44 @@ export async function readJson<Body, Request>(
   const bytes = await exchange.readBody({ bytes: limit, exceeded: () => requestTooLarge(limit) });
   if (!isUtf8(bytes)) throw invalidField("body", "expected JSON in UTF-8");
   checkItemCount(bytes, settings.maxBatchOperations);
+  const text = bytes.toString();
   let value: unknown;
   try {
-    value = JSON.parse(bytes.toString());
+    value = JSON.parse(text);
   } catch (error) {
     throw invalidField("body", `expected JSON: ${reasonOf(error).slice(0, 256)}`);
   }
-  return convert(checked(schema, value, "body"));
+  const body = checked(schema, value, "body");
+  if (Object.hasOwn(body as object, "if")) checkParsedExactly(text);
+  return convert(body);
+}
+
+/** A body is an object with lists of flat objects. */
+const MAX_DEPTH = 3;
+
+/** `JSON.parse` drops repeated members and rounds numbers, which could change a condition. */
+function checkParsedExactly(text: string): void {
+  const names: Set<string>[] = [];
+  const enter = (): void => {
+    if (names.push(new Set()) > MAX_DEPTH) throw invalidField("body", "is nested too deeply");
+  };
+  const leave = (): void => void names.pop();
+  visit(text, {
+    ...{ onObjectBegin: enter, onArrayBegin: enter, onObjectEnd: leave, onArrayEnd: leave },
+    onObjectProperty(name) {
+      if (names.at(-1)?.has(name) === true) throw invalidField(shownName(name), "is given twice");
+      names.at(-1)?.add(name);
+    },
+    onLiteralValue(value, offset, length) {
+      if (typeof value !== "number") return;
+      const literal = text.slice(offset, offset + length);
+      const [, whole = "", fraction = "", exponent = 0] =
+        /(\d+)\.?(\d*)(?:e(.+))?/i.exec(literal) ?? [];
+      const decimals = (whole + fraction).slice(Math.max(0, whole.length + Number(exponent)));
+      if (!/[1-9]/.test(decimals)) return;
+      throw invalidField("body", `expected a whole number, not ${literal.slice(0, 64)}`);
+    },
+  });
 }
 
 /** Enough for the largest operation in each of a transaction's three lists. */

@@ -12,6 +12,7 @@ import { EventPosition } from "./event-position.js";
 import type { Exchange } from "./exchange.js";
 import { errorBodyOf, HttpError, type HttpFailure } from "./http-failure.js";
 import { BASE64, duration, flag, KEYSPACE, RANGE, text, toRange } from "./parameters.js";
+import { answerIfNotModified } from "./preconditions.js";
 import { type QueryOf, route } from "./route.js";
 
 const QUERY = {
@@ -71,11 +72,12 @@ export const WATCH_KEYS = route({
     try {
       for await (const frame of frames) {
         if (frame.compacted !== undefined || !position.belongsTo(frame)) throw compacted();
+        if (!response.headersSent && answerIfNotModified(exchange)) return;
         begin(exchange);
         if (request.method === "HEAD") break;
         await writeEvents(exchange, eventsOf(frame, position, query));
       }
-      response.end();
+      exchange.end();
     } catch (error) {
       if (exchange.isGone) return;
       const failure = exchange.failureOf(error);
@@ -84,7 +86,7 @@ export const WATCH_KEYS = route({
       if (!response.headersSent) throw namesUnknownShard(failure) ? compacted() : error;
       // Without an ID, a client that keeps that of each event would reconnect from now on.
       const data = JSON.stringify(errorBodyOf(failure));
-      response.end(`event: failure\nid: ${position.id}\ndata: ${data}\n\n`);
+      exchange.end(`event: failure\nid: ${position.id}\ndata: ${data}\n\n`);
     }
   },
 });
@@ -114,7 +116,7 @@ function compacted(): HttpError {
 function begin(exchange: Exchange): void {
   if (exchange.response.headersSent) return;
   exchange.begin(200, STREAM_HEADERS);
-  exchange.response.write(RECONNECT);
+  exchange.write(RECONNECT);
 }
 
 function* eventsOf(
@@ -143,7 +145,7 @@ async function writeEvents(exchange: Exchange, events: Iterable<string>): Promis
   let piece = "";
   for (const event of events) {
     if (piece.length >= PIECE_LENGTH) {
-      if (!response.write(piece)) await once(response, "drain", { signal });
+      if (!exchange.write(piece)) await once(response, "drain", { signal });
       piece = "";
     }
     piece += event;

@@ -90,8 +90,22 @@ export async function listenHttp(server: Server, address: string, flag: string):
   return `${host}:${(server.address() as AddressInfo).port}`;
 }
 
+/**
+ * After its last response, Node closes a socket in both directions. A client that is still sending
+ * then gets a reset, and loses the response. This closes only the sending direction (RFC 9112,
+ * section 9.6), so the caller must limit how long the client keeps the other one open.
+ */
+export function closeInStages(socket: Socket): void {
+  socket.destroySoon = () => void socket.end();
+}
+
+export function hasBody({ headers }: IncomingMessage): boolean {
+  return "transfer-encoding" in headers || Number(headers["content-length"]) > 0;
+}
+
 async function answer(request: IncomingMessage, response: ServerResponse, deps: HttpPortDeps) {
   const { status, body, contentType = "text/plain; charset=utf-8" } = await pageOf(request, deps);
+  if (hasBody(request)) closeInStages(request.socket);
   response.writeHead(status, {
     "content-type": contentType,
     "content-length": Buffer.byteLength(body),
@@ -117,7 +131,11 @@ async function pageOf(
     return { status: 405, body: "Use GET.\n" };
   }
   try {
-    return await page();
+    const shown = await page();
+    if (shown.status !== 200 || request.method === "OPTIONS") return shown;
+    const { "if-match": match = "*", "if-none-match": noneMatch } = request.headers;
+    if (match !== "*") return { status: 412, body: "This page has no ETag.\n" };
+    return noneMatch === "*" ? { ...shown, status: 304 } : shown;
   } catch (error) {
     logger.error({ error, path }, "an HTTP request failed");
     return { status: 500, body: "Internal error; the node's log has the details.\n" };

@@ -71,6 +71,11 @@ export function judgeConnection(socket: Socket, settings: TlsSettings): Connecti
 
 /** The content type of a TLS handshake record (RFC 8446, 5.1). */
 const HANDSHAKE_RECORD = 0x16;
+/** For ports that offer several protocols, in order of preference. */
+const PROTOCOL_LISTS: Readonly<Record<string, string[]>> = {
+  "http/1.1": ["http/1.1", "http/1.0"],
+  "any-http": ["h2", "http/1.1", "http/1.0"],
+};
 
 /** Tells TLS from plaintext by a connection's first byte, and performs the server's handshake. */
 export class Handshakes {
@@ -85,7 +90,7 @@ export class Handshakes {
   ) {
     // Certificates are judged after the handshake, when the other end can be told what is wrong.
     const { alpn, requestCert } = protocol;
-    const ALPNProtocols = alpn === "http/1.1" ? [alpn, "http/1.0"] : [alpn];
+    const ALPNProtocols = PROTOCOL_LISTS[alpn] ?? [alpn];
     this.#server = createServer(
       { ALPNProtocols, requestCert, rejectUnauthorized: false },
       (socket) => {

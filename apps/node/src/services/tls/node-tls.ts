@@ -188,7 +188,7 @@ export class NodeTls {
    * @param serve may return how to drain the connection once its certificate needs a new check
    */
   gate(
-    alpn: "h2" | "http/1.1",
+    alpn: "h2" | "http/1.1" | "any-http",
     serve: (socket: Socket, verdict: ConnectionVerdict) => (() => void) | undefined,
   ): { readonly accept: (raw: Socket) => void; readonly close: () => void } {
     // Nodes call the gRPC port too, so it asks for a certificate under every policy.

@@ -1,0 +1,230 @@
+/** An HTTP/2 connection to the API. Each stream has the limits of an HTTP/1.1 connection. */
+
+import {
+  constants,
+  type IncomingHttpHeaders,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
+import type { Socket } from "node:net";
+import { deliveredBytes } from "../../model/node-internals.js";
+import { Outlet } from "../grpc/outlet.js";
+import {
+  ApiConnection,
+  type ConnectionDeps,
+  type Phase,
+  PhaseTimer,
+  unreadOverhead,
+} from "./api-connection.js";
+import { Exchange, type ExchangeDeps, type HeaderList, type RequestHead } from "./exchange.js";
+import type { RequestBody } from "./request-body.js";
+
+/** The streams of all connections to a port. Their number and their headers are bounded together. */
+export class Http2Streams {
+  readonly pausedBodies = new Set<RequestBody>();
+  /** The oldest first. */
+  readonly #open = new Set<Http2Exchange>();
+  readonly #maxCount: number;
+  #roomBytes: number;
+
+  constructor(maxCount: number, maxHeaderBytes: number) {
+    this.#maxCount = maxCount;
+    this.#roomBytes = maxHeaderBytes;
+  }
+
+  /** The oldest streams without a whole request make room. @returns whether it is admitted */
+  add(exchange: Http2Exchange): boolean {
+    const fits = (): boolean =>
+      this.#open.size < this.#maxCount && exchange.headerBytes <= this.#roomBytes;
+    for (const other of this.#open) {
+      if (fits()) break;
+      if (other.isReceived) continue;
+      this.delete(other);
+      other.abort();
+    }
+    if (!fits()) return false;
+    this.#open.add(exchange);
+    this.#roomBytes -= exchange.headerBytes;
+    return true;
+  }
+
+  delete(exchange: Http2Exchange): void {
+    if (this.#open.delete(exchange)) this.#roomBytes += exchange.headerBytes;
+  }
+}
+
+export class Http2Connection extends ApiConnection {
+  readonly #streams: Http2Streams;
+  readonly #exchanges = new Set<Http2Exchange>();
+  readonly #headTimer = new PhaseTimer();
+  #session: ServerHttp2Session | undefined;
+  /** The latest stream whose headers have arrived, and how much had been read by then. */
+  #latest = { id: 0, bytesRead: 0 };
+
+  constructor(
+    socket: Socket,
+    refusal: string | undefined,
+    deps: ConnectionDeps,
+    streams: Http2Streams,
+  ) {
+    super(socket, refusal, deps);
+    this.#streams = streams;
+  }
+
+  get isBusy(): boolean {
+    return this.#exchanges.size > 0;
+  }
+
+  get isServing(): boolean {
+    for (const { isReceived } of this.#exchanges) if (isReceived) return true;
+    return false;
+  }
+
+  get heldBytes(): number {
+    const headBytes = this.#isInHeaders ? this.socket.bytesRead - this.#latest.bytesRead : 0;
+    let bytes = Math.min(headBytes, this.deps.maxHeaderBytes);
+    for (const { input } of this.#exchanges) bytes += unreadOverhead(input);
+    return bytes;
+  }
+
+  get #isInHeaders(): boolean {
+    return (this.#session?.state.lastProcStreamID ?? 0) > this.#latest.id;
+  }
+
+  attach(session: ServerHttp2Session): void {
+    this.#session = session;
+    session.on("stream", (stream, headers, _flags, rawHeaders: readonly string[] = []) =>
+      this.#add(stream, headers, rawHeaders),
+    );
+  }
+
+  /** GOAWAY tells the client which requests were not processed, and can be sent elsewhere. */
+  drain(): void {
+    this.timer.hurry();
+    this.#session?.close();
+  }
+
+  check(): void {
+    const sentBytes = deliveredBytes(this.socket);
+    for (const exchange of this.#exchanges) exchange.check(sentBytes);
+    if (this.#headTimer.isOverdue(this.#isInHeaders ? "head" : "serving", 0)) this.drain();
+    const isClosed = this.#session?.closed !== false || this.#session.destroyed;
+    const rest = isClosed ? "linger" : "idle";
+    if (!this.timer.isOverdue(this.isBusy ? "serving" : rest, this.socket.bytesRead)) return;
+    if (isClosed) this.socket.destroy();
+    else this.drain();
+  }
+
+  #add(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]): void {
+    // A reset is reported as an error, and then closes the stream.
+    stream.on("error", () => undefined);
+    this.#latest = { id: stream.id ?? 0, bytesRead: this.socket.bytesRead };
+    if (stream.destroyed) return;
+    const exchange = new Http2Exchange(this.deps, stream, headOf(headers, raw), this.peer);
+    exchange.headerBytes = raw.reduce((sum, text) => sum + text.length, 0);
+    exchange.pausedBodies = this.#streams.pausedBodies;
+    if (!this.#streams.add(exchange)) return stream.close(constants.NGHTTP2_REFUSED_STREAM);
+    this.#exchanges.add(exchange);
+    this.timer.restart();
+    stream.once("close", () => {
+      this.#exchanges.delete(exchange);
+      this.#streams.delete(exchange);
+      exchange.onClose();
+    });
+    if (exchange.headerBytes > this.deps.maxHeaderBytes)
+      exchange.sendFailure(this.headersTooLarge());
+    else this.deps.serve(exchange, this);
+  }
+}
+
+function headOf(headers: IncomingHttpHeaders, raw: readonly string[]): RequestHead {
+  headers.host = headers[":authority"] ?? headers.host;
+  // Node keeps only the first line of these lists, which would drop a condition.
+  for (const name of ["if-match", "if-none-match", "content-encoding"]) {
+    if (headers[name] === undefined) continue;
+    headers[name] = raw.filter((_value, at) => at % 2 === 1 && raw[at - 1] === name).join(", ");
+  }
+  return { method: headers[":method"], url: headers[":path"], headers };
+}
+
+class Http2Exchange extends Exchange {
+  readonly input: ServerHttp2Stream;
+  readonly response: ServerHttp2Stream;
+  headerBytes = 0;
+  readonly #timer = new PhaseTimer();
+  #discardedBytes = 0;
+
+  constructor(deps: ExchangeDeps, stream: ServerHttp2Stream, request: RequestHead, peer: string) {
+    super(deps, request, peer);
+    this.input = stream;
+    this.response = stream;
+    // Node ends the body of a stream that is reset, as if it were whole.
+    stream.once("aborted", () => this.onClose());
+  }
+
+  get isReceived(): boolean {
+    return this.input.endAfterHeaders || this.input.readableEnded;
+  }
+
+  /** @param sentBytes of the whole connection, since Node does not count them for a stream */
+  check(sentBytes: number): void {
+    const phase = this.#currentPhase();
+    const readBytes = (this.body?.receivedBytes ?? 0) + this.#discardedBytes;
+    if (!this.#timer.isOverdue(phase, phase === "unread" ? sentBytes : readBytes)) return;
+    this.#timer.restart();
+    if (phase === "body") this.body?.timeOut();
+    else if (phase === "linger" && !this.response.closed) this.response.close();
+    else this.abort();
+  }
+
+  invite(): void {
+    if (this.#isOpen) this.response.additionalHeaders({ ":status": 100 });
+  }
+
+  abort(): void {
+    reset(this.response);
+  }
+
+  protected writeHead(status: number, list: HeaderList): void {
+    if (!this.#isOpen) return;
+    const headers: Record<string, string | number | undefined> = { ":status": status };
+    for (let at = 0; at < list.length; at += 2) headers[list[at] as string] = list[at + 1];
+    this.response.respond(headers);
+    // Node would reset the stream, and some clients then drop the response.
+    this.input.on("data", ({ length }: Buffer) => (this.#discardedBytes += length)).resume();
+  }
+
+  protected createOutlet(): Outlet {
+    return new Http2Outlet(this.response);
+  }
+
+  get #isOpen(): boolean {
+    return !this.response.closed && !this.response.destroyed;
+  }
+
+  #currentPhase(): Phase {
+    const { closed, headersSent, writableEnded, writableLength } = this.response;
+    if (closed) return "linger";
+    if (writableLength > 0) return "unread";
+    if (headersSent && writableEnded) return this.isReceived ? "unread" : "linger";
+    return !this.isReceived && this.body?.isWaiting === false ? "body" : "serving";
+  }
+}
+
+class Http2Outlet extends Outlet {
+  readonly #stream: ServerHttp2Stream;
+
+  constructor(stream: ServerHttp2Stream) {
+    super(stream);
+    this.#stream = stream;
+  }
+
+  protected override cutOff(): void {
+    reset(this.#stream);
+  }
+}
+
+/** `close` would first end the response, which would then look complete. */
+function reset(stream: ServerHttp2Stream): void {
+  stream.destroy(new Error("the response was cut off"));
+}
