@@ -3,7 +3,7 @@
  * state: the shards record each phase (see `PhasedCommand`), so any node can coordinate a retry.
  */
 
-import { KvError } from "../model/kv/kv-error.js";
+import { isReusedWriteId, KvError } from "../model/kv/kv-error.js";
 import type { Revision } from "../model/kv/requests.js";
 import { Deadline } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
@@ -48,10 +48,11 @@ export class Coordinator {
 
   /**
    * Whether a shard may apply a phase that failed there. A client may send a write id to two nodes
-   * at once and keep the first response, so only an expired session rules it out.
+   * at once and keep the first response, so only an expired session or a reused ID rules it out.
    */
-  mayStillApply({ code, outcome }: KvError): boolean {
-    return outcome === "unknown" || (this.writeId !== undefined && code !== "SESSION_EXPIRED");
+  mayStillApply(error: KvError): boolean {
+    const isFinal = error.code === "SESSION_EXPIRED" || isReusedWriteId(error);
+    return error.outcome === "unknown" || (this.writeId !== undefined && !isFinal);
   }
 }
 

@@ -13,6 +13,7 @@ import { raftReads } from "./raft-reads.js";
 import { onShards, replanning } from "./replan.js";
 import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
 import { encodeCursor, toShardRange } from "./scan-range.js";
+import type { SessionUpkeep } from "./session-upkeep.js";
 import { shardsOfRange } from "./shard-table.js";
 import { runTake } from "./take.js";
 import { Transactions, type TransactionsDeps } from "./transactions/transactions.js";
@@ -20,11 +21,25 @@ import { HistoryFeeds } from "./watch/history-feed.js";
 import { HistoryReader } from "./watch/history-reader.js";
 import { ShardWatch } from "./watch/watch.js";
 
-type RaftReplicationDeps = RoutingDeps & TransactionsDeps;
+type RaftReplicationDeps = RoutingDeps & TransactionsDeps & { readonly upkeep: SessionUpkeep };
 
 const NOTHING = new Uint8Array(0);
 
 export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication {
+  const { upkeep } = deps;
+  const calls = shardCalls(deps, kvLimits);
+  return {
+    ...calls,
+    write: (body, call) => upkeep.run(call, (ready) => calls.write(body, ready)),
+    txn: (body, call) => upkeep.run(call, (ready) => calls.txn(body, ready)),
+    commit: (request, call) => upkeep.run(call, (ready) => calls.commit(request, ready)),
+    take: (request, call) => upkeep.run(call, (ready) => calls.take(request, ready)),
+    batch: (operations, allowNonAtomic, call) =>
+      upkeep.run(call, (ready) => calls.batch(operations, allowNonAtomic, ready)),
+  };
+}
+
+function shardCalls(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication {
   const { table, requests, features, clock, view } = deps;
   const reader = new HistoryReader(deps);
   const watches = { reader, feeds: new HistoryFeeds(reader), clock };

@@ -37,6 +37,8 @@ export interface QuorumLevels {
 export interface WriteCall extends QuorumLevels {
   readonly keyspace: MapKeyspace;
   readonly writeId: WriteId | undefined;
+  /** Whether reuse of the write ID is also refused for keys on other shards. */
+  readonly reservesId?: boolean | undefined;
   readonly limits: RequestScope;
 }
 

@@ -8,6 +8,7 @@ import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { SESSION_ID_BYTES, STAMP_LIMIT, stampOf, withStamp } from "../shard/commands/session-id.js";
 import type { FeatureGate } from "./feature-gate.js";
 import { onShards } from "./replan.js";
+import type { SessionUpkeep } from "./session-upkeep.js";
 import type { ShardRequests } from "./shard-requests.js";
 import type { ClusterView } from "./shard-routes.js";
 
@@ -17,6 +18,7 @@ interface SessionsDeps {
   readonly view: ClusterView;
   readonly features: FeatureGate;
   readonly requests: ShardRequests;
+  readonly upkeep: SessionUpkeep;
 }
 
 export interface OpenedSession {
@@ -105,6 +107,7 @@ export class Sessions {
     limits: RequestScope,
   ): Promise<OpenedSession> {
     const sessionId = this.#newId();
+    this.#deps.upkeep.noteOpening(sessionId, idleTimeoutMs);
     const timeoutMs = Math.ceil(Math.min(PARTIAL_SESSION_MS, limits.timeoutMs / 4));
     const layout = layoutOf(this.#deps.view.map);
     const shards = await Promise.all(
@@ -131,7 +134,8 @@ export class Sessions {
     idleTimeoutMs: number,
     limits: RequestScope,
   ): Promise<void> {
-    const body = { type: "open-session", sessionId, idleTimeoutMs } as const;
+    const shardMs = this.#deps.upkeep.shardTimeoutMs(idleTimeoutMs);
+    const body = { type: "open-session", sessionId, idleTimeoutMs: shardMs } as const;
     const planned = { layout, shards: [shard] };
     const opened = await onShards(this.#deps, planned, limits, (owner, newest, left) =>
       this.#deps.requests.write(owner, body, undefined, left, newest.generationOf(owner)),

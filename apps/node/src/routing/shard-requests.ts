@@ -1,6 +1,6 @@
 /** Takes writes to the leaders of their shards, and reads to whichever replica can answer. */
 
-import { KvError } from "../model/kv/kv-error.js";
+import { KvError, reusedWriteId } from "../model/kv/kv-error.js";
 import { layoutOf } from "../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
 import {
@@ -101,8 +101,11 @@ export class ShardRequests {
     const command = encodeCommand({ body, atMs: 0, writeId, generation });
     const toAnswer = (bytes: Uint8Array): Answer => {
       const answer = decodeResult(bytes);
-      if (answer.type !== type && !(type === "decide" && UNSPLIT_TYPES.has(answer.type)))
-        throw writeId ? reusedWriteId() : new Error(`assertion: expected a ${type} result`);
+      if (answer.type !== type && !(type === "decide" && UNSPLIT_TYPES.has(answer.type))) {
+        if (writeId === undefined) throw new Error(`assertion: expected a ${type} result`);
+        // Without a fingerprint, a retry that was planned in another way looks the same.
+        throw withUnknownOutcome(reusedWriteId());
+      }
       return { shard, ...(answer as WriteAnswer<Command["type"]>) };
     };
     const { view, access, routes, clock } = this.#deps;
@@ -201,14 +204,4 @@ export class ShardRequests {
       mayBeApplied ? refuseWithUnknownOutcome(result) : result,
     );
   }
-}
-
-/** The outcome is unknown, since a retry that was planned in another way looks the same. */
-function reusedWriteId(): KvError {
-  return new KvError({
-    code: "FIELD_INVALID",
-    message: "write_id: was used for another request; each new write needs a new sequence number",
-    metadata: { field: "write_id" },
-    outcome: "unknown",
-  });
 }

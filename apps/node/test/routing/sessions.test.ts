@@ -27,7 +27,7 @@ test.each(["closed", "idle"])("a late extension does not reopen a %s session", a
   const sessionId = await open();
   expect(await add(sessionId)).toBe(1);
   if (end === "closed") await close(sessionId);
-  else controls.nowMs += IDLE_MS;
+  else controls.nowMs += IDLE_MS + IDLE_MS / 8;
   expect(await add(sessionId)).toBe("SESSION_EXPIRED");
   await extend(sessionId);
   expect(await add(sessionId)).toBe("SESSION_EXPIRED");

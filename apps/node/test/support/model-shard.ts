@@ -93,6 +93,8 @@ export class ModelShard {
       case "delete-range":
       case "open-session":
       case "close-session":
+      case "renew-session":
+      case "reserve-id":
       case "raise-revision":
       case "restore-write":
       case "restore-fence":

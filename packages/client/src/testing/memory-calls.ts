@@ -107,11 +107,11 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
     }
     const idleTimeoutMs = Math.max(MIN_SESSION_IDLE_MS, askedMs || DEFAULT_SESSION_IDLE_MS);
     const sessionId = randomBytes(SESSION_ID_BYTES);
-    for (const { sessions } of store.shards) sessions.open(sessionId, idleTimeoutMs);
+    store.sessions.open(sessionId, idleTimeoutMs);
     return { sessionId, idleTimeoutMs };
   },
   closeSession({ store }, { sessionId }) {
-    for (const { sessions } of store.shards) sessions.close(sessionId);
+    store.sessions.close(sessionId);
     return {};
   },
   listKeyspaces: ({ keyspaces }) => ({ keyspaces: [...keyspaces.list()] }),

@@ -53,9 +53,11 @@ export class MemoryConnection implements Connection {
     // The call is done before any delay, so calls take effect in the order that they are made.
     const answer =
       failure === undefined || failure.isApplied
-        ? this.#serve(method, request, () =>
-            call(this.#state, this.#received(requestType, request)),
-          )
+        ? this.#serve(method, request, () => {
+            const received = this.#received(requestType, request);
+            this.#state.store.sessions.begin(method, received);
+            return call(this.#state, received);
+          })
         : undefined;
     await this.#delay(signal);
     if (failure !== undefined) throw failure.error;

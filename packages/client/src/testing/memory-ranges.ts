@@ -47,7 +47,7 @@ export function take(state: MemoryState, request: TakeRequest): TakeResponse {
     return entries;
   };
   // All shards change in the same turn here, so one of them can remember the whole answer.
-  const taken = store.shardOf(span.from).sessions.once(writeId, run);
+  const taken = store.sessions.once(store.shardOf(span.from).number, writeId, run);
   return { entries: taken.map((entry) => fromEntry(entry.key, entry, nowMs)) };
 }
 

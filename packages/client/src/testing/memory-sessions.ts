@@ -1,20 +1,28 @@
-/** The sessions of one shard. A write that is sent again happens once, and gets the same answer. */
+/** The sessions of all shards. A write that is sent again happens once, and gets the same answer. */
+import { isDeepStrictEqual } from "node:util";
 import type { WriteId } from "@titan/proto";
 import { WINDOW } from "../call/session-pool.js";
 import { toLatin1 } from "../keys.js";
-import { Refusal } from "./refusal.js";
+import { invalidField, Refusal } from "./refusal.js";
 
 interface Session {
   readonly idleTimeoutMs: number;
   usedAtMs: number;
   acknowledgedBelow: number;
-  /** The answer or refusal of each unacknowledged write, by its sequence number. */
+  /** The unacknowledged writes, by sequence number. */
+  readonly writes: Map<number, Write>;
+}
+
+interface Write {
+  readonly request: unknown;
+  /** The answer or refusal of each shard. */
   readonly results: Map<number, unknown>;
 }
 
 export class MemorySessions {
   readonly #nowMs: () => number;
   readonly #sessions = new Map<string, Session>();
+  #request: unknown;
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
@@ -22,7 +30,7 @@ export class MemorySessions {
 
   open(sessionId: Uint8Array, idleTimeoutMs: number): void {
     const session = { idleTimeoutMs, usedAtMs: this.#nowMs(), acknowledgedBelow: 0 };
-    this.#sessions.set(toLatin1(sessionId), { ...session, results: new Map() });
+    this.#sessions.set(toLatin1(sessionId), { ...session, writes: new Map() });
   }
 
   close(sessionId: Uint8Array): void {
@@ -33,15 +41,29 @@ export class MemorySessions {
     this.#sessions.clear();
   }
 
+  /** Names the request whose handler runs next, for comparison with others under its write ID. */
+  begin(method: string, request: object): void {
+    const keyspace: unknown = Reflect.get(request, "keyspace") || "default";
+    this.#request = { ...request, method, keyspace, writeId: undefined };
+  }
+
   /**
    * Does `write`, unless it was done before under the same id.
    * @throws Refusal `SESSION_EXPIRED`, `OVERLOADED`, `ALREADY_ANSWERED`, and what `write` throws
    */
-  once<Result>(writeId: WriteId | undefined, write: () => Result): Result {
+  once<Result>(shard: number, writeId: WriteId | undefined, write: () => Result): Result {
     if (writeId === undefined) return write();
     const { sequence } = writeId;
     const session = this.#use(writeId);
-    if (session.results.has(sequence)) return replay(session, sequence) as Result;
+    const known: Write = session.writes.get(sequence) ?? {
+      request: this.#request,
+      results: new Map(),
+    };
+    if (!isDeepStrictEqual(known.request, this.#request)) {
+      const problem = "was used for another request; each new write needs a new sequence number";
+      throw invalidField("write_id", problem);
+    }
+    if (known.results.has(shard)) return replay(known, shard) as Result;
     if (sequence < session.acknowledgedBelow) {
       const message = "the result of this write was already acknowledged and discarded";
       throw new Refusal("ALREADY_ANSWERED", message, {}, "unknown");
@@ -50,13 +72,14 @@ export class MemorySessions {
       const message = `more than ${WINDOW} writes of the session are unacknowledged`;
       throw new Refusal("OVERLOADED", message);
     }
+    session.writes.set(sequence, known);
     try {
-      session.results.set(sequence, write());
+      known.results.set(shard, write());
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      session.results.set(sequence, error);
+      known.results.set(shard, error);
     }
-    return replay(session, sequence) as Result;
+    return replay(known, shard) as Result;
   }
 
   #use({ sessionId, acknowledgedBelow }: WriteId): Session {
@@ -69,15 +92,15 @@ export class MemorySessions {
     }
     session.usedAtMs = this.#nowMs();
     session.acknowledgedBelow = Math.max(session.acknowledgedBelow, acknowledgedBelow);
-    for (const sequence of session.results.keys()) {
-      if (sequence < session.acknowledgedBelow) session.results.delete(sequence);
+    for (const sequence of session.writes.keys()) {
+      if (sequence < session.acknowledgedBelow) session.writes.delete(sequence);
     }
     return session;
   }
 }
 
-function replay({ results }: Session, sequence: number): unknown {
-  const result = results.get(sequence);
+function replay({ results }: Write, shard: number): unknown {
+  const result = results.get(shard);
   if (result instanceof Refusal) throw result;
   return result;
 }

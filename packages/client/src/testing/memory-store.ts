@@ -32,22 +32,19 @@ export class MemoryShard {
   revision = 0;
   /** Every change with a revision above this one is in the history. */
   floor = 0;
-  readonly sessions: MemorySessions;
   /** The latest changes, for watches. The oldest is dropped first. */
   readonly #history: LoggedChange[] = [];
 
   constructor(
     readonly number: number,
     readonly historyChanges: number,
-    nowMs: () => number,
-  ) {
-    this.sessions = new MemorySessions(nowMs);
-  }
+    readonly sessions: MemorySessions,
+  ) {}
 
   /** Does a write as the next revision. A repeated write id only gets its first answer again. */
   write<Result>(writeId: WriteId | undefined, write: (revision: number) => Result): Result {
     this.revision += 1;
-    return this.sessions.once(writeId, () => write(this.revision));
+    return this.sessions.once(this.number, writeId, () => write(this.revision));
   }
 
   /** Adds a change to the history, at the current revision. */
@@ -74,6 +71,7 @@ function expiresBefore(a: PlacedEntry, b: PlacedEntry): boolean {
 
 export class MemoryStore {
   readonly shards: readonly MemoryShard[];
+  readonly sessions: MemorySessions;
   readonly #ranges: TokenRanges;
   /** The table of each keyspace, by its number. */
   readonly #tables = new Map<number, KeyTable>();
@@ -85,10 +83,11 @@ export class MemoryStore {
     /** Gives the time in whole milliseconds. */
     readonly nowMs: () => number,
   ) {
+    this.sessions = new MemorySessions(nowMs);
     this.#ranges = TokenRanges.even(shards);
     this.shards = Array.from(
       { length: shards },
-      (_, number) => new MemoryShard(number, historyChanges, nowMs),
+      (_, number) => new MemoryShard(number, historyChanges, this.sessions),
     );
   }
 

@@ -164,7 +164,7 @@ class MemoryServer implements TestServer {
       store.drop(number);
       if (name !== "default") keyspaces.drop(name);
     }
-    for (const { sessions } of store.shards) sessions.clear();
+    store.sessions.clear();
     this.#state.faults.clear();
   }
 

@@ -90,6 +90,16 @@ export function invalidField(field: string, problem: string): KvError {
   });
 }
 
+/** Shards return this error, so its message must not change. */
+export function reusedWriteId(): KvError {
+  const problem = "was used for another request; each new write needs a new sequence number";
+  return invalidField("write_id", problem);
+}
+
+export function isReusedWriteId({ code, metadata }: KvError): boolean {
+  return code === "FIELD_INVALID" && metadata["field"] === "write_id";
+}
+
 /** Shortens a client's name for a message, without the half surrogate that trailers refuse. */
 export function shownName(name: string): string {
   return name.slice(0, 64).replace(/[\uD800-\uDBFF]$/u, "…");

@@ -90,7 +90,7 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     weigh: ({ key, value }) => key.length + value.length,
     serve: async (request, limits) => {
-      const call = this.#call(request, limits);
+      const call = this.#call("put", request, limits);
       if (call.keyspace.quorum) return quorumPut(this.#router, request, call);
       const { revision, shard } = await this.#router.put(request, call);
       return { revision, shard };
@@ -124,7 +124,7 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     weigh: bytesOfKey,
     serve: async (request, limits) => {
-      const call = this.#call(request, limits);
+      const call = this.#call("delete", request, limits);
       if (call.keyspace.quorum) return quorumDelete(this.#router, request, call);
       const { existed, revision, shard } = await this.#router.delete(request.key, call);
       return { existed, revision, shard };
@@ -137,7 +137,7 @@ export class KvCalls implements KvCallTable {
     serve: async (request, limits) => {
       refuseContext(request.quorum);
       const operations = request.operations.map(toWriteOperation);
-      const call = this.#call(request, limits);
+      const call = this.#call("batch", request, limits);
       const positions = await this.#router.batch(operations, request.allowNonAtomic, call);
       return { revisions: [...positions] };
     },
@@ -147,7 +147,7 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     weigh: bytesOfCas,
     serve: async (request, limits) => {
-      const call = this.#call(request, limits);
+      const call = this.#call("compareAndSet", request, limits);
       const { skipDefaultTtl: skippedDefaultTtl } = request;
       const result = await this.#router.compareAndSet(
         toCompareAndSet(request),
@@ -165,7 +165,7 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     weigh: bytesOfKey,
     serve: async (request, limits) => {
-      const call = this.#call(request, limits);
+      const call = this.#call("increment", request, limits);
       const { value, revision, shard } = await this.#router.increment(request, call);
       return { value, revision, shard };
     },
@@ -175,7 +175,7 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     weigh: bytesOfKey,
     serve: async (request, limits) => {
-      const call = this.#call(request, limits);
+      const call = this.#call("expire", request, limits);
       const { existed, revision, shard } = await this.#router.expire(request, call);
       return { existed, revision, shard };
     },
@@ -185,7 +185,7 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     weigh: bytesOfTxn,
     serve: async (request, limits) => {
-      const result = await this.#router.txn(toTxn(request), this.#call(request, limits));
+      const result = await this.#router.txn(toTxn(request), this.#call("txn", request, limits));
       return fromTxnAnswer(result, this.#later(result.nowMs));
     },
   };
@@ -196,7 +196,8 @@ export class KvCalls implements KvCallTable {
     serve: (request, limits) => {
       // A quorum keyspace should refuse the transaction, not its write id.
       const keyspace = this.#router.keyspace(request.keyspace);
-      const call = { keyspace, writeId: toWriteId(request.writeId), limits };
+      const writeId = toWriteId("commit", request, keyspace.name);
+      const call = { keyspace, writeId, reservesId: request.writeId?.reserve, limits };
       return this.#router.commit(toCommit(request), call);
     },
   };
@@ -224,7 +225,7 @@ export class KvCalls implements KvCallTable {
     serve: async (request, limits) => {
       const { range, reverse, limit, holdMs } = request;
       const take = { ...toBounds(range), reverse, limit, holdMs };
-      const taken = await this.#router.take(take, this.#call(request, limits));
+      const taken = await this.#router.take(take, this.#call("take", request, limits));
       return { entries: taken.map((one) => fromEntry(one.key, one, this.#later(one.nowMs))) };
     },
   };
@@ -234,7 +235,7 @@ export class KvCalls implements KvCallTable {
     weigh: bytesOfRange,
     serve: ({ range, cursor, keyspace, quorum }, limits) => {
       refuseContext(quorum);
-      const call = this.#call({ keyspace, writeId: undefined, quorum }, limits);
+      const call = this.#call("deleteRange", { keyspace, writeId: undefined, quorum }, limits);
       return this.#router.deleteRange({ ...toBounds(range), cursor }, call);
     },
   };
@@ -293,6 +294,7 @@ export class KvCalls implements KvCallTable {
 
   /** @throws KvError `KEYSPACE_UNKNOWN`, `FIELD_INVALID`, or for the wrong kind of keyspace */
   #call(
+    method: KvMethod,
     request: Pick<PutRequest, "keyspace" | "writeId" | "quorum">,
     limits: RequestScope,
   ): WriteCall {
@@ -305,7 +307,8 @@ export class KvCalls implements KvCallTable {
         "turn off exactlyOnce, or upgrade the SDK",
       );
     }
-    return { keyspace, writeId: toWriteId(request.writeId), limits, r, w };
+    const writeId = toWriteId(method, request, keyspace.name);
+    return { keyspace, writeId, reservesId: request.writeId?.reserve, limits, r, w };
   }
 }
 

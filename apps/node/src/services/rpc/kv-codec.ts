@@ -1,10 +1,13 @@
 /** Translates between the messages of the contract and the requests of the router. */
+import { createHash } from "node:crypto";
 import { fromTxnResult, toCondition } from "@titan/kv-common";
 import {
   type CommitRequest,
   type CompareAndSetRequest,
   Consistency,
   type KeyRange,
+  METHODS,
+  type MessageType,
   type ReadOptions,
   type ShardRevision,
   type TxnOperation as TxnOperationMessage,
@@ -28,6 +31,7 @@ import type { WriteId } from "../../shard/commands/definition.js";
 
 const NOTHING = new Uint8Array(0);
 const MAX_SESSION_ID_BYTES = 32;
+const FINGERPRINT_BYTES = 8;
 
 /** @throws KvError `FIELD_INVALID` */
 export function toWriteOperation(message: WriteOperationMessage, index: number): WriteOperation {
@@ -127,7 +131,12 @@ export function toBounds(range: KeyRange | undefined) {
  * The write id, checked for what can be told from it alone.
  * @throws KvError `FIELD_INVALID`
  */
-export function toWriteId(message: WriteIdMessage | undefined): WriteId | undefined {
+export function toWriteId(
+  method: keyof typeof METHODS,
+  request: { readonly writeId: WriteIdMessage | undefined },
+  keyspace: string,
+): WriteId | undefined {
+  const message = request.writeId;
   if (message === undefined) return undefined;
   const { sessionId, sequence, acknowledgedBelow } = message;
   checkSessionId("write_id.session_id", sessionId);
@@ -135,7 +144,19 @@ export function toWriteId(message: WriteIdMessage | undefined): WriteId | undefi
   if (acknowledgedBelow > sequence) {
     throw invalidField("write_id.acknowledged_below", "must not exceed the sequence");
   }
-  return { sessionId, sequence, acknowledgedBelow };
+  const fingerprint = fingerprintOf(method, { ...request, keyspace, writeId: undefined });
+  return { sessionId, sequence, acknowledgedBelow, fingerprint };
+}
+
+/**
+ * Covers what the client asked for, and nothing that a node adds, such as a default time to live.
+ * Sessions store it, so every release must compute the same for a request.
+ */
+function fingerprintOf(method: keyof typeof METHODS, request: object): Uint8Array {
+  const codec: Pick<MessageType<object, object>, "encode"> = METHODS[method].requestType;
+  const bytes = codec.encode(request).finish();
+  const digest = createHash("sha256").update(`${method}\0`).update(bytes).digest();
+  return digest.subarray(0, FINGERPRINT_BYTES);
 }
 
 /** @throws KvError `FIELD_INVALID` */

@@ -50,6 +50,7 @@ const TIME_AT = 2;
 const FLAGS_AT = 10;
 const HAS_WRITE_ID = 1;
 const HAS_GENERATION = 2;
+const HAS_FINGERPRINT = 4;
 /** Bytes before the generation and the write id. */
 export const COMMAND_HEADER_BYTES = 11;
 const REFUSED = 0;
@@ -84,12 +85,14 @@ export function encodeCommand(command: ShardCommand): Uint8Array {
   writer.u8(body.type === "put" ? PUT.kind : COMMANDS[body.type].kind);
   writer.u32(command.atMs % TWO_TO_32);
   writer.u32(Math.floor(command.atMs / TWO_TO_32));
-  writer.u8((writeId === undefined ? 0 : HAS_WRITE_ID) | (generation > 0 ? HAS_GENERATION : 0));
+  const idFlags = writeId?.fingerprint ? HAS_WRITE_ID | HAS_FINGERPRINT : HAS_WRITE_ID;
+  writer.u8((writeId === undefined ? 0 : idFlags) | (generation > 0 ? HAS_GENERATION : 0));
   if (generation > 0) writer.varint(generation);
   if (writeId !== undefined) {
     writer.sizedBytes(writeId.sessionId);
     writer.varint(writeId.sequence);
     writer.varint(writeId.acknowledgedBelow);
+    if (writeId.fingerprint) writer.sizedBytes(writeId.fingerprint);
   }
   // A put is by far the most frequent command, and a call site of its own stays monomorphic.
   if (body.type === "put") PUT.body.write(writer, body);
@@ -156,7 +159,8 @@ export function readHead(reader: ByteReader): CommandHead {
   const atMs = reader.u32() * TWO_TO_32 + low;
   if (!Number.isSafeInteger(atMs)) throw new MalformedBytes("a time that is no safe integer");
   const flags = reader.u8();
-  if (flags > (HAS_WRITE_ID | HAS_GENERATION)) throw new MalformedBytes(`${flags} is no flag`);
+  const known = HAS_WRITE_ID | HAS_GENERATION | (flags & HAS_WRITE_ID ? HAS_FINGERPRINT : 0);
+  if (flags > known) throw new MalformedBytes(`${flags} is no flag`);
   const generation = flags & HAS_GENERATION ? reader.varint() : 0;
   if (flags & HAS_GENERATION && generation === 0) throw new MalformedBytes(`${flags} is no flag`);
   const writeId =
@@ -165,6 +169,7 @@ export function readHead(reader: ByteReader): CommandHead {
           sessionId: reader.sizedBytes(),
           sequence: reader.varint(),
           acknowledgedBelow: reader.varint(),
+          ...((flags & HAS_FINGERPRINT) !== 0 && { fingerprint: reader.sizedBytes() }),
         }
       : undefined;
   return { kind, atMs, writeId, generation };

@@ -31,7 +31,7 @@ import { passesLocks, RANGE_COMMANDS, TAKE } from "./range-commands.js";
 import type { SessionTable } from "./session-table.js";
 import { SPLIT_COMMANDS } from "./split-commands.js";
 import { isAbortedResult, TRANSACTION_COMMANDS } from "./transaction-commands.js";
-import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
+import { RESERVE_ID, UPKEEP_COMMANDS } from "./upkeep-commands.js";
 
 const STORE_COMMANDS = {
   ...RANGE_COMMANDS,
@@ -117,7 +117,12 @@ export class CommandRunner {
 
   /** Applies a write with an id the first time, and repeats its answer afterwards. */
   #runOnce(writeId: WriteId, kind: number, reader: ByteReader): Uint8Array {
-    const verdict = this.#sessions.check(this.#state, writeId);
+    let verdict = this.#sessions.check(this.#state, writeId);
+    if (verdict.kind === "again") {
+      // A write replaces its reservation, but a late reservation must not replace the answer.
+      if (kind === RESERVE_ID.kind) return this.#apply(kind, reader);
+      if (verdict.answer[0] === RESERVE_ID.kind) verdict = { kind: "fresh" };
+    }
     if (kind === TRANSACTION_COMMANDS.finish.kind && verdict.kind !== "fresh") {
       // Locks are released whatever the session says.
       const answer = this.#apply(kind, reader);

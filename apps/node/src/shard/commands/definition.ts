@@ -115,6 +115,8 @@ export interface WriteId {
   readonly sessionId: Uint8Array;
   readonly sequence: number;
   readonly acknowledgedBelow: number;
+  /** A hash of the client's request. Needs feature level 8. */
+  readonly fingerprint?: Uint8Array | undefined;
 }
 
 /**

@@ -11,8 +11,20 @@
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
-import { KvError } from "../../model/kv/kv-error.js";
-import { decodeStart, encode, flag, struct, varint, versioned } from "../../model/layout.js";
+import { KvError, reusedWriteId } from "../../model/kv/kv-error.js";
+import {
+  decodeStart,
+  encode,
+  flag,
+  join,
+  type Layout,
+  sizedBytes,
+  struct,
+  trailing,
+  union,
+  varint,
+  versioned,
+} from "../../model/layout.js";
 import type { ShardState } from "../state/shard-state.js";
 import {
   ANSWER_PREFIX,
@@ -24,7 +36,7 @@ import {
   sessionKey,
 } from "../state/system-keys.js";
 import type { StoreReader } from "../store/shard-store.js";
-import { refusal, type ShardRefusal, type WriteId } from "./definition.js";
+import { refusal, type ShardRefusal, toRefusal, type WriteId } from "./definition.js";
 import { isTakeResult } from "./range-commands.js";
 import { stampOf } from "./session-id.js";
 
@@ -35,18 +47,30 @@ const MAX_SESSION_ID_BYTES = 64;
 const MAX_ANSWERS = 65_536;
 const MAX_ANSWERS_BYTES = 64 * 1024 * 1024;
 const VERSION = 1;
+const FINGERPRINT_VERSION = 2;
+/** A session in use is renewed this often in each idle timeout, and shards allow one more interval. */
+export const RENEWALS = 8;
 /** One command ends only this many idle sessions, since each may have 256 records. */
 const EXPIRED_AT_ONCE = 16;
 
 const RECORD = "a session's record";
 const USAGE = { usedIndex: varint, usedAtMs: varint, acknowledgedBelow: varint };
 export const SESSION = versioned(VERSION, RECORD, struct({ idleTimeoutMs: varint, ...USAGE }));
+const WITH_RENEWAL: Layout<Omit<Session, "id" | "slots">> = join(
+  SESSION,
+  struct({ renewedAtMs: trailing(varint) }),
+);
 const ENDED_STAMP = versioned(VERSION, RECORD, varint);
+const ANSWER_FIELDS = { ...USAGE, sequence: varint, isKept: flag };
 /** The answer follows if it is kept. `keep` writes this by hand, since it runs for every put. */
-const ANSWER_HEAD = versioned(
-  VERSION,
-  RECORD,
-  struct({ ...USAGE, sequence: varint, isKept: flag }),
+const ANSWER_HEAD = union(
+  [
+    [VERSION, ANSWER_FIELDS],
+    [FINGERPRINT_VERSION, { ...ANSWER_FIELDS, fingerprint: sizedBytes }],
+  ],
+  (version) => {
+    throw new Error(`${RECORD} has unknown version ${version}`);
+  },
 );
 
 interface Session {
@@ -55,6 +79,8 @@ interface Session {
   usedIndex: number;
   usedAtMs: number;
   acknowledgedBelow: number;
+  /** When a renewal was last due. */
+  renewedAtMs?: number | undefined;
   readonly slots: Map<number, Answer>;
 }
 
@@ -100,17 +126,18 @@ export class SessionTable {
     let answerBytes = 0;
     for (const { key, value } of db.entriesSync({ prefix: SESSION_PREFIX })) {
       const id = Uint8Array.from(sessionIdOf(key));
-      loaded.set(toMapKey(id), { id, ...decodeStart(SESSION, value), slots: new Map() });
+      loaded.set(toMapKey(id), { id, ...decodeStart(WITH_RENEWAL, value), slots: new Map() });
     }
     for (const { key, value } of db.entriesSync({ prefix: ANSWER_PREFIX })) {
       const { sessionId, slot } = answerOf(key);
       const session = loaded.get(toMapKey(sessionId));
       if (session === undefined) continue;
-      const { sequence, isKept: _, ...usage } = decodeStart(ANSWER_HEAD, value);
+      const { sequence, usedIndex, usedAtMs, acknowledgedBelow } = decodeStart(ANSWER_HEAD, value);
       session.slots.set(slot, { sequence, bytes: value.length });
       answers += 1;
       answerBytes += value.length;
-      if (usage.usedIndex > session.usedIndex) Object.assign(session, usage);
+      if (usedIndex > session.usedIndex)
+        Object.assign(session, { usedIndex, usedAtMs, acknowledgedBelow });
     }
     const ended = db.getSync(ENDED_STAMP_KEY);
     this.#endedStamp = ended === undefined ? 0 : decodeStart(ENDED_STAMP, ended);
@@ -150,6 +177,24 @@ export class SessionTable {
     putSession(state, session);
   }
 
+  /**
+   * Restarts the idle timeout. Only the first renewal of an interval is due, so that one node of
+   * many passes it on to the other shards.
+   * @throws KvError `SESSION_EXPIRED`
+   */
+  renew(state: ShardState, sessionId: Uint8Array): { wasDue: boolean; nextInMs: number } {
+    const session = this.#sessions.get(toMapKey(sessionId));
+    const nowMs = state.nowMs();
+    if (session === undefined || idleAt(session) <= nowMs) throw new KvError(expired());
+    const intervalMs = Math.floor(session.idleTimeoutMs / (RENEWALS + 1));
+    const leftMs = (session.renewedAtMs ?? -Infinity) + intervalMs - nowMs;
+    const wasDue = leftMs <= 0;
+    if (wasDue) session.renewedAtMs = nowMs;
+    this.#use(state, session, 0);
+    putSession(state, session);
+    return { wasDue, nextInMs: wasDue ? intervalMs : leftMs };
+  }
+
   /** Closing a session that does not exist is no error. */
   close(state: ShardState, sessionId: Uint8Array): void {
     const session = this.#sessions.get(toMapKey(sessionId));
@@ -173,7 +218,7 @@ export class SessionTable {
     const slot = sequence % MAX_UNCONFIRMED;
     if (session.slots.get(slot)?.sequence === sequence && sequence >= session.acknowledgedBelow) {
       putSession(state, session);
-      return again(state, session, slot);
+      return again(state, writeId, slot);
     }
     if (sequence >= Math.max(1, session.acknowledgedBelow) + MAX_UNCONFIRMED) {
       putSession(state, session);
@@ -187,20 +232,21 @@ export class SessionTable {
   }
 
   /** Keeps the answer to a fresh write. */
-  keep(state: ShardState, { sessionId, sequence }: WriteId, answer: Uint8Array): void {
+  keep(state: ShardState, { sessionId, sequence, fingerprint }: WriteId, answer: Uint8Array): void {
     const session = this.#sessions.get(toMapKey(sessionId));
     if (session === undefined) throw new Error("assertion: a fresh write has a session");
     const slot = sequence % MAX_UNCONFIRMED;
     const isLarge = answer.length > MAX_ANSWER_BYTES;
     const isKept = !isLarge || isTakeResult(answer);
     if (isLarge && isKept) this.#dropAcknowledged(state, session);
-    const writer = new ByteWriter(40 + (isKept ? answer.length : 0));
-    writer.u8(VERSION);
+    const writer = new ByteWriter(48 + (isKept ? answer.length : 0));
+    writer.u8(fingerprint ? FINGERPRINT_VERSION : VERSION);
     writer.varint(session.usedIndex);
     writer.varint(session.usedAtMs);
     writer.varint(session.acknowledgedBelow);
     writer.varint(sequence);
     writer.flag(isKept);
+    if (fingerprint) writer.sizedBytes(fingerprint);
     if (isKept) writer.bytes(answer);
     const record = writer.finish();
     this.#forget(session.slots.get(slot));
@@ -272,12 +318,15 @@ export class SessionTable {
   }
 }
 
-function again(state: ShardState, session: Session, slot: number): Verdict {
-  const stored = state.stored(answerKey(session.id, slot));
+function again(state: ShardState, { sessionId, fingerprint }: WriteId, slot: number): Verdict {
+  const stored = state.stored(answerKey(sessionId, slot));
   if (stored === undefined) throw new Error("assertion: a slot in use has a record");
   const reader = new ByteReader(stored);
-  if (ANSWER_HEAD.read(reader).isKept)
-    return { kind: "again", answer: Uint8Array.from(reader.rest()) };
+  const head = ANSWER_HEAD.read(reader);
+  // Around the raise to feature level 8, either attempt of one request may lack a fingerprint.
+  if (fingerprint && "fingerprint" in head && Buffer.compare(fingerprint, head.fingerprint) !== 0)
+    return refused(toRefusal(reusedWriteId()));
+  if (head.isKept) return { kind: "again", answer: Uint8Array.from(reader.rest()) };
   const message = "the write was done before; its answer was too large to be kept";
   return refused(refusal("ALREADY_ANSWERED", message, "unknown"));
 }
@@ -293,7 +342,7 @@ function expired(): ShardRefusal {
 }
 
 function putSession(state: ShardState, session: Session): void {
-  state.putRecord(sessionKey(session.id), encode(SESSION, session, 40));
+  state.putRecord(sessionKey(session.id), encode(WITH_RENEWAL, session, 40));
 }
 
 /** The least recently used comes first. */

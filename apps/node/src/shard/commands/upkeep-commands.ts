@@ -84,6 +84,31 @@ const CLOSE_SESSION = storeCommand({
   },
 });
 
+/** Records that a session is in use, perhaps on other shards only. It never creates one. */
+const RENEW_SESSION = storeCommand({
+  kind: 26,
+  freesSpace: false,
+  isIdempotent: true,
+  body: struct({ type: "renew-session", sessionId: sizedBytes }),
+  result: struct({ type: "renew-session", wasDue: flag, nextInMs: varint }),
+  startsTimer: () => false,
+  apply: ({ state, sessions }, { type, sessionId }) => ({
+    type,
+    ...sessions.renew(state, sessionId),
+  }),
+});
+
+/** Only makes the session record the fingerprint of its write ID. The write itself may follow. */
+export const RESERVE_ID = storeCommand({
+  kind: 27,
+  ignoresGeneration: true,
+  freesSpace: false,
+  body: struct({ type: "reserve-id" }),
+  result: struct({ type: "reserve-id" }),
+  startsTimer: () => false,
+  apply: (_shard, { type }) => ({ type }),
+});
+
 /** Changes nothing. Each replica works out a digest of its state as of this command. */
 const CHECKSUM = storeCommand({
   kind: 20,
@@ -117,6 +142,8 @@ export const UPKEEP_COMMANDS = {
   "drop-keyspace": DROP_KEYSPACE,
   "open-session": OPEN_SESSION,
   "close-session": CLOSE_SESSION,
+  "renew-session": RENEW_SESSION,
+  "reserve-id": RESERVE_ID,
   checksum: CHECKSUM,
   mark: MARK,
   "raise-revision": RAISE_REVISION,

@@ -4088,12 +4088,14 @@ function writeWriteId($w: WireWriter, $m: kv.DeepPartial<kv.WriteId>): void {
   if ($m.sessionId != null && !($m.sessionId.length === 0)) $w.bytes(10, $m.sessionId);
   if ($m.sequence != null && !($m.sequence === 0)) $w.uint64(16, $m.sequence);
   if ($m.acknowledgedBelow != null && !($m.acknowledgedBelow === 0)) $w.uint64(24, $m.acknowledgedBelow);
+  if ($m.reserve != null) { $w.bool(32, $m.reserve); }
 }
 
 function readWriteId($r: WireReader, $end: number): kv.WriteId {
   let sessionId: kv.WriteId["sessionId"] = EMPTY_BYTES;
   let sequence: kv.WriteId["sequence"] = 0;
   let acknowledgedBelow: kv.WriteId["acknowledgedBelow"] = 0;
+  let reserve: kv.WriteId["reserve"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4106,12 +4108,15 @@ function readWriteId($r: WireReader, $end: number): kv.WriteId {
       case 24:
         acknowledgedBelow = $r.safeUint64();
         break;
+      case 32:
+        reserve = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { sessionId, sequence, acknowledgedBelow };
+  return { sessionId, sequence, acknowledgedBelow, reserve };
 }
 
 function completeWriteId($m: kv.DeepPartial<kv.WriteId>): kv.WriteId {
@@ -4119,6 +4124,7 @@ function completeWriteId($m: kv.DeepPartial<kv.WriteId>): kv.WriteId {
     sessionId: $m.sessionId ?? EMPTY_BYTES,
     sequence: $m.sequence ?? 0,
     acknowledgedBelow: $m.acknowledgedBelow ?? 0,
+    reserve: $m.reserve ?? undefined,
   };
 }
 

@@ -27,7 +27,7 @@ export const ErrorReason = {
   VALUE_TOO_LARGE: 3,
   /** BATCH_TOO_LARGE - INVALID_ARGUMENT. Metadata: limit, actual, unit ("operations" or "bytes"). */
   BATCH_TOO_LARGE: 4,
-  /** FIELD_INVALID - INVALID_ARGUMENT. A field has a value outside its range. Metadata: field. */
+  /** FIELD_INVALID - INVALID_ARGUMENT. A field has a value outside its range. Metadata: field. The field `write_id` means that the id belongs to another request. */
   FIELD_INVALID: 5,
   /** KEYSPACE_UNKNOWN - NOT_FOUND. Metadata: keyspace. */
   KEYSPACE_UNKNOWN: 6,

@@ -123,7 +123,10 @@ export interface ReadOptions {
   atLeast: ShardRevision[];
 }
 
-/** Names a write within a session, so that a retry is recognised. */
+/**
+ * Names a write within a session, so that a retry is recognised. From feature level 8, a shard that has
+ * seen the id with another request refuses it with FIELD_INVALID and the metadata `field: write_id`.
+ */
 export interface WriteId {
   /** The opaque id that OpenSession gave. */
   sessionId: Uint8Array;
@@ -131,6 +134,11 @@ export interface WriteId {
   sequence: number;
   /** Every answer to a sequence below this one has reached the client, so the cluster may forget them. */
   acknowledgedBelow: number;
+  /**
+   * First reserves the id for this request, so that its reuse is also refused for keys on other shards.
+   * This costs one more replicated write, and is skipped if that does not finish within a second.
+   */
+  reserve?: boolean | undefined;
 }
 
 /**
@@ -636,7 +644,7 @@ export interface WatchResponse {
 
 /** Opens a session. */
 export interface OpenSessionRequest {
-  /** A session not used for this long may be forgotten. 0: the server's choice. */
+  /** A session not used on any shard for this long may be forgotten. 0: the server's choice. */
   idleTimeoutMs: number;
   /** Leaves out shards that do not answer promptly. Otherwise the call needs every shard. */
   allowPartial?:

@@ -1,0 +1,125 @@
+/**
+ * Makes a session behave as one, although each shard has its own copy. One founding shard, the
+ * session's home, reserves its write IDs and decides when a node renews it on all other shards.
+ * Neither is needed to apply a write once, so a home that is down fails no write.
+ */
+
+import { toMapKey } from "../model/kv/keyspace.js";
+import { isReusedWriteId, KvError } from "../model/kv/kv-error.js";
+import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import { layoutOf } from "../model/map/shard-layout.js";
+import { Deadline } from "../model/request-scope.js";
+import { MAX_SESSIONS, RENEWALS } from "../shard/commands/session-table.js";
+import { asNotApplied } from "./attempts.js";
+import type { FeatureGate } from "./feature-gate.js";
+import { onShards, type ReplanDeps } from "./replan.js";
+import type { WriteCall } from "./replication.js";
+import type { ShardRequests } from "./shard-requests.js";
+import { BACKGROUND } from "./transactions/finisher.js";
+
+interface UpkeepDeps extends ReplanDeps {
+  readonly features: FeatureGate;
+  readonly requests: ShardRequests;
+}
+
+/** How long a write waits for its reservation at most. */
+const RESERVE_MS = 1_000;
+/** How long a renewal waits for the home before it goes to the other shards anyway. */
+const HOME_MS = 250;
+/** The interval between renewals while no shard answers. */
+const RETRY_MS = 500;
+const MAX_RENEWING = 256;
+
+export class SessionUpkeep {
+  readonly #deps: UpkeepDeps;
+  /** From when on a write renews its session. One that is not listed is renewed at once. */
+  readonly #dueMs = new Map<string, number>();
+  #renewing = 0;
+
+  constructor(deps: UpkeepDeps) {
+    this.#deps = deps;
+  }
+
+  /** The timeout for shards, which may learn of a write one renewal interval late. */
+  shardTimeoutMs(idleTimeoutMs: number): number {
+    return idleTimeoutMs + (this.#isEnabled ? Math.ceil(idleTimeoutMs / RENEWALS) : 0);
+  }
+
+  noteOpening(sessionId: Uint8Array, idleTimeoutMs: number): void {
+    this.#setDue(sessionId, this.#deps.clock.monotonicMs() + idleTimeoutMs / RENEWALS);
+  }
+
+  /** Runs a validated write. It starts in this turn, unless its ID is to be reserved. */
+  run<Answer>(call: WriteCall, write: (call: WriteCall) => Promise<Answer>): Promise<Answer> {
+    const { writeId } = call;
+    if (writeId === undefined) return write(call);
+    if (!this.#isEnabled)
+      return write({ ...call, writeId: { ...writeId, fingerprint: undefined } });
+    const { view, clock } = this.#deps;
+    if (view.map.shards.length === 1) return write(call);
+    const { sessionId } = writeId;
+    const dueMs = this.#dueMs.get(toMapKey(sessionId)) ?? -Infinity;
+    if (dueMs <= clock.monotonicMs() && this.#renewing < MAX_RENEWING) {
+      this.#renewing += 1;
+      // The ID may be a view of a large request.
+      void this.#renew(Uint8Array.from(sessionId)).finally(() => (this.#renewing -= 1));
+    }
+    return call.reservesId ? this.#reserve(this.#homeOf(sessionId), call).then(write) : write(call);
+  }
+
+  async #reserve(home: number, call: WriteCall): Promise<WriteCall> {
+    const { clock, requests } = this.#deps;
+    const deadline = new Deadline(clock, call.limits);
+    const limits = deadline.limits(Math.min(RESERVE_MS, deadline.leftMs / 4));
+    try {
+      await requests.write(home, { type: "reserve-id" }, call.writeId, limits);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      // Even if the outcome of the reservation is unknown, the write has not been sent.
+      if (isReusedWriteId(error)) throw asNotApplied(error);
+    }
+    return { ...call, limits: deadline.limits() };
+  }
+
+  /** Never rejects: a shard that misses this renewal gets the next one. */
+  async #renew(sessionId: Uint8Array): Promise<void> {
+    const { view, clock, requests } = this.#deps;
+    const startMs = clock.monotonicMs();
+    const body = { type: "renew-session", sessionId } as const;
+    const layout = layoutOf(view.map);
+    const home = this.#homeOf(sessionId);
+    this.#setDue(sessionId, startMs + RETRY_MS);
+    const first = await requests
+      .write(home, body, undefined, { timeoutMs: HOME_MS }, layout.generationOf(home))
+      .catch(() => undefined);
+    if (first !== undefined) this.#setDue(sessionId, startMs + first.nextInMs);
+    if (first?.wasDue === false) return;
+    const shards = layout.order.filter((shard) => first === undefined || shard !== home);
+    await onShards(this.#deps, { layout, shards }, BACKGROUND, async (shard, newest, limits) => {
+      const answer = await requests.write(
+        shard,
+        body,
+        undefined,
+        limits,
+        newest.generationOf(shard),
+      );
+      if (first === undefined) this.#setDue(sessionId, startMs + answer.nextInMs);
+    });
+  }
+
+  #setDue(sessionId: Uint8Array, dueMs: number): void {
+    const name = toMapKey(sessionId);
+    this.#dueMs.delete(name);
+    this.#dueMs.set(name, dueMs);
+    if (this.#dueMs.size > MAX_SESSIONS) this.#dueMs.delete(this.#dueMs.keys().next().value ?? "");
+  }
+
+  /** An ID begins with random bytes, and a founding shard keeps its sessions when it splits. */
+  #homeOf([high = 0, low = 0]: Uint8Array): number {
+    return (high * 256 + low) % layoutOf(this.#deps.view.map).foundingCount;
+  }
+
+  get #isEnabled(): boolean {
+    return this.#deps.features.has(FEATURE_LEVELS.exactRequests);
+  }
+}

@@ -1,0 +1,136 @@
+import { setImmediate } from "node:timers/promises";
+import { METHODS } from "@titan/proto";
+import { expect, test } from "vitest";
+import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
+import type { Router } from "../../src/routing/router.js";
+import { KvCalls } from "../../src/services/rpc/kv-calls.js";
+import { toWriteId } from "../../src/services/rpc/kv-codec.js";
+import { RoutingRig } from "../splits/routing-rig.js";
+import { openMachineRouter } from "../support/machine-router.js";
+
+const IDLE_MS = 8_000;
+const LIMITS = { timeoutMs: 60_000 };
+const REUSED = { code: "FIELD_INVALID", outcome: "not-applied", metadata: { field: "write_id" } };
+const KEYS = Array.from({ length: 20 }, (_, at) => Buffer.from(`k${at}`));
+const key = Buffer.from("k0");
+
+/** One request of each kind. All differ by `n`. */
+function requestsOf(n: number) {
+  const value = Buffer.from(String(n));
+  const puts = KEYS.map((one) => ({ operation: { $case: "put", value: { key: one, value } } }));
+  const update = { $case: "newValue", value };
+  return [
+    ["put", { key, value }],
+    ["increment", { key, delta: n }],
+    ["expire", { key, ttlMs: n * 1e9 }],
+    ["compareAndSet", { key, expected: { $case: "absent", value: false }, update }],
+    ["delete", { key: Buffer.from(`{k0}${n}`) }],
+    ["batch", { operations: puts }],
+    ["batch", { operations: puts, allowNonAtomic: true }],
+    ["txn", { then: puts }],
+    ["commit", { operations: puts }],
+    ["take", { range: { prefix: Buffer.from("k") }, limit: n }],
+  ] as const;
+}
+
+async function sessionOf(router: () => Router, idleMs: number) {
+  const sessionId = await router().openSession(idleMs, LIMITS);
+  const calls = new KvCalls(() => ({ router: router(), clusterClock: { nowMs: () => 0 } }));
+  type Method = ReturnType<typeof requestsOf>[number][0];
+  return (sequence: number, method: Method, fields: object, reserve = false): Promise<unknown> => {
+    const writeId = { sessionId, sequence, reserve };
+    const request = METHODS[method].requestType.create({ ...fields, writeId });
+    return calls[method].serve(request as never, LIMITS);
+  };
+}
+
+async function setUp() {
+  const { router, controls, clock } = await openMachineRouter();
+  const send = await sessionOf(() => router, IDLE_MS);
+  const add = (sequence: number, to = key, reserve = false) =>
+    send(sequence, "increment", { key: to, delta: 1 }, reserve);
+  const pass = async (ms: number) => {
+    for (let turn = 0; turn < 20; turn += 1) await setImmediate();
+    controls.nowMs += ms;
+    await clock.advance(ms);
+  };
+  return { router, controls, add, pass };
+}
+
+test.each([false, true])("each kind of write keeps its ID (reserved: %s)", async (reserve) => {
+  const rig = await RoutingRig.start({ shards: 2 });
+  const send = await sessionOf(() => rig.router, 3_600_000);
+  for (const [at, [method, request]] of requestsOf(1).entries()) {
+    const first = await send(at + 1, method, request, reserve);
+    for (const [other, fields] of reserve ? requestsOf(2) : [requestsOf(2)[at]!])
+      await expect(send(at + 1, other, fields, reserve)).rejects.toMatchObject(REUSED);
+    const retry = { ...request, keyspace: "default" };
+    expect(await send(at + 1, method, retry, reserve)).toEqual(first);
+  }
+});
+
+test("a reserved ID is refused on every shard, but an invalid request reserves none", async () => {
+  const { add } = await setUp();
+  await expect(add(1, Buffer.alloc(0), true)).rejects.toMatchObject({ code: "KEY_EMPTY" });
+  await add(1, key, true);
+  for (const other of KEYS.slice(1))
+    await expect(add(1, other, true)).rejects.toMatchObject(REUSED);
+});
+
+test("a shard that is down fails no reserved write to another", async () => {
+  const { router, controls, add } = await setUp();
+  for (const shard of [0, 1, 2, 3]) {
+    controls.failing = shard;
+    const other = KEYS.find((one) => router.shardOf(one) !== shard);
+    expect(await add(shard + 1, other, true)).toHaveProperty("value");
+  }
+});
+
+test("a retry is recognised whether or not its node knows of level 8", async () => {
+  const { controls, add, pass } = await setUp();
+  const first = await add(1);
+  controls.level = FEATURE_LEVELS.corrections;
+  await pass(IDLE_MS / 2);
+  controls.asked = [];
+  const second = await add(2, key, true);
+  expect(controls.asked).toHaveLength(1);
+  expect(await add(1)).toEqual(first);
+  controls.level = FEATURE_LEVELS.exactRequests;
+  expect(await add(2, key, true)).toEqual(second);
+});
+
+test("writes to one shard keep a session and its answers on all, until they stop", async () => {
+  const { add, pass } = await setUp();
+  const addToAll = () => Promise.all(KEYS.map((one, at) => add(at + 1, one)));
+  const first = await addToAll();
+  for (const [at, gapMs] of [999, IDLE_MS, 999, IDLE_MS, 1_000, IDLE_MS].entries()) {
+    await pass(gapMs);
+    await add(100 + at);
+  }
+  await pass(IDLE_MS);
+  expect(await addToAll()).toEqual(first);
+  await pass(IDLE_MS + IDLE_MS / 8);
+  for (const one of KEYS)
+    await expect(add(200, one)).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
+});
+
+test("fingerprints outlive a split and a restart", async () => {
+  const rig = await RoutingRig.start();
+  const send = await sessionOf(() => rig.remote(), 3_600_000);
+  for (const [at, [method, request]] of requestsOf(1).entries())
+    await send(at + 1, method, request);
+  await rig.split(0);
+  await rig.cluster.stop("n1");
+  await rig.cluster.start("n1");
+  for (const [at, [method, request]] of requestsOf(1).entries()) {
+    await expect(send(at + 1, method, requestsOf(2)[at]![1])).rejects.toMatchObject(REUSED);
+    await send(at + 1, method, request, true);
+  }
+});
+
+test("a fingerprint is the same in every release", () => {
+  const writeId = { sessionId: key, sequence: 1, acknowledgedBelow: 0 };
+  const request = METHODS.put.requestType.create({ key, value: key, writeId });
+  const { fingerprint = [] } = toWriteId("put", request, "default") ?? {};
+  expect(Buffer.from(fingerprint).toString("hex")).toBe("bf51be21670c9803");
+});
