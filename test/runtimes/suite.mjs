@@ -206,6 +206,7 @@ const CLUSTER = {
     );
     const [ca, cert, key] = [tls.caFile, tls.certFile, tls.keyFile].map((one) => readFileSync(one));
     const session = connect(`https://${api}`, { ca, cert, key });
+    await text(session.request({ ":method": "PUT", ":path": "/v1/kv/a" }, { endStream: true }));
     await text(session.request({ ":method": "PUT", ":path": "/v1/kv/a" }).end("8"));
     session.close();
     const [response] = await once(get(`https://${api}/v1/kv/a`, { ca, cert, key }), "response");

@@ -267,18 +267,26 @@ describe("preconditions", () => {
     expect((await create(258)).brief).toBe("409 SESSION_EXPIRED");
   });
 
-  test("refuse an Idempotency-Key that was used for another kind of request", async () => {
+  test("refuse an Idempotency-Key that was used for another request", async () => {
     const headers = {
       "idempotency-key": `${(await api.send("POST /v1/sessions")).json.session}:1`,
     };
     await api.send("PUT /v1/kv/reused", "v", headers);
     const operations = [{ type: "delete", key: "reused" }];
     for (const answer of [
+      await api.send("PUT /v1/kv/reused", "w", headers),
+      await api.send("PUT /v1/kv/reused?keyspace=other", "v", headers),
+      ...(await Promise.all(
+        Array.from({ length: 8 }, (_, at) => api.send(`PUT /v1/kv/reused${at}`, "v", headers)),
+      )),
       await api.send("DELETE /v1/kv/reused", undefined, headers),
       await api.send("PUT /v1/kv/reused", "w", { ...headers, "if-match": "*" }),
       await api.send("POST /v1/batch", { operations }, headers),
     ]) {
-      expect(answer.json.error).toMatchObject({ reason: "FIELD_INVALID", outcome: "unknown" });
+      expect([answer.brief, answer.json.error?.outcome]).toEqual([
+        "422 FIELD_INVALID",
+        "not-applied",
+      ]);
     }
     expect(await client.get("reused")).toBe("v");
   });

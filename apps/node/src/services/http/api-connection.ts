@@ -2,6 +2,7 @@
 
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
+import type { Clock } from "@titan/platform";
 import { unreadChunks } from "../../model/node-internals.js";
 import type { Exchange, ExchangeDeps } from "./exchange.js";
 import { type HttpFailure, httpFailure } from "./http-failure.js";
@@ -74,6 +75,7 @@ export class PhaseTimer {
 }
 
 export interface ConnectionDeps extends ExchangeDeps {
+  readonly clock: Pick<Clock, "schedule">;
   readonly maxHeaderBytes: number;
   serve(exchange: Exchange, connection: ApiConnection): void;
 }

@@ -427,12 +427,16 @@ describe("HTTP/2", () => {
     expect(stream.rstCode).not.toBe(constants.NGHTTP2_NO_ERROR);
   });
 
-  test("closing sends GOAWAY, and waits for a request in flight", async () => {
-    const { start, port, session, exchanges } = await openSession();
+  test("closing sends GOAWAY, and serves the requests in flight and on their way", async () => {
+    const { start, port, session, exchanges, clock } = await openSession();
     const call = start();
     await until(() => exchanges.length > 0);
     const closing = port.close(600_000);
-    await once(session, "goaway");
+    const late = start();
+    await new Promise<void>((resolve) => late.stream.end("xx", resolve));
+    await new Promise((resolve) => session.ping(resolve));
+    clock.advance(CHECK_MS);
+    await until(() => session.closed && late.text === "length 2");
     await once(call.stream.end("x"), "close");
     expect([call.text, await closing]).toEqual(["length 1", true]);
   });

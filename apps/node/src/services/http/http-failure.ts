@@ -84,6 +84,7 @@ export function requestTooLarge(limitBytes: number): CallError {
 export function statusCodeOf({ status, reason, metadata }: HttpFailure): number {
   // Unlike a full keyspace, this passes by itself.
   if (metadata["snapshot"] === "limit") return BY_STATUS[status];
+  if (reason === "FIELD_INVALID" && metadata["field"] === "write_id") return 422;
   return BY_REASON[reason] ?? BY_STATUS[status];
 }
 

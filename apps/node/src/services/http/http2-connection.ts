@@ -19,6 +19,10 @@ import {
 import { Exchange, type ExchangeDeps, type HeaderList, type RequestHead } from "./exchange.js";
 import type { RequestBody } from "./request-body.js";
 
+/** How long new requests are held before a GOAWAY, and how many. */
+const HOLD_MS = 250;
+const MAX_HELD = 256;
+
 /** The streams of all connections to a port. Their number and their headers are bounded together. */
 export class Http2Streams {
   readonly pausedBodies = new Set<RequestBody>();
@@ -58,6 +62,7 @@ export class Http2Connection extends ApiConnection {
   readonly #exchanges = new Set<Http2Exchange>();
   readonly #headTimer = new PhaseTimer();
   #session: ServerHttp2Session | undefined;
+  #hold: { readonly exchanges: Exchange[]; readonly cancel: () => void } | undefined;
   /** The latest stream whose headers have arrived, and how much had been read by then. */
   #latest = { id: 0, bytesRead: 0 };
 
@@ -92,27 +97,40 @@ export class Http2Connection extends ApiConnection {
   }
 
   attach(session: ServerHttp2Session): void {
-    this.#session = session;
+    this.#session = session.once("close", () => this.#hold?.cancel());
     session.on("stream", (stream, headers, _flags, rawHeaders: readonly string[] = []) =>
       this.#add(stream, headers, rawHeaders),
     );
   }
 
-  /** GOAWAY tells the client which requests were not processed, and can be sent elsewhere. */
+  /**
+   * A request that crosses a GOAWAY is refused, and Node's `fetch` does not resend one with a body.
+   * Node cannot announce a GOAWAY, so requests are held briefly, until busy callers all wait.
+   */
   drain(): void {
-    this.timer.hurry();
-    this.#session?.close();
+    if (this.refusal !== undefined || this.#session?.closed === true) return this.#goAway();
+    const { clock } = this.deps;
+    this.#hold ??= { exchanges: [], cancel: clock.schedule(HOLD_MS, () => this.#goAway()) };
   }
 
   check(): void {
     const sentBytes = deliveredBytes(this.socket);
     for (const exchange of this.#exchanges) exchange.check(sentBytes);
-    if (this.#headTimer.isOverdue(this.#isInHeaders ? "head" : "serving", 0)) this.drain();
+    if (this.#headTimer.isOverdue(this.#isInHeaders ? "head" : "serving", 0)) this.#goAway();
     const isClosed = this.#session?.closed !== false || this.#session.destroyed;
     const rest = isClosed ? "linger" : "idle";
     if (!this.timer.isOverdue(this.isBusy ? "serving" : rest, this.socket.bytesRead)) return;
     if (isClosed) this.socket.destroy();
-    else this.drain();
+    else this.#goAway();
+  }
+
+  #goAway(): void {
+    const hold = this.#hold;
+    this.#hold = undefined;
+    hold?.cancel();
+    this.timer.hurry();
+    this.#session?.close();
+    for (const exchange of hold?.exchanges ?? []) this.deps.serve(exchange, this);
   }
 
   #add(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]): void {
@@ -133,7 +151,8 @@ export class Http2Connection extends ApiConnection {
     });
     if (exchange.headerBytes > this.deps.maxHeaderBytes)
       exchange.sendFailure(this.headersTooLarge());
-    else this.deps.serve(exchange, this);
+    else if (this.#hold === undefined) this.deps.serve(exchange, this);
+    else if (this.#hold.exchanges.push(exchange) >= MAX_HELD) this.#goAway();
   }
 }
 

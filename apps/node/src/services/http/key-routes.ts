@@ -2,7 +2,7 @@
 
 import type { DeleteResponse, GetResponse, PutResponse, TxnOperation } from "@titan/proto";
 import { z } from "zod";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { invalidField, KvError, reusedWriteId } from "../../model/kv/kv-error.js";
 import { keyOfUrl } from "./byte-fields.js";
 import { REVISION, SHARD, toVersions, VERSIONS } from "./entries.js";
 import type { Exchange } from "./exchange.js";
@@ -219,7 +219,7 @@ async function writeIf<Result>(
   const result = results[0]?.result;
   if (result?.$case === "get") throw conditionFailed(exchange, result.value);
   if (result === undefined || result.$case !== operation?.$case) {
-    throw invalidField("Idempotency-Key", "was used for another request");
+    throw reusedWriteId();
   }
   return result.value as Result;
 }

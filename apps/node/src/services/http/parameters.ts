@@ -99,7 +99,8 @@ export const KEY_WRITE = {
 export const WRITE_HEADERS = {
   "Idempotency-Key": text(
     "SESSION:SEQUENCE, with a session from POST /v1/sessions and a number that grows by one with " +
-      "each write. A retry with the same key is applied once and gets the first answer.",
+      "each write. A retry with the same key is applied once and gets the first answer. " +
+      "Another request with the same key gets 422.",
   ),
 };
 
@@ -158,5 +159,5 @@ export function writeIdOf({ request }: Exchange): WriteId | undefined {
   const sequence = Number(digits);
   // The cluster remembers as many of the session's latest answers as it can.
   const acknowledgedBelow = Math.max(0, sequence - MAX_UNCONFIRMED + 1);
-  return { sessionId: Buffer.from(session, "hex"), sequence, acknowledgedBelow };
+  return { sessionId: Buffer.from(session, "hex"), sequence, acknowledgedBelow, reserve: true };
 }

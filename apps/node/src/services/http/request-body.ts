@@ -79,6 +79,8 @@ export class RequestBody implements Stallable {
     this.#limit = limit;
     this.#mostBytes = announced === undefined ? limit.bytes : Number(announced);
     if (this.#mostBytes > limit.bytes) return Promise.reject(limit.exceeded(this.#mostBytes));
+    // Deno reports the end of an empty body before anyone reads it.
+    if (input.readableEnded) return Promise.resolve(EMPTY);
     if (isReceived && announced !== undefined && this.#mostBytes <= SMALL_BYTES) {
       // Without a size, Node 26 returns only the first chunk.
       return Promise.resolve((input.read(this.#mostBytes) as Buffer | null) ?? EMPTY);

@@ -23,7 +23,6 @@ import {
 } from "./parameters.js";
 import { json, readJson, route } from "./route.js";
 
-/** Each shard counts by itself, and a client with few writes may not reach one for long. */
 const SESSION_IDLE_MS = 3_600_000;
 
 const OPERATORS = {
