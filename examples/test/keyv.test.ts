@@ -96,6 +96,26 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(warnings).toEqual([expect.stringContaining("legacyKeys")]);
   });
 
+  test("clear and iterator cover the bare keys of earlier releases that were read", async () => {
+    const [raw, keyv] = [adapter(), open("a", BARE)];
+    const keys = ["read", "set", "deleted", "reused"];
+    for (const key of [...keys, "other"]) await raw.set(key, '{"value":1}');
+    await keyv.getMany(keys);
+    await Promise.all([keyv.set("set", 2), keyv.delete("deleted"), raw.set("reused", "text")]);
+    expect(Object.fromEntries(await entriesOf(keyv))).toEqual({ set: 2, read: 1 });
+    await keyv.clear();
+    expect(await open("a", BARE).hasMany(keys)).not.toContain(true);
+    expect(await raw.hasMany(["reused", "other"])).toEqual([true, true]);
+  });
+
+  test("without a namespace, they cover the bare keys of the default namespace", async () => {
+    await open("keyv", BARE).set("k:1", 1);
+    const keyv = open("", { ...BARE, namespace: undefined });
+    expect(await entriesOf(keyv)).toEqual(new Map([["k:1", 1]]));
+    await keyv.clear();
+    expect(await open("keyv", BARE).has("k:1")).toBe(false);
+  });
+
   test("another namespace's entry or another program's JSON is no legacy entry", async () => {
     const [raw, users, cache] = [adapter(), open("users"), open("cache", BARE)];
     const price = '{"value":5,"unit":"EUR"}';

@@ -20,16 +20,17 @@ const MARKER_VALUE = '{"value":null,"expires":1}';
 /** What Keyv 5 assigns if the program names no namespace. */
 const DEFAULT_NAMESPACE = "keyv";
 const MAX_SHARED_NAMESPACES = 10_000;
+const MAX_LEGACY_KEYS = 10_000;
 
 const SHARED =
   "Keyv instances with different namespaces share one adapter, which cannot tell them apart; " +
   "give each its own adapter (adapters can share a client, store or directory)";
 const UNSCOPED =
   "with useKeyPrefix: false and the default namespace, clear() and iterator() cannot find " +
-  "the entries; give Keyv a namespace";
+  "the entries; give Keyv a namespace, or namespace: undefined if all keys of the store are its own";
 const LEGACY =
   "a Keyv with useKeyPrefix: false found an entry outside its namespace, where earlier releases " +
-  "stored them; clear() and iterator() miss such entries until they are set again. " +
+  "stored them; clear() and iterator() find only those that this adapter has read. " +
   "Set adapter.legacyKeys = false to ignore them";
 
 const FOREIGN =
@@ -50,6 +51,7 @@ export class KeyvNamespaces {
   /** Empty unless instances with different namespaces use the adapter. "" is no namespace. */
   readonly #shared = new Set<string>();
   readonly #warnings = new Set<string>();
+  readonly #legacyKeys = new Set<string>();
   #beforeAttach: string | undefined;
 
   constructor(adapter: Adapter) {
@@ -96,13 +98,24 @@ export class KeyvNamespaces {
    * or its value would reappear when the new entry expires.
    */
   acceptLegacy(key: string, value: string | undefined): string | undefined {
+    this.#legacyKeys.delete(key);
     if (value === undefined) return undefined;
     if (this.#adapter.legacyKeys !== true && (namespaceOf(key, 0) || !isKeyvJson(value))) {
       if (value.includes('"value":')) this.warn(FOREIGN);
       return undefined;
     }
     this.warn(LEGACY);
+    if (this.#legacyKeys.size < MAX_LEGACY_KEYS) this.#legacyKeys.add(key);
     return value;
+  }
+
+  /**
+   * The legacy keys that this adapter has taken for its own. A scan cannot find the others, because
+   * nothing distinguishes them from the entries of other Keyv instances.
+   */
+  knownLegacyKeys(): string[] {
+    if (this.#shared.size > 0) return [];
+    return [...this.#legacyKeys].filter((key) => this.mayBeLegacy(key));
   }
 
   /** The entries that `clear()` removes. @throws TypeError if they cannot be determined */

@@ -203,23 +203,39 @@ export class KeyvBitcask extends EventEmitter {
    */
   async clear(): Promise<void> {
     const scope = this.#namespaces.scopeToClear();
-    const { store } = await this.#opened();
+    const known = this.#namespaces.knownLegacyKeys();
+    const access = await this.#opened(known);
+    const { store } = access;
     const { maxBatchBytes } = this.#options ?? {};
-    await deleteKeys(store, scope.filter(store.keys({ prefix: scope.prefix })), { maxBatchBytes });
+    const legacy = known.filter((key) => this.#legacyValue(access, key) !== undefined);
+    const scoped = scope.filter(store.keys({ prefix: scope.prefix }));
+    async function* keys(): AsyncGenerator<Uint8Array, void> {
+      yield* scoped;
+      for (const key of legacy) yield Buffer.from(key);
+    }
+    await deleteKeys(store, keys(), { maxBatchBytes });
   }
 
   /**
-   * Keys as Keyv gave them, with their values, in byte order, as of the first step.
+   * Keys as Keyv gave them, with their values, in byte order, as of the first step. Legacy
+   * entries follow them.
    * @param namespace only its keys. @default all keys
    */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
     const scope = this.#namespaces.scopeToIterate(namespace);
+    const legacy = new Set(namespace ? this.#namespaces.knownLegacyKeys() : []);
     const { store } = await this.#opened();
     const entries: AsyncIterable<{ key: Uint8Array; value: Uint8Array }> = store.entries({
       prefix: scope.prefix,
     });
     for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
-      if (key !== undefined) yield [key, asBuffer(entry.value).toString("utf8")];
+      if (key === undefined) continue;
+      legacy.delete(key);
+      yield [key, asBuffer(entry.value).toString("utf8")];
+    }
+    for (const key of legacy) {
+      const value = await this.get(key);
+      if (value !== undefined) yield [key, value];
     }
   }
 

@@ -161,15 +161,25 @@ export class KeyvTitan extends EventEmitter {
       else if (range === undefined) ranges.push((range = { gte: key, lte: key }));
       else range.lte = key;
     }
-    await clearRanges(this.client, ranges);
+    const hasDeleted = await this.remove([], this.namespaces.knownLegacyKeys());
+    await clearRanges(this.client, ranges).catch((error: unknown) => {
+      throw hasDeleted ? partlyDone(error) : error;
+    });
   }
 
-  /** Yields the keys of a namespace, or all keys, with their values in byte order. */
+  /** Yields the keys of a namespace, or all keys, with their values in byte order, then legacy ones. */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
     const scope = this.namespaces.scopeToIterate(namespace);
+    const legacy = new Set(namespace ? this.namespaces.knownLegacyKeys() : []);
     const entries = this.client.view({ keys: "string" }).entries({ prefix: scope.prefix });
     for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
-      if (key !== undefined) yield [key, entry.value];
+      if (key === undefined) continue;
+      legacy.delete(key);
+      yield [key, entry.value];
+    }
+    for (const key of legacy) {
+      const value = await this.get(key);
+      if (value !== undefined) yield [key, value];
     }
   }
 
