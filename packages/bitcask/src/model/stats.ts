@@ -128,6 +128,11 @@ export interface IndexStats {
   readonly filterFalsePositives: number;
   /** A run is damaged or missing. Calls that need it fail; reopening rebuilds the index. */
   readonly isDamaged: boolean;
+  /**
+   * Present if damage hides whether some puts added or replaced their keys. `keys` assumes that they
+   * replaced them, so the store has up to this many more.
+   */
+  readonly uncertainKeys?: number;
 }
 
 export interface BitcaskStats {

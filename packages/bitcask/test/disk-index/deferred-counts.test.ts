@@ -124,6 +124,28 @@ test("damage that the counting finds loses no write", async () => {
   expect(text(again.getSync(keyOf(0)))).toBe("w");
 });
 
+test.each(["stats()", "the background", "a read"])(
+  "damage that %s finds does not raise the key count",
+  async (finder) => {
+    const { bench, db } = await reopened();
+    for (const name of runsOf(bench)) bench.fileSystem.flipBit(bench.path(name), 20, 0);
+    const keys = ["new", ...Array.from({ length: 1000 }, (_, key) => keyOf(2 * key + 1))];
+    await db.batch(keys.map((key) => ({ type: "put", key, value: "w" })));
+    if (finder === "a read") expect(() => db.getSync(keyOf(0))).toThrow(".run");
+    if (finder === "the background") {
+      bench.clock.advance(500);
+      await idle(bench);
+    }
+    expect(db.stats()).toMatchObject({ keys: 2001, index: { isDamaged: true } });
+    expect(db.stats().index?.uncertainKeys).toBeLessThan(500);
+    await db.delete(keyOf(1));
+    expect(db.stats().keys).toBe(2000);
+    await db.close();
+    await using again = await bench.open(OPTIONS);
+    expect([again.stats().keys, again.stats().index?.uncertainKeys]).toEqual([2000, undefined]);
+  },
+);
+
 test("a put in a watched store with expiring keys looks up what it replaces", async () => {
   const bench = new Bench();
   const first = await bench.open(OPTIONS);

@@ -12,7 +12,7 @@ import type { PendingCounts } from "../persistent-index.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { Memtable } from "./memtable.js";
 import { MemtableCursor } from "./memtable-cursor.js";
-import { FOUND } from "./runs/run.js";
+import { FOUND, isRunDamage } from "./runs/run.js";
 import { KEYS_PER_PREFETCH } from "./runs/run-set.js";
 import { findSorted, SoughtKey } from "./runs/sorted-lookup.js";
 
@@ -37,6 +37,7 @@ export class DeferredCounts implements PendingCounts {
   #cancelTimer: (() => void) | undefined;
   #polledUntilMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
+  #uncertainKeys = 0;
 
   constructor(index: DiskIndex, options: ResolvedOptions, onReplaced: OnReplaced) {
     this.#index = index;
@@ -46,6 +47,11 @@ export class DeferredCounts implements PendingCounts {
 
   get isPending(): boolean {
     return this.#keys > 0;
+  }
+
+  /** How many lookups met a damaged block. */
+  get uncertainKeys(): number {
+    return this.#uncertainKeys;
   }
 
   /** Whether the next puts may skip their lookups. If so, these are scheduled. */
@@ -90,8 +96,10 @@ export class DeferredCounts implements PendingCounts {
         }
       }
     } catch (error) {
-      // The next flush reports it.
+      // The next flush reports a failed read. Known damage no longer interrupts the counting.
+      const wasDamaged = this.#index.isDamaged;
       this.#index.noteFailure(error);
+      if (this.#index.isDamaged !== wasDamaged) this.finishNow();
     }
   }
 
@@ -114,12 +122,7 @@ export class DeferredCounts implements PendingCounts {
 
   get #keys(): number {
     const { active, frozen } = this.#index;
-    return this.#isWanted ? active.uncounted + (frozen?.uncounted ?? 0) : 0;
-  }
-
-  /** The counts of a damaged index are never stored: the next opening rebuilds it. */
-  get #isWanted(): boolean {
-    return !this.#isClosed && !this.#index.isDamaged;
+    return this.#isClosed ? 0 : active.uncounted + (frozen?.uncounted ?? 0);
   }
 
   /** Several passes may run at once: each key is counted by the first that finds it. */
@@ -130,7 +133,7 @@ export class DeferredCounts implements PendingCounts {
       for (const keys of this.#steps(table)) {
         this.#findTogether(table, keys);
         const left = keys.filter(({ id }) => table.isUncounted(id));
-        while (left.length > 0 && this.#isWanted) {
+        while (left.length > 0 && !this.#isClosed) {
           const some = left.splice(0, KEYS_PER_PREFETCH);
           await index.tree.current.prefetch(some);
           this.#findEach(table, some);
@@ -148,7 +151,7 @@ export class DeferredCounts implements PendingCounts {
     const cursor = new MemtableCursor(table);
     const keys: SoughtKey[] = [];
     let hasEntry = cursor.seek(undefined);
-    while (hasEntry && table.uncounted > 0 && this.#isWanted) {
+    while (hasEntry && table.uncounted > 0 && !this.#isClosed) {
       let count = 0;
       for (let seen = 0; hasEntry && seen < ENTRIES_PER_STEP && count < KEYS_PER_STEP; seen++) {
         if (table.isUncounted(cursor.address)) {
@@ -161,16 +164,23 @@ export class DeferredCounts implements PendingCounts {
     }
   }
 
-  /** Leaves keys uncounted if the disk is slow. */
+  /** Leaves keys uncounted if the disk is slow or the index is damaged. */
   #findTogether(table: Memtable, keys: readonly SoughtKey[]): void {
+    if (this.#index.isDamaged) return;
     findSorted(this.#index.tree.current, keys, ({ id }, old) => this.#settle(table, id, old));
   }
 
   #findEach(table: Memtable, keys: readonly SoughtKey[]): void {
     for (const key of keys) {
-      if (!table.isUncounted(key.id) || !this.#isWanted) continue;
-      const isFound = this.#index.tree.current.get(key, this.#old) === FOUND;
-      this.#settle(table, key.id, isFound ? this.#old : undefined);
+      if (!table.isUncounted(key.id) || this.#isClosed) continue;
+      try {
+        const isFound = this.#index.tree.current.get(key, this.#old) === FOUND;
+        this.#settle(table, key.id, isFound ? this.#old : undefined);
+      } catch (error) {
+        if (!this.#index.isDamaged || !isRunDamage(error)) throw error;
+        table.markCounted(key.id, false);
+        this.#uncertainKeys += 1;
+      }
     }
   }
 

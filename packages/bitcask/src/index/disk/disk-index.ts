@@ -112,8 +112,9 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return this.#frozen;
   }
 
+  /** A put whose lookup met damage counts as an overwrite: few new keys get past the filters. */
   get size(): number {
-    return this.#size;
+    return Math.max(0, this.#size - this.counts.uncertainKeys);
   }
 
   get highestSequence(): number {

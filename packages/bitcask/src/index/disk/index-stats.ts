@@ -9,6 +9,7 @@ export function indexStats(
   writeStalls: number,
 ): IndexStats {
   const tree = index.tree.stats();
+  const { uncertainKeys } = index.counts;
   return {
     memoryLimitBytes: options.indexMemory.maxBytes,
     cacheBytes: index.pool.cachedBytes,
@@ -25,5 +26,6 @@ export function indexStats(
     filterNegatives: tree.filterNegatives,
     filterFalsePositives: tree.filterFalsePositives,
     isDamaged: index.isDamaged,
+    ...(uncertainKeys > 0 && { uncertainKeys }),
   };
 }
