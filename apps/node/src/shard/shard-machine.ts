@@ -63,7 +63,7 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#deps = deps;
     this.history = new ChangeHistory(deps.options.history, deps.options.recentValues);
     this.#checksums = new ShardChecksums(deps.ports.clock);
-    this.marks = new MarkedViews(deps.ports.clock);
+    this.marks = new MarkedViews(deps.ports.clock, () => this.prepared?.all() ?? []);
     this.#cloner = new StoreCloner(deps);
     this.#lifecycle = new StoreLifecycle(deps, {
       history: this.history,

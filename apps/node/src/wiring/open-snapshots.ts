@@ -33,7 +33,7 @@ export function openSnapshots(settings: Settings, deps: SnapshotDeps): SnapshotP
       clientCuts: settings.maxClientSnapshots,
       maxAgeMs: settings.maxSnapshotAge,
     },
-    claim: (shard, limits) => cuts.claim(shard, limits),
+    claim: (shard, limits, forBackup) => cuts.claim(shard, limits, !forBackup),
     isDiskLow: () =>
       fileSystem.freeBytes(settings.dataDir).then(
         (bytes) => bytes < 2 * settings.minFreeBytes,

@@ -69,6 +69,29 @@ test("a key never keeps the revision of its overlay write, and a watch from ther
   );
 });
 
+test("a client's view has the final revision of a committed write, although it is overwritten", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  const prepared = await cluster.run(0, prepare([put("a", "new")], { home: 1 }));
+  await cluster.run(0, prepare([put("b", "undecided")], { home: 1 }));
+  await cluster.run(1, commit(prepared));
+  const cut = await cluster.take();
+  const claim = (node: number, timeoutMs = 5_000) =>
+    cluster.cuts(node).claim(cut.shards[0]!, { timeoutMs }, true);
+  await expect(world.settled(claim(1, 50))).rejects.toMatchObject({
+    code: "TIMED_OUT",
+  });
+  const early = [claim(1), claim(2)];
+  const { revision } = await cluster.run(0, finish(prepared));
+  await cluster.run(0, put("a", "later"));
+  for (const view of await world.settled(Promise.all([...early, claim(3)]))) {
+    expect(entryOf(view, "a")?.revision).toBe(revision);
+    expect(await cluster.rows(view)).toEqual([["a", "new"]]);
+  }
+  const forBackup = await cluster.claim(cut, 0);
+  expect(entryOf(forBackup, "a")?.revision).toBe(forBackup.revision);
+});
+
 test("the overlay has the branch that was committed, and nothing of an aborted part", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const aborted = await cluster.run(0, prepare([put("aborted", "1")], { home: 1 }));

@@ -68,6 +68,32 @@ describe("when each shard is on one of three nodes", () => {
     expect(await snapshot.getEntry("a/0001")).toEqual(await client.getEntry("a/0001"));
   });
 
+  test("keys whose transaction was committing have their final revisions", async () => {
+    const range = { prefix: "committing/" };
+    const keys = names(range.prefix, 12);
+    const revisions = new Map<string, unknown>();
+    const seen: { value: string; revision: unknown }[] = [];
+    const reader = { isDone: false };
+    const write = async (): Promise<void> => {
+      for (let round = 0; round < 10_000 && !reader.isDone; round += 1) {
+        await client.transaction((tx) => {
+          for (const key of keys) tx.put(key, `${key} ${round}`);
+        });
+        for await (const { value, revision } of client.entries(range))
+          revisions.set(value, revision);
+      }
+    };
+    const writing = write();
+    for (let taken = 0; taken < 20; taken += 1) {
+      await using snapshot = await client.snapshot();
+      seen.push(...(await all(snapshot.entries(range))));
+    }
+    reader.isDone = true;
+    await writing;
+    expect(seen.length).toBeGreaterThan(0);
+    expect(seen.filter(({ value, revision }) => revisions.get(value) !== revision)).toEqual([]);
+  });
+
   test("a hash tag's range is read in pages", async () => {
     const keys = names("{tag}/", 25);
     await fill(client, keys);

@@ -106,12 +106,13 @@ export class Cuts {
 
   /**
    * Claims the view of this node's replica, once that has applied the mark. The caller releases it.
-   * @throws KvError `TOO_STALE`, `OVERLOADED`, or one for which `isViewLost` holds
+   * @param awaitsFinishes also waits for the final revisions of committed transactions
+   * @throws KvError `TOO_STALE`, `TIMED_OUT`, `OVERLOADED`, or one for which `isViewLost` holds
    */
-  async claim(cut: ShardCut, limits: RequestScope): Promise<CutView> {
+  async claim(cut: ShardCut, limits: RequestScope, awaitsFinishes = false): Promise<CutView> {
     const replica = this.#deps.replica(cut.shard);
     if (replica === undefined) throw viewLost();
-    return replica.cuts.claim(cut, limits);
+    return replica.cuts.claim(cut, limits, awaitsFinishes);
   }
 
   /**

@@ -21,7 +21,7 @@ export interface LeaseLimits {
 interface SnapshotLeasesDeps {
   readonly clock: Clock;
   readonly limits: LeaseLimits;
-  readonly claim: (shard: ShardCut, limits: RequestScope) => Promise<CutView>;
+  readonly claim: (shard: ShardCut, limits: RequestScope, forBackup: boolean) => Promise<CutView>;
   /** Never rejects. */
   readonly isDiskLow: () => Promise<boolean>;
 }
@@ -168,15 +168,8 @@ export class SnapshotLeases {
     const name = nameOf(id);
     const reason = this.#ended.get(name);
     if (reason !== undefined) throw snapshotLost(END_REASONS[reason]);
-    const cut: HeldCut =
-      source.type === "snapshot"
-        ? this.#find(source.id).cut
-        : (this.#cuts.get(source.id) ?? {
-            id: source.id,
-            views: new Map(),
-            claims: new Map(),
-            leases: 0,
-          });
+    const cut =
+      source.type === "snapshot" ? this.#find(source.id).cut : this.#cutOf(source.id, forBackup);
     const allowances: readonly Allowance[] = forBackup
       ? [["backups", BACKUP_CUTS, "for backups"]]
       : [
@@ -191,12 +184,19 @@ export class SnapshotLeases {
     this.#leases.set(name, lease);
     this.#cuts.set(cut.id, cut);
     cut.leases += 1;
-    if (source.type === "cut") for (const shard of source.shards) this.#claim(cut, shard);
+    if (source.type === "cut")
+      for (const shard of source.shards) this.#claim(cut, shard, forBackup);
     this.#cancelSweep ??= clock.schedule(SWEEP_MS, () => this.#sweep());
     return lease;
   }
 
-  #claim(cut: HeldCut, wanted: ShardCut): void {
+  /** Backups and clients see different revisions in a cut's overlay, so each has its own claims. */
+  #cutOf(cutId: string, forBackup: boolean): HeldCut {
+    const id = forBackup ? `backup ${cutId}` : cutId;
+    return this.#cuts.get(id) ?? { id, views: new Map(), claims: new Map(), leases: 0 };
+  }
+
+  #claim(cut: HeldCut, wanted: ShardCut, forBackup: boolean): void {
     const { shard } = wanted;
     if (cut.views.has(shard) || cut.claims.has(shard)) return;
     const keep = (view: CutView): void => {
@@ -206,7 +206,10 @@ export class SnapshotLeases {
     };
     // The shard's other replicas serve it then.
     const skip = (): void => void cut.claims.delete(shard);
-    cut.claims.set(shard, this.#deps.claim(wanted, { timeoutMs: CLAIM_MS }).then(keep, skip));
+    cut.claims.set(
+      shard,
+      this.#deps.claim(wanted, { timeoutMs: CLAIM_MS }, forBackup).then(keep, skip),
+    );
   }
 
   #sweep(): void {

@@ -9,21 +9,27 @@ import { decodeStoredRecord, encodeStoredRecord, expiryOf } from "../state/store
 import { overlayView } from "../store/overlay-view.js";
 import type { StoreChange, StoreView } from "../store/shard-store.js";
 import type { ShardCut } from "./cut-types.js";
+import type { Finishes } from "./marked-views.js";
 
 export interface CutStore {
   readonly store: StoreView;
   readonly overlayKeys: readonly Uint8Array[];
 }
 
-/** @throws what reading the store throws */
-export function cutStoreOf(view: StoreView, cut: ShardCut): CutStore {
+/**
+ * @param finishes give the overlay's writes their final revisions. Without them they get the mark's,
+ *   as backups need: it is above the key's earlier revisions, and not above the cut's.
+ * @throws what reading the store throws
+ */
+export function cutStoreOf(view: StoreView, cut: ShardCut, finishes?: Finishes): CutStore {
   const branches = new Map(cut.committed.map(({ ticket, succeeded }) => [ticket, succeeded]));
   const overlay: StoreChange[] = [];
   const undecided: PreparedPart[] = [];
   for (const part of readParts(view)) {
     const succeeded = branches.get(part.ticket);
+    const revision = finishes?.get(part.ticket)?.revision ?? cut.revision;
     if (succeeded === undefined) undecided.push(part);
-    else for (const change of overlayOf(part, succeeded, cut)) overlay.push(change);
+    else for (const change of overlayOf(part, succeeded, revision, cut.nowMs)) overlay.push(change);
   }
   const owned = ownedView(view, filterOf(readLayout(view)));
   return {
@@ -32,11 +38,7 @@ export function cutStoreOf(view: StoreView, cut: ShardCut): CutStore {
   };
 }
 
-/**
- * The writes get the mark's revision. It is above the key's earlier revisions and below that of the
- * finish, and no real write has it, so a condition on it fails.
- */
-function overlayOf(part: PreparedPart, succeeded: boolean, { revision, nowMs }: ShardCut) {
+function overlayOf(part: PreparedPart, succeeded: boolean, revision: number, nowMs: number) {
   return changesOf(part, succeeded).map((change): StoreChange => {
     const { storeKey, value, ttlMs, expiresAtMs = ttlMs > 0 ? nowMs + ttlMs : 0 } = change;
     // A view of the part's record would keep both of its branches in memory.

@@ -3,6 +3,7 @@
 import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { sleep } from "../../model/waiting.js";
+import type { PartFinish, PreparedPart } from "../state/prepared-table.js";
 import type { StoreView } from "../store/shard-store.js";
 import { isStoreError } from "../store/store-errors.js";
 import { viewLost } from "./cut-types.js";
@@ -14,8 +15,12 @@ const MAX_RECENT = 64;
 /** Commands and scans need most of the store's 4,096 snapshots. */
 const MAX_CLAIMED = 1024;
 
+export type Finishes = ReadonlyMap<number, Readonly<PartFinish>>;
+
 export interface MarkedView {
   readonly view: StoreView;
+  /** For the parts that were prepared at the mark, by ticket. */
+  readonly finishes: Finishes;
 }
 
 interface Pinned extends MarkedView {
@@ -24,12 +29,14 @@ interface Pinned extends MarkedView {
 
 export class MarkedViews {
   readonly #clock: Pick<Clock, "schedule">;
+  readonly #prepared: () => readonly PreparedPart[];
   readonly #pinned = new Map<number, Pinned>();
   /** The timers of the views that stay without a claim, oldest first. */
   readonly #recent = new Map<number, () => void>();
   #claimed = 0;
 
-  constructor(clock: Pick<Clock, "schedule">) {
+  constructor(clock: Pick<Clock, "schedule">, prepared: () => readonly PreparedPart[]) {
+    this.#prepared = prepared;
     this.#clock = clock;
   }
 
@@ -39,8 +46,9 @@ export class MarkedViews {
 
   /** If the store refuses, this replica has no view. That must not fail the command. */
   pin(revision: number, open: () => StoreView): void {
+    const finishes = new Map(this.#prepared().map(({ ticket, finish }) => [ticket, finish]));
     try {
-      this.#pinned.set(revision, { view: open(), claims: 0 });
+      this.#pinned.set(revision, { view: open(), finishes, claims: 0 });
     } catch (error) {
       if (isStoreError(error)) return;
       throw error;

@@ -51,8 +51,9 @@ const LINEARIZABLE = { type: "linearizable" } as const;
 
 export class ReplicaCuts {
   readonly #deps: ReplicaCutsDeps;
-  /** All claims on a view share one overlay. */
+  /** All claims of one kind on a view share one overlay. */
   readonly #stores = new WeakMap<MarkedView, CutStore>();
+  readonly #finishedStores = new WeakMap<MarkedView, CutStore>();
 
   constructor(deps: ReplicaCutsDeps) {
     this.#deps = deps;
@@ -135,10 +136,13 @@ export class ReplicaCuts {
 
   /**
    * Waits until this replica has applied the mark. The caller releases the view.
-   * @throws KvError `TOO_STALE`, `OVERLOADED`, or one for which `isViewLost` holds
+   * @param awaitsFinishes also waits until the committed parts are applied, so that their writes
+   *   have their final revisions in the view
+   * @throws KvError `TOO_STALE`, `TIMED_OUT`, `OVERLOADED`, or one for which `isViewLost` holds
    */
-  async claim(cut: ShardCut, limits: RequestScope): Promise<CutView> {
+  async claim(cut: ShardCut, limits: RequestScope, awaitsFinishes = false): Promise<CutView> {
     const { machine, barrier, ports } = this.#deps;
+    const deadline = new Deadline(ports.clock, limits);
     if (machine.refusal !== undefined) throw viewLost(machine.refusal);
     // The barrier makes the leader announce its commits at once, which costs every write.
     if (machine.revision < cut.revision) {
@@ -146,13 +150,30 @@ export class ReplicaCuts {
     }
     const { marked, release } = machine.marks.claim(cut.revision);
     try {
-      const store = this.#stores.get(marked) ?? this.#readStore(() => cutStoreOf(marked.view, cut));
-      this.#stores.set(marked, store);
+      const finishes = awaitsFinishes && cut.committed.length > 0 ? marked.finishes : undefined;
+      if (finishes) await this.#awaitFinishes(cut, marked, deadline);
+      const stores = finishes ? this.#finishedStores : this.#stores;
+      const store =
+        stores.get(marked) ?? this.#readStore(() => cutStoreOf(marked.view, cut, finishes));
+      stores.set(marked, store);
       return new CutView(cut, store, ports.clock, release);
     } catch (error) {
       release();
       throw error;
     }
+  }
+
+  async #awaitFinishes(
+    cut: ShardCut,
+    { view, finishes }: MarkedView,
+    deadline: Deadline,
+  ): Promise<void> {
+    const isOver = (): boolean =>
+      !view.isOpen ||
+      cut.committed.every(({ ticket }) => finishes.get(ticket)?.revision !== undefined);
+    if (!isOver()) await this.#deps.machine.waitUntil(isOver, deadline.leftMs);
+    if (!view.isOpen) throw viewLost();
+    if (!isOver()) throw deadline.timedOut("a committed transaction has not been applied");
   }
 
   #assertLeader(): void {

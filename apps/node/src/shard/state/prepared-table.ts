@@ -59,7 +59,14 @@ const HEAD_FIELDS = struct({
 const HEAD = versioned(1, "a prepared part", HEAD_FIELDS);
 type PartHead = ValueOf<typeof HEAD>;
 
+/** Separate from its part, so that a cut can keep it without keeping the part's values in memory. */
+export interface PartFinish {
+  /** The revision of the command that finished the part, and so of its writes. */
+  revision?: number;
+}
+
 export interface PreparedPart extends PartHead {
+  readonly finish: PartFinish;
   readonly record: Uint8Array;
   /** The offset of the branches in `record`. */
   readonly changesAt: number;
@@ -68,6 +75,7 @@ export interface PreparedPart extends PartHead {
 
 export class PreparedTable {
   readonly #db: BufferedStore;
+  readonly #revision: () => number;
   /** By ticket. Most parts finish in that order, so searches are short. */
   readonly #parts: PreparedPart[] = [];
   readonly #byId = new ChurnMap<string, PreparedPart>();
@@ -78,7 +86,9 @@ export class PreparedTable {
   /** Counts the parts that were removed, so that waiters know when to look again. */
   removals = 0;
 
-  constructor(db: BufferedStore) {
+  /** @param revision returns that of the command being applied */
+  constructor(db: BufferedStore, revision: () => number) {
+    this.#revision = revision;
     this.#db = db;
     db.usage.pending = this;
     for (const part of readParts(db)) this.#index(part);
@@ -153,7 +163,7 @@ export class PreparedTable {
       const value = record.subarray(chunk * CHUNK_BYTES, (chunk + 1) * CHUNK_BYTES);
       this.#db.set(preparedKey(head.ticket, chunk), value);
     }
-    this.#index({ record, changesAt, growth: undefined, ...head });
+    this.#index({ record, changesAt, growth: undefined, finish: {}, ...head });
   }
 
   remove(ticket: number): PreparedPart | undefined {
@@ -168,6 +178,7 @@ export class PreparedTable {
     this.#bytes -= part.record.length;
     this.records -= chunks;
     this.removals += 1;
+    part.finish.revision = this.#revision();
     return part;
   }
 
@@ -243,7 +254,13 @@ function chunksOf(record: Uint8Array): number {
 function decodePart(record: Uint8Array): PreparedPart {
   const reader = new ByteReader(record);
   const head = HEAD.read(reader);
-  return { record, changesAt: record.length - reader.remaining, growth: undefined, ...head };
+  return {
+    record,
+    changesAt: record.length - reader.remaining,
+    growth: undefined,
+    finish: {},
+    ...head,
+  };
 }
 
 function writeChanges(writer: ByteWriter, changes: readonly Change[]): void {

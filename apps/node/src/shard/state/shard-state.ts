@@ -49,7 +49,7 @@ export class ShardState {
     db.filter = filterOf(this.#layout);
     this.holds = new HoldTable(db, this);
     this.removals = new RemovalJournal(db, this);
-    this.prepared = new PreparedTable(db);
+    this.prepared = new PreparedTable(db, () => this.revision);
     this.transactions = new TransactionRecords(db, this);
     this.restoreSteps = new RestoreStepTable(db, this);
     this.#isAlone = isAlone;
