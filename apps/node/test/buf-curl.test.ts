@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { SERVICES } from "@titan/proto";
 import { expect, test } from "vitest";
 import { withNode } from "./support/test-node.js";
 
@@ -25,17 +26,15 @@ test(
       const services = (await bufCurl(node.address, "--list-services", "")).trim().split("\n");
       expect(services.sort()).toEqual([
         "grpc.health.v1.Health",
-        "titan.v1.AccessService",
-        "titan.v1.BackupService",
-        "titan.v1.ClusterService",
-        "titan.v1.KvExtensionService",
-        "titan.v1.KvService",
-        "titan.v1.MonitoringService",
-        "titan.v1.PipelineService",
-        "titan.v1.QuorumService",
-        "titan.v1.QuotaService",
-        "titan.v1.TransactionService",
+        "grpc.reflection.v1.ServerReflection",
+        "grpc.reflection.v1alpha.ServerReflection",
+        ...Object.values(SERVICES)
+          .map(({ fullName }) => fullName)
+          .sort(),
       ]);
+      // This needs the descriptor of each service.
+      const methods = await bufCurl(node.address, "--list-methods", "");
+      for (const service of services) expect(methods).toContain(`${service}/`);
       const call = async (method: string, request: object): Promise<unknown> =>
         JSON.parse(await bufCurl(node.address, "-d", JSON.stringify(request), method));
       const key = base64("greeting");

@@ -1,7 +1,7 @@
 import { ServerReflectionRequest } from "@titan/proto";
 import type { CallContext } from "nice-grpc";
 import { expect, test } from "vitest";
-import { reflectionService } from "./reflection-service.js";
+import { createReflectionService } from "./reflection-service.js";
 
 type Question = NonNullable<ServerReflectionRequest["messageRequest"]>;
 
@@ -26,7 +26,7 @@ test("each question is answered in order, also where there is nothing to tell", 
     }
   }
   const answers: unknown[] = [];
-  const responses = reflectionService.serverReflectionInfo(requests(), {} as CallContext);
+  const responses = createReflectionService([]).serverReflectionInfo(requests(), {} as CallContext);
   for await (const { validHost, originalRequest, messageResponse } of responses) {
     expect([validHost, originalRequest?.messageRequest]).toEqual(["h", questions[answers.length]]);
     const isError = messageResponse?.$case === "errorResponse";

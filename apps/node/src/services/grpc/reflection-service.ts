@@ -4,50 +4,51 @@ import {
   describeSymbol,
   SERVICE_NAMES,
   SERVICES,
+  ServerReflectionDefinition,
   type ServerReflectionRequest,
   type ServerReflectionResponse,
   type ServerReflectionServiceImplementation,
 } from "@titan/proto";
 import { Status } from "nice-grpc";
+import type { ExtraSchema } from "../rpc/extra-services.js";
 
 /** The services that a node reports the health of. */
 export const SERVED_NAMES: readonly string[] = [
   ...new Set([...SERVICE_NAMES, ...Object.values(SERVICES).map(({ fullName }) => fullName)]),
 ];
 
-/** Reflection describes these by name, but its list stays as it was released. */
-const UNLISTED = new Set([
-  "titan.v1.AlterService",
-  "titan.v1.FeedService",
-  "titan.v1.RescueService",
-  "titan.v1.RestoreService",
-  "titan.v1.SnapshotService",
-  "titan.v1.StandbyService",
-  "titan.v1.WatchService",
-]);
-
 type Question = ServerReflectionRequest["messageRequest"];
 type Answer = NonNullable<ServerReflectionResponse["messageResponse"]>;
 
-export const reflectionService: ServerReflectionServiceImplementation = {
-  async *serverReflectionInfo(requests) {
-    for await (const request of requests) {
-      const messageResponse = answer(request.messageRequest);
-      yield { validHost: request.host, originalRequest: request, messageResponse };
-    }
-  },
-};
+/** @param extras describe the services that the port serves beside the contract */
+export function createReflectionService(
+  extras: readonly ExtraSchema[],
+): ServerReflectionServiceImplementation {
+  return {
+    async *serverReflectionInfo(requests) {
+      for await (const request of requests) {
+        const messageResponse = answer(request.messageRequest, extras);
+        yield { validHost: request.host, originalRequest: request, messageResponse };
+      }
+    },
+  };
+}
 
-function answer(question: Question): Answer {
+function answer(question: Question, extras: readonly ExtraSchema[]): Answer {
   switch (question?.$case) {
     case "listServices": {
-      const service = SERVED_NAMES.filter((name) => !UNLISTED.has(name)).map((name) => ({ name }));
-      return { $case: "listServicesResponse", value: { service } };
+      const added = extras.flatMap(({ serviceNames }) => serviceNames);
+      const names = [...SERVED_NAMES, ServerReflectionDefinition.fullName, ...added];
+      return { $case: "listServicesResponse", value: { service: names.map((name) => ({ name })) } };
     }
-    case "fileByFilename":
-      return file(describeFile(question.value), question.value);
-    case "fileContainingSymbol":
-      return file(describeSymbol(question.value), question.value);
+    case "fileByFilename": {
+      const extra = extras.find(({ fileName }) => fileName === question.value);
+      return file(extra?.descriptor ?? describeFile(question.value), question.value);
+    }
+    case "fileContainingSymbol": {
+      const extra = extras.find(({ symbols }) => symbols.has(question.value));
+      return file(extra?.descriptor ?? describeSymbol(question.value), question.value);
+    }
     case "fileContainingExtension":
       return failure(Status.NOT_FOUND, "there are no extensions");
     case "allExtensionNumbersOfType":

@@ -17,6 +17,18 @@ test("reflection finds fields and the values of enumerations", () => {
     expect(symbols).toContain(`kvstore.${name}`);
 });
 
+test.each([
+  [titanKv, "found"],
+  [kvstore, "lastSeenUnixMs"],
+  [distkv, "nodeId"],
+])("descriptor %# has the JSON names that protoc would set", ({ packageName, services }, name) => {
+  const { descriptor } = compile(packageName, services).schema;
+  // 0x52 is the tag of json_name.
+  expect(Buffer.from(descriptor).includes(String.fromCharCode(0x52, name.length) + name)).toBe(
+    true,
+  );
+});
+
 // The bytes follow the other systems' field numbers, which must never change.
 test.each([
   [titanKv, "KeyValueStore/Put", "0a016b 120176", { key: "k", value }],

@@ -6,6 +6,7 @@
 import { fromJSON, type ServiceDefinition } from "@grpc/proto-loader";
 import { reasonOf } from "@titan/platform";
 import { invalidField } from "../../model/kv/kv-error.js";
+import { withJsonNames } from "../../services/grpc/descriptors.js";
 import type { ExtraMethod, ExtraSchema } from "../../services/rpc/extra-services.js";
 
 export interface Type<Value = unknown> {
@@ -117,7 +118,7 @@ export function compile(
     schema: {
       serviceNames: Object.keys(services).map((service) => `${packageName}.${service}`),
       fileName: `${packageName}.proto`,
-      descriptor: first?.requestType.fileDescriptorProtos[0] as Uint8Array,
+      descriptor: withJsonNames(first?.requestType.fileDescriptorProtos[0] as Uint8Array),
       symbols,
     },
     codecOf: (service, method) => {
