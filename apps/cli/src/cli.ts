@@ -16,7 +16,10 @@ import { runShell } from "./shell/shell.js";
  */
 export async function runCli(words: readonly string[], ports: CliPorts): Promise<ExitCode> {
   let compat: OpenMode | undefined;
-  const exitCode = await run(words, ports, async (initial) => {
+  // Scripts for the other stores call a node as soon as they have started it.
+  const openClient: CliPorts["openClient"] = (settings) =>
+    ports.openClient(settings, compat !== undefined);
+  const exitCode = await run(words, { ...ports, openClient }, async (initial) => {
     const { env, version } = ports;
     const { mode, rest } = selectMode(words, env);
     if (mode !== undefined)

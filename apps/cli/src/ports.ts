@@ -68,7 +68,8 @@ export interface CliPorts {
   /** Rejects with the code `ENOTFOUND` if the name does not exist. */
   readonly lookupHost: (name: string) => Promise<unknown>;
   /** The client connects on its first call. @throws UsageError for a malformed endpoint */
-  readonly openClient: (settings: ClientSettings) => Promise<ByteClient>;
+  /** @param waitsForServer whether calls are retried until their timeout, and not just a few times */
+  readonly openClient: (settings: ClientSettings, waitsForServer?: boolean) => Promise<ByteClient>;
   /** Calls `listener` on each Ctrl-C. @returns a function that removes it */
   readonly onInterrupt: (listener: () => void) => () => void;
   /**

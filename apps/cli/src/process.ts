@@ -20,15 +20,14 @@ const manifest = JSON.parse(readFileSync(new URL("../package.json", import.meta.
 const MAX_MESSAGE_BYTES = 320 * 1024 * 1024;
 
 /** The SDK is loaded on demand, so that help and usage errors need no gRPC. */
-async function openClient({
-  endpoints,
-  timeoutMs,
-  credentials = {},
-}: ClientSettings): Promise<ByteClient> {
+async function openClient(
+  { endpoints, timeoutMs, credentials = {} }: ClientSettings,
+  waitsForServer = false,
+): Promise<ByteClient> {
   const { TitanClient, optionsFromEnv } = await import("@titan/client");
   try {
     // A person is waiting, so a server that is down is reported after a few tries.
-    const retry = { maxAttempts: 4 };
+    const retry = waitsForServer ? {} : { maxAttempts: 4 };
     return new TitanClient({
       ...optionsFromEnv(credentials),
       endpoints,
@@ -76,9 +75,9 @@ export async function run(): Promise<{ exitCode: number; hasUsedClient: boolean 
   let hasUsedClient = false;
   const exitCode = await runCli(process.argv.slice(2), {
     ...ports,
-    openClient: (settings) => {
+    openClient: (settings, waitsForServer) => {
       hasUsedClient = true;
-      return openClient(settings);
+      return openClient(settings, waitsForServer);
     },
   });
   return { exitCode, hasUsedClient };

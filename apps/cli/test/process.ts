@@ -76,8 +76,8 @@ export class Server {
     this.#directory = directory;
   }
 
-  static async start(): Promise<Server> {
-    const { child, directory } = spawnNode(["--grpc-addr", "127.0.0.1:0", "--sync", "never"]);
+  static async start(args = ["--grpc-addr", "127.0.0.1:0"]): Promise<Server> {
+    const { child, directory } = spawnNode([...args, "--sync", "never"]);
     const endpoint = await new Promise<string>((resolve, reject) => {
       child.once("exit", (code) => reject(new Error(`titan-node ended with ${String(code)}`)));
       child.on("message", (message: { type: string; address: string }) => {

@@ -3,7 +3,8 @@
 import { parseGoBoolean, parseGoDuration, splitGoFlag } from "@titan/platform";
 import { UsageError } from "../errors.js";
 import type { ExitCode } from "../exit-codes.js";
-import { CliCommand } from "../parse/command.js";
+import { isClientError } from "../failure.js";
+import { CliCommand, type Work } from "../parse/command.js";
 import type { CompatMode } from "../parse/foreign-flags.js";
 import { declareRunSettings, declareSettings, type Settings } from "../parse/settings.js";
 import type { Environment } from "../ports.js";
@@ -56,9 +57,24 @@ export function openMode(
       const parsed = parseTitan([...options, ...translated.words]);
       const warnings = [...(parsed.warnings ?? []), ...(translated.warnings ?? [])];
       const warned = { ...parsed, warnings };
+      if (command === "status" && warned.kind === "work")
+        return { ...warned, work: onceListening(warned.work) };
       return translated.adapt?.(warned) ?? warned;
     },
     exitCodeOf: (code) => (mode === "distkv" ? distkvExitCode(command, code) : code),
+  };
+}
+
+/** The SDK never retries a status call, so another call waits for the node. */
+function onceListening(status: Work): Work {
+  return async (context) => {
+    try {
+      return await status(context);
+    } catch (error) {
+      if (!isClientError(error) || error.code !== "CLIENT_UNAVAILABLE") throw error;
+      await context.client.admin.listKeyspaces(context.call).catch(() => undefined);
+      return status(context);
+    }
   };
 }
 

@@ -3,7 +3,7 @@
 import type { KeyBounds } from "@titan/kv-common";
 import { hashTagOfRange } from "@titan/ring";
 import { DEFAULT_KEYSPACE } from "../model/kv/keyspace.js";
-import { KvError, shownName } from "../model/kv/kv-error.js";
+import { KvError, shownName, starting } from "../model/kv/kv-error.js";
 import type { ClusterMap, MapKeyspace } from "../model/map/cluster-map.js";
 import { layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ClusterView } from "./shard-routes.js";
@@ -18,13 +18,13 @@ export function shardsOfRange(layout: ShardLayout, bounds: KeyBounds): readonly 
 }
 
 export class ShardTable {
-  readonly #view: Pick<ClusterView, "map">;
+  readonly #view: Pick<ClusterView, "map" | "isKeyspacePending">;
   /** The map from which the layout and keyspaces were made. */
   #map: ClusterMap | undefined;
   #layout: ShardLayout | undefined;
   #keyspaces: ReadonlyMap<string, MapKeyspace> = new Map();
 
-  constructor(view: Pick<ClusterView, "map">) {
+  constructor(view: Pick<ClusterView, "map" | "isKeyspacePending">) {
     this.#view = view;
   }
 
@@ -52,12 +52,13 @@ export class ShardTable {
 
   /**
    * @param name empty for the default one
-   * @throws KvError `KEYSPACE_UNKNOWN`
+   * @throws KvError `KEYSPACE_UNKNOWN`; `NOT_SERVING` if the node is about to create it
    */
   keyspace(name: string): MapKeyspace {
     this.#renew();
     const found = this.#keyspaces.get(name === "" ? DEFAULT_KEYSPACE : name);
     if (found !== undefined) return found;
+    if (this.#view.isKeyspacePending?.(name)) throw starting();
     const shown = shownName(name);
     throw new KvError({
       code: "KEYSPACE_UNKNOWN",

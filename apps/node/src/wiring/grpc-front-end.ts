@@ -224,6 +224,7 @@ export class GrpcFrontEnd {
       },
       replica: (shard: number) => parts.replicas.replica(shard),
       peers: parts.calls,
+      isKeyspacePending: (name: string) => name === this.#deps.extension?.pendingKeyspace,
       raiseFeatureLevel: identity.member ? raise : whileFounding(raise, parts.map, clock),
       onMapChange: (listener: () => void) => parts.map.onChange(listener),
       fetchMap: (peer: number, limits: RequestScope) => parts.quorum.epochs.fetchMap(peer, limits),

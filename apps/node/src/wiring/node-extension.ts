@@ -23,6 +23,8 @@ export interface CallPath {
 
 export interface NodeExtension {
   readonly schema: ExtraSchema;
+  /** The keyspace that `prepare` creates if it is missing. Undefined once that has finished. */
+  readonly pendingKeyspace: string | undefined;
   methods(path: CallPath): readonly ExtraMethod[];
   /** Runs before the node reports that it serves. @throws NodeError `NODE_STOPPED` */
   prepare(cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<void>;

@@ -198,3 +198,30 @@ test("with R above the keyspace's W, a write survives the loss of a node", async
   const read = await patiently(call)("KVStore/Get", { key: "k", consistency_r: 2 });
   expect(read["value"].value).toEqual(value);
 }, 600_000);
+
+test("a distkv Put that replaces siblings at the limit is logged", async () => {
+  const [address = ""] = await consecutiveAddresses();
+  const args = ["--compat=distkv", "--max-siblings=2", `-address=${address}`];
+  const node = startProcess({ args: [...args, "-data-dir", temporaryDirectory()] });
+  const call = await dial(address, "distkv.DistKV");
+  const put = { key: "k", value, vector_clock: { clocks: [{ key: "client", value: 1 }] } };
+  for (let count = 0; count < 3; count += 1)
+    expect(await call("DistKV/Put", put)).toMatchObject({ success: true, error_message: "" });
+  await until("the warning", async () => node.output.includes("at the sibling limit"));
+});
+
+test("a mode's keyspace is reported missing after a drop, but not during startup", async () => {
+  const [address = ""] = await consecutiveAddresses();
+  startProcess({
+    args: ["--compat=distkv", `-address=${address}`, "-data-dir", temporaryDirectory()],
+  });
+  const client = titanClient({
+    endpoints: [address],
+    retry: { baseDelayMs: 5, maxDelayMs: 20, budget: 100_000 },
+  });
+  await client.keyspace("distkv").put("k", "v");
+  await client.admin.dropKeyspace("distkv");
+  await expect(client.keyspace("distkv").get("k")).rejects.toMatchObject({
+    reason: "KEYSPACE_UNKNOWN",
+  });
+});

@@ -217,6 +217,12 @@ describe("without a mode", () => {
     expect(() => load("", { SEED_NODES: seeds })).toThrow("separate cluster");
   });
 
+  test.each(["node1", "a,b", "10.0.0.1"])("SEED_NODES=%s, without a port, is reported", (seeds) => {
+    const { warnings } = load("", { SEED_NODES: seeds });
+    expect(warnings).toEqual([expect.stringMatching(/SEED_NODES.*HOST:PORT.*separate cluster/)]);
+    expect(() => load("--compat distkv", { SEED_NODES: seeds })).toThrow(/SEED_NODES.*port/is);
+  });
+
   test("other variables are warnings, if their values fit", () => {
     const theirs = {
       ADDRESS: "0.0.0.0:8080",

@@ -101,11 +101,15 @@ export const DistKV = {
         // Its clients never see siblings, so an empty clock must not add one with every write.
         const clock = entries?.length ? entries : undefined;
         const put = { key, value, clock, ...levelsOf(consistency_level) };
-        const written = await gateway.put(put, context).catch((error: unknown) => {
+        const written = await gateway.put(put, context).catch(async (error: unknown) => {
           if (!(error instanceof CallError) || error.failure.reason !== "TOO_MANY_SIBLINGS")
             throw error;
           // Nor can they resolve siblings. They read only the newest value, which this one becomes.
-          return gateway.put({ ...put, clock: undefined }, context);
+          const replacing = await gateway.put({ ...put, clock: undefined }, context);
+          gateway.warn(
+            "a Put at the sibling limit replaced concurrent values that its vector_clock did not cover; clients should pass the clock of their latest Get",
+          );
+          return replacing;
         });
         return { success: true, vector_clock: fromClock(written) };
       },

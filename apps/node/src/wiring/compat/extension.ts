@@ -18,6 +18,8 @@ import { errorText, isUnavailable, type Method, type Mode } from "./mode.js";
 import { compile } from "./schema.js";
 
 const MAX_WAITING_CALLS = 1024;
+/** A store that takes longer is being rebuilt, and the other replicas can serve meanwhile. */
+const STORE_WAIT_MS = 10_000;
 const RETRY_MS = 250;
 const ATTEMPTS_PER_REPORT = 40;
 
@@ -29,6 +31,7 @@ export class CompatExtension implements NodeExtension {
   readonly #codecOf: ReturnType<typeof compile>["codecOf"];
   /** Wakes the calls that arrived during startup. Undefined once the node serves. */
   #waiting: Set<() => void> | undefined = new Set();
+  #logger: Logger | undefined;
 
   constructor(name: string, mode: Mode, quorums: Quorums) {
     this.#name = name;
@@ -37,12 +40,17 @@ export class CompatExtension implements NodeExtension {
     ({ schema: this.schema, codecOf: this.#codecOf } = compile(mode.packageName, mode.services));
   }
 
+  get pendingKeyspace(): string | undefined {
+    return this.#mode.isQuorum && this.#waiting !== undefined ? this.#name : undefined;
+  }
+
   methods(path: CallPath): ExtraMethod[] {
     const { isQuorum, services } = this.#mode;
     const gateway = new Gateway(
       path,
       isQuorum ? this.#name : "",
       isQuorum ? this.#quorums : undefined,
+      (warning) => this.#logger?.warn({ keyspace: this.#name }, warning),
     );
     return Object.entries(services).flatMap(([service, methods]) =>
       Object.entries(methods).map(([name, method]) => ({
@@ -55,9 +63,15 @@ export class CompatExtension implements NodeExtension {
   }
 
   async prepare(cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<void> {
+    this.#logger = logger;
     if (this.#mode.isQuorum) await this.#createKeyspace(cluster, logger, signal);
     const { keyspaces, shards } = cluster.map.current;
     const keyspace = this.#mode.isQuorum ? this.#name : "default";
+    if (this.#mode.isQuorum && keyspaces.some(({ quorum }) => quorum !== undefined)) {
+      await waitFor(cluster.clock, STORE_WAIT_MS, signal, (wake) => {
+        cluster.quorum.store.open().then(wake, wake);
+      });
+    }
     const others = keyspaces.filter(
       ({ name }) => name !== this.#name && COMPAT_MODES.includes(name),
     );

@@ -64,6 +64,8 @@ type Pending<Request> = Request & { readonly given: WriteRequest };
 /** The memory of one decoded clock entry, apart from its name. */
 const CLOCK_ENTRY_BYTES = 128;
 
+const WARNING_INTERVAL_MS = 60_000;
+
 const HEALTH = { alive: "ALIVE", suspect: "SUSPECT", dead: "DEAD" } as const;
 
 function overlapAt({ r, w }: Quorums, replicas: number): boolean {
@@ -79,11 +81,19 @@ export class Gateway {
   readonly #put;
   readonly #delete;
   readonly #get;
+  readonly #warn: (warning: string) => void;
+  #nextWarningMs = 0;
 
   /** @param quorums undefined for a Raft keyspace */
-  constructor(path: CallPath, keyspace: string, quorums: Quorums | undefined) {
+  constructor(
+    path: CallPath,
+    keyspace: string,
+    quorums: Quorums | undefined,
+    warn: (warning: string) => void = () => {},
+  ) {
     const { calls, kvCalls, settings } = path;
     this.path = path;
+    this.#warn = warn;
     this.#keyspace = keyspace;
     this.#quorums = quorums;
     this.#startedMs = path.ports.clock.monotonicMs();
@@ -104,6 +114,13 @@ export class Gateway {
 
   get uptimeMs(): number {
     return this.path.ports.clock.monotonicMs() - this.#startedMs;
+  }
+
+  /** Logs at most one warning a minute. */
+  warn(warning: string): void {
+    if (this.uptimeMs < this.#nextWarningMs) return;
+    this.#nextWarningMs = this.uptimeMs + WARNING_INTERVAL_MS;
+    this.#warn(warning);
   }
 
   /** @returns the concurrent values, newest first, and the clock that covers them */

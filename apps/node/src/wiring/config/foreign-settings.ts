@@ -70,8 +70,8 @@ const VARIABLES: Readonly<
   R: ["kvstore", COUNT, { text: R }],
   W: ["kvstore", COUNT, { text: W }],
   ADDRESS: ["distkv", ADDRESSES, "grpcAddr"],
-  // Also with stray quotes or other separators, since to overlook it splits the cluster.
-  SEED_NODES: ["distkv", /:\d/, "join"],
+  // Also with stray quotes, other separators or no port, since to overlook it splits the cluster.
+  SEED_NODES: ["distkv", /:\d|[a-z]|\d\.\d/i, "join"],
   REPLICAS: ["distkv", COUNT, "replicationFactor"],
   READ_QUORUM: ["distkv", COUNT, { text: R }],
   WRITE_QUORUM: ["distkv", COUNT, { text: W }],
@@ -124,7 +124,8 @@ export function foreignVariableWarnings(
   const isContainer = readVariable(environment, CONTAINER_VARIABLE) !== undefined;
   return Object.entries(VARIABLES).flatMap(([name, [modes, form, equivalent]]) => {
     const isRead = read.includes(name) || (isContainer && name === "WAIT_FOR");
-    if (isRead || !form.test(readVariable(environment, name) ?? "")) return [];
+    const value = readVariable(environment, name) ?? "";
+    if (isRead || !form.test(value)) return [];
     const isSetting = typeof equivalent === "string";
     const kind = isSetting ? sources.get(equivalent)?.kind : undefined;
     // It would be overridden even if it were read.
@@ -133,6 +134,9 @@ export function foreignVariableWarnings(
     const message = `environment variable ${name} is read only with --compat ${modes}; Titan's equivalent is ${text}`;
     const isAlone = settings.join.length + settings.peers.length === 0 && !settings.bootstrap;
     if (name !== "SEED_NODES" || !isAlone || !isNew()) return [message];
+    // Hosts without a port are more likely meant for another program, so they do not stop the node.
+    if (!/:\d/.test(value))
+      return [`${message}, which takes HOST:PORT. This node creates a separate cluster`];
     throw new ConfigError(
       `${message}. Without either, this node would create a separate cluster; if that is intended, add --bootstrap`,
     );
