@@ -162,6 +162,22 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await stored("a", "b")).toEqual([undefined, undefined]);
   });
 
+  test("a callback's timer may start an independent transaction, which outlasts its failure", async () => {
+    const flush = (independent: boolean) =>
+      new Promise((resolve) => {
+        setTimeout(() => resolve(db.transaction((tx) => tx.put("b", 2), { independent })));
+      });
+    await expect(db.transaction(() => flush(false))).rejects.toThrow("{ independent: true }");
+    const outer = db.transaction(async (tx) => {
+      tx.put("a", 1);
+      await flush(true);
+      throw new Error("undone");
+    });
+    await expect(outer).rejects.toThrow("undone");
+    expect([await db.get("a"), await db.get("b")]).toEqual([undefined, 2]);
+    await expect(flush("yes" as never)).rejects.toThrow(TypeError);
+  });
+
   test("a watch shows each caller's awaited transactions and puts in their order", async () => {
     await using watch = db.watch({ prefix: "{log}" });
     await watch.next();

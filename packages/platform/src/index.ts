@@ -17,7 +17,13 @@ export {
 export { parseGoBoolean, parseGoDuration, splitGoFlag } from "./go-flags.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
-export { isInsideCallback, outsideTransactions, runCallback, type Settled } from "./nesting.js";
+export {
+  isInsideCallback,
+  outsideTransactions,
+  resumeInCallback,
+  runCallback,
+  type Settled,
+} from "./nesting.js";
 export { NodeFileSystem } from "./node/node-file-system.js";
 export { NodeProcessTable } from "./node/process-table.js";
 export {

@@ -11,8 +11,15 @@ interface Run {
   owner: object | undefined;
 }
 
+interface Storage extends AsyncLocalStorage<readonly Run[]> {
+  /** Only the fetch client's stand-in has this, in runtimes without an asynchronous context. */
+  resume?<T>(store: readonly Run[], promise: Promise<T>): Promise<T>;
+}
+
 /** The runs that the current code descends from, at most one for each store or client. */
-const ancestors = new AsyncLocalStorage<readonly Run[]>();
+const ancestors: Storage = new AsyncLocalStorage<readonly Run[]>();
+/** The ancestors of each attempt's callback, if the storage cannot follow an `await` by itself. */
+const ancestorsOf = ancestors.resume && new WeakMap<object, readonly Run[]>();
 let runs = 0;
 
 /**
@@ -27,7 +34,9 @@ export function runCallback<T>(
   const run: Run = { owner };
   const outer = ancestors.getStore()?.filter((one) => one.owner !== undefined);
   runs += 1;
-  return ancestors.run(outer === undefined ? [run] : [...outer, run], async () => {
+  const all = outer === undefined ? [run] : [...outer, run];
+  ancestorsOf?.set(attempt, all);
+  return ancestors.run(all, async () => {
     try {
       const value = await callback();
       attempt.close(true);
@@ -41,6 +50,12 @@ export function runCallback<T>(
       if (--runs === 0) ancestors.disable();
     }
   });
+}
+
+/** Makes the code that awaits a read of `attempt` count as inside its callback, on every runtime. */
+export function resumeInCallback<T>(attempt: object, read: Promise<T>): Promise<T> {
+  const all = ancestorsOf?.get(attempt);
+  return (all && ancestors.resume?.(all, read)) ?? read;
 }
 
 export function isInsideCallback(owner: object): boolean {

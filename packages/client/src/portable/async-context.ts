@@ -34,13 +34,41 @@ const Native =
 
 export class AsyncLocalStorage<Store> implements Storage<Store> {
   readonly #native = Native && new Native<Store>();
+  /** Without a native storage, the store lasts until the next `await`. */
+  #current: Store | undefined;
+
+  /**
+   * Gives `store` to the code that directly awaits the result. Settling a promise queues exactly
+   * its reactions, so no other code runs between the microtasks before and after them.
+   */
+  readonly resume = Native
+    ? undefined
+    : <T>(store: Store, promise: Promise<T>): Promise<T> =>
+        new Promise((resolve, reject) => {
+          const settle = (how: () => void): void => {
+            void Promise.resolve().then(() => (this.#current = store));
+            how();
+            void Promise.resolve().then(() => (this.#current = undefined));
+          };
+          promise.then(
+            (value) => settle(() => resolve(value)),
+            (error: Error) => settle(() => reject(error)),
+          );
+        });
 
   run<Result>(store: Store, callback: () => Result): Result {
-    return this.#native === undefined ? callback() : this.#native.run(store, callback);
+    if (this.#native !== undefined) return this.#native.run(store, callback);
+    const outer = this.#current;
+    this.#current = store;
+    try {
+      return callback();
+    } finally {
+      this.#current = outer;
+    }
   }
 
   getStore(): Store | undefined {
-    return this.#native?.getStore();
+    return this.#native?.getStore() ?? this.#current;
   }
 
   disable(): void {

@@ -16,6 +16,11 @@ export interface TransactionOptions {
    * amount. A write fails it with `…_TRANSACTION_MISUSED`. @default false
    */
   readonly readOnly?: boolean | undefined;
+  /**
+   * Allows the transaction to start from another's callback, as a batching writer's timer may. It
+   * commits by itself, even if the other one fails or runs again. @default false
+   */
+  readonly independent?: boolean | undefined;
 }
 
 /** Selects keys in byte order. Bounds may be combined; all must hold. */

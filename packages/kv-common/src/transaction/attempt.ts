@@ -1,6 +1,6 @@
 /** One run of a transaction's callback: its `tx`, what it has read, and its buffered writes. */
 
-import { checkOptions, type OptionNames } from "@titan/platform";
+import { checkOptions, type OptionNames, resumeInCallback } from "@titan/platform";
 import { toLatin1 } from "../key-span.js";
 import { AFTER_ALL_KEYS, SortedMap } from "../sorted-map.js";
 import type { ValuesOption } from "../values.js";
@@ -132,7 +132,8 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   /** Counts a read as pending until just before the code that awaits it continues. */
-  #track<T>(read: Promise<T>): Promise<T> {
+  #track<T>(started: Promise<T>): Promise<T> {
+    const read = resumeInCallback(this, started);
     this.#pendingReads += 1;
     // This also handles the rejection of a read that the callback never gets to await.
     read.then(this.#onRead, this.#onRead);

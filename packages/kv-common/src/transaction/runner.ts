@@ -41,6 +41,7 @@ const OPTIONS: OptionNames<TransactionOptions> = {
   signal: true,
   maxAttempts: true,
   readOnly: true,
+  independent: true,
 };
 /** Turns resolve conflicts within a process. Those that persist come from outside, and back off. */
 const ATTEMPTS_WITHOUT_BACKOFF = 4;
@@ -115,10 +116,13 @@ export class TransactionRunner {
     if (typeof callback !== "function") {
       throw new TypeError("transaction() requires a function: async (tx) => result");
     }
-    if (isInsideCallback(this.#shared.owner)) {
+    const { independent = false } = options;
+    if (typeof independent !== "boolean") throw new TypeError("independent must be true or false");
+    if (!independent && isInsideCallback(this.#shared.owner)) {
       const message =
         "transactions cannot be nested; pass tx to the inner function, " +
-        "or call it after the outer transaction";
+        "or call it after the outer transaction. " +
+        "If it should commit by itself, give it the option { independent: true }";
       throw this.#shared.error("TRANSACTION_MISUSED", message);
     }
     checkOptions(options, OPTIONS, "transaction()");

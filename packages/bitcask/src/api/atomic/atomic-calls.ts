@@ -44,6 +44,7 @@ const TRANSACTION_OPTIONS: OptionNames<TransactionOptions> = {
   signal: true,
   maxAttempts: true,
   readOnly: true,
+  independent: true,
   sync: true,
 };
 const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
@@ -131,8 +132,8 @@ export abstract class AtomicCalls<V, K extends Key, W> {
         transactions,
         toSyncMode(options, state.store.options.sync),
       );
-      const { timeoutMs, signal, maxAttempts, readOnly } = options ?? {};
-      const limits = { timeoutMs, signal, maxAttempts, readOnly };
+      const { timeoutMs, signal, maxAttempts, readOnly, independent } = options ?? {};
+      const limits = { timeoutMs, signal, maxAttempts, readOnly, independent };
       return readOnly === true
         ? transactions.runReadOnly(
             new FrozenBackend(backend),
