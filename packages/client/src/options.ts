@@ -101,6 +101,8 @@ export interface ResolvedOptions extends Readonly<Record<Limit, number> & Record
    * do when a request ends. No call may then wait for another, or for a slot that another holds.
    */
   readonly isolatesCalls?: boolean;
+  /** Set if `exactlyOnce` is only a default, so that a write may do without a refused session. */
+  readonly sessionsAreOptional?: boolean;
 }
 
 /** A Node timer that is set for longer than this fires at once. */

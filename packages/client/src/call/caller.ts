@@ -185,7 +185,13 @@ export class Caller {
       // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
       const sending = new Sending(method, request, scope, attempts);
-      if (isOnce) return await this.#sessions.sendOnce(sending);
+      if (isOnce) {
+        const isOptional = this.options.sessionsAreOptional === true && method !== "commit";
+        const result = await this.#sessions.sendOnce(sending, isOptional);
+        if (result !== undefined) return result;
+        const plain = new Attempts(this.context, scope, nature ?? natureOf(call), destination);
+        return await new Sending(method, request, scope, plain).send();
+      }
       if (hedgeAfterMs === undefined) return await sending.send();
       return await sending.sendHedged(hedgeAfterMs, this.context.clock);
     } catch (error) {

@@ -11,6 +11,12 @@ import { SessionPool, type WriteTicket } from "./session-pool.js";
 const SESSION_IDLE_MS = 300_000;
 /** How often a write takes a new session because the cluster has forgotten the last one. */
 const MAX_RENEWALS = 3;
+/** A gateway that passes only some methods, or a full disk, may still allow the write itself. */
+const REFUSALS: ReadonlySet<string> = new Set([
+  "CLIENT_PERMISSION_DENIED",
+  "CLIENT_UNIMPLEMENTED",
+  "CLIENT_RESOURCE_EXHAUSTED",
+]);
 
 export class Sessions {
   readonly #context: CallContext;
@@ -21,10 +27,18 @@ export class Sessions {
     this.#context = context;
   }
 
-  /** Sends a write with a write id, which makes it safe to retry after an unknown outcome. */
-  async sendOnce<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
+  /**
+   * Sends a write with a write id, which makes it safe to retry after an unknown outcome.
+   * @returns undefined if the session `isOptional` and is refused, so that nothing was sent
+   */
+  async sendOnce<M extends Method>(
+    sending: Sending<M>,
+    isOptional: boolean,
+  ): Promise<Result<M> | undefined> {
     for (let renewals = 0; ; renewals += 1) {
-      const ticket = this.#pool.tryTake(sending.request) ?? (await this.#takeTicket(sending));
+      const ticket =
+        this.#pool.tryTake(sending.request) ?? (await this.#takeTicket(sending, isOptional));
+      if (ticket === undefined) return undefined;
       try {
         sending.request = { ...sending.request, writeId: ticket.writeId };
         return await sending.send();
@@ -48,11 +62,19 @@ export class Sessions {
     await Promise.all(ids.map((sessionId) => this.#closeOne(sessionId, openScope())));
   }
 
-  async #takeTicket({ scope, attempts, request }: Sending<Method>): Promise<WriteTicket> {
+  async #takeTicket(
+    { scope, attempts, request }: Sending<Method>,
+    isOptional: boolean,
+  ): Promise<WriteTicket | undefined> {
     try {
       return await this.#pool.take(scope, request);
     } catch (error) {
       if (!isClientError(error)) throw scope.end === undefined ? error : attempts.ended("opening");
+      if (isOptional && REFUSALS.has(error.code)) {
+        // A try in an expired session may have left this, and it would send a parallel try.
+        scope.onSlow = undefined;
+        return undefined;
+      }
       throw withOutcome(error, "not-applied", `no session for the write: ${error.message}`);
     }
   }

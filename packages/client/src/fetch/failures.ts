@@ -50,7 +50,7 @@ export function checkStatus(fields: { get(name: string): string | null | undefin
 }
 
 /** The failure for a response that is not gRPC-Web. Its body, often a page of HTML, is not read. */
-export function proxyFailure({ status, type, headers }: Response): RpcFailure {
+export function proxyFailure({ status, type, headers }: Response, wallMs?: number): RpcFailure {
   if (type === "opaqueredirect" || (status >= 300 && status < 400)) {
     const message = "received a redirect, which is not followed: set url to the final address";
     return bareFailure(STATUS.UNIMPLEMENTED, message);
@@ -60,12 +60,48 @@ export function proxyFailure({ status, type, headers }: Response): RpcFailure {
   const mediaType =
     headers.get("content-type")?.split(";", 1)[0]?.slice(0, 64) ?? "no content type";
   const advice = code === STATUS.UNIMPLEMENTED ? `: ${NOT_TITAN}` : "";
-  const seconds = /^\d{1,6}$/.exec(headers.get("retry-after") ?? "")?.[0];
   return new RpcFailure({
     status: code,
     message: `received HTTP status code ${status} with ${mediaType} instead of gRPC-Web${advice}`,
     info: undefined,
-    retryAfterMs: seconds === undefined ? undefined : 1_000 * Number(seconds),
+    retryAfterMs: retryAfterOf(headers, wallMs),
+  });
+}
+
+/** A date counts from the response's own `Date`, since the two clocks may differ. */
+function retryAfterOf(headers: Headers, wallMs = Number.NaN): number | undefined {
+  const text = headers.get("retry-after") ?? "";
+  if (/^\d{1,10}$/.test(text)) return 1_000 * Number(text);
+  const delayMs = parseHttpDate(text) - (parseHttpDate(headers.get("date") ?? "") || wallMs);
+  return Number.isNaN(delayMs) ? undefined : Math.max(0, delayMs);
+}
+
+/** All three forms of RFC 9110 begin with a weekday and are in GMT, which one of them omits. */
+function parseHttpDate(text: string): number {
+  if (!/^(Mon|Tue|Wed|Thu|Fri|Sat|Sun)/.test(text)) return Number.NaN;
+  return Date.parse(text.endsWith("GMT") ? text : `${text} GMT`);
+}
+
+/** Whether no node has answered, although one may a moment later. */
+export function isSilence({ status, info }: RpcFailure): boolean {
+  return status === STATUS.UNAVAILABLE && info === undefined;
+}
+
+/** Whether a connection broke, as opposed to being refused or bringing a proxy's answer. */
+export function isNetworkFailure({ cause, neverSent }: RpcFailure): boolean {
+  return cause !== undefined && !neverSent;
+}
+
+/** @param wasRefused whether the other cluster says that it did not run the request */
+export function wrongCluster(expected: string, found: string, wasRefused: boolean): RpcFailure {
+  return new RpcFailure({
+    status: STATUS.FAILED_PRECONDITION,
+    message:
+      `the URL leads to cluster ${found}, and this client belongs to ${expected}: ` +
+      "if the cluster was replaced on purpose, create a new client or restart the program",
+    info: { reason: "WRONG_CLUSTER", metadata: { cluster_id: found, expected } },
+    retryAfterMs: undefined,
+    neverSent: wasRefused,
   });
 }
 
@@ -87,10 +123,15 @@ export function networkFailure(error: unknown, options: ResolvedFetchOptions): R
  * copy need not have had: temporary ones, and without a write id those for lack of room.
  */
 export function ofResendable(failure: RpcFailure, hasId: boolean): RpcFailure {
-  const { status, message, info, retryAfterMs } = failure;
+  const { status, info } = failure;
   if (info === undefined) return failure;
   const isFull = !hasId && status === STATUS.RESOURCE_EXHAUSTED;
-  if (!isFull && !judge(failure, READ).retry) return failure;
+  return isFull || judge(failure, READ).retry ? ofCopy(failure) : failure;
+}
+
+/** Marks a refusal that may be that of a second copy, which makes the outcome unknown. */
+export function ofCopy(failure: RpcFailure): RpcFailure {
+  const { status, message, info, retryAfterMs } = failure;
   const init = { status, message, info, retryAfterMs, mayBeOfCopy: true } as const;
   return new RpcFailure(init, { cause: failure });
 }

@@ -3,11 +3,14 @@
  * no socket, so it is always up.
  */
 
+import { randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { reasonOf, unlessAborted } from "@titan/platform";
 import {
   CALLS,
   type MessageType,
   type Methods,
+  type PutRequest,
   type ScanRequest,
   type ScanResponse,
   SERVICES,
@@ -25,12 +28,16 @@ import {
   bareFailure,
   checkStatus,
   innerFailure,
+  isSilence,
   networkFailure,
+  ofCopy,
   ofResendable,
   proxyFailure,
+  wrongCluster,
 } from "./failures.js";
 import type { Fetch, ResolvedFetchOptions } from "./fetch-options.js";
 import { messagesOf, toFrame } from "./frames.js";
+import { Liveness } from "./liveness.js";
 import { SharedWatches } from "./shared-watches.js";
 
 type Method = keyof Methods;
@@ -51,6 +58,21 @@ const STREAMED_SCANS = 2;
 const LARGE_BYTES = 64 * 1024;
 /** No map is this new, so a probe's answer has none. */
 const PROBE = probeRequest(Number.MAX_SAFE_INTEGER);
+const CLUSTER_ID = "titan-cluster-id";
+const REQUEST_ID_BYTES = 16;
+
+/** The writes whose second copy is refused because of the first, and the read that shows them. */
+const SHOWN_BY: Partial<Record<Method, "listKeyspaces" | "getAccess">> = {
+  createKeyspace: "listKeyspaces",
+  createQuorumKeyspace: "listKeyspaces",
+  dropKeyspace: "listKeyspaces",
+  changeUser: "getAccess",
+  deleteUser: "getAccess",
+  changeRole: "getAccess",
+  deleteRole: "getAccess",
+  revokeToken: "getAccess",
+  setAccessMode: "getAccess",
+};
 
 const globalFetch: Fetch = (url, init) => fetch(url, init);
 
@@ -60,14 +82,16 @@ export class FetchConnection implements Connection {
   readonly #token: BearerToken;
   readonly #watches: SharedWatches | undefined;
   #streamedScans = 0;
-  /** Whether the last request that ended got no answer from a node. */
-  #isInDoubt = false;
+  readonly #liveness: Liveness;
+  /** The cluster that answered first. Nodes of others refuse the requests that name it. */
+  #clusterId: string | undefined;
   /** How many calls are sending a large request, or have an answer that has begun to arrive. */
   #answering = 0;
 
   constructor(options: ResolvedFetchOptions, clock: Clock) {
     this.#options = options;
     this.#clock = clock;
+    this.#liveness = new Liveness(options, clock);
     this.#token = new BearerToken(options);
     if (!options.multiplexing) return;
     this.#watches = new SharedWatches({
@@ -84,11 +108,20 @@ export class FetchConnection implements Connection {
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
     const endMs = this.#clock.monotonicMs() + timeLeftMs;
-    if (this.#isInDoubt && CALLS[method].kind === "write") await this.#probe(signal, endMs);
+    const liveness = this.#liveness;
+    const { mayResend } = this.#options;
+    const canOverlap = mayOverlap(method, request);
+    const isRisky = liveness.isInDoubt && CALLS[method].kind === "write";
+    if (isRisky || (!canOverlap && liveness.isIdle)) await this.#probe(signal, endMs);
+    const mayBeOfCopy = mayResend ? await this.#observe(method, signal, endMs) : undefined;
+    const sent = mayResend && method === "put" ? withRequestId(request as PutRequest) : request;
+    const send = (end: AbortSignal) => this.#callOnce(method, sent as never, end, endMs);
     try {
-      return (await this.#callOnce(method, request as never, signal, endMs)) as never;
+      if (this.#needsSweep) await this.#check(signal);
+      return (await (canOverlap ? liveness.interruptibly(signal, send) : send(signal))) as never;
     } catch (error) {
-      if (!this.#options.mayResend || !(error instanceof RpcFailure)) throw error;
+      if (!mayResend || !(error instanceof RpcFailure)) throw error;
+      if (error.info !== undefined && (await mayBeOfCopy?.(error.info))) throw ofCopy(error);
       throw ofResendable(error, Reflect.get(request, "writeId") !== undefined);
     }
   }
@@ -133,15 +166,58 @@ export class FetchConnection implements Connection {
    * sent, so the write's own failure would have an unknown outcome, and could not be retried.
    */
   async #probe(signal: AbortSignal, endMs: number): Promise<void> {
+    const failure = await this.#check(signal);
+    if (failure === "late") await this.#readFirst("getClusterMap", PROBE, signal, endMs);
+    else if (failure !== undefined) throw asUnsent(failure);
+  }
+
+  get #needsSweep(): boolean {
+    return this.#liveness.needsSweep && !this.isAnswering();
+  }
+
+  async #check(signal: AbortSignal): Promise<RpcFailure | "late" | undefined> {
+    await this.#token.prepare(signal);
+    const endMs = this.#clock.monotonicMs() + this.#options.timeoutMs;
+    const probe = (end: AbortSignal) => this.#callOnce("getClusterMap", PROBE, end, endMs);
+    return this.#liveness.check(probe, signal, () => this.isAnswering());
+  }
+
+  /** Makes a read that precedes a write. @returns its answer, or the status of its refusal */
+  async #readFirst<M extends Method>(
+    method: M,
+    request: RequestOf<M>,
+    signal: AbortSignal,
+    endMs: number,
+  ): Promise<unknown> {
     try {
-      await this.#callOnce("getClusterMap", PROBE, signal, endMs);
+      return await this.#callOnce(method, request, signal, endMs);
     } catch (error) {
       if (!(error instanceof RpcFailure)) throw error;
-      if (!isSilence(error)) return;
-      const { status, message, info, retryAfterMs } = error;
-      const init = { status, message, info, retryAfterMs, neverSent: true };
-      throw new RpcFailure(init, { cause: error });
+      if (isSilence(error)) throw asUnsent(error);
+      return error.status;
     }
+  }
+
+  /**
+   * Reads what an administrative write changes, since a resent copy may reach another node.
+   * @returns a function that tells whether the write itself may have caused its refusal
+   */
+  async #observe(
+    write: Method,
+    signal: AbortSignal,
+    endMs: number,
+  ): Promise<((refusal: NonNullable<RpcFailure["info"]>) => Promise<boolean>) | undefined> {
+    const method = SHOWN_BY[write];
+    if (method === undefined) return undefined;
+    const read = () => this.#readFirst(method, {}, signal, endMs);
+    const before = await read();
+    return async ({ reason, metadata }) => {
+      if (method === "getAccess") return !isDeepStrictEqual(before, await read().catch(nothing));
+      const { keyspaces } = before as Partial<ResponseOf<"listKeyspaces">>;
+      const existed = keyspaces?.some(({ name }) => name === metadata["keyspace"]);
+      if (reason === "KEYSPACE_EXISTS") return existed !== true;
+      return reason === "KEYSPACE_UNKNOWN" && existed !== false;
+    };
   }
 
   /** Reads one page of a scan, and keeps no request open. */
@@ -197,8 +273,9 @@ export class FetchConnection implements Connection {
     const { name, requestType, responseType } = Reflect.get(service.methods, method) as Definition;
     const message = requestType.encode(request).finish();
     await this.#token.prepare(signal);
+    if (endMs === undefined && this.#needsSweep) await this.#check(signal);
     const { authorization } = this.#token;
-    const headers = this.#headers(request, endMs);
+    const headers = this.#headers(method, request, endMs);
     let answering = 0;
     const count = (): void => {
       if (endMs === undefined || answering > 0) return;
@@ -210,25 +287,34 @@ export class FetchConnection implements Connection {
       if (message.length > LARGE_BYTES) count();
       const body = await this.#post(`${service.fullName}/${name}`, headers, message, signal);
       count();
+      let isFirst = true;
       for await (const bytes of messagesOf(body, this.#options.maxMessageBytes, signal)) {
-        this.#isInDoubt = false;
+        // A stream that goes on says nothing about the other connections.
+        if (isFirst) this.#liveness.heard();
+        isFirst = false;
         yield decode(responseType, bytes) as ResponseOf<M>;
       }
     } catch (error) {
       throwIfAborted(signal);
-      if (error instanceof RpcFailure) this.#isInDoubt = isSilence(error);
+      if (error instanceof RpcFailure) this.#liveness.failed(error);
       await this.#token.fail(error, authorization, signal);
     } finally {
       this.#answering -= answering;
     }
   }
 
-  #headers(request: object, endMs: number | undefined): Record<string, string> {
+  #headers(method: Method, request: object, endMs: number | undefined): Record<string, string> {
     const { authorization } = this.#token;
     const traceparent = traceparentOf(request);
     const leftMs = endMs === undefined ? undefined : wholeMs(endMs - this.#clock.monotonicMs());
+    const clusterId = this.#clusterId;
+    // A gateway whose CORS rules hide the cluster's ID would not allow this header either.
+    const isAllowed = clusterId !== undefined || !this.#options.isBrowser;
+    const needsId = isAllowed && endMs !== undefined && !mayOverlap(method, request);
     return {
       ...this.#options.headers,
+      ...(clusterId !== undefined && { [CLUSTER_ID]: clusterId }),
+      ...(needsId && { "titan-request-id": randomBytes(REQUEST_ID_BYTES).toString("base64url") }),
       "content-type": "application/grpc-web+proto",
       "x-grpc-web": "1",
       ...(authorization !== undefined && { authorization }),
@@ -244,24 +330,31 @@ export class FetchConnection implements Connection {
     message: Uint8Array,
     signal: AbortSignal,
   ): Promise<Response["body"]> {
-    const { url, maxMessageBytes, fetch: send = globalFetch } = this.#options;
+    const { url, maxMessageBytes, uncached, fetch: send = globalFetch } = this.#options;
     if (message.length > maxMessageBytes) {
       const problem = `the request has ${message.length} bytes, and the limit is ${maxMessageBytes}`;
       throw bareFailure(STATUS.RESOURCE_EXHAUSTED, problem, true);
     }
     throwIfAborted(signal);
+    this.#liveness.sent();
     let response: Response;
     try {
       // A redirect would turn the request into a GET, or take its data to another server.
       const init = { method: "POST", redirect: "manual", headers, signal } as const;
-      response = await send(`${url}/${path}`, { ...init, body: toFrame(message) });
+      response = await send(`${url}/${path}`, { ...uncached, ...init, body: toFrame(message) });
     } catch (error) {
       throw networkFailure(error, this.#options);
     }
     try {
+      const found = response.headers.get(CLUSTER_ID);
+      if (found !== null && found !== (this.#clusterId ??= found)) {
+        // A proxy may have removed the request's header, so only the node's refusal is proof.
+        throw wrongCluster(this.#clusterId, found, await isRefusal(response, signal));
+      }
       if (response.headers.has("grpc-status")) checkStatus(response.headers);
       const isGrpcWeb = MEDIA_TYPE.test(response.headers.get("content-type") ?? "");
-      if (response.status !== 200 || !isGrpcWeb) throw proxyFailure(response);
+      if (response.status !== 200 || !isGrpcWeb)
+        throw proxyFailure(response, this.#clock.wallMs?.());
       return response.body;
     } catch (error) {
       response.body?.cancel().catch(nothing);
@@ -270,9 +363,31 @@ export class FetchConnection implements Connection {
   }
 }
 
-/** Whether no node has answered, although one may a moment later. */
-function isSilence({ status, info }: RpcFailure): boolean {
-  return status === STATUS.UNAVAILABLE && info === undefined;
+/** Whether a request does no harm if it is sent again while the first is unanswered. */
+function mayOverlap(method: Method, request: object): boolean {
+  if (method === "openSession" || method === "closeSession") return true;
+  return CALLS[method].kind === "read" || Reflect.get(request, "writeId") !== undefined;
+}
+
+/** Makes the copies of a quorum put count as one sibling, whichever nodes they reach. */
+function withRequestId(put: PutRequest): PutRequest {
+  if (put.quorum === undefined || put.quorum.requestId.length > 0) return put;
+  return { ...put, quorum: { ...put.quorum, requestId: randomBytes(REQUEST_ID_BYTES) } };
+}
+
+/** The failure of a write that was held back because of `cause`. */
+function asUnsent(cause: RpcFailure): RpcFailure {
+  const { status, message, info, retryAfterMs } = cause;
+  return new RpcFailure({ status, message, info, retryAfterMs, neverSent: true }, { cause });
+}
+
+async function isRefusal({ body }: Response, signal: AbortSignal): Promise<boolean> {
+  try {
+    for await (const _ of messagesOf(body, LARGE_BYTES, signal)) break;
+    return false;
+  } catch (error) {
+    return error instanceof RpcFailure && error.info?.metadata["outcome"] === "not-applied";
+  }
 }
 
 function decode(type: MessageType<unknown, unknown>, bytes: Uint8Array): unknown {

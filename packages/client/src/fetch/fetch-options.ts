@@ -44,7 +44,7 @@ export interface ClientOptions<
   /**
    * Gives each write an id, so that it can be retried after a lost answer and still happens once.
    * It costs the cluster a record for each write, and the first write a round trip.
-   * @default true except in Node.js and Workers, since others resend when a connection breaks
+   * @default true
    */
   readonly exactlyOnce?: boolean | undefined;
   /**
@@ -65,6 +65,11 @@ export interface ResolvedFetchOptions extends ResolvedOptions {
   readonly isBrowser: boolean;
   /** Whether the runtime may silently send a request again when its connection breaks. */
   readonly mayResend: boolean;
+  /**
+   * The fields of a request that keep caches out. Browsers get none: they never answer a `POST`
+   * from their cache, and `no-store` could cost a CORS preflight for each request.
+   */
+  readonly uncached: object;
 }
 
 const NAMES: OptionNames<ClientOptions> = {
@@ -117,12 +122,30 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
     ...rest,
     endpoints: [`${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`],
     discovery: false,
-    exactlyOnce: rest.exactlyOnce ?? mayResend,
+    exactlyOnce: rest.exactlyOnce ?? true,
     maxConcurrentCalls: rest.maxConcurrentCalls ?? CONCURRENT_CALLS,
   });
   const base = `${url.origin}${url.pathname.replace(/\/+$/, "")}`;
   const own = { url: base, fetch, headers: checkHeaders(headers), token, multiplexing };
-  return { ...common, ...own, isolatesCalls, isBrowser, mayResend };
+  const sessionsAreOptional = rest.exactlyOnce === undefined && !mayResend;
+  const uncached = isBrowser ? {} : uncachedInit(base);
+  return { ...common, ...own, isolatesCalls, isBrowser, mayResend, sessionsAreOptional, uncached };
+}
+
+/**
+ * Frameworks cache even `POST` requests. Next.js does so despite `no-store` in development and
+ * under `force-cache`, and refuses `no-store` in static pages, but it passes an internal request on.
+ */
+function uncachedInit(url: string): object {
+  const next = { internal: true };
+  const init: object = { cache: "no-store", next };
+  try {
+    void new Request(url, init);
+    return init;
+  } catch {
+    // Workers with a compatibility date before 2024-11-11 refuse the field `cache`.
+    return { next };
+  }
 }
 
 /** Only Node.js and Workers are known never to repeat a `POST`. Deno and Bun pose as Node.js. */
