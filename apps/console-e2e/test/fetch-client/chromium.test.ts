@@ -58,8 +58,10 @@ test("the client behaves as the gRPC client does, through a relative URL", async
   // A slow write would be sent to a second node too, after which no refusal can be certain.
   checkBehaviours(await connect(page, "/titan", { budget: 0 })));
 
-test("tokens, JSON and mirrors work without Node.js", async ({ page, rig }) =>
-  checkPortableParts(await connect(page), rig));
+test("tokens, JSON, mirrors and the check for nesting work without Node.js", async ({
+  page,
+  rig,
+}) => checkPortableParts(await connect(page), rig));
 
 test("40 watches and 10 paused scans leave connections for calls, also across origins", async ({
   page,
@@ -77,6 +79,8 @@ test("a write happens once although the browser resends it on a new connection",
   rig.balancer.failNext("/Increment", "drop");
   expect(await run("increment", "resent")).toBe(1);
   expect(await rig.client.get("resent")).toBe("1");
+  rig.balancer.failNext("/CreateKeyspace", "drop");
+  expect(await run("createKeyspace", "resent")).toBe(null);
 });
 
 test("a page of an origin that is not allowed writes nothing", async ({ page }) => {

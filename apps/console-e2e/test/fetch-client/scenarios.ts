@@ -43,6 +43,27 @@ export const SCENARIOS = {
     }
   },
 
+  /** The last transaction begins outside the callback that wakes it, so it is not nested. */
+  async nesting(client: TitanClient, key: string) {
+    const inner = (independent = false) =>
+      client
+        .transaction((tx) => tx.put(key, "v"), { independent })
+        .then(
+          () => "ok",
+          (error: { code: string }) => error.code,
+        );
+    let wake = (): void => undefined;
+    const outside = new Promise<void>((resolve) => (wake = resolve)).then(() => inner());
+    return client.transaction(async (tx) => {
+      const atOnce = await inner();
+      await tx.get(`${key}-read`);
+      wake();
+      return Promise.all([Promise.resolve(atOnce), inner(), inner(true), outside]);
+    });
+  },
+
+  createKeyspace: (client: TitanClient, name: string) => client.admin.createKeyspace(name),
+
   /** Uses each part of the client in which calls can queue behind each other. */
   async contend(client: TitanClient, key: string) {
     await client.update(`${key}-update`, (count = "0") => String(Number(count) + 1));

@@ -22,6 +22,8 @@ const workerd = createRequire(import.meta.url)("workerd") as {
 };
 /** From before Node.js compatibility could be on by default. */
 const WITHOUT_NODE = "2025-01-01";
+/** From before `fetch` accepted the field `cache`. */
+const WITHOUT_CACHE_MODE = "2023-01-01";
 
 interface Worker extends AsyncDisposable {
   readonly origin: string;
@@ -85,9 +87,10 @@ afterAll(async () => {
 
 test("the client behaves as the gRPC client does", () => checkBehaviours(worker.run));
 
-test("tokens, JSON and mirrors work without Node.js", () => checkPortableParts(worker.run, rig));
+test("tokens, JSON, mirrors and the check for nesting work without Node.js", () =>
+  checkPortableParts(worker.run, rig));
 
-test.each([WITHOUT_NODE, workerd.compatibilityDate])(
+test.each([WITHOUT_CACHE_MODE, WITHOUT_NODE, workerd.compatibilityDate])(
   "requests share one client, whatever others abandon (compatibility date %s)",
   async (date) => {
     await using fresh = await startWorker("worker.ts", date);
@@ -102,13 +105,12 @@ test.each([WITHOUT_NODE, workerd.compatibilityDate])(
 );
 
 test.each([502, "drop"] as const)(
-  "an answer that becomes %s gives an unknown outcome",
+  "a write whose answer becomes %s is retried, and happens once",
   async (fault) => {
     const key = `lost-${fault}`;
     await worker.run("increment", key);
     rig.balancer.failNext("/Increment", fault);
-    const failure = await worker.run("increment", key);
-    expect(failure).toEqual({ code: "CLIENT_UNAVAILABLE", outcome: "unknown" });
+    expect(await worker.run("increment", key)).toBe(2);
     expect(await rig.client.get(key)).toBe("2");
   },
 );

@@ -1,7 +1,7 @@
 /** The fetch client on three nodes, behind a load balancer with a path prefix. */
 import { type ClientOptions, TitanClient } from "@titan/client/fetch";
 import { HttpBalancer } from "@titan/testkit";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { BEHAVIOURS } from "../../../../packages/client/test/testing/behaviours/all-behaviours.js";
 import { TestCluster } from "../../src/testing/index.js";
 
@@ -49,10 +49,10 @@ describe("the behaviour of a single node", () => {
 });
 
 test.each([502, 503, 504, "drop"] as const)(
-  "a write whose answer becomes %s is unknown, and with exactlyOnce happens once",
+  "a write whose answer becomes %s happens once, and is unknown without exactlyOnce",
   async (fault) => {
-    await using plain = connect();
-    await using once = connect({ exactlyOnce: true });
+    await using plain = connect({ exactlyOnce: false });
+    await using once = connect();
     const key = `counter-${fault}`;
     balancer.failNext("/Increment", fault);
     await expect(plain.increment(key)).rejects.toMatchObject({
@@ -73,6 +73,63 @@ test("a transaction whose commit loses its answer is applied once", async () => 
     for (const key of ["a", "b", "c"]) tx.put(`tx-${key}`, `${(await tx.get(`tx-${key}`)) ?? ""}x`);
   });
   expect(await client.getMany(["tx-a", "tx-b", "tx-c"])).toEqual(["x", "x", "x"]);
+});
+
+/** A client in a runtime that sends each write twice, and reports the second answer. */
+function resending(between?: () => Promise<unknown>): TitanClient {
+  const twice = async (to: string, init: RequestInit): Promise<Response> => {
+    if (!/\/(Get|List)/.test(to)) {
+      await (await fetch(to, init)).arrayBuffer();
+      await between?.();
+    }
+    return fetch(to, init);
+  };
+  vi.stubGlobal("Bun", {});
+  try {
+    return connect({ fetch: twice });
+  } finally {
+    vi.unstubAllGlobals();
+  }
+}
+
+test("a node answers a resent quorum or administrative write without running it", async () => {
+  balancer.targets = addressesOf(cluster).slice(0, 1);
+  await using client = resending();
+  await client.admin.createKeyspace("resent", { quorum: true });
+  await using overtaken = resending(() => client.quorum("resent").put("k", "newer"));
+  await overtaken.quorum("resent").put("k", "older");
+  expect((await client.quorum("resent").get("k")).values).toEqual(["newer"]);
+  expect((await client.quorum("resent").delete("k")).existed).toBe(true);
+  await client.admin.dropKeyspace("resent");
+});
+
+test("a copy that reaches another node adds no sibling, and its refusal is unknown", async () => {
+  await using client = resending();
+  const create = () => client.admin.createKeyspace("copied", { quorum: true });
+  await expect(create()).rejects.toMatchObject({ reason: "KEYSPACE_EXISTS", outcome: "unknown" });
+  await client.quorum("copied").put("k", "v", { context: "" });
+  expect((await client.quorum("copied").get("k")).values).toEqual(["v"]);
+  await expect(create()).rejects.toMatchObject({ outcome: "not-applied" });
+  await expect(client.admin.dropKeyspace("copied")).rejects.toMatchObject({ outcome: "unknown" });
+  await expect(client.access.createUser("ada")).rejects.toMatchObject({ outcome: "unknown" });
+  await expect(client.access.createUser("ada")).rejects.toMatchObject({ outcome: "not-applied" });
+});
+
+test("calls are refused while the URL leads to another cluster", async ({ onTestFinished }) => {
+  const other = await TestCluster.start({ nodes: 1, shards: 1, apiAddr: "127.0.0.1:0" });
+  onTestFinished(() => other.shutdown());
+  await using client = connect({ exactlyOnce: false });
+  await client.put("home", "1");
+  balancer.targets = addressesOf(other);
+  const refusal = { reason: "WRONG_CLUSTER", outcome: "not-applied" };
+  await expect(client.put("home", "2")).rejects.toMatchObject(refusal);
+  await expect(client.get("home")).rejects.toMatchObject(refusal);
+  await expect(client.keys().next()).rejects.toMatchObject(refusal);
+  await expect(client.watch({ key: "home" }).next()).rejects.toMatchObject(refusal);
+  await using fresh = connect();
+  expect(await fresh.get("home")).toBeUndefined();
+  balancer.targets = addressesOf(cluster);
+  expect(await client.get("home")).toBe("1");
 });
 
 test("a prefix that the proxy does not remove is named as the cause", async () => {

@@ -118,7 +118,7 @@ export class FetchConnection implements Connection {
     const send = (end: AbortSignal) => this.#callOnce(method, sent as never, end, endMs);
     try {
       if (this.#needsSweep) await this.#check(signal);
-      return (await (canOverlap ? liveness.interruptibly(signal, send) : send(signal))) as never;
+      return await (canOverlap ? liveness.interruptibly(signal, send) : send(signal));
     } catch (error) {
       if (!mayResend || !(error instanceof RpcFailure)) throw error;
       if (error.info !== undefined && (await mayBeOfCopy?.(error.info))) throw ofCopy(error);
@@ -341,7 +341,8 @@ export class FetchConnection implements Connection {
     try {
       // A redirect would turn the request into a GET, or take its data to another server.
       const init = { method: "POST", redirect: "manual", headers, signal } as const;
-      response = await send(`${url}/${path}`, { ...uncached, ...init, body: toFrame(message) });
+      const sending = send(`${url}/${path}`, { ...uncached, ...init, body: toFrame(message) });
+      response = await unlessAborted(Promise.resolve(sending), signal);
     } catch (error) {
       throw networkFailure(error, this.#options);
     }

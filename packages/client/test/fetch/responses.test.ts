@@ -34,7 +34,7 @@ function refusal(status: number, reason: string): Response {
   );
 }
 
-/** A client that gets these responses in turn, and retries without a pause. */
+/** A client that gets these responses in turn, opens no session, and retries without a pause. */
 function answered(
   responses: (Response | Error)[],
   options: Partial<ClientOptions<"string", "string">> = {},
@@ -48,7 +48,7 @@ function answered(
   const clock = { monotonicMs: () => 0, schedule: () => () => undefined };
   const retry = { maxAttempts: responses.length };
   const client = new TitanClient(
-    { url, fetch, retry, ...options },
+    { url, fetch, retry, exactlyOnce: false, ...options },
     { clock, random: { nextInt: () => 0 } },
   );
   return { client, sent, methods: () => sent.map((one) => one.url.split("/").at(-1)) };
@@ -67,6 +67,7 @@ test("a call is one request below the URL's path, with the deadline, token and h
         ...GRPC_WEB,
         authorization: "Bearer t",
         "grpc-timeout": "5000m",
+        "titan-request-id": expect.stringMatching(/^[\w-]{22}$/),
         "x-gate": "g",
         "x-grpc-web": "1",
       },
@@ -119,9 +120,44 @@ test.each([
   });
 });
 
-test("a proxy's Retry-After is passed on", async () => {
-  const { client } = answered([page(503, { "retry-after": "30" })]);
-  await expect(client.get("k")).rejects.toMatchObject({ retryAfterMs: 30_000 });
+test.each([
+  ["30", 30_000],
+  ["Sun, 06 Nov 1994 08:49:37 GMT", 7_000],
+  ["Sunday, 06-Nov-94 08:49:37 GMT", 7_000],
+  ["Sun Nov  6 08:49:37 1994", 7_000],
+  ["Sun, 06 Nov 1994 08:00:00 GMT", 0],
+  ["-1", undefined],
+  ["1.5", undefined],
+])("a proxy's Retry-After of %s is passed on as %s", async (after, retryAfterMs) => {
+  const date = "Sun, 06 Nov 1994 08:49:30 GMT";
+  const { client } = answered([page(503, { "retry-after": after, date })]);
+  await expect(client.get("k")).rejects.toMatchObject({ retryAfterMs });
+});
+
+test("requests opt out of caches", async () => {
+  const fetch = vi.fn(async (_to: string, _init: RequestInit) => frames(FOUND, OK));
+  await answered([page(500)], { fetch }).client.get("k");
+  expect(fetch.mock.calls[0]?.[1]).toMatchObject({ cache: "no-store", next: { internal: true } });
+});
+
+test("a write does without a session that a gateway refuses, unless exactlyOnce was given", async () => {
+  const responses = () => [page(403), page(502), frames(STORED, OK)];
+  const { client, methods } = answered(responses(), { exactlyOnce: undefined });
+  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
+  expect(methods()).toEqual(["OpenSession", "Put"]);
+  const strict = answered(responses(), { exactlyOnce: true }).client;
+  await expect(strict.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
+});
+
+test("a write that another cluster has accepted is unknown", async () => {
+  const responses = [frames(FOUND, OK), frames(STORED, OK)];
+  responses.forEach(({ headers }, at) => headers.set("titan-cluster-id", `c${at}`));
+  const { client } = answered(responses);
+  await client.get("k");
+  await expect(client.put("k", "v")).rejects.toMatchObject({
+    reason: "WRONG_CLUSTER",
+    outcome: "unknown",
+  });
 });
 
 test("during an outage, later writes wait for a probe and so are known not to be applied", async () => {
@@ -164,7 +200,10 @@ describe.each([
     const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
     const opened = frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
     const responses = [opened, refusal(14, "NO_LEADER"), refusal(3, "KEY_TOO_LARGE")];
-    const { client, methods } = answered(responses, { retry: { maxAttempts: 1 } });
+    const { client, methods } = answered(responses, {
+      retry: { maxAttempts: 1 },
+      exactlyOnce: undefined,
+    });
     await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
     await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
     expect(methods()).toEqual(["OpenSession", "Put", "Put"]);
@@ -179,9 +218,12 @@ describe.each([
   test.each([
     [14, "NO_LEADER", "unknown"],
     [8, "DISK_FULL", "unknown"],
+    [6, "KEYSPACE_EXISTS", "unknown"],
     [3, "FIELD_INVALID", "not-applied"],
   ])("an administrative call refused with %i %s is %s", async (status, reason, outcome) => {
-    const { client } = answered([refusal(status, reason)]);
+    const { client } = answered([frames(toFrame(Buffer.of()), OK), refusal(status, reason)], {
+      retry: { maxAttempts: 1 },
+    });
     await expect(client.admin.createKeyspace("a")).rejects.toMatchObject({ reason, outcome });
   });
 });

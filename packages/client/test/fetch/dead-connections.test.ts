@@ -1,0 +1,84 @@
+/** The fetch client with its defaults, on a pool whose connections have died while idle. */
+import { OpenSessionResponse } from "@titan/proto";
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { toFrame } from "../../src/fetch/frames.js";
+import { TitanClient } from "../../src/fetch/index.js";
+
+const OK = toFrame(Buffer.from("grpc-status:0\r\n")).fill(0x80, 0, 1);
+const SESSION = OpenSessionResponse.encode(
+  OpenSessionResponse.create({ sessionId: new Uint8Array(16) }),
+).finish();
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  return () => void vi.useRealTimers();
+});
+
+/** Each request takes a dead connection for as long as there are any. */
+async function afterIdling(dead: number, death: string) {
+  const pool = { dead: 0, requests: 0 };
+  const fetch = async (to: string): Promise<Response> => {
+    pool.requests += 1;
+    if (pool.dead-- > 0) {
+      if (death === "reset") throw new TypeError("fetch failed");
+      await new Promise(() => {});
+    }
+    const body = Buffer.concat([toFrame(to.endsWith("/OpenSession") ? SESSION : Buffer.of()), OK]);
+    return new Response(body, { headers: { "content-type": "application/grpc-web+proto" } });
+  };
+  const schedule = (delayMs: number, callback: () => void) => {
+    const timer = setTimeout(callback, delayMs);
+    return () => clearTimeout(timer);
+  };
+  const client = new TitanClient(
+    { url: "https://kv.example.com", fetch },
+    {
+      clock: { monotonicMs: () => Date.now(), schedule },
+      random: { nextInt: (bound) => bound - 1 },
+    },
+  );
+  await client.put("k", "v");
+  await vi.advanceTimersByTimeAsync(60_000);
+  return { client, pool: Object.assign(pool, { dead, requests: 0 }) };
+}
+
+async function settle(calls: Promise<unknown>[]): Promise<string[]> {
+  const all = Promise.allSettled(calls);
+  await vi.advanceTimersByTimeAsync(5_000);
+  return (await all).map((one) => (one.status === "fulfilled" ? "ok" : String(one.reason)));
+}
+
+describe.each<[string, (client: TitanClient) => Promise<unknown>]>([
+  ["a read", (client) => client.get("k")],
+  ["a write", (client) => client.put("k", "v")],
+  ["a write without an id", (client) => client.admin.createKeyspace("a")],
+  ["a scan", (client) => client.scan()[Symbol.asyncIterator]().next()],
+])("%s", (_what, call) => {
+  test.each([
+    [1, "silent", 1],
+    [64, "silent", 1],
+    [64, "silent", 4],
+    [1, "reset", 1],
+    [64, "reset", 1],
+    [64, "reset", 4],
+  ])("gets past %i %s connections, with %i at a time", async (dead, death, length) => {
+    const { client } = await afterIdling(dead, death);
+    const calls = Array.from({ length }, () => call(client));
+    expect(await settle(calls)).toEqual(calls.map(() => "ok"));
+  });
+});
+
+test("a healthy pool is probed only before the first write without an id", async () => {
+  const { client, pool } = await afterIdling(0, "silent");
+  await client.admin.createKeyspace("a");
+  await client.admin.createKeyspace("b");
+  await vi.advanceTimersByTimeAsync(60_000);
+  await client.put("k", "v");
+  expect(pool.requests).toBe(4);
+});
+
+test("only one of many calls sweeps a server that never answers", async () => {
+  const { client, pool } = await afterIdling(Infinity, "silent");
+  await settle(Array.from({ length: 10 }, () => client.get("k")));
+  expect(pool.requests).toBeLessThan(2 * 73);
+});
