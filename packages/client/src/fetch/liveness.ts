@@ -13,7 +13,7 @@ import type { ResolvedFetchOptions } from "./fetch-options.js";
 
 /** A connection is trusted for this long after an answer, as in the gRPC client. */
 const TRUST_MS = 1_000;
-/** A request is late after this time, or after twice that of a probe on a slow network. */
+/** A request is late after this time, or after up to twice as long on a slow network. */
 const LATE_MS = 300;
 /** While nothing answers, sweeps are this far apart. */
 const SWEEP_INTERVAL_MS = 10_000;
@@ -109,15 +109,17 @@ export class Liveness {
     const unlisten = onAbort(signal, stopAll);
     const send = async (): Promise<undefined> => {
       const stop = new AbortController();
-      stops.push(stop);
+      const isFirst = stops.push(stop) === 1;
       const sentAtMs = this.#clock.monotonicMs();
       await probe(stop.signal).catch((error: unknown) => {
         if (!(error instanceof RpcFailure) || isSilence(error)) throw error;
       });
       // An abort could close the connection that has just proved to work.
       stops.splice(stops.indexOf(stop), 1);
+      // The later probes delay each other.
+      if (!isFirst) return;
       const tookMs = this.#clock.monotonicMs() - sentAtMs;
-      this.#lateMs = Math.max(LATE_MS, Math.min(TRUST_MS, 2 * tookMs));
+      this.#lateMs = Math.max(LATE_MS, Math.min(2 * LATE_MS, 2 * tookMs));
     };
     try {
       const probes: Promise<undefined>[] = [];
@@ -133,7 +135,8 @@ export class Liveness {
           () => "answered" as const,
           ({ errors }: AggregateError) => errors.at(-1) as RpcFailure,
         );
-        const result = await within(this.#clock, this.#lateMs * (round + 1), ended);
+        const waitMs = round === 2 ? TRUST_MS + this.#lateMs : this.#lateMs;
+        const result = await within(this.#clock, waitMs, ended);
         throwIfAborted(signal);
         if (result === "answered") return undefined;
         failure = result;
