@@ -59,6 +59,8 @@ const LARGE_BYTES = 64 * 1024;
 /** No map is this new, so a probe's answer has none. */
 const PROBE = probeRequest(Number.MAX_SAFE_INTEGER);
 const CLUSTER_ID = "titan-cluster-id";
+/** A method that was answered this recently probably needs no new CORS preflight. */
+const PREFLIGHT_MS = 30_000;
 const REQUEST_ID_BYTES = 16;
 
 /** The writes whose second copy is refused because of the first, and the read that shows them. */
@@ -83,6 +85,7 @@ export class FetchConnection implements Connection {
   readonly #watches: SharedWatches | undefined;
   #streamedScans = 0;
   readonly #liveness: Liveness;
+  readonly #answeredAtMs = new Map<Method, number>();
   /** The cluster that answered first. Nodes of others refuse the requests that name it. */
   #clusterId: string | undefined;
   /** How many calls are sending a large request, or have an answer that has begun to arrive. */
@@ -182,6 +185,26 @@ export class FetchConnection implements Connection {
     return this.#liveness.check(probe, signal, () => this.isAnswering());
   }
 
+  /**
+   * Chromium does not abort a preflight, so one on a dead connection would block that for minutes.
+   * These probes need no preflight, and any end of theirs will do.
+   */
+  async #protectPreflight(method: Method, signal: AbortSignal): Promise<void> {
+    const sinceMs = this.#clock.monotonicMs() - (this.#answeredAtMs.get(method) ?? -Infinity);
+    if (!this.#liveness.isIdle || this.#liveness.isInDoubt || sinceMs < PREFLIGHT_MS) return;
+    const { url, fetch: send = globalFetch } = this.#options;
+    const ping = async (end: AbortSignal): Promise<void> => {
+      const init = { method: "HEAD", cache: "no-store", redirect: "manual", signal: end } as const;
+      try {
+        // Without a query, a node takes this for a load balancer's check and adds no CORS headers.
+        await send(`${url}/readyz?`, init);
+      } catch {
+        throwIfAborted(end);
+      }
+    };
+    await this.#liveness.check(ping, signal, () => this.isAnswering());
+  }
+
   /** Makes a read that precedes a write. @returns its answer, or the status of its refusal */
   async #readFirst<M extends Method>(
     method: M,
@@ -274,6 +297,7 @@ export class FetchConnection implements Connection {
     const message = requestType.encode(request).finish();
     await this.#token.prepare(signal);
     if (endMs === undefined && this.#needsSweep) await this.#check(signal);
+    if (this.#options.isCrossOrigin) await this.#protectPreflight(method, signal);
     const { authorization } = this.#token;
     const headers = this.#headers(method, request, endMs);
     let answering = 0;
@@ -287,6 +311,7 @@ export class FetchConnection implements Connection {
       if (message.length > LARGE_BYTES) count();
       const body = await this.#post(`${service.fullName}/${name}`, headers, message, signal);
       count();
+      this.#answeredAtMs.set(method, this.#clock.monotonicMs());
       let isFirst = true;
       for await (const bytes of messagesOf(body, this.#options.maxMessageBytes, signal)) {
         // A stream that goes on says nothing about the other connections.

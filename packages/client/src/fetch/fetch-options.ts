@@ -63,6 +63,8 @@ export interface ResolvedFetchOptions extends ResolvedOptions {
   readonly token: ClientOptions["token"];
   readonly multiplexing: boolean;
   readonly isBrowser: boolean;
+  /** Whether a page calls another origin, so that requests need CORS preflights. */
+  readonly isCrossOrigin: boolean;
   /** Whether the runtime may silently send a request again when its connection breaks. */
   readonly mayResend: boolean;
   /**
@@ -129,7 +131,10 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
   const own = { url: base, fetch, headers: checkHeaders(headers), token, multiplexing };
   const sessionsAreOptional = rest.exactlyOnce === undefined && !mayResend;
   const uncached = isBrowser ? {} : uncachedInit(base);
-  return { ...common, ...own, isolatesCalls, isBrowser, mayResend, sessionsAreOptional, uncached };
+  const origin: unknown = Reflect.get(globalThis, "origin");
+  const isCrossOrigin = isBrowser && origin !== undefined && origin !== url.origin;
+  const runtime = { isolatesCalls, isBrowser, isCrossOrigin, mayResend };
+  return { ...common, ...own, ...runtime, sessionsAreOptional, uncached };
 }
 
 /**

@@ -134,6 +134,21 @@ test.each([
   await expect(client.get("k")).rejects.toMatchObject({ retryAfterMs });
 });
 
+test("an idle page of another origin first probes without a preflight, even if that fails", async ({
+  onTestFinished,
+}) => {
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const fetch = vi
+    .fn()
+    .mockRejectedValueOnce(new TypeError("Failed to fetch"))
+    .mockResolvedValueOnce(frames(FOUND, OK));
+  vi.stubGlobal("isSecureContext", true)
+    .stubGlobal("origin", "https://app.example.com")
+    .stubGlobal("fetch", fetch);
+  expect(await answered([page(500)], { fetch: undefined }).client.get("k")).toBe("v");
+  expect(fetch.mock.calls[0]?.[1]).not.toHaveProperty("headers");
+});
+
 test("requests opt out of caches", async () => {
   const fetch = vi.fn(async (_to: string, _init: RequestInit) => frames(FOUND, OK));
   await answered([page(500)], { fetch }).client.get("k");
