@@ -66,6 +66,8 @@ export class Attempts {
   #count = 0;
   #last: ClientError | undefined;
   #uncertain = false;
+  /** Parallel tries of a write through a load balancer that are not known to have been refused. */
+  #copies = 0;
   #prefers: string | undefined;
   #sentAtMs = 0;
   #lastEndpoint: string | undefined;
@@ -186,7 +188,8 @@ export class Attempts {
     }
     if (this.#count >= this.#maxAttempts || !budget.take()) return false;
     // The current try may still be applied, whatever becomes of the next one.
-    this.#uncertain ||= this.#nature.writes;
+    if (route.link.isBalanced) this.#copies += Number(this.#nature.writes);
+    else this.#uncertain ||= this.#nature.writes;
     // With another endpoint at hand this connection can stay, and is probed now and then.
     if (pool.besides(route.link.endpoint.address) === undefined) {
       this.#dropConnection(route, `no response for ${Math.round(silentMs)} ms`);
@@ -254,6 +257,15 @@ export class Attempts {
     const silent = this.#lastEndpoint === undefined ? besides : [...besides, this.#lastEndpoint];
     const destination = { ...this.#destination, besides: silent };
     return new Attempts(this.#context, scope, this.#nature, destination);
+  }
+
+  /** Whether only a parallel try keeps the outcome unknown. */
+  get dependsOnCopy(): boolean {
+    return !this.#uncertain && this.#copies > 0;
+  }
+
+  copyWasRefused(): void {
+    if (this.#copies > 0) this.#copies -= 1;
   }
 
   get tries(): number {
@@ -375,7 +387,7 @@ export class Attempts {
 
   #outcomeWith(outcome: Outcome): Outcome {
     this.#uncertain ||= outcome === "unknown";
-    return this.#uncertain ? "unknown" : "not-applied";
+    return this.#uncertain || this.#copies > 0 ? "unknown" : "not-applied";
   }
 
   /** Wraps an error that the transport should never throw. */

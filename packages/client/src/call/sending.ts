@@ -1,4 +1,5 @@
 /** Sends one call: tries in sequence, and a parallel try when a server is slow. */
+import { isClientError, withOutcome } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock } from "../ports.js";
 import { type CallScope, takesScopes } from "../retry/call-scope.js";
@@ -23,8 +24,11 @@ export class Sending<M extends Method> {
   /** Sends the call until it is answered, or must not or cannot be sent again. */
   async send(): Promise<Result<M>> {
     const { method, request, scope, attempts } = this;
+    let hedge: Promise<void> | undefined;
     if (attempts.mayOverlap || attempts.isQuorum) {
-      scope.onSlow = () => void this.#hedge("slow");
+      scope.onSlow = () => {
+        if (!scope.hasCompanion) hedge = this.#hedge("slow");
+      };
     }
     try {
       for (;;) {
@@ -42,7 +46,11 @@ export class Sending<M extends Method> {
         }
       }
     } catch (error) {
-      return answerOr<M>(scope, error);
+      if (!attempts.dependsOnCopy || !isClientError(error)) return answerOr<M>(scope, error);
+      // A refusal is certain once the parallel try has been refused too.
+      await hedge;
+      const outcome = attempts.dependsOnCopy ? "unknown" : "not-applied";
+      return answerOr<M>(scope, withOutcome(error, outcome, error.message));
     }
   }
 
@@ -77,8 +85,9 @@ export class Sending<M extends Method> {
     try {
       const beside = new Sending(method, request, companion, attempts.beside(companion, target));
       scope.answer(await beside.send());
-    } catch {
-      // Only the call's own tries decide its error.
+    } catch (error) {
+      // Only the call's own tries decide its error, except for the outcome.
+      if (isClientError(error) && error.outcome === "not-applied") attempts.copyWasRefused();
     } finally {
       companion.finish();
     }

@@ -18,7 +18,7 @@ const LATE_MS = 300;
 /** While nothing answers, sweeps are this far apart. */
 const SWEEP_INTERVAL_MS = 10_000;
 /** The number of probes in each round. Browsers and Workers open only six connections. */
-const ROUNDS = { pool: [1, 8, 64], six: [1, 6, 6], single: [1, 1, 1] } as const;
+const ROUNDS = { pool: [1, 8, 16, 32, 64], six: [1, 6, 6], single: [1, 1, 1] } as const;
 
 export class Liveness {
   /** Whether the last request that ended got no answer from a node. */
@@ -48,7 +48,7 @@ export class Liveness {
   get needsSweep(): boolean {
     if (this.#waitingSinceMs === undefined) return false;
     const sinceSweepMs = this.#clock.monotonicMs() - this.#sweptAtMs;
-    if (sinceSweepMs > TRUST_MS && sinceSweepMs < SWEEP_INTERVAL_MS) return false;
+    if (sinceSweepMs > 5 * this.#lateMs && sinceSweepMs < SWEEP_INTERVAL_MS) return false;
     if (this.#networkFailures > 1) return true;
     return !this.isInDoubt && this.#clock.monotonicMs() - this.#waitingSinceMs > this.#lateMs;
   }
@@ -124,7 +124,8 @@ export class Liveness {
     try {
       const probes: Promise<undefined>[] = [];
       let failure: RpcFailure | undefined;
-      for (const [round, count] of (sweeps ? many : ROUNDS.single).entries()) {
+      const rounds = sweeps ? many : ROUNDS.single;
+      for (const [round, count] of rounds.entries()) {
         throwIfAborted(signal);
         if (round === 2 && hasSix) {
           stopAll();
@@ -135,7 +136,7 @@ export class Liveness {
           () => "answered" as const,
           ({ errors }: AggregateError) => errors.at(-1) as RpcFailure,
         );
-        const waitMs = round === 2 ? TRUST_MS + this.#lateMs : this.#lateMs;
+        const waitMs = this.#lateMs + (round === rounds.length - 1 ? TRUST_MS : 0);
         const result = await within(this.#clock, waitMs, ended);
         throwIfAborted(signal);
         if (result === "answered") return undefined;

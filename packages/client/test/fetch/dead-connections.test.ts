@@ -80,5 +80,5 @@ test("a healthy pool is probed only before the first write without an id", async
 test("only one of many calls sweeps a server that never answers", async () => {
   const { client, pool } = await afterIdling(Infinity, "silent");
   await settle(Array.from({ length: 10 }, () => client.get("k")));
-  expect(pool.requests).toBeLessThan(2 * 73);
+  expect(pool.requests).toBeLessThan(2 * 121);
 });

@@ -1,4 +1,6 @@
 /** What the fetch client makes of each response that a node, a proxy or the network can give. */
+
+import { ManualClock } from "@titan/platform/testing";
 import { GetResponse, OpenSessionResponse, PutResponse } from "@titan/proto";
 import fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
@@ -147,6 +149,32 @@ test("an idle page of another origin first probes without a preflight, even if t
     .stubGlobal("fetch", fetch);
   expect(await answered([page(500)], { fetch: undefined }).client.get("k")).toBe("v");
   expect(fetch.mock.calls[0]?.[1]).not.toHaveProperty("headers");
+});
+
+test.each([
+  ["not-applied", () => refusal(8, "DISK_FULL")],
+  ["unknown", () => page(403)],
+  ["applied", () => frames(STORED, OK)],
+])("a slow write that is refused is %s if its parallel try is", async (outcome, second) => {
+  const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
+  const puts: ((response: Response) => void)[] = [];
+  const fetch = async (to: string): Promise<Response> => {
+    if (to.endsWith("/Put")) return new Promise((resolve) => void puts.push(resolve));
+    return frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
+  };
+  const clock = new ManualClock();
+  const put = new TitanClient({ url, fetch }, { clock }).put("k", "v");
+  const ended = put.then(
+    () => ({ outcome: "applied" }),
+    (error: unknown) => error,
+  );
+  await vi.waitUntil(() => puts.length === 1);
+  clock.advance(1_000);
+  await vi.waitUntil(() => puts.length === 2);
+  puts[0]!(refusal(8, "DISK_FULL"));
+  await new Promise(setImmediate);
+  puts[1]!(second());
+  expect(await ended).toMatchObject({ outcome });
 });
 
 test("requests opt out of caches", async () => {
