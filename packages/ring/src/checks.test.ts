@@ -43,7 +43,7 @@ describe("arguments", () => {
     [/^nodes must be a list/, () => new Ring(wrong("abc"))],
     [/^nodes\[0\] must be an object such as/, () => new Ring(wrong(["a"]))],
     [/^nodes\[1\].id must be a string/, () => new Ring(wrong([{ id: "a" }, { name: "b" }]))],
-    [/^weight of a must be a number/, () => new Ring([{ id: "a", weight: wrong("2") }])],
+    [/^weight of a must be a number/, () => new Ring([{ id: "a", weight: wrong("x") }])],
     [/^the options of new Ring\(\)/, () => new Ring(NODES, wrong(100))],
     [/^virtualNodes must be an integer/, () => new Ring(NODES, { virtualNodes: wrong("9") })],
     [/^hashTags must be true or false/, () => new Ring(NODES, { hashTags: wrong("false") })],
@@ -60,7 +60,7 @@ describe("arguments", () => {
     [/^range.prefix must be a Uint8Array/, () => hashTagOfRange(wrong({ prefix: "{a}" }))],
     [/^ring must be a Ring/, () => placeShards(wrong(NODES), SHAPE)],
     [/^the options of placeShards\(\)/, () => placeShards(ring, wrong(16))],
-    [/^loadFactor must be a number/, () => placeShards(ring, { ...SHAPE, loadFactor: wrong("2") })],
+    [/^loadFactor must be a number/, () => placeShards(ring, { ...SHAPE, loadFactor: wrong("") })],
     [/^previous\[0\]\[0\]/, () => placeShards(ring, { ...SHAPE, previous: wrong([[1], [2]]) })],
     [/^from must be a result of placeShards/, () => planReplicaMoves(wrong(ring), wrong(ring))],
     [/^to\[0\] must be an array/, () => planReplicaMoves([["a"]], wrong(["ab"]))],
@@ -68,6 +68,21 @@ describe("arguments", () => {
   ])("a wrong type is refused with %s", (message, call) => {
     expect(call).toThrow(TypeError);
     expect(call).toThrow(message);
+  });
+
+  test("a weight or load factor in a string is converted, with one warning", () => {
+    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+    const place = (two: number) => {
+      const weighted = ring.withNode({ id: "x", weight: two }).withNode({ id: "y", weight: two });
+      return [weighted.nodes, placeShards(weighted, { ...SHAPE, loadFactor: two })];
+    };
+    expect(place(wrong("2"))).toEqual(place(2));
+    expect(() => place(wrong("-1"))).toThrow(RangeError);
+    expect(warn.mock.calls.map(([message]) => message)).toEqual([
+      "weight should be a number; convert it with Number()",
+      "loadFactor should be a number; convert it with Number()",
+    ]);
+    warn.mockRestore();
   });
 
   test("a token outside the token space is refused", () => {

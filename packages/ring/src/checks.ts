@@ -43,6 +43,14 @@ export function checkKey(key: unknown): void {
   throw wrongType("key", "a string or a Uint8Array", key, advice);
 }
 
+/** Converts a number in a string, such as an environment variable, which earlier releases accepted. */
+export function fromNumeric(name: string, value: number): number {
+  const given: unknown = value;
+  if (typeof given !== "string" || given.trim() === "" || Number.isNaN(Number(given))) return value;
+  warnOnce(`${name} should be a number; convert it with Number()`);
+  return Number(given);
+}
+
 export function checkNumber(name: string, value: number, least: number, most: number): void {
   if (typeof value !== "number") throw wrongType(name, `a number from ${least} to ${most}`, value);
   if (value >= least && value <= most) return;

@@ -13,7 +13,7 @@
  * The same input gives the same placement on every machine.
  */
 
-import { checkCount, checkNumber, checkOptions, wrongType } from "./checks.js";
+import { checkCount, checkNumber, checkOptions, fromNumeric, wrongType } from "./checks.js";
 import { assignLeaders } from "./leaders.js";
 import { Loads } from "./loads.js";
 import { checkRing, type Ring } from "./ring.js";
@@ -53,7 +53,7 @@ export function placeShards(ring: Ring, options: PlacementOptions): Placement {
   checkRing("ring", ring);
   checkOptions(options, OPTIONS, "placeShards()");
   const { shards, replicas, previous } = options;
-  const loadFactor = options.loadFactor ?? DEFAULT_LOAD_FACTOR;
+  const loadFactor = fromNumeric("loadFactor", options.loadFactor ?? DEFAULT_LOAD_FACTOR);
   checkCount("shards", shards, 65_536);
   checkCount("replicas", replicas, 100);
   checkNumber("loadFactor", loadFactor, 1, 10);
