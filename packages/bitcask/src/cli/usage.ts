@@ -25,7 +25,7 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
       --key-field NAME     the field that holds the key (default: key)
       --value-field NAME   the field that holds the value (default: value); others are ignored
       --whole-record       store each record as a JSON object
-      --base64, --hex      keys and values are strings in this encoding, unless it is a dump
+      --base64, --hex      keys and values are strings in this encoding; omit for a dump
       --key-encoding NAME, --value-encoding NAME
                            the encoding of only keys or only values: utf8, hex or base64
   checkpoint DIR TARGET    copy the store to a new or empty directory, using hard links
@@ -168,6 +168,7 @@ function importOptions({ values }: ReturnType<typeof parse>): ImportOptions {
     wholeRecord: values["whole-record"],
     keyEncoding: choice("key-encoding", values["key-encoding"], encodings) ?? both,
     valueEncoding: choice("value-encoding", values["value-encoding"], encodings) ?? both,
+    prefersDecoding: true,
   };
   try {
     checkImportOptions(options);

@@ -153,6 +153,18 @@ describe("the bitcask command", () => {
     expect((await run(machine, ["dump", DIRECTORY])).output).toBe('{"key":"a","value":"b"}\n');
   });
 
+  test.each([
+    ["--hex", { key: "62", value: "32" }, { key: "b", value: "2" }],
+    ["--base64", { key: "YWJj", value: "MTIz" }, { key: "abc", value: "123" }],
+    ["--value-encoding=hex", { key: "62", value: "32" }, { key: "62", value: "2" }],
+    ["--hex", { key: "user", value: "Ada" }, { key: "user", value: "Ada" }],
+  ])("load %s reads %j as %j", async (flag, line, stored) => {
+    const machine = portsOver(new MemoryDisk());
+    const loaded = await run(machine, ["load", DIRECTORY, "--create", flag], JSON.stringify(line));
+    expect(loaded.code).toBe(0);
+    expect(JSON.parse((await run(machine, ["dump", DIRECTORY])).output)).toEqual(stored);
+  });
+
   test("an expired entry replaces an older value of its key", async () => {
     const machine = portsOver(new MemoryDisk());
     const input = '{"key":"a","value":"old"}\n{"key":"a","value":"new","expiresAtMs":1}\n';

@@ -42,7 +42,7 @@ export function isExport(head: string, options: ImportOptions): boolean {
   // In a short file, a single mistake would reach that share.
   const isTypo = invalid.length === 1 && samples.length > 2;
   if (invalid.length >= TEXT_SHARE * samples.length && !isTypo) return true;
-  if (invalid.length === 0 && isPaddedBase64(samples)) return false;
+  if (invalid.length === 0 && (options.prefersDecoding || isPaddedBase64(samples))) return false;
   const { role, text, encoding } = first;
   throw new InputError(
     `the ${role} ${excerpt(text)} could be text or ${encoding}; omit the ${encoding} option if ` +

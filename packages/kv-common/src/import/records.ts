@@ -30,6 +30,8 @@ export interface ImportOptions {
   readonly wholeRecord?: boolean | undefined;
   /** The caller deals with siblings, so they are not reported as duplicate keys. */
   readonly handlesSiblings?: boolean | undefined;
+  /** Decodes strings that are all valid in their encoding, even if the input could be an export. */
+  readonly prefersDecoding?: boolean | undefined;
   /** The target's limit, so that a record far above it is refused before it is read whole. */
   readonly maxValueBytes?: (() => Promise<number>) | undefined;
 }
