@@ -54,6 +54,24 @@ test("lines of a dump that have expired are skipped and counted", async () => {
   expect(JSON.parse(json.stdout)).toMatchObject({ imported: 1, checked: 2, expired: 1 });
 });
 
+test.each(["import", "batch"])(
+  "in %s, an expired entry supersedes earlier lines, but no value that was stored before",
+  async (command) => {
+    const client = testClient();
+    await client.seed("stored", "live");
+    const stdin = [
+      { key: "twice", value: "superseded" },
+      { key: "twice", value: "last", expiresAtMs: 1 },
+      { key: "stored", value: "first", expiresAtMs: 1 },
+      { key: "stored", value: "second", expiresAtMs: 1 },
+    ]
+      .map((line) => JSON.stringify({ type: "put", ...line }))
+      .join("\n");
+    expect(await titan([command], { stdin, client, ports: at(50) })).toMatchObject({ code: 0 });
+    expect((await titan(["export"], { client })).stdout).toBe('{"key":"stored","value":"live"}\n');
+  },
+);
+
 test.each(['"5"', "0", "1.5"])("expiresAtMs %s is refused", async (expiry) => {
   const stdin = `{"key":"a","value":"","expiresAtMs":${expiry}}`;
   const { code, stderr } = await titan(["import"], { stdin });

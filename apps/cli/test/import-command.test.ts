@@ -169,7 +169,7 @@ describe("import --dry-run", () => {
     const large = await titan(["import", "--dry-run"], { stdin });
     expect([large.code, large.stderr]).toEqual([2, expect.stringContaining("--max-value-bytes")]);
     const lost = await titan(["import", "--dry-run", "--keyspace", "no"], { stdin: linesOf(1) });
-    expect([lost.code, lost.stderr]).toEqual([1, expect.stringContaining("keyspace")]);
+    expect([lost.code, lost.stderr]).toEqual([0, expect.stringContaining("create it before")]);
   });
 
   test("warns of a quota that is too low, and of a server that does not answer", async () => {

@@ -85,21 +85,27 @@ Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. Empty l
 is invalid, it is reported and nothing is sent. A put may have "expiresAtMs"; it is skipped if that has passed.
 `;
 
+function nameOf({ key }: BatchOperation<Uint8Array>): string {
+  return Buffer.from(key).toString("latin1");
+}
+
 async function readOperations(
   file: string,
   { ports, call, print }: CommandContext,
 ): Promise<BatchOperation<Uint8Array>[]> {
   const lines: BatchLine[] = [];
   let bytes = 0;
-  let skipped = 0;
+  let expired = 0;
+  const keys = new Set<string>();
   for await (const line of linesOf(readChunks(ports, file, call.signal))) {
     if (line.text.trim() === "") continue;
     const parsed = parseBatchLine(line);
     const { operation, expiresAtMs = Infinity } = parsed;
-    if (expiresAtMs <= ports.clock.wallMs()) {
-      skipped += 1;
+    if (expiresAtMs <= ports.clock.wallMs() && !keys.has(nameOf(operation))) {
+      expired += 1;
       continue;
     }
+    keys.add(nameOf(operation));
     bytes += operation.key.length + (operation.type === "put" ? operation.value.length : 0);
     if (lines.length === MAX_BATCH_OPERATIONS || bytes > MAX_BATCH_BYTES) {
       throw new UsageError(
@@ -111,11 +117,17 @@ async function readOperations(
   }
   // Input may arrive slowly, so deadlines become times to live only now.
   const nowMs = ports.clock.wallMs();
+  const written = new Set<string>();
   const operations = lines.flatMap(({ operation, expiresAtMs }) => {
+    if (expiresAtMs !== undefined && expiresAtMs <= nowMs) {
+      expired += 1;
+      // The last line of a key wins even if it has expired.
+      return written.has(nameOf(operation)) ? { type: "delete" as const, key: operation.key } : [];
+    }
+    written.add(nameOf(operation));
     if (expiresAtMs === undefined) return operation;
-    return expiresAtMs <= nowMs ? [] : { ...operation, ttlMs: Math.ceil(expiresAtMs - nowMs) };
+    return { ...operation, ttlMs: Math.ceil(expiresAtMs - nowMs) };
   });
-  const expired = skipped + lines.length - operations.length;
   if (expired > 0) await print.warn(`skipped ${counted(expired, "key")} that had expired`);
   return operations;
 }

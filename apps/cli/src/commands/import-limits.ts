@@ -50,7 +50,7 @@ export class ImportLimits {
 
   /**
    * Call it after the last entry. Quotas only warn, since the entries may replace existing keys.
-   * @throws ClientError if the keyspace does not exist
+   * So does a missing keyspace, which a script may create once the file has passed.
    */
   async checkKeyspace(): Promise<void> {
     const { client, call, print, settings } = this.#context;
@@ -58,8 +58,12 @@ export class ImportLimits {
     if (this.#failure !== undefined) {
       return print.warn(`the server's limits were not checked: ${this.#failure}`);
     }
-    await client.get(Uint8Array.of(0), call).catch((error: unknown) => {
-      if (!isClientError(error) || error.reason === "KEYSPACE_UNKNOWN") throw error;
+    await client.get(Uint8Array.of(0), call).catch(async (error: unknown) => {
+      if (!isClientError(error)) throw error;
+      if (error.reason !== "KEYSPACE_UNKNOWN") return;
+      await print.warn(
+        `the keyspace '${settings.keyspace}' does not exist; create it before the import`,
+      );
     });
     // Only administrators may list quotas.
     const quotas = await client.quotas.list(call).catch(() => []);

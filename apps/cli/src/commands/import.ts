@@ -107,8 +107,10 @@ async function run(context: CommandContext, path: string | undefined, flags: Imp
       call.signal.throwIfAborted();
       checkEntry(entry);
       const { expiresAtMs } = entry;
-      if (expiresAtMs !== undefined && expiresAtMs <= ports.clock.wallMs()) expired += 1;
-      else {
+      if (expiresAtMs !== undefined && expiresAtMs <= ports.clock.wallMs()) {
+        expired += 1;
+        await window.supersede(entry);
+      } else {
         const isSibling = siblings.continuesKey(entry);
         if (isSibling) extraValues += 1;
         if (dryRun) await limits.check(entry, isSibling);

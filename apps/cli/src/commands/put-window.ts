@@ -22,6 +22,9 @@ const MAX_LATENESS_MS = 100;
 const MAX_LEAD_MS = 1_000;
 /** A slow put is half forgotten after some 700 others. */
 const LEAD_DECAY = 0.999;
+/** Memory for the keys that were written, and the overhead of each. */
+const WRITTEN_BYTES = 16 * 1024 * 1024;
+const KEY_OVERHEAD_BYTES = 64;
 
 export class PutWindow {
   /** The number of puts that were acknowledged. */
@@ -35,6 +38,8 @@ export class PutWindow {
   // Invariant: `bytes` is the sum of the entries whose keys are in `inFlight`.
   readonly #inFlight = new Set<string>();
   #bytes = 0;
+  readonly #written = new Set<string>();
+  #writtenBytes = 0;
   /** The delay that is expected of the next put. */
   #leadMs = 0;
   #wake: () => void = () => {};
@@ -59,11 +64,34 @@ export class PutWindow {
     if (this.hasFailed) return;
     if (put.expiresAtMs !== undefined && put.expiresAtMs <= this.#clock.wallMs()) {
       if (siblings === undefined) this.expired += 1;
-      return;
+      return this.supersede(put);
     }
+    if (this.#writtenBytes < WRITTEN_BYTES && !this.#written.has(name)) {
+      this.#written.add(name);
+      this.#writtenBytes += name.length + KEY_OVERHEAD_BYTES;
+    }
+    this.#track(name, bytes, this.#send(put, siblings));
+  }
+
+  /**
+   * The last entry of a key wins even if it has expired, so this deletes what earlier entries wrote.
+   * A value that the import did not write stays. Await each call before the next.
+   */
+  async supersede(expired: ImportEntry): Promise<void> {
+    const name = expired.key.toString("latin1");
+    if (expired.isSibling === true || !this.#written.delete(name)) return;
+    while (!this.hasFailed && !this.#hasRoomFor(name, name.length)) await this.#untilNext();
+    if (this.hasFailed) return;
+    const deleted = this.#client
+      .delete(expired.key, { ...this.#call, retryUnknown: true })
+      .catch((error: unknown) => this.failures.push({ at: expired, error }));
+    this.#track(name, name.length, deleted);
+  }
+
+  #track(name: string, bytes: number, write: Promise<unknown>): void {
     this.#inFlight.add(name);
     this.#bytes += bytes;
-    void this.#send(put, siblings).then(() => {
+    void write.then(() => {
       this.#inFlight.delete(name);
       this.#bytes -= bytes;
       this.#wake();
