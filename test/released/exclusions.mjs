@@ -72,4 +72,17 @@ export const EXCLUSIONS = {
         "The text of doctor gave each effect of one stopped node as a finding with its own advice.",
     },
   ],
+  "9c69d673": [
+    {
+      file: "apps/cli/test/import-command.test.ts",
+      test: "checks the server's limits and the keyspace",
+      corrected:
+        "A dry run failed before its keyspace was created, which broke scripts for 9eb556e5.",
+    },
+    ...["weight of a", "loadFactor"].map((name) => ({
+      file: "packages/ring/src/checks.test.ts",
+      test: `a wrong type is refused with /^${name} must be a number/`,
+      corrected: "A number in a string was refused, which broke programs for 9eb556e5.",
+    })),
+  ],
 };

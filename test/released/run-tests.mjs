@@ -2,8 +2,9 @@
  * Runs each release's own tests of the public API, as `write-tests.mjs` has packed them, against
  * today's build. Arguments select files by a part of their path.
  *
- * A long test is left out while it and its support files are the same in this checkout, because
- * `test:long` runs it. `--all` runs those too.
+ * A test file is left out while this checkout has all of it and its support files unchanged, because
+ * `npm test` or `test:long` runs it. Only the quick tests of the oldest release always run, to cover
+ * the build as well as the source. `--all` runs everything, and `--release` selects one release.
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -25,8 +26,9 @@ import { EXCLUSIONS } from "./exclusions.mjs";
 
 const ROOT = join(import.meta.dirname, "..", "..");
 const VITEST = join(ROOT, "node_modules", "vitest", "vitest.mjs");
+const RELEASES = Object.keys(EXCLUSIONS);
 const { values: flags, positionals: filters } = parseArgs({
-  options: { all: { type: "boolean" } },
+  options: { all: { type: "boolean" }, release: { type: "string" } },
   allowPositionals: true,
 });
 
@@ -65,12 +67,19 @@ function unpack({ folders, tools, standIns, files }, root) {
 /** Imports change when a source file moves, and the test stays the same. */
 const withoutImports = (text) => text.replaceAll(/^import [^;]* from "[^"]*";\n/gm, "");
 
+/** The top-level statements of a file, in groups that blank lines separate. */
+const blocksOf = (text) =>
+  withoutImports(text)
+    .trim()
+    .split(/\n\n+(?=\S)/);
+
+/** Tests and functions that were added to a file do not count as a change. */
 function isUnchanged(paths, files) {
-  return paths.every(
-    (path) =>
-      existsSync(join(ROOT, path)) &&
-      withoutImports(readFileSync(join(ROOT, path), "latin1")) === withoutImports(files[path]),
-  );
+  return paths.every((path) => {
+    if (!existsSync(join(ROOT, path))) return false;
+    const today = new Set(blocksOf(readFileSync(join(ROOT, path), "latin1")));
+    return blocksOf(files[path]).every((block) => today.has(block));
+  });
 }
 
 function passes(cwd, mode, tests, exclusions) {
@@ -81,6 +90,7 @@ function passes(cwd, mode, tests, exclusions) {
   return spawnSync(process.execPath, args, { cwd, stdio: "inherit" }).status === 0;
 }
 
+/** @returns the number of test files that the arguments select */
 function check(release, root) {
   const file = join(import.meta.dirname, `${release}-tests.json.br`);
   const packed = JSON.parse(brotliDecompressSync(readFileSync(file)));
@@ -88,7 +98,6 @@ function check(release, root) {
   const selected = Object.keys(packed.tests).filter(
     (test) => filters.length === 0 || filters.some((part) => test.includes(part)),
   );
-  if (selected.length === 0) throw new Error(`${release} has no test of ${filters.join(", ")}`);
   for (const folder of packed.folders) {
     const own = selected.filter((test) => test.startsWith(`${folder}/`));
     const changed = own.filter(
@@ -96,20 +105,24 @@ function check(release, root) {
     );
     const exclusions = EXCLUSIONS[release].filter((one) => own.includes(one.file));
     const hasModes = packed.files[`${folder}/vitest.config.ts`].includes("preset(");
-    for (const [mode, tests] of Object.entries({ quick: own, long: hasModes ? changed : [] })) {
+    const quick = release === RELEASES[0] ? own : changed;
+    for (const [mode, tests] of Object.entries({ quick, long: hasModes ? changed : [] })) {
       const paths = tests.map((test) => join(root, test));
       if (passes(join(root, folder), mode, paths, exclusions)) continue;
       process.stderr.write(`FAILED: ${mode} tests of ${folder} from release ${release}\n`);
       process.exitCode = 1;
     }
   }
+  return selected.length;
 }
 
-for (const release of Object.keys(EXCLUSIONS)) {
+let matches = 0;
+for (const release of flags.release ? [flags.release] : RELEASES) {
   const root = realpathSync(mkdtempSync(join(tmpdir(), "titan-released-tests-")));
   try {
-    check(release, root);
+    matches += check(release, root);
   } finally {
     rmSync(root, { recursive: true, force: true });
   }
 }
+if (matches === 0) throw new Error(`no release has a test of ${filters.join(", ")}`);

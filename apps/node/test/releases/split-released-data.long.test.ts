@@ -12,6 +12,7 @@ test.each([
   ["e77ed7d", "disk"],
   ["2b353c36", "memory"],
   ["9eb556e5", "memory"],
+  ["9c69d673", "disk"],
 ] as const)(
   "the data of release %s survives a split with a %s index",
   (release, index) =>

@@ -31,10 +31,11 @@ async function load(release: string, hasBackups = true): Promise<Sdk> {
   return { ...(await import(sdk)), ...backups } as Sdk;
 }
 
-const [first, second, third] = [
+const [first, second, third, fourth] = [
   await load("e77ed7d", false),
   await load("2b353c36"),
   await load("9eb556e5"),
+  await load("9c69d673"),
 ];
 const KEYS = Array.from({ length: 48 }, (_, number) => `key/${String(number).padStart(2, "0")}`);
 
@@ -98,7 +99,7 @@ async function valuesOf(watch: ReturnType<TitanClient["watch"]>, keys = KEYS.len
 
 test("live and resumed watches of every release see each change of a key once and in order", async () => {
   await using cluster = await start();
-  const clients = [today, first, second, third].map((sdk) => connect(cluster, sdk));
+  const clients = [today, first, second, third, fourth].map((sdk) => connect(cluster, sdk));
   const [client = connect(cluster)] = clients;
   const watches = clients.map((one) => one.watch({ prefix: "key/" }));
   const single = KEYS.slice(0, 8).map((key) => client.watch({ key }));
@@ -117,7 +118,7 @@ test("live and resumed watches of every release see each change of a key once an
   ]);
   const all = Array.from({ length: rounds }, (_, round) => String(round + 1));
   const seen = [...(await live), ...resumed].flat();
-  expect(seen).toHaveLength(2 * (4 * KEYS.length + 8));
+  expect(seen).toHaveLength(2 * (clients.length * KEYS.length + 8));
   for (const values of seen) expect(values).toEqual(all);
 });
 
