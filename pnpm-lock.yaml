@@ -18,12 +18,6 @@ catalogs:
     '@fontsource-variable/inter':
       specifier: ^5.2.0
       version: 5.3.2
-    '@grpc/grpc-js':
-      specifier: 1.14.7
-      version: 1.14.7
-    '@grpc/proto-loader':
-      specifier: ^0.8.1
-      version: 0.8.1
     '@keyv/test-suite':
       specifier: 2.1.2
       version: 2.1.2
@@ -66,18 +60,12 @@ catalogs:
     arktype:
       specifier: ^2.1.0
       version: 2.2.10
-    aws4fetch:
-      specifier: ^1.0.20
-      version: 1.0.20
     axe-core:
       specifier: ^4.14.1
       version: 4.14.1
     commander:
       specifier: ^14.0.3
       version: 14.0.3
-    csv-parse:
-      specifier: ^7.0.3
-      version: 7.0.3
     esbuild:
       specifier: ^0.27.7
       version: 0.27.7
@@ -96,9 +84,6 @@ catalogs:
     nice-grpc-common:
       specifier: ^2.0.4
       version: 2.0.4
-    nice-grpc-error-details:
-      specifier: ^0.2.12
-      version: 0.2.12
     nice-grpc-server-health:
       specifier: ^2.0.20
       version: 2.0.20
@@ -117,18 +102,12 @@ catalogs:
     picocolors:
       specifier: ^1.1.1
       version: 1.1.1
-    pino:
-      specifier: ^10.4.0
-      version: 10.4.0
     playwright-core:
       specifier: ^1.66.1
       version: 1.66.1
     preact:
       specifier: ^10.27.0
       version: 10.29.8
-    prom-client:
-      specifier: ^15.1.3
-      version: 15.1.3
     protobufjs:
       specifier: ^8.8.1
       version: 8.8.1
@@ -168,9 +147,6 @@ catalogs:
     workerd:
       specifier: 1.20261211.1
       version: 1.20261211.1
-    xxhash-wasm:
-      specifier: ^1.1.0
-      version: 1.1.0
     zod:
       specifier: ^4.6.7
       version: 4.6.7
@@ -277,13 +253,13 @@ importers:
   apps/cli:
     dependencies:
       '@peculiar/x509':
-        specifier: 'catalog:'
+        specifier: ^3.1.0
         version: 3.1.0(@peculiar/asn1-schema@3.1.1(asn1js@4.1.0))(asn1js@4.1.0)
       csv-parse:
-        specifier: 'catalog:'
+        specifier: ^7.0.3
         version: 7.0.3
       reflect-metadata:
-        specifier: 'catalog:'
+        specifier: ^0.2.2
         version: 0.2.2
     devDependencies:
       '@titan/client':
@@ -386,49 +362,49 @@ importers:
   apps/node:
     dependencies:
       '@grpc/grpc-js':
-        specifier: 'catalog:'
+        specifier: 1.14.7
         version: 1.14.7
       '@grpc/proto-loader':
-        specifier: 'catalog:'
+        specifier: ^0.8.1
         version: 0.8.1
       '@opentelemetry/api':
-        specifier: 'catalog:'
+        specifier: ^1.9.0
         version: 1.10.0
       '@titan/bitcask':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../../packages/bitcask
       '@titan/client':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../../packages/client
       '@titan/proto':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../../packages/proto
       '@titan/raft':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../../packages/raft
       '@titan/ring':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../../packages/ring
       '@titan/versions':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../../packages/versions
       jsonc-parser:
-        specifier: 'catalog:'
+        specifier: ^3.3.1
         version: 3.3.1
       nice-grpc:
-        specifier: 'catalog:'
+        specifier: ^2.1.18
         version: 2.1.18
       nice-grpc-error-details:
-        specifier: 'catalog:'
+        specifier: ^0.2.12
         version: 0.2.12
       pino:
-        specifier: 'catalog:'
+        specifier: ^10.4.0
         version: 10.4.0
       prom-client:
-        specifier: 'catalog:'
+        specifier: ^15.1.3
         version: 15.1.3
       zod:
-        specifier: 'catalog:'
+        specifier: ^4.6.7
         version: 4.6.7
     devDependencies:
       '@asteasolutions/zod-to-openapi':
@@ -612,28 +588,28 @@ importers:
   packages/client:
     dependencies:
       '@grpc/grpc-js':
-        specifier: 'catalog:'
+        specifier: 1.14.7
         version: 1.14.7
       '@titan/proto':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../proto
       '@titan/ring':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../ring
       '@titan/versions':
-        specifier: workspace:^
+        specifier: ^0.3.0
         version: link:../versions
       aws4fetch:
-        specifier: 'catalog:'
+        specifier: ^1.0.20
         version: 1.0.20
       nice-grpc:
-        specifier: 'catalog:'
+        specifier: ^2.1.18
         version: 2.1.18
       nice-grpc-common:
-        specifier: 'catalog:'
+        specifier: ^2.0.4
         version: 2.0.4
       nice-grpc-error-details:
-        specifier: 'catalog:'
+        specifier: ^0.2.12
         version: 0.2.12
     devDependencies:
       '@noble/hashes':
@@ -700,7 +676,7 @@ importers:
   packages/proto:
     dependencies:
       nice-grpc-common:
-        specifier: 'catalog:'
+        specifier: ^2.0.4
         version: 2.0.4
     devDependencies:
       '@bufbuild/buf':
@@ -776,7 +752,7 @@ importers:
   packages/ring:
     dependencies:
       xxhash-wasm:
-        specifier: 'catalog:'
+        specifier: ^1.1.0
         version: 1.1.0
     devDependencies:
       '@types/node':

@@ -3,15 +3,16 @@ packages:
   - apps/*
   - examples
 
-# One version of each dependency for the whole house; packages refer to it as "catalog:".
+# npm copies the published packages from a clone, and knows neither "catalog:" nor "workspace:". So
+# their `dependencies` name plain versions, which a test compares with the catalog.
+linkWorkspacePackages: true
+
+# One version of each dependency; packages refer to it as "catalog:".
 catalog:
   "@asteasolutions/zod-to-openapi": ^9.1.0
   "@bufbuild/buf": 1.75.0
   "@bufbuild/protobuf": ^2.17.0
   "@fontsource-variable/inter": ^5.2.0
-  # Exact, because the server and the SDK use some of its internals. Their tests check a new version.
-  "@grpc/grpc-js": 1.14.7
-  "@grpc/proto-loader": ^0.8.1
   "@keyv/test-suite": 2.1.2
   "@noble/hashes": ^2.5.1
   "@opentelemetry/api": ^1.9.0
@@ -26,17 +27,14 @@ catalog:
   "@types/node": ^20.19.0
   abstract-level: ^3.1.1
   arktype: ^2.1.0
-  aws4fetch: ^1.0.20
   axe-core: ^4.14.1
   commander: ^14.0.3
-  csv-parse: ^7.0.3
   esbuild: ^0.27.7
   fast-check: ^4.10.2
   jsonc-parser: ^3.3.1
   keyv: ^5.6.0
   nice-grpc: ^2.1.18
   nice-grpc-common: ^2.0.4
-  nice-grpc-error-details: ^0.2.12
   nice-grpc-server-health: ^2.0.20
   # For release e77ed7d, which the upgrade tests run.
   nice-grpc-server-reflection: ^3.0.3
@@ -44,10 +42,8 @@ catalog:
   openapi-fetch: ^0.17.0
   openapi-typescript: ^7.13.0
   picocolors: ^1.1.1
-  pino: ^10.4.0
   playwright-core: ^1.66.1
   preact: ^10.27.0
-  prom-client: ^15.1.3
   protobufjs: ^8.8.1
   protobufjs-cli: ^2.7.1
   reflect-metadata: ^0.2.2
@@ -61,7 +57,6 @@ catalog:
   valibot: ^1.6.0
   vitest: 4.1.12
   workerd: 1.20261211.1
-  xxhash-wasm: ^1.1.0
   zod: ^4.6.7
 
 # npm reads the root's package.json when it installs from a git URL, and knows neither "catalog:"

@@ -1,10 +1,10 @@
 /**
- * Installs Titan into empty folders, from tarballs and from a git URL, with npm, pnpm and Yarn. In
+ * Installs Titan into empty folders, from a clone, tarballs and a git URL, with npm, pnpm and Yarn. In
  * each it starts the server and runs the first program of each library's README, as an ES module
  * and as CommonJS. Needs a build, and the registry for third-party dependencies. The git URL is
  * this checkout's last commit.
  *
- *   node scripts/install-check.mjs [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
+ *   node scripts/install-check.mjs [npm-clone] [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
  */
 import { strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
@@ -16,12 +16,13 @@ import {
   mkdtempSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
-import { pack } from "./published.mjs";
+import { installCommands, pack } from "./published.mjs";
 import { execute, pnpmScript, ROOT, TSC } from "./toolchain.mjs";
 
 const START_TIMEOUT_MS = 240_000;
@@ -38,6 +39,7 @@ const ENV = {
   // The clones take their builds from turbo's cache, which a worktree shares with its main checkout.
   TURBO_CACHE_DIR:
     process.env.TURBO_CACHE_DIR ?? resolvePath(ROOT, GIT_DIR.trim(), "../.turbo/cache"),
+  npm_config_audit: "false",
   npm_config_prefer_offline: "true",
 };
 
@@ -162,6 +164,12 @@ function overridesFor(tarballs) {
 }
 
 const WAYS = {
+  "npm-clone"(folder) {
+    symlinkSync(ROOT, join(folder, "..", "titan"), "junction");
+    for (const line of installCommands()) run(folder, ...line.split(" "));
+    npmInstall(folder, "--ignore-scripts", "../titan/apps/node", "../titan/apps/cli");
+    return use(folder, { libraries: LIBRARIES, cli: "titan" });
+  },
   "npm-tarballs"(folder, tarballs) {
     npmInstall(folder, ...tarballs);
     run(folder, "npx", "--offline", "--yes=false", "@titan/node", "--version");

@@ -1,7 +1,7 @@
 /**
  * Makes the package in the current folder usable when it is installed from a git URL: builds it and
- * installs its dependencies into dist/node_modules, since `workspace:` and `catalog:` mean nothing
- * outside this repository. The root package becomes all published packages in one.
+ * installs its dependencies into dist/node_modules, since the other Titan packages are not in the
+ * registry. The root package becomes all published packages in one.
  *
  * It rewrites files, so it does nothing except in the temporary clone that npm or pnpm has made.
  */

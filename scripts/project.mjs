@@ -1,6 +1,6 @@
 /**
  * The project's public names and version, and their copies in other files. The names derive from
- * `repository.url` in the root package.json. The version is the one that changesets gave the server.
+ * `repository.url` in the root package.json. The version is the server's; see `version.mjs`.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -37,6 +37,13 @@ export function readProject(root = ROOT) {
   }
   const { version } = readManifest(join(root, "apps/node"));
   return { repository, version, ...namesOf(repository) };
+}
+
+/** The releases in the manual's version table, oldest first. */
+export function readReleases() {
+  const page = readFileSync(join(ROOT, "docs/operate/upgrade.md"), "utf8");
+  const rows = page.matchAll(/^\| (\d+\.\d+\.\d+) \| `(\w+)` \|/gm);
+  return Array.from(rows, ([, version = "", commit = ""]) => ({ version, commit }));
 }
 
 /** Patterns of the text before each version number that a file pins. */

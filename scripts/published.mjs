@@ -47,3 +47,11 @@ export function manifestFor(tarballs) {
   const overrides = Object.fromEntries(Object.keys(dependencies).map((name) => [name, `$${name}`]));
   return `${JSON.stringify({ private: true, dependencies, overrides }, undefined, 2)}\n`;
 }
+
+/** The lines with which a page installs the libraries from a clone in `../titan`. */
+export function installCommands(page = "README.md") {
+  const blocks = readFileSync(join(ROOT, page), "utf8").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
+  const block = blocks.find((text) => text.includes("../titan/"));
+  if (block === undefined) throw new Error(`${page} does not install from ../titan`);
+  return block.trim().split("\n");
+}

@@ -1,11 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { findStaleFiles, PLACEHOLDER, readProject } from "../scripts/project.mjs";
-import { PUBLISHED } from "../scripts/published.mjs";
+import { findStaleFiles, PLACEHOLDER, readProject, readReleases } from "../scripts/project.mjs";
+import { installCommands, PUBLISHED } from "../scripts/published.mjs";
 import { releaseProblems } from "../scripts/release-checks.mjs";
+import { ROOT } from "../scripts/toolchain.mjs";
 
 const WORKFLOW = { GITHUB_REPOSITORY: "Example/kv", GITHUB_REF: "refs/tags/v1.2.0" };
 
@@ -43,6 +44,43 @@ test("all files have the project's names and version; `npm run metadata` updates
       scripts: { prepublishOnly: "node ../../scripts/publish.mjs --check" },
     });
   }
+});
+
+test("the version is above every release; `npm run release:next` raises it", () => {
+  const [version] = readProject().version.split("-");
+  expect(readReleases()[0]).toEqual({ version: "0.0.1", commit: "e77ed7d" });
+  for (const release of readReleases()) {
+    const order = version.localeCompare(release.version, "en", { numeric: true });
+    expect(order, `${version} against ${release.version}`).toBeGreaterThan(0);
+  }
+});
+
+test("the last release has its compatibility tests", () => {
+  const commit = readReleases().at(-1)?.commit;
+  const files = [
+    `test/released/${commit}-tests.json.br`,
+    `apps/node/test/releases/${commit}.json.gz`,
+    `apps/node/test/releases/${commit}.long.test.ts`,
+  ];
+  expect(files.filter((file) => !existsSync(join(ROOT, file)))).toEqual([]);
+});
+
+test("published packages name one version of each dependency, in a form that npm reads", () => {
+  const catalog = readFileSync(join(ROOT, "pnpm-workspace.yaml"), "utf8");
+  const rows = catalog.matchAll(/^ {2}"?([^\s"]+)"?: (\S+)$/gm);
+  const ranges = new Map(Array.from(rows, ([, name, range]) => [name, range]));
+  for (const { name, version } of PUBLISHED.values()) ranges.set(name, `^${version}`);
+  for (const { name: user, dependencies = {} } of PUBLISHED.values()) {
+    for (const [name, range] of Object.entries<string>(dependencies)) {
+      if (!ranges.has(name)) ranges.set(name, range);
+      expect(range, `${name} in ${user}`).toMatch(/^[\^~]?\d/);
+      expect(range, `${name} in ${user}`).toBe(ranges.get(name));
+    }
+  }
+});
+
+test("the manual has the README's install command", () => {
+  expect(installCommands("docs/install.md")).toEqual(installCommands());
 });
 
 test("a new repository and version reach every copy, and nothing else", () => {

@@ -10,6 +10,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
+import { readReleases } from "../scripts/project.mjs";
 import { commandsOf, contractOf } from "./released/outside.mjs";
 import { FOLDERS, publicDeclarations, withoutNewCalls } from "./released/public-declarations.mjs";
 
@@ -90,7 +91,11 @@ async function read(release: string): Promise<Released> {
   return JSON.parse(gunzipSync(bytes).toString()) as Released;
 }
 
-describe.each(["e77ed7d", "2b353c36", "9eb556e5"])(
+// These take most of the time, and are the same for each release.
+const declarations = publicDeclarations(ROOT);
+const today = commandsOf(ROOT);
+
+describe.each(readReleases().map(({ commit }) => commit))(
   "what relies on release %s goes on:",
   (release) => {
     test("programs compile", async () => {
@@ -99,7 +104,7 @@ describe.each(["e77ed7d", "2b353c36", "9eb556e5"])(
       try {
         await linkPackages(folder);
         await writeAll(join(folder, "released"), files);
-        await writeAll(join(folder, "today"), withoutNewCalls(publicDeclarations(ROOT), files));
+        await writeAll(join(folder, "today"), withoutNewCalls(declarations, files));
         for (const [at, entry] of Object.values(entries).entries()) {
           await writeFile(join(folder, `compare-${at}.ts`), comparison(entry));
         }
@@ -135,7 +140,6 @@ describe.each(["e77ed7d", "2b353c36", "9eb556e5"])(
 
     test("scripts find each flag, variable and subcommand", async () => {
       const { commands } = await read(release);
-      const today = commandsOf(ROOT);
       for (const [line, words] of Object.entries(commands)) {
         expect(words.length).toBeGreaterThan(3);
         expect(today[line], line).toEqual(expect.arrayContaining([...words]));

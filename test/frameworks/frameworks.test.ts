@@ -1,21 +1,21 @@
 /** The projects in examples/frameworks, installed and used as their users would. Needs a build and the registry. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { pack } from "../../scripts/published.mjs";
+import { installCommands } from "../../scripts/published.mjs";
+import { ROOT } from "../../scripts/toolchain.mjs";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples/frameworks");
 let scratch: string;
-let tarballs: string[];
 
 beforeAll(async () => {
   scratch = await mkdtemp(join(tmpdir(), "titan-frameworks-"));
-  tarballs = pack(scratch, ["@titan/bitcask"]);
+  await symlink(ROOT, join(scratch, "titan"));
 });
 afterAll(() => rm(scratch, { recursive: true, force: true, maxRetries: 3 }));
 
@@ -42,6 +42,8 @@ async function install(name: string) {
   const env = {
     ...inherited,
     PORT: port,
+    npm_config_audit: "false",
+    npm_config_prefer_offline: "true",
     NEXT_TELEMETRY_DISABLED: "1",
     PM2_HOME: join(scratch, "pm2-home"),
     PM2_DISABLE_VERSION_CHECK: "true",
@@ -50,7 +52,9 @@ async function install(name: string) {
   const run = (command: string, ...args: string[]) =>
     promisify(execFile)(command, args, { cwd, env });
   await cp(join(EXAMPLES, name), cwd, { recursive: true });
-  await run("npm", "install", "--no-audit", "--no-fund", "--prefer-offline", ...tarballs);
+  for (const line of installCommands()) await run("sh", "-c", line);
+  // A later install must not turn the copies into links.
+  await run("npm", "install");
   const ask = async (path: string, method = "GET") => {
     const response = await fetch(`http://127.0.0.1:${port}${path}`, {
       method,

@@ -1,6 +1,5 @@
 /** Fails when grpc-js or Node changes something that src/transport/grpc-internals.ts relies on. */
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { constants, createServer, type ServerHttp2Stream } from "node:http2";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
@@ -64,13 +63,12 @@ async function expectNeverBegun(call: Promise<unknown>): Promise<string> {
   return details;
 }
 
+// The version is exact because the server and the SDK use internals of grpc-js.
 test("the version under test is the exact one that users install", () => {
   const require = createRequire(import.meta.url);
   const { version } = createRequire(require.resolve("nice-grpc"))("@grpc/grpc-js/package.json");
-  const catalog = readFileSync(new URL("../../../pnpm-workspace.yaml", import.meta.url), "utf8");
-  expect(/"@grpc\/grpc-js": (\S+)/.exec(catalog)?.[1]).toBe(version);
   expect(require("@grpc/grpc-js/package.json").version).toBe(version);
-  expect(require("../package.json").dependencies["@grpc/grpc-js"]).toBe("catalog:");
+  expect(require("../package.json").dependencies["@grpc/grpc-js"]).toBe(version);
 });
 
 test("calls that no server has begun are recognized by their wording", async () => {
