@@ -79,10 +79,18 @@ async function linkPackages(folder: string): Promise<void> {
   }
 }
 
+/** Two copies of a class with protected members never match, so these are compared under another name. */
+function withComparableMembers(text: string): string {
+  return text.replaceAll(
+    /^( +)protected ((?:(?:static|abstract|readonly|get|set) )*)/gm,
+    "$1$2protected_",
+  );
+}
+
 async function writeAll(folder: string, files: Readonly<Record<string, string>>): Promise<void> {
   for (const [path, text] of Object.entries(files)) {
     await mkdir(dirname(join(folder, path)), { recursive: true });
-    await writeFile(join(folder, path), text);
+    await writeFile(join(folder, path), withComparableMembers(text));
   }
 }
 

@@ -1,5 +1,10 @@
 const NO_TTL =
   "Exports lacked `ttlMs`, which programs for 2b353c36 read. They now have both fields.";
+const SHORT_SERVICE_LIST = {
+  file: "apps/node/test/buf-curl.test.ts",
+  test: "buf curl finds the services by reflection",
+  corrected: "Reflection's list left out services that the port serves.",
+};
 
 /**
  * Tests of a release that expect a wrong result, and so are not run against today's build. `test` is
@@ -9,6 +14,7 @@ const NO_TTL =
  */
 export const EXCLUSIONS = {
   "9eb556e5": [
+    SHORT_SERVICE_LIST,
     {
       file: "apps/cli/test/cluster-commands.test.ts",
       test: "says what a new machine has to run, with nodes as seeds that stay",
@@ -73,16 +79,12 @@ export const EXCLUSIONS = {
     },
   ],
   "9c69d673": [
+    SHORT_SERVICE_LIST,
     {
       file: "apps/cli/test/import-command.test.ts",
       test: "checks the server's limits and the keyspace",
       corrected:
         "A dry run failed before its keyspace was created, which broke scripts for 9eb556e5.",
     },
-    ...["weight of a", "loadFactor"].map((name) => ({
-      file: "packages/ring/src/checks.test.ts",
-      test: `a wrong type is refused with /^${name} must be a number/`,
-      corrected: "A number in a string was refused, which broke programs for 9eb556e5.",
-    })),
   ],
 };

@@ -39,8 +39,8 @@ test("split shards serve both SDKs at every step of a rolling upgrade and a roll
         for (const sdk of [oldClient, client]) await countTo(sdk, ++count);
       };
       await use();
-      await oldClient.admin.growShards(3);
-      await expect.poll(async () => (await oldClient.status()).shards.length).toBe(3);
+      await oldClient.alter.growShards(3);
+      await expect.poll(async () => (await oldClient.admin.map()).shards.length).toBe(3);
       await client.admin.pauseBalancer();
       for (const node of nodes) {
         await replace(node, "today");
