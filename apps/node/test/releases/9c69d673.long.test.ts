@@ -40,7 +40,7 @@ test("split shards serve both SDKs at every step of a rolling upgrade and a roll
       };
       await use();
       await oldClient.alter.growShards(3);
-      await expect.poll(async () => (await oldClient.admin.map()).shards.length).toBe(3);
+      await expect.poll(async () => (await oldClient.status()).cluster?.shards.length).toBe(3);
       await client.admin.pauseBalancer();
       for (const node of nodes) {
         await replace(node, "today");
