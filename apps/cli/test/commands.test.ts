@@ -230,6 +230,16 @@ describe("batch", () => {
 });
 
 describe("cas", () => {
+  test("neither it nor txn drops a condition or a digit", async () => {
+    const client = await storeOf({ k: "0.1" });
+    const twice = ["cas", "k", "new", "--if-value", "other", "--if-value", "0.1"];
+    expect((await titan(twice, { client })).code).toBe(2);
+    const txn = async (stdin: string) => (await titan(["txn"], { client, stdin })).code;
+    expect(await txn('{"if":[{"key":"k","value":0.10}]}')).toBe(0);
+    expect(await txn('{"if":[{"key":"k","value":0.10000000000000001}]}')).toBe(6);
+    expect(await txn('{"if":[{"key":"k","exists":false}],"if":[]}')).toBe(2);
+  });
+
   test("changes a key that is as expected, else says what it is and ends with 6", async () => {
     const client = await storeOf({ k: "old" });
     const done = await titan(["cas", "k", "new", "--if-value", "old"], { client });

@@ -1,9 +1,15 @@
 /**
  * `txn` and `cas`. The server evaluates conditions where it can. One that depends on a schema or a
- * codec, or on JSON in a cluster below feature level 4, is evaluated here on values that were read.
+ * codec, or on JSON that an older cluster refuses, is evaluated here on values that were read.
  * The chosen operations are then guarded by what was read, and all is repeated after a conflict.
  */
-import { type ComparedEntry, conditionHolds, isOrdering } from "@titan/kv-common";
+import {
+  type ComparedEntry,
+  ComparedValue,
+  conditionHolds,
+  isOrdering,
+  needsExactNumbers,
+} from "@titan/kv-common";
 import type { CompareAndSetRequest, TxnResponse } from "@titan/proto";
 import { isClientError, notApplied } from "./errors.js";
 import { type Key, toLatin1 } from "./keys.js";
@@ -14,6 +20,9 @@ import type { View } from "./view.js";
 type Steps = Transaction["then"];
 /** Gives the options for the next request of a call, with the time that is left. */
 type NextOptions = () => CallOptions | undefined;
+type ReadEntry = ComparedEntry & { readonly stored: ComparedValue };
+
+let hasWarned = false;
 
 export async function txn<V, K extends Key>(
   view: View<V, K>,
@@ -49,7 +58,7 @@ export async function cas<V, K extends Key>(
 }
 
 class TxnCall {
-  readonly #view: Pick<View, "caller" | "keyspace">;
+  readonly #view: Pick<View, "caller" | "codec" | "keyspace">;
   readonly #transaction: Transaction;
   readonly #nextOptions: NextOptions;
   #serverHasJson = true;
@@ -66,11 +75,20 @@ class TxnCall {
       const needsCodec = conditions.some((one) => one.type === "value" && one.refine);
       return await (needsCodec ? this.#evaluateHere() : this.#send(conditions, then, otherwise));
     } catch (error) {
+      // Reading the entries of a failed transaction must not take it beyond the server's limits.
+      if (isTooLarge(error) && this.#refinesOnlyEntries())
+        return this.#send(conditions, then, otherwise);
       const usesJson = conditions.some((one) => one.type === "value" && one.json);
       if (!usesJson || !isJsonUnsupported(error)) throw error;
       this.#serverHasJson = false;
       return this.#evaluateHere();
     }
+  }
+
+  #refinesOnlyEntries(): boolean {
+    const { kind } = this.#view.codec.values;
+    const hasEntry = this.#transaction.conditions.some(isEntryValue);
+    return hasEntry && (kind === "bytes" || kind === "json");
   }
 
   async #evaluateHere(): Promise<TxnResponse> {
@@ -89,7 +107,9 @@ class TxnCall {
       if (plan !== undefined && answer.succeeded) return { ...answer, succeeded: plan.succeeded };
       const found = new Map(Array.from(keys.keys(), (name, at) => [name, entryAt(answer, at)]));
       const entryOf = ({ key }: KeyCondition) => found.get(toLatin1(key));
-      const failed = conditions.find((one) => !conditionHolds(one, entryOf(one)));
+      const fails = (one: KeyCondition) => !conditionHolds(one, entryOf(one), entryOf(one)?.stored);
+      const failed = conditions.find(fails);
+      if (failed !== undefined && isEntryValue(failed)) warnOfEditedEntry();
       if (failed !== undefined && !otherwiseWrites) {
         return { ...answer, succeeded: false, results: answer.results.slice(keys.size) };
       }
@@ -106,11 +126,22 @@ class TxnCall {
   }
 
   /** A condition for the server that holds only while `condition` has its result for `entry`. */
-  #guard(condition: KeyCondition, entry: ComparedEntry | undefined): KeyCondition {
+  #guard(condition: KeyCondition, entry: ReadEntry | undefined): KeyCondition {
     const { key } = condition;
     if (entry === undefined || condition.type === "exists") {
       return { key, type: "exists", operator: "equal", exists: entry !== undefined };
     }
+    // The revision pins an entry's value, and means the same to servers that round numbers.
+    if (isEntryValue(condition))
+      return { key, type: "revision", operator: "equal", revision: entry.revision };
+    const onBytes = { key, type: "value", operator: "equal", value: entry.value } as const;
+    // A server that rounds numbers could deny a relation for ever.
+    if (
+      condition.type === "value" &&
+      condition.json &&
+      entry.stored.once("long", needsExactNumbers)
+    )
+      return onBytes;
     // A relation survives more concurrent writes than the exact bytes do.
     const others = isOrdering(condition.operator)
       ? (["less", "greater"] as const)
@@ -118,9 +149,10 @@ class TxnCall {
     for (const operator of ["equal", ...others] as const) {
       const guard = { ...condition, operator };
       const onServer = { ...guard, refine: undefined };
-      if (this.#isProvenByServer(guard) && conditionHolds(onServer, entry)) return guard;
+      if (this.#isProvenByServer(guard) && conditionHolds(onServer, entry, entry.stored))
+        return guard;
     }
-    return { key, type: "value", operator: "equal", value: entry.value };
+    return onBytes;
   }
 
   async #send(conditions: readonly KeyCondition[], then: Steps, otherwise: Steps) {
@@ -150,15 +182,36 @@ export function sharedDeadline(
   };
 }
 
+function isEntryValue(condition: KeyCondition): boolean {
+  return condition.type === "value" && condition.ofEntry === true;
+}
+
+function warnOfEditedEntry(): void {
+  if (hasWarned) return;
+  hasWarned = true;
+  const message =
+    "a condition failed because its value differs, although its revision matches; " +
+    "if it is an entry that you edited, pass only { key, revision }";
+  process.emitWarning(message, "TitanValueWarning");
+}
+
+function isTooLarge(error: unknown): boolean {
+  if (!isClientError(error) || error.outcome !== "not-applied") return false;
+  return error.reason === "BATCH_TOO_LARGE" || error.reason === "RESPONSE_TOO_LARGE";
+}
+
 /** An older node sees a condition without a target; a newer one knows that it has older peers. */
 function isJsonUnsupported(error: unknown): boolean {
   if (!isClientError(error) || error.outcome !== "not-applied") return false;
   return error.reason === "CLUSTER_STATE" || error.metadata["field"]?.endsWith(".target") === true;
 }
 
-function entryAt({ results }: TxnResponse, index: number): ComparedEntry | undefined {
+function entryAt({ results }: TxnResponse, index: number): ReadEntry | undefined {
   const result = results[index]?.result;
-  if (result?.$case === "get") return result.value.found ? result.value : undefined;
+  if (result?.$case === "get")
+    return result.value.found
+      ? { ...result.value, stored: new ComparedValue(result.value) }
+      : undefined;
   throw notApplied("CLIENT_PROTOCOL", "the server did not answer a read of the transaction");
 }
 

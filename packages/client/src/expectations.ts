@@ -15,13 +15,13 @@ const OPERATOR = /^([<>]=?|[!=]==?|=|<>|eq|neq?|[gl]te?|(not[-_ ]?)?equals?|less
 const REVISION_NAME = /^(_?rev|version(stamp)?|etag|\w*revision)$/i;
 
 /**
- * @param isWritten whether the call stores this string under the condition's key
+ * @param isWritten whether the call stores this value under the condition's key
  * @returns `given` with only the fields that are conditions, or could be meant as one
  */
 export function asCondition(
   given: unknown,
   codec: ResolvedCodec<unknown>,
-  isWritten: (value: string) => boolean,
+  isWritten: (value: unknown) => boolean,
 ): unknown {
   if (!isRecord(given)) return given;
   if ("revisions" in given && "answers" in given) {
@@ -46,20 +46,25 @@ export function asCondition(
 }
 
 /**
- * A result stands for its revision alone, because callers edit its value before they write it
- * back. Text is read back exactly, so there a value that is not being written is a condition too.
+ * Whether `value` is no condition: in a watch event, in the result of an increment if the view has no
+ * numbers, and in an entry that is written back, since callers edit its value first.
  */
 function isResult(
   { key, value, type, shard }: Fields,
   codec: ResolvedCodec<unknown>,
-  isWritten: (value: string) => boolean,
+  isWritten: (value: unknown) => boolean,
 ): boolean {
   if (type !== undefined && shard !== undefined) return true;
-  if (key === undefined) return typeof value === "number" && !canCompareCounters(codec);
-  return codec.kind !== "bytes" || typeof value !== "string" || isWritten(value);
+  if (typeof value === "number" && !isStorable(value, codec)) return true;
+  return key !== undefined && value !== undefined && isWritten(value);
 }
 
-/** Whether the value of an `increment` result encodes to what is stored. */
-function canCompareCounters(codec: ResolvedCodec<unknown>): boolean {
-  return codec.kind === "json" || (codec.kind === "schema" && constrainsCounters(codec));
+function isStorable(number: number, codec: ResolvedCodec<unknown>): boolean {
+  if (codec.kind === "schema") return constrainsCounters(codec);
+  if (codec.kind !== "custom") return codec.kind === "json";
+  try {
+    return typeof codec.decode(codec.encode(number)) === "number";
+  } catch {
+    return false;
+  }
 }

@@ -1,5 +1,6 @@
 /** Converts what callers say into the contract's messages, and answers into results. */
 
+import { isDeepStrictEqual } from "node:util";
 import {
   type Condition,
   type ConditionContext,
@@ -173,7 +174,7 @@ export class MessageCodec<V, K extends Key> {
   ): { message: CompareAndSetRequest; conditions: KeyCondition[] } {
     const key = keyToBytes(givenKey);
     const context = this.#conditionContext;
-    const isWritten = (value: string): boolean => value === request.value;
+    const isWritten = (value: unknown): boolean => isSameValue(value, request.value);
     const checked = request?.expected
       ? { ...request, expected: asCondition(request.expected, this.values, isWritten) }
       : request;
@@ -224,11 +225,11 @@ export class MessageCodec<V, K extends Key> {
     };
     let written: Map<string, unknown> | undefined;
     const parse = (given: TxnCompare<V>): KeyCondition[] => {
-      const isWritten = (value: string): boolean => {
+      const isWritten = (value: unknown): boolean => {
         written ??= new Map(
           then.flatMap((one) => (one.type === "put" ? [[nameOf(one.key), one.value]] : [])),
         );
-        return written.get(nameOf(given.key)) === value;
+        return isSameValue(value, written.get(nameOf(given.key)));
       };
       const condition = asCondition(given, this.values, isWritten);
       return parseCondition(condition, this.#conditionContext).map((one) => ({
@@ -385,4 +386,8 @@ function convertEach<Item, Message>(
 /** Shows at most 64 bytes of a key in an error message. */
 function printable(key: Uint8Array): string {
   return JSON.stringify(Buffer.from(key.subarray(0, 64)).toString("utf8"));
+}
+
+function isSameValue(a: unknown, b: unknown): boolean {
+  return isBytes(a) && isBytes(b) ? Buffer.compare(a, b) === 0 : isDeepStrictEqual(a, b);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { conditionHolds } from "@titan/kv-common";
 import * as fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { type StandardSchema, stringValues, type TitanClient } from "../src/index.js";
 import { createTestServer } from "../src/testing/index.js";
 
@@ -89,6 +89,51 @@ test("a write between the evaluation in the client and its transaction is notice
   expect([succeeded, calls, await client.get(key)]).toEqual([false, 2, '"2"']);
 });
 
+test("a value beside a revision is compared for every type, with one warning", async () => {
+  vi.resetModules();
+  const server = (await import("../src/testing/index.js")).createTestServer();
+  onTestFinished(() => server.close());
+  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  const numbers = {
+    name: "byte",
+    encode: (n: number) => Uint8Array.of(n),
+    decode: (bytes: Uint8Array) => bytes[0],
+  };
+  for (const [values, open, value] of [
+    ["json", "open", "paid"],
+    ["json", { n: 1 }, { n: 2 }],
+    ["bytes", Uint8Array.of(1), Uint8Array.of(2)],
+    [coerced, 1, 2],
+    [numbers, 1, 2],
+  ] as const) {
+    const db = server.client({ values }) as TitanClient<unknown>;
+    const { revision } = await db.put(key, open);
+    await db.txn({ if: [{ key, value, revision: revision + 1 }] });
+    expect(warn).toHaveBeenCalledTimes(open === "open" ? 0 : 1);
+    const steps = [{ type: "put", key: "other", value }] as const;
+    const request = { if: [{ key, value, revision }], then: steps, otherwise: steps };
+    expect((await db.txn(request)).succeeded).toBe(false);
+    expect((await db.cas(key, { expected: { value, revision }, remove: true })).applied).toBe(
+      false,
+    );
+    expect((await db.txn({ if: [{ key, value: open, revision }] })).succeeded).toBe(true);
+  }
+});
+
+test("a rounded number does not match, but the entry that was read does", async () => {
+  const { client } = start();
+  for (const values of ["json", coerced] as const) {
+    const db = client.view({ values }) as TitanClient<unknown>;
+    await client.put(key, "1790000000000000001");
+    const entry = (await db.getEntry(key))!;
+    const { value } = entry;
+    expect((await db.cas(key, { expected: { value }, value: 1 })).applied).toBe(false);
+    expect((await db.txn({ if: [{ key, is: "greater", value }] })).succeeded).toBe(true);
+    expect((await db.cas(key, { expected: entry, value: 1 })).applied).toBe(true);
+  }
+});
+
 test("an entry of text as a condition requires both its revision and its value", async () => {
   const { client } = start();
   const { revision } = await client.put(key, "a");
@@ -112,13 +157,13 @@ test("an increment under a schema reports the revision of its write", async () =
   expect(await db.getEntry(key)).toEqual({ key, ...result });
 });
 
-test("a result of the client stands for its revision, even after its value was changed", async () => {
+test("a result of the client stands for its revision when it is written back", async () => {
   const { client } = start();
   const db = client.view<{ n: number }>({ values: "json" });
   await db.put(key, { n: 0 });
   const entry = (await db.getEntry(key))!;
   entry.value.n += 1;
-  expect((await db.txn({ if: [entry] })).succeeded).toBe(true);
+  expect((await db.txn({ if: [entry] })).succeeded).toBe(false);
   const written = await db.cas(key, { expected: entry, value: entry.value });
   assert.ok(written.applied);
   expect((await db.cas(key, { expected: entry, value: entry.value })).applied).toBe(false);

@@ -1,13 +1,15 @@
 /** Checks the conditions that callers of the store and the SDK write, and converts them. */
+import { isDeepStrictEqual } from "node:util";
 import { checkOptions, isRecord, reasonOf } from "@titan/platform";
 import {
+  ComparedValue,
   type Comparison,
   type Condition,
-  compareJson,
   isOrdering,
   jsonOperandProblem,
 } from "./conditions.js";
-import { encodeJson } from "./json-values.js";
+import { findNumbers, isRounded } from "./exact-json.js";
+import { encodeJson, jsonText } from "./json-values.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
 
@@ -17,6 +19,8 @@ export interface ConditionContext {
   /** Encodes a value with the checks and errors of a write. */
   encode(value: unknown): Uint8Array;
 }
+
+type OnValue = Extract<Condition, { readonly type: "value" }>;
 
 const COMPARISONS: readonly Comparison[] = ["equal", "not-equal", "less", "greater"];
 const FIELDS = { key: true, exists: true, value: true, is: true, as: true };
@@ -35,7 +39,7 @@ export function parseCondition(given: unknown, context: ConditionContext): Condi
   const { exists, value, revision, is = "equal", as } = given;
   if (isEntry(given, context)) {
     checkOptions(given, ENTRY_FIELDS, "a condition with both a value and a revision");
-    return [onRevision(revision, "equal"), onValue(value, "equal", context)];
+    return [onRevision(revision, "equal"), onEntryValue(value, context)];
   }
   checkOptions(given, context.hasRevisions ? FIELDS_WITH_REVISION : FIELDS, "a condition");
   if ([exists, value, revision].filter((field) => field !== undefined).length !== 1) {
@@ -92,13 +96,37 @@ function onRevision(revision: unknown, operator: Comparison): Condition {
   throw new RangeError(`revision must be an integer of 0 or more: ${revision}`);
 }
 
-function onJson(value: Uint8Array, operator: Comparison): Condition & { readonly type: "value" } {
+function onJson(value: Uint8Array, operator: Comparison): OnValue {
   const problem = jsonOperandProblem(value, operator);
   if (problem !== undefined) throw new TypeError(problem);
   return { type: "value", operator, value, json: true };
 }
 
-function onValue(operand: unknown, operator: Comparison, context: ConditionContext): Condition {
+/**
+ * Beside its revision, a value also matches if it is what a read or an increment returned. Otherwise
+ * an unchanged entry would never match if reading it rounds a number, or its codec adds a nonce.
+ */
+function onEntryValue(operand: unknown, context: ConditionContext): Condition {
+  const { codec } = context;
+  const exact = onValue(operand, "equal", context);
+  const refine = (stored: ComparedValue, order: number): number => {
+    if (order === 0 || codec.kind === "bytes") return order;
+    if (typeof operand === "number" && Buffer.from(String(operand)).equals(stored.bytes)) return 0;
+    const read = decoded(stored, codec);
+    if (
+      read !== undefined &&
+      isDeepStrictEqual(
+        read,
+        attempt(() => codec.decode(exact.value)),
+      )
+    )
+      return 0;
+    return exact.refine?.(stored, order) ?? order;
+  };
+  return { ...exact, refine, ofEntry: true };
+}
+
+function onValue(operand: unknown, operator: Comparison, context: ConditionContext): OnValue {
   const { codec } = context;
   if (codec.kind === "schema" && isOrdering(operator)) return onBound(operand, operator, codec);
   const value = context.encode(operand);
@@ -110,8 +138,8 @@ function onValue(operand: unknown, operator: Comparison, context: ConditionConte
     return { ...onBytes, refine: (stored, order) => order && compareAsRead(stored, value, codec) };
   }
   if (!isNumeric(operand)) return onBytes;
-  const refine = (stored: Uint8Array): number => {
-    const read = attempt(() => codec.decode(stored));
+  const refine = (stored: ComparedValue): number => {
+    const read = decoded(stored, codec);
     if (!isNumeric(read)) return Number.NaN;
     return Number(read > operand) - Number(read < operand);
   };
@@ -119,7 +147,7 @@ function onValue(operand: unknown, operator: Comparison, context: ConditionConte
 }
 
 /** A bound need not fit the schema: a positive number may be compared with 0. */
-function onBound(bound: unknown, operator: Comparison, codec: ResolvedCodec<unknown>): Condition {
+function onBound(bound: unknown, operator: Comparison, codec: ResolvedCodec<unknown>): OnValue {
   const output = attempt(() => codec.decode(codec.encode(bound))) ?? bound;
   let value: Uint8Array;
   try {
@@ -128,31 +156,47 @@ function onBound(bound: unknown, operator: Comparison, codec: ResolvedCodec<unkn
     const message = `"${operator}" compares JSON numbers or strings only: ${reasonOf(cause)}`;
     throw new TypeError(message, { cause });
   }
-  const refine = (stored: Uint8Array, order: number): number => {
+  const refine = (stored: ComparedValue, order: number): number => {
     if (!Number.isNaN(order)) return order;
-    return attempt(() => compareJson(encodeJson(codec.decode(stored)), value)) ?? order;
+    const read = stored.once("output", () =>
+      attempt(() => new ComparedValue({ value: encodeJson(decoded(stored, codec)) })),
+    );
+    return read?.compareJson(value) ?? order;
   };
   return { ...onJson(value, operator), refine };
 }
 
 /** Gives 0 if reading `stored` and writing it back would store `operand`. */
 function compareAsRead(
-  stored: Uint8Array,
+  stored: ComparedValue,
   operand: Uint8Array,
   codec: ResolvedCodec<unknown>,
 ): number {
-  const rewrite = () => attempt(() => codec.encode(codec.decode(stored)));
-  const current = rewrite();
+  const rewrite = (bytes: Uint8Array): ComparedValue | undefined =>
+    attempt(() => new ComparedValue({ value: codec.encode(codec.decode(bytes)) }));
+  const current = stored.once("rewritten", rewrite);
   if (current === undefined) return Number.NaN;
-  const order =
-    codec.kind === "schema" ? compareJson(current, operand) : Buffer.compare(current, operand);
-  if (order === 0 || Buffer.compare(current, stored) === 0) return order;
-  if (Buffer.compare(current, rewrite() ?? current) === 0) return order;
+  const isJson = codec.kind === "schema";
+  const order = isJson ? current.compareJson(operand) : Buffer.compare(current.bytes, operand);
+  if (order === 0) return isJson && reliesOnRounding(stored, operand) ? Number.NaN : 0;
+  const isSame = (bytes: Uint8Array): boolean => Buffer.compare(current.bytes, bytes) === 0;
+  if (stored.once("stable", (bytes) => isSame(bytes) || isSame((rewrite(bytes) ?? current).bytes)))
+    return order;
   // Reporting a mismatch would make the caller's retry loop endless.
   throw new TypeError(
     `the stored value cannot be compared: as ${codec.name} it is different each time ` +
       "(a random default or nonce?); use update()",
   );
+}
+
+function decoded(stored: ComparedValue, codec: ResolvedCodec<unknown>): unknown {
+  return stored.once("decoded", (bytes) => attempt(() => codec.decode(bytes)));
+}
+
+/** Whether `operand` has a number that a different one in `stored` is rounded to when it is read. */
+function reliesOnRounding(stored: ComparedValue, operand: Uint8Array): boolean {
+  const rounded = stored.once("rounded", (bytes) => findNumbers(jsonText(bytes) ?? "", isRounded));
+  return findNumbers(jsonText(operand) ?? "", (number) => rounded.has(Number(number))).size > 0;
 }
 
 function isNumeric(value: unknown): value is number | bigint {

@@ -1,8 +1,10 @@
 /**
  * Evaluates the conditions of `cas` and `txn` for the store, the server and the test server.
- * Replicas apply their logs with this code, so the meaning of a condition must never change.
+ * Replicas apply their logs with this code, so a new meaning needs a new form in the log.
  */
-import { decodeJson } from "./json-values.js";
+import { canonicalJson, compareDecimals, findNumbers, isRounded, toDecimal } from "./exact-json.js";
+import { jsonText } from "./json-values.js";
+import { toLatin1 } from "./key-span.js";
 
 export type Comparison = "equal" | "not-equal" | "less" | "greater";
 
@@ -14,8 +16,10 @@ export type Condition = { readonly operator: Comparison } & (
       readonly value: Uint8Array;
       /** Compares the two values as JSON instead of as bytes. */
       readonly json?: true;
+      /** It follows a condition on the revision of the same entry. */
+      readonly ofEntry?: true;
       /** Corrects `order` with a schema or codec, which only the caller's process has. */
-      readonly refine?: ((stored: Uint8Array, order: number) => number) | undefined;
+      readonly refine?: ((stored: ComparedValue, order: number) => number) | undefined;
     }
 );
 
@@ -25,10 +29,102 @@ export interface ComparedEntry {
   readonly revision: number;
 }
 
+interface JsonRules {
+  /** Compares numbers as doubles, as log entries from before feature level 8 do. */
+  readonly rounds?: boolean;
+  /** Is told the size of each stored value before it is parsed, and may throw. */
+  readonly beforeParse?: (bytes: number) => void;
+}
+
+/** A stored value, with what the conditions of one call have derived from it. */
+export class ComparedValue {
+  readonly #entry: Pick<ComparedEntry, "value">;
+  readonly #rules: JsonRules;
+  #bytes: Uint8Array | undefined;
+  #derived: Map<string, unknown> | undefined;
+
+  constructor(entry: Pick<ComparedEntry, "value">, rules: JsonRules = {}) {
+    this.#entry = entry;
+    this.#rules = rules;
+  }
+
+  get bytes(): Uint8Array {
+    return (this.#bytes ??= this.#entry.value);
+  }
+
+  /** Calls `derive` only the first time for each name. */
+  once<Result>(name: string, derive: (bytes: Uint8Array) => Result): Result {
+    this.#derived ??= new Map();
+    if (!this.#derived.has(name)) this.#derived.set(name, derive(this.bytes));
+    return this.#derived.get(name) as Result;
+  }
+
+  /**
+   * Orders two numbers by value, and two strings by their UTF-8 bytes. Other values are equal (0) if
+   * they differ only in formatting and field order, and otherwise unordered (`NaN`).
+   */
+  compareJson(operand: Uint8Array): number {
+    if (Buffer.compare(this.bytes, operand) === 0) return 0;
+    return this.once("json", (bytes) => comparerOf(bytes, this.#rules))(operand);
+  }
+}
+
+/**
+ * Returns a test for each of `conditions`. The first test of a key decides all its conditions, so
+ * each value is read and parsed once, and only one is in memory at a time.
+ */
+export function conditionTest<Keyed extends Condition & { readonly key: Uint8Array }>(
+  conditions: readonly Keyed[],
+  entryOf: (key: Uint8Array) => ComparedEntry | undefined,
+  rules?: JsonRules,
+): (condition: Keyed) => boolean {
+  const byKey = new Map<string, Keyed[]>();
+  for (const condition of conditions) {
+    const name = toLatin1(condition.key);
+    if (byKey.get(name)?.push(condition) === undefined) byKey.set(name, [condition]);
+  }
+  const results = new Map<Keyed, boolean>();
+  return (condition) => {
+    if (!results.has(condition)) {
+      const entry = entryOf(condition.key);
+      const stored = entry && new ComparedValue(entry, rules);
+      for (const one of byKey.get(toLatin1(condition.key)) ?? [])
+        results.set(one, conditionHolds(one, entry, stored));
+    }
+    return results.get(condition) === true;
+  };
+}
+
+/** A `beforeParse` that allows one value of any size, or several with `limit` bytes together. */
+export function parseMeter(
+  limit: number,
+  refusal: (message: string, metadata: Record<string, string>) => Error,
+): (bytes: number) => void {
+  let total = 0;
+  return (bytes) => {
+    total += bytes;
+    if (total <= limit || total === bytes) return;
+    const message = `the JSON conditions would parse more than ${limit} bytes of one shard's values; compare revisions instead`;
+    throw refusal(message, { limit: String(limit), actual: String(total), unit: "bytes" });
+  };
+}
+
+/** How many stored bytes each of a call's shards may parse: together four times `responseBytes`. */
+export function parseLimit(responseBytes: number, shards: number): number {
+  return Math.ceil(responseBytes * Math.min(1, 4 / shards));
+}
+
 /** A missing key has revision 0, and "not-equal" is the only value comparison that holds for it. */
-export function conditionHolds(condition: Condition, entry: ComparedEntry | undefined): boolean {
+export function conditionHolds(
+  condition: Condition,
+  entry: ComparedEntry | undefined,
+  stored: ComparedValue | undefined = entry && new ComparedValue(entry),
+): boolean {
   if (condition.type === "exists") return (entry !== undefined) === condition.exists;
-  const order = orderOf(condition, entry);
+  const order =
+    condition.type === "revision"
+      ? (entry?.revision ?? 0) - condition.revision
+      : orderOf(condition, stored);
   switch (condition.operator) {
     case "equal":
       return order === 0;
@@ -47,60 +143,68 @@ export function isOrdering(operator: Comparison): boolean {
 
 /** Why `operand` cannot be used in a JSON comparison, if it cannot. */
 export function jsonOperandProblem(operand: Uint8Array, operator: Comparison): string | undefined {
-  const value = parse(operand);
-  if (value === undefined) return "the value is not JSON";
-  if (!isOrdering(operator) || typeof value === "number" || typeof value === "string") return;
+  const text = jsonText(operand)?.trim();
+  if (text === undefined) return "the value is not JSON";
+  if (!isOrdering(operator) || kindOf(text) !== "other") return;
   return `"${operator}" compares JSON numbers or strings only`;
 }
 
-/**
- * Orders two numbers by value, and two strings by their UTF-8 bytes. Other values are equal (0) if
- * they differ only in formatting and field order, and otherwise unordered (`NaN`).
- */
-export function compareJson(stored: Uint8Array, operand: Uint8Array): number {
-  if (Buffer.compare(stored, operand) === 0) return 0;
-  const [a, b] = [parse(stored), parse(operand)];
-  if (a !== undefined && isSameJson(a, b)) return 0;
-  if (typeof a === "number" && typeof b === "number") return a - b;
-  if (typeof a !== "string" || typeof b !== "string") return Number.NaN;
-  // All lone surrogates have the same replacement in UTF-8.
-  return Buffer.compare(Buffer.from(a), Buffer.from(b)) || (a < b ? -1 : 1);
+/** Whether JSON has a number that a double cannot tell from its neighbours. */
+export function needsExactNumbers(operand: Uint8Array): boolean {
+  const isUnsafe = (number: string): boolean =>
+    Math.abs(Number(number)) > Number.MAX_SAFE_INTEGER || isRounded(number);
+  return findNumbers(jsonText(operand) ?? "", isUnsafe).size > 0;
 }
 
 function orderOf(
-  condition: Exclude<Condition, { readonly type: "exists" }>,
-  entry: ComparedEntry | undefined,
+  { value, json, refine }: Extract<Condition, { readonly type: "value" }>,
+  stored: ComparedValue | undefined,
 ): number {
-  if (condition.type === "revision") return (entry?.revision ?? 0) - condition.revision;
-  if (entry === undefined) return Number.NaN;
-  const { value, json, refine } = condition;
-  const stored = entry.value;
-  const order = json ? compareJson(stored, value) : Buffer.compare(stored, value);
+  if (stored === undefined) return Number.NaN;
+  const order = json ? stored.compareJson(value) : Buffer.compare(stored.bytes, value);
   return refine === undefined ? order : refine(stored, order);
 }
 
-function parse(bytes: Uint8Array): unknown {
-  try {
-    return decodeJson(bytes);
-  } catch {
-    return undefined;
-  }
+function comparerOf(stored: Uint8Array, rules: JsonRules): (operand: Uint8Array) => number {
+  rules.beforeParse?.(stored.length);
+  const text = jsonText(stored)?.trim();
+  let compare: ((operand: string) => number) | undefined;
+  return (bytes) => {
+    const operand = jsonText(bytes)?.trim();
+    if (text === undefined || operand === undefined) return Number.NaN;
+    if (kindOf(text) !== kindOf(operand)) return Number.NaN;
+    compare ??= COMPARERS[kindOf(text)](text, rules.rounds === true);
+    return compare(operand);
+  };
 }
 
-/** Iterative, so that the result does not depend on a replica's stack size. */
-function isSameJson(first: unknown, second: unknown): boolean {
-  const pending = [first, second];
-  while (pending.length > 0) {
-    const [a, b] = [pending.pop(), pending.pop()];
-    if (a === b) continue;
-    if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
-    if (Array.isArray(a) !== Array.isArray(b)) return false;
-    const fields = Object.keys(a);
-    if (fields.length !== Object.keys(b).length) return false;
-    for (const field of fields) {
-      if (!Object.hasOwn(b, field)) return false;
-      pending.push(Reflect.get(a, field), Reflect.get(b, field));
-    }
-  }
-  return true;
+function kindOf(text: string): keyof typeof COMPARERS {
+  if (text[0] === '"') return "string";
+  return /^[-\d]/.test(text) ? "number" : "other";
 }
+
+/** Each parses a stored value, and returns a function that compares it with one of the same kind. */
+const COMPARERS = {
+  number(text: string, rounds: boolean) {
+    const stored = rounds ? Number(text) : toDecimal(text);
+    return (operand: string): number => {
+      if (typeof stored !== "number") return compareDecimals(stored, toDecimal(operand));
+      return stored === Number(operand) ? 0 : stored - Number(operand);
+    };
+  },
+  string(text: string) {
+    const stored = JSON.parse(text) as string;
+    const bytes = Buffer.from(stored);
+    return (operand: string): number => {
+      const other = JSON.parse(operand) as string;
+      if (stored === other) return 0;
+      // All lone surrogates have the same replacement in UTF-8.
+      return Buffer.compare(bytes, Buffer.from(other)) || (stored < other ? -1 : 1);
+    };
+  },
+  other(text: string, rounds: boolean) {
+    const stored = canonicalJson(text, rounds);
+    return (operand: string): number =>
+      stored === canonicalJson(operand, rounds) ? 0 : Number.NaN;
+  },
+};

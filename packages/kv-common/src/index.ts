@@ -1,12 +1,18 @@
 export { type ConditionContext, casCondition, parseCondition } from "./condition-arguments.js";
 export {
   type ComparedEntry,
+  ComparedValue,
   type Comparison,
   type Condition,
   conditionHolds,
+  conditionTest,
   isOrdering,
   jsonOperandProblem,
+  needsExactNumbers,
+  parseLimit,
+  parseMeter,
 } from "./conditions.js";
+export { checkConditionText } from "./exact-json.js";
 export { HoldIndex } from "./hold-index.js";
 export {
   isWithin,

@@ -1,5 +1,6 @@
 /** JSON encoding that refuses what `JSON.stringify` would silently drop or change. */
 import { TextDecoder, types } from "node:util";
+import { checkJson } from "./import/json-syntax.js";
 
 export type JsonPath = (string | number)[];
 
@@ -31,6 +32,16 @@ const classes = new WeakMap<object, ClassInfo>();
 
 export function decodeJson(bytes: Uint8Array): unknown {
   return JSON.parse(decoder.decode(bytes));
+}
+
+/** @returns undefined unless {@link decodeJson} accepts the bytes */
+export function jsonText(bytes: Uint8Array): string | undefined {
+  try {
+    const text = decoder.decode(bytes);
+    return checkJson(text).faultAt === undefined ? text : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /**

@@ -200,8 +200,8 @@ export function registerCas(program: CliCommand): void {
     )
     .argument("<key>", "the key")
     .argument("[value]", `the new value${program.isShell ? "" : ", or - for standard input"}`)
-    .option("--if-value <value>", "only if it has this value")
-    .option("--if-revision <number>", "only if it has this revision", parseRevision)
+    .option("--if-value <value>", "only if it has this value", once(String))
+    .option("--if-revision <number>", "only if it has this revision", once(parseRevision))
     .option("--if-absent", "only if it does not exist")
     .option("--if-present", "only if it exists")
     .option("--remove", "remove the key instead of storing a value")
@@ -230,6 +230,15 @@ Examples:
   titan cas config v2 --if-value v1
   titan cas job --remove --if-revision 17
 `;
+
+/** A repeated flag would replace the earlier condition. */
+function once<Value>(parse: (text: string) => Value): (text: string, earlier?: Value) => Value {
+  return (text, earlier) => {
+    const value = parse(text);
+    if (earlier === undefined || earlier === value) return value;
+    throw new UsageError("cas takes one condition; for several, use txn");
+  };
+}
 
 function parseRevision(text: string): number {
   const revision = Number(text);

@@ -9,6 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import type { TxnCompare, TxnOperation, TxnRequest } from "@titan/client";
+import { checkConditionText } from "@titan/kv-common";
 import { checkJson } from "@titan/kv-common/import";
 import { isRecord, reasonOf } from "@titan/platform";
 import { checkKey, decodeArgument } from "../encoding.js";
@@ -57,9 +58,10 @@ export function parseBatchLine(line: Line): BatchLine {
 export function parseTxn(text: string): TxnRequest<Uint8Array> {
   const object = parseObject(text, TXN_EXAMPLE);
   checkFields(object, "a transaction", ["if", "then", "otherwise"]);
+  const numbers = checkConditionText(text, (field, why) => new UsageError(`${field} ${why}`));
   const toStep = (step: JsonObject) => toOperation(step, ["put", "delete", "get"]);
   return {
-    if: listOf(object, "if", toCompare),
+    if: listOf(object, "if", (item, index) => toCompare(item, numbers.get(index))),
     // biome-ignore lint/suspicious/noThenProperty: the word of the API
     then: listOf(object, "then", toStep),
     otherwise: listOf(object, "otherwise", toStep),
@@ -97,11 +99,15 @@ function toObject(value: unknown, example: string): JsonObject {
   throw new UsageError(`expected an object such as ${example}`);
 }
 
-function listOf<Item>(txn: JsonObject, name: string, toItem: (item: JsonObject) => Item): Item[] {
+function listOf<Item>(
+  txn: JsonObject,
+  name: string,
+  toItem: (item: JsonObject, index: number) => Item,
+): Item[] {
   const list = txn[name] ?? [];
   if (!Array.isArray(list)) throw new UsageError(`"${name}" must be an array`);
   return list.map((item, index) =>
-    at(`${name}[${index}]`, () => toItem(toObject(item, TXN_EXAMPLE))),
+    at(`${name}[${index}]`, () => toItem(toObject(item, TXN_EXAMPLE), index)),
   );
 }
 
@@ -137,7 +143,8 @@ function toPut(key: Uint8Array, object: JsonObject): Operation<"put"> {
   return ttlMs === undefined ? { type: "put", key, value } : { type: "put", key, value, ttlMs };
 }
 
-function toCompare(object: JsonObject): TxnCompare<Uint8Array> {
+/** @param number a numeric `value` with all its digits */
+function toCompare(object: JsonObject, number: string | undefined): TxnCompare<Uint8Array> {
   checkFields(object, "a condition", ["key", "is", "value", "revision", "exists"]);
   const key = checkKey(toBytes(object["key"], "key"));
   const { value, revision, exists, is: operator } = object;
@@ -161,7 +168,7 @@ function toCompare(object: JsonObject): TxnCompare<Uint8Array> {
         'a number as "value" must be within ±(2^53 - 1); give a string to compare bytes',
       );
     }
-    return { key, is, value: Buffer.from(String(value)), as: "json" };
+    return { key, is, value: Buffer.from(number ?? String(value)), as: "json" };
   }
   if (revision === undefined) return { key, is, value: toBytes(value, "value") };
   if (!isIntegerFrom(0, revision))

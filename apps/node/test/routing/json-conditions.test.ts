@@ -2,6 +2,7 @@ import { type Compare, CompareOperator } from "@titan/proto";
 import { expect, test } from "vitest";
 import { toTxn } from "../../src/services/rpc/kv-codec.js";
 import { openMachineRouter } from "../support/machine-router.js";
+import { MachineBench } from "../support/shard-machine.js";
 
 const key = Buffer.from("k");
 const thirty = Buffer.from("30");
@@ -37,4 +38,32 @@ test.each<[string, Partial<Compare>]>([
   ["must be equal for exists", { target: { $case: "exists", value: true } }],
 ])("a contradictory comparison is refused: %s", (message, fields) => {
   expect(() => txnWith(fields)).toThrow(message);
+});
+
+test("numbers compare exactly from level 8, and long ones are refused below it", async () => {
+  const { router, call, controls } = await openMachineRouter();
+  await router.put({ key, value: Buffer.from("1790000000000000001"), ttlMs: 0 }, call);
+  const txn = txnWith({ jsonValue: Buffer.from("1790000000000000002") });
+  Object.assign(controls, { level: 7, commonLevel: 7 });
+  await expect(router.txn(txn, call)).rejects.toMatchObject({ code: "CLUSTER_STATE" });
+  controls.level = 8;
+  expect((await router.txn(txn, call)).succeeded).toBe(true);
+  const then = [..."abcdefgh"].map((name) => ({ type: "delete", key: Buffer.from(name) }) as const);
+  expect((await router.txn({ ...txn, then }, call)).succeeded).toBe(true);
+});
+
+test("a log entry keeps its meaning, and limits what is parsed", async () => {
+  const bench = await MachineBench.open();
+  const value = Buffer.from("1790000000000000001");
+  for (const one of [key, thirty])
+    await bench.run({ type: "put", keyspace: 1, key: one, value, ttlMs: 0 });
+  const txn = txnWith({ jsonValue: Buffer.from("1790000000000000002") });
+  const run = (keys: Buffer[], fields: object) => {
+    const compares = keys.map((one) => ({ ...txn.compares[0]!, key: one, ...fields }));
+    return bench.run({ type: "txn", keyspace: 1, responseBytes: 1024, ...txn, compares });
+  };
+  const exact = { exact: true, parseBytes: 10 };
+  expect(await run([key], {})).toMatchObject({ succeeded: false });
+  expect(await run([key, key], exact)).toMatchObject({ succeeded: true });
+  await expect(run([key, thirty], exact)).rejects.toMatchObject({ code: "BATCH_TOO_LARGE" });
 });

@@ -71,7 +71,13 @@ export interface Increment {
   readonly keepTtl?: boolean | undefined;
 }
 
-export type Compare = { readonly key: Uint8Array } & Condition;
+export type Compare = Condition & {
+  readonly key: Uint8Array;
+  /** A JSON comparison does not round its numbers. Needs feature level 8. */
+  readonly exact?: true;
+  /** With `exact`: how many bytes of stored values the whole command may parse. */
+  readonly parseBytes?: number;
+};
 
 export interface Txn {
   readonly keyspace: number;

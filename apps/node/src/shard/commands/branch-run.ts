@@ -1,9 +1,9 @@
-/** Runs the steps of a transaction's branch without changing the state. */
+/** Evaluates the conditions and steps of a transaction without changing the state. */
 
-import type { TxnStepResult } from "@titan/kv-common";
+import { conditionTest, parseMeter, type TxnStepResult } from "@titan/kv-common";
 import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import type { Entry, TxnOperation } from "../../model/kv/requests.js";
+import type { Compare, Entry, Txn, TxnOperation } from "../../model/kv/requests.js";
 import type { Change } from "../state/prepared-table.js";
 import type { BranchResults } from "../transaction-types.js";
 import { expiryAfter, type WritableState } from "./definition.js";
@@ -17,6 +17,20 @@ interface BranchRun extends BranchResults {
 /** Bytes that an entry takes in an answer beside its value; an upper bound. */
 const RESULT_OVERHEAD_BYTES = 48;
 export const EMPTY_BRANCH: BranchRun = { bytes: 0, results: [], changes: [] };
+
+/** Tests the conditions of one command. The test throws KvError `BATCH_TOO_LARGE`. */
+export function compareTest(
+  state: ReadableState,
+  { keyspace, compares }: Txn,
+): (compare: Compare) => boolean {
+  const exact = compares.find((compare) => compare.exact);
+  const beforeParse = parseMeter(
+    exact?.parseBytes ?? Infinity,
+    (message, metadata) => new KvError({ code: "BATCH_TOO_LARGE", message, metadata }),
+  );
+  const rules = { rounds: exact === undefined, beforeParse };
+  return conditionTest(compares, (key) => state.entry(toStoreKey(keyspace, key)), rules);
+}
 
 /** A branch that reads more than `responseBytes` has no results and no changes. */
 export function runBranch(

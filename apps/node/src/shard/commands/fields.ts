@@ -36,6 +36,7 @@ const BY_VALUE = 1;
 const BY_REVISION = 2;
 const BY_PRESENCE = 3;
 const BY_JSON = 4;
+const BY_EXACT_JSON = 5;
 
 export const REVISION = checked(varint, toRevision);
 export const KEYSPACE = checked(varint, (keyspace) =>
@@ -143,9 +144,12 @@ const COMPARED = {
   key: sizedBytes,
 };
 
+const JSON_FIELDS = { type: "value", ...COMPARED, value: sizedBytes, json: true } as const;
+
 const COMPARE: Layout<Compare> = union(
   [
-    [BY_JSON, { type: "value", ...COMPARED, value: sizedBytes, json: true }],
+    [BY_EXACT_JSON, { ...JSON_FIELDS, exact: true, parseBytes: varint }],
+    [BY_JSON, JSON_FIELDS],
     [BY_VALUE, { type: "value", ...COMPARED, value: sizedBytes }],
     [BY_REVISION, { type: "revision", ...COMPARED, revision: varint }],
     [BY_PRESENCE, { type: "exists", ...COMPARED, exists: flag }],

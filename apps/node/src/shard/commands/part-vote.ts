@@ -1,13 +1,12 @@
 /** Evaluates one shard's part of a transaction without changing the state. */
 
-import { conditionHolds } from "@titan/kv-common";
-import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
+import { fromStoreKey } from "../../model/kv/keyspace.js";
 import { checkTxn } from "../../model/kv/limits.js";
 import { toRevision } from "../../model/kv/requests.js";
 import { storeRange } from "../state/buffered-store.js";
 import type { StoreReader } from "../store/shard-store.js";
 import type { Part, PartRange, Vote } from "../transaction-types.js";
-import { EMPTY_BRANCH, type ReadableState, runBranch } from "./branch-run.js";
+import { compareTest, EMPTY_BRANCH, type ReadableState, runBranch } from "./branch-run.js";
 import { checkUserKeyspace } from "./definition.js";
 import { CONTRACT } from "./key-writes.js";
 
@@ -44,8 +43,9 @@ export function failedKeysOf(db: StoreReader, state: ReadableState, part: Part):
   checkUserKeyspace(keyspace);
   checkTxn(part, CONTRACT);
   const failed: Uint8Array[] = [];
+  const holds = compareTest(state, part);
   for (const compare of part.compares) {
-    if (conditionHolds(compare, state.entry(toStoreKey(keyspace, compare.key)))) continue;
+    if (holds(compare)) continue;
     if (failed.push(compare.key) === MAX_FAILED_KEYS) return failed;
   }
   for (const range of part.ranges) {

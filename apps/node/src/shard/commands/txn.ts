@@ -1,11 +1,9 @@
 /** The command of a conditional transaction. */
 
-import { conditionHolds } from "@titan/kv-common";
-import { toStoreKey } from "../../model/kv/keyspace.js";
 import { checkTxn } from "../../model/kv/limits.js";
 import { flag, struct, varint } from "../../model/layout.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
-import { applyChanges, checkResponse, runBranch } from "./branch-run.js";
+import { applyChanges, checkResponse, compareTest, runBranch } from "./branch-run.js";
 import { growthBy, keysPutBy, keyWrite } from "./definition.js";
 import { REVISION, STEP_RESULTS, TXN_FIELDS } from "./fields.js";
 
@@ -35,10 +33,8 @@ export const TXN = keyWrite({
     return { keys: Math.max(one.keys, other.keys), bytes: Math.max(one.bytes, other.bytes) };
   },
   apply(state, body) {
-    const { type, keyspace, compares, then, otherwise } = body;
-    const succeeded = compares.every((compare) =>
-      conditionHolds(compare, state.entry(toStoreKey(keyspace, compare.key))),
-    );
+    const { type, compares, then, otherwise } = body;
+    const succeeded = compares.every(compareTest(state, body));
     const { bytes, results, changes } = runBranch(state, body, succeeded ? then : otherwise);
     checkResponse(bytes, body.responseBytes);
     applyChanges(state, changes);

@@ -3,7 +3,7 @@ import {
   type ComparedEntry,
   type ConditionContext,
   casCondition,
-  conditionHolds,
+  conditionTest,
   parseCondition,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
@@ -42,9 +42,9 @@ export function transact<W>(
   const encode = (value: W) => context.encode(value);
   const conditions = Array.from(toList(request.if, "if")).flatMap((given) =>
     parseCondition(given, context).map((condition) => ({
-      condition,
+      value: undefined,
+      ...condition,
       key: keyBytes(given.key, store.options.maxKeyBytes),
-      value: condition.type === "value" ? condition.value : undefined,
     })),
   );
   const onSuccess = toOperations(store, toList(request.then, "then"), encode);
@@ -54,8 +54,8 @@ export function transact<W>(
     0,
   );
   const decide = (): Decision<ByteResult> => {
-    const succeeded = conditions.every(({ condition, key }) =>
-      conditionHolds(condition, toCompared(state.find(key))),
+    const succeeded = conditions.every(
+      conditionTest(conditions, (key) => toCompared(state.find(key))),
     );
     return perform(state, succeeded ? onSuccess : onFailure, succeeded);
   };

@@ -3,7 +3,7 @@ import {
   type BufferedWrite,
   type Condition,
   type ConditionContext,
-  conditionHolds,
+  conditionTest,
   parseCondition,
   toLatin1,
 } from "@titan/kv-common";
@@ -29,10 +29,7 @@ interface Step {
   readonly expiresAtMs?: number | undefined;
 }
 
-interface KeyCondition {
-  readonly key: Uint8Array;
-  readonly condition: Condition;
-}
+type KeyCondition = Condition & { readonly key: Uint8Array };
 
 /** Serves to check expiries. The owner converts them by the store's own time. */
 export const ANY_TIME: ExpiryTime = { now: () => 0, fromWall: (wallMs) => wallMs };
@@ -62,11 +59,14 @@ export function transact<W>(
 ): Promise<ByteResult> {
   checkOptions(request, TXN_FIELDS, "txn()");
   const conditions = Array.from(toList(request.if, "if")).flatMap((given) =>
-    parseCondition(given, context).map((condition) => ({ condition, key: handle.key(given.key) })),
+    parseCondition(given, context).map((condition) => ({
+      ...condition,
+      key: handle.key(given.key),
+    })),
   );
   const then = toSteps(handle, toList(request.then, "then"), context);
   const otherwise = toSteps(handle, toList(request.otherwise, "otherwise"), context);
-  if (!conditions.some(({ condition }) => condition.type === "value" && condition.refine)) {
+  if (!conditions.some((condition) => condition.type === "value" && condition.refine)) {
     const plain = { if: conditions.map(toCompare), then, otherwise };
     return handle.member.call("txn", [plain, handle.syncOf(options)], control);
   }
@@ -76,10 +76,11 @@ export function transact<W>(
     const state = new Map<string, Partial<LatestRead>>(
       reads.map((one) => [toLatin1(one.key), one]),
     );
-    const succeeded = conditions.every(({ key, condition }) => {
+    const holds = conditionTest(conditions, (key) => {
       const value = state.get(toLatin1(key))?.value;
-      return conditionHolds(condition, value && { value, revision: 0 });
+      return value && { value, revision: 0 };
     });
+    const succeeded = conditions.every(holds);
     const { writes, answers } = perform(
       state,
       succeeded ? then : otherwise,
@@ -105,7 +106,8 @@ function toSteps<W>(
 }
 
 /** A condition as the owner's store of bytes takes it. */
-function toCompare({ key, condition }: KeyCondition): object {
+function toCompare(condition: KeyCondition): object {
+  const { key } = condition;
   if (condition.type !== "value")
     return { key, exists: condition.type === "exists" && condition.exists };
   return { key, value: condition.value, is: condition.operator, as: condition.json && "json" };

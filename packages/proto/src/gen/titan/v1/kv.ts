@@ -479,7 +479,8 @@ export interface Compare {
   /**
    * Compare the value as JSON with this JSON text, instead of a target. Numbers are ordered by value
    * and strings by their UTF-8 bytes; formatting and field order do not matter. A stored value of
-   * another type matches only NOT_EQUAL. Needs feature level 4.
+   * another type matches only NOT_EQUAL. Needs feature level 4. From level 8, numbers compare exactly;
+   * below it, a text with a number that is beyond 2^53 or too long for a double is refused.
    */
   jsonValue?: Uint8Array | undefined;
 }

@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
+import { expect, test, vi } from "vitest";
+import { ComparedValue, conditionTest } from "./conditions.js";
+import { checkConditionText } from "./exact-json.js";
+
+function compare(stored: string, operand: string, rounds = false): number {
+  const value = new ComparedValue({ value: Buffer.from(stored) }, { rounds });
+  return Math.sign(value.compareJson(Buffer.from(operand)));
+}
+
+/** In ascending order. The numbers in one string are equal. */
+const NUMBERS = [
+  "-1e400 -10E399",
+  "-1790000000000000002",
+  "-1790000000000000001",
+  "-0.05 -5e-2",
+  "0 -0 0.000 0e999",
+  "1e-400",
+  "4e-324",
+  "5e-324",
+  "0.1 1e-1 0.100000000000000000000",
+  "0.10000000000000000001",
+  "10 1e1 1.0E+01 100e-1",
+  "1790000000000000000 1.79e18",
+  "1790000000000000001 1790000000000000001.0 1.790000000000000001e18",
+  "1e99999999999999999998",
+  "1e99999999999999999999 10e99999999999999999998",
+].flatMap((group, rank) => group.split(" ").map((text) => ({ text, rank })));
+
+test("JSON numbers compare exactly, and in old log entries as doubles", () => {
+  for (const a of NUMBERS) {
+    for (const b of NUMBERS) {
+      const [x, y] = [Number(a.text), Number(b.text)];
+      for (const rounds of [false, true]) {
+        const order = rounds ? Number(x > y) - Number(x < y) : Math.sign(a.rank - b.rank);
+        assert.equal(compare(` ${a.text}\n`, b.text, rounds), order, `${a.text} ${b.text}`);
+        const nested = compare(`{"n": [${a.text}]}`, `{"n":[${b.text}]}`, rounds);
+        assert.equal(nested, order === 0 ? 0 : Number.NaN, `${a.text} ${b.text}`);
+      }
+    }
+  }
+});
+
+test("other JSON is equal if it parses alike", () => {
+  const items =
+    String.raw`1 "1" "a" "\u0061" "\\" "\":{" "\ud800" "\ud801" true null {} [] [{}]`.split(" ");
+  const texts = items.flatMap((item) => [
+    `[${item},{}]`,
+    `[ ${item} , { } ]`,
+    `{"a":${item},"":{"b":1}}`,
+    `{ "" : {"b":1} , "\\u0061"\n:${item} }`,
+    `{"a":1,"a":${item}}`,
+    `{"a":${item}}`,
+    `{"__proto__":${item}}`,
+  ]);
+  for (const a of texts) {
+    for (const b of texts)
+      assert.equal(compare(a, b) === 0, isDeepStrictEqual(JSON.parse(a), JSON.parse(b)), a + b);
+  }
+  for (const invalid of ["[1,]", "[1", '["', "\ufeff[1]", "[01]", "[1]\u00a0", ""])
+    assert.equal(compare(invalid, "[1]"), Number.NaN);
+  const deep = `${'{"a":'.repeat(20_000)}1${"}".repeat(20_000)}`;
+  assert.equal(compare(deep, ` ${deep}`), 0);
+});
+
+test("each value is read and parsed once", () => {
+  const conditions = Array.from({ length: 100 }, (_, at) => {
+    const [key, value] = [Uint8Array.of(at % 2), Buffer.from(`[${at}]`)];
+    return { key, type: "value", operator: "not-equal", value, json: true } as const;
+  });
+  const read = vi.fn(() => ({ value: Buffer.from("[]"), revision: 1 }));
+  const beforeParse = vi.fn();
+  expect(conditions.every(conditionTest(conditions, read, { beforeParse }))).toBe(true);
+  expect([read.mock.calls.length, beforeParse.mock.calls.length]).toEqual([2, 2]);
+});
+
+test("the text of a transaction loses no condition and no digit", () => {
+  const check = (text: string) => checkConditionText(text, (field) => new Error(`${field}!`));
+  expect(() => check('{"if":[{"key":"a"}],"then":[],"i\\u0066":[]}')).toThrow("if!");
+  expect(() => check('{"if":[{},{"value":"a","value":"b"}]}')).toThrow("if[1].value!");
+  expect(() => check('{"if":[{"revision":7.00000000000000001}]}')).toThrow("if[0].revision!");
+  const text = '{"then":[{"value":1}],"if":[{"key":{"hex":"00"}},{"value":0.10000000000000001}]}';
+  expect([...check(text)]).toEqual([[1, "0.10000000000000001"]]);
+});
