@@ -48,7 +48,9 @@ test("numbers compare exactly from level 8, and long ones are refused below it",
   await expect(router.txn(txn, call)).rejects.toMatchObject({ code: "CLUSTER_STATE" });
   controls.level = 8;
   expect((await router.txn(txn, call)).succeeded).toBe(true);
-  const then = [..."abcdefgh"].map((name) => ({ type: "delete", key: Buffer.from(name) }) as const);
+  const then = "abcdefgh"
+    .split("")
+    .map((name) => ({ type: "delete", key: Buffer.from(name) }) as const);
   expect((await router.txn({ ...txn, then }, call)).succeeded).toBe(true);
 });
 

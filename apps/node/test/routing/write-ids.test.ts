@@ -52,7 +52,7 @@ async function setUp() {
   const pass = async (ms: number) => {
     for (let turn = 0; turn < 20; turn += 1) await setImmediate();
     controls.nowMs += ms;
-    await clock.advance(ms);
+    clock.advance(ms);
   };
   return { router, controls, add, pass };
 }
