@@ -35,6 +35,18 @@ export interface History {
   readonly start: LogPosition;
   /** Whether that entry is known to be committed. Until then, the ID may be replaced with it. */
   readonly isCommitted: boolean;
+  /** The terms of the log whose IDs are known, including compacted ones, oldest first. */
+  readonly terms?: readonly TermStart[] | undefined;
+}
+
+/** The first entry of a term; see `host/history/term-history.ts`. */
+export interface TermStart extends LogPosition {
+  /** 32 random bits, drawn by the term's leader. */
+  readonly id: number;
+  /** The term of the entry before it. */
+  readonly previousTerm: Term;
+  /** Whether the leader had followed no other since it opened the group. */
+  readonly isAfterRestart: boolean;
 }
 
 /** Where a snapshot stands and who was in the group at that point. */

@@ -48,6 +48,7 @@ export interface LogWriterDeps {
 /** Estimates of the bytes that an update and an entry take in the log beside their data. */
 const UPDATE_BYTES = 512;
 const ENTRY_OVERHEAD_BYTES = 16;
+const TERM_BYTES = 12;
 
 /** Failures that may pass, so that the write is tried again. */
 const SHORTAGES: ReadonlySet<RaftWalErrorCode> = new Set([
@@ -245,11 +246,16 @@ function countToWrite(jobs: readonly WriteJob[], maxBytes: number): number {
   let bytes = 0;
   let count = 0;
   for (const { update } of jobs) {
-    bytes += updateBytes(update);
+    bytes += updateBytes(update) + termBytes(update);
     if (count > 0 && bytes > maxBytes) break;
     count += 1;
   }
   return count;
+}
+
+/** A batch needs room for a group's terms, although they are written only when they change. */
+function termBytes(update: GroupUpdate): number {
+  return "remove" in update ? 0 : TERM_BYTES * (update.hardState?.history?.terms?.length ?? 0);
 }
 
 function updateBytes(update: GroupUpdate): number {
@@ -267,14 +273,14 @@ function updateBytes(update: GroupUpdate): number {
  */
 function split(job: WriteJob, maxBytes: number): readonly WriteJob[] {
   const { update } = job;
-  if ("remove" in update || updateBytes(update) <= maxBytes) return [job];
+  if ("remove" in update || updateBytes(update) + termBytes(update) <= maxBytes) return [job];
   const { hardState, installSnapshot, entries = [], ...rest } = update;
   const first = entries[0];
   if (first === undefined || entries.length === 1) return [job];
   const parts: WriteJob[] = [];
   let from = 0;
   while (from < entries.length) {
-    const count = countEntries(entries, from, maxBytes - UPDATE_BYTES);
+    const count = countEntries(entries, from, maxBytes - UPDATE_BYTES - termBytes(update));
     const part = entries.slice(from, from + count);
     // A snapshot replaces the log, so it goes with the first part.
     const base = from === 0 && installSnapshot !== undefined ? { installSnapshot } : {};

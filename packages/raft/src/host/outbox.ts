@@ -7,11 +7,11 @@ import type { Transport } from "../transport/transport.js";
 import type { Clock } from "../wal/ports.js";
 import type { HostMeter } from "./observer.js";
 import { FrameBuilder } from "./wire/frame-codec.js";
-import type { WireMessage } from "./wire/host-message.js";
+import type { StatedHistory, WireMessage } from "./wire/host-message.js";
 
 interface SendingGroup {
   readonly id: number;
-  readonly history: { readonly own: History };
+  readonly history: { readonly own: History; stateFor(message: WireMessage): StatedHistory };
   reportUnreachable(peer: NodeId): void;
 }
 
@@ -39,13 +39,18 @@ export class Outbox {
     const frame = this.#frames.get(to) ?? this.#open(to);
     const { builder, groups } = frame;
     const before = builder.length;
-    builder.add({ group: group.id, message, history: group.history.own });
+    builder.add({ group: group.id, message, history: group.history.stateFor(message) });
     if (builder.length > this.#transport.maxFrameBytes && groups.size > 0) {
       // The transport would refuse the whole frame, so this message starts a new one.
       builder.cutTo(before);
       this.#close(to, frame);
       this.add(group, message);
       return;
+    }
+    if (builder.length > this.#transport.maxFrameBytes) {
+      // The settings guarantee room for the largest message, but not for a lineage beside it.
+      builder.cutTo(before);
+      builder.add({ group: group.id, message, history: group.history.own });
     }
     groups.add(group);
     if (builder.length >= this.#maxFrameBytes) this.#close(to, frame);

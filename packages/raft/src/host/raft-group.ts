@@ -1,5 +1,6 @@
 /** The public handle of one group on a host. */
 
+import { sleep } from "@titan/platform";
 import {
   checkOptions,
   describe,
@@ -125,7 +126,40 @@ export class RaftGroup {
 
   /** Term of the entry at `index`; undefined if this host's log does not have it. */
   termAt(index: number): number | undefined {
-    return this.#isRunning ? this.#hosted.core.termAt(toLogIndex(index)) : undefined;
+    const hasLog = this.#isRunning || this.failure?.code === "RAFT_HOST_OTHER_HISTORY";
+    return hasLog ? this.#hosted.core.termAt(toLogIndex(index)) : undefined;
+  }
+
+  /**
+   * Compares this log with that of `node`, and stops this member if they have forked. Members do
+   * that in every message. Call it before deleting one that was removed while it was away.
+   * @throws RaftHostError `RAFT_HOST_OTHER_HISTORY`, `RAFT_HOST_GROUP_FAILED`, `RAFT_HOST_CLOSED`;
+   *   `RAFT_HOST_TIMEOUT` if `node` does not answer, as releases before 0.2.0 never do
+   */
+  async verifyHistory(node: number, options: CallOptions = {}): Promise<void> {
+    requireInteger("node", node, 1);
+    checkOptions("verifyHistory()", options, CALL_OPTIONS);
+    const {
+      ports: { clock },
+      options: { tickMs },
+      nodeId,
+    } = this.#engine;
+    const deadlineMs = this.#deadline(options);
+    const { history } = this.#hosted;
+    const check = { peer: toNodeId(node), hasMatched: node === nodeId };
+    history.checks.add(check);
+    try {
+      while (!this.#hosted.call(() => check.hasMatched)) {
+        if (clock.monotonicMs() >= deadlineMs) {
+          const message = `node ${node} has not stated its history of group ${this.id}`;
+          throw new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message });
+        }
+        history.ask(check.peer);
+        await sleep(clock, tickMs);
+      }
+    } finally {
+      history.checks.delete(check);
+    }
   }
 
   /**

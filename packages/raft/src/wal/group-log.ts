@@ -22,7 +22,7 @@ import { storedEntryBytes } from "./entries/entry-codec.js";
 import { EntryIndex } from "./entries/entry-index.js";
 import { readEntries } from "./entries/entry-reader.js";
 import type { LogsByGroup } from "./logs-by-group.js";
-import { RECORD_HEADER_BYTES, recordBytes, type WalRecord } from "./record.js";
+import { RECORD_HEADER_BYTES, recordBytes, type WalRecord, withTerms } from "./record.js";
 
 /** The records of which only the newest counts. */
 type StateKind = "hard-state" | "snapshot" | "compact" | "config";
@@ -149,8 +149,7 @@ export class GroupLog implements LogStorage {
       case "relocated":
         return this.#placeEntries(record.entries, place);
       case "hard-state":
-        this.#hardState = record.hardState;
-        this.#note("hard-state", record, place.segment);
+        this.#takeHardState(record, place.segment);
         return undefined;
       case "snapshot":
         this.#takeSnapshot(record, place.segment);
@@ -177,6 +176,15 @@ export class GroupLog implements LogStorage {
         this.#reset();
         return undefined;
     }
+  }
+
+  #takeHardState(record: WalRecord & { readonly hardState: HardState }, segment: number): void {
+    const { hardState } = record;
+    const isAbridged = hardState.history?.terms?.length === 0;
+    const kept = isAbridged ? this.#hardState.history?.terms : undefined;
+    this.#hardState = isAbridged ? withTerms(hardState, kept) : hardState;
+    // The record with the terms stays live. Its segment is freed first, which copies the whole state.
+    if (kept === undefined) this.#note("hard-state", record, segment);
   }
 
   #takeSnapshot(record: WalRecord & { readonly snapshot: Snapshot }, segment: number): void {

@@ -6,10 +6,10 @@
 import type { Entry } from "../core/entry.js";
 import type { LogIndex } from "../core/ids.js";
 import type { ConfigState } from "../core/membership.js";
-import type { HardState, Snapshot } from "../core/storage.js";
+import type { HardState, History, Snapshot } from "../core/storage.js";
 import { RaftWalError } from "./errors.js";
 import type { GroupLog } from "./group-log.js";
-import type { WalRecord } from "./record.js";
+import { type WalRecord, withTerms } from "./record.js";
 
 /** Changes of one group. They are applied in the order of these fields. */
 export type GroupUpdate =
@@ -41,6 +41,7 @@ export interface AcceptedState {
   snapshot: number;
   term: number;
   vote: number | undefined;
+  terms: History["terms"];
 }
 
 export function acceptedStateOf(log: GroupLog): AcceptedState {
@@ -51,6 +52,7 @@ export function acceptedStateOf(log: GroupLog): AcceptedState {
     snapshot: log.snapshot()?.meta.index ?? 0,
     term: hardState.term,
     vote: hardState.vote,
+    terms: hardState.history?.terms,
   };
 }
 
@@ -68,12 +70,13 @@ export function toRecords(
   const records: WalRecord[] = [];
   if ("remove" in update) {
     Object.assign(accepted, { last: 0, compacted: 0, snapshot: 0, term: 0, vote: undefined });
+    accepted.terms = undefined;
     return [{ kind: "remove", group }];
   }
   const { hardState, installSnapshot, entries, config, saveSnapshot, compactTo } = update;
   if (hardState !== undefined) {
     acceptHardState(group, hardState, accepted);
-    records.push({ kind: "hard-state", group, hardState });
+    records.push({ kind: "hard-state", group, hardState: abridge(hardState, log, accepted) });
   }
   if (installSnapshot !== undefined) {
     assertSnapshotFits(group, installSnapshot, maxSnapshotDataBytes);
@@ -102,6 +105,15 @@ export function toRecords(
     records.push({ kind: "compact", group, position: { index: compactTo, term } });
   }
   return records;
+}
+
+/** Most appends carry a hard state, so an empty list stands in for terms that have not changed. */
+function abridge(next: HardState, log: GroupLog, accepted: AcceptedState): HardState {
+  const terms = next.history?.terms;
+  const isUnchanged = terms === accepted.terms && terms === log.hardState.history?.terms;
+  accepted.terms = terms;
+  if (terms?.length === 0) return withTerms(next, undefined);
+  return terms !== undefined && isUnchanged ? withTerms(next, []) : next;
 }
 
 /** Invariant: the term never goes back, and a vote is never changed within its term (figure 2). */

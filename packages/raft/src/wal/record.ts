@@ -24,15 +24,16 @@
  * In these payloads every number takes 8 bytes:
  *
  *     hard state   term, vote (0: none), commit; then, if a log was forgotten, the position where it ended
- *                  (0, 0: none); then, if there is a history, its ID, founders, position, committed (0 or 1)
+ *                  (0, 0: none); then, if there is a history, its ID, founders, position, committed (0 or 1);
+ *                  then its terms, if any, as in `term-codec.ts`. An empty list keeps the earlier terms
  *     position     index, term
  *     config       changedAt, autoLeave (0 or 1), then voters, votersOutgoing, learners,
  *                  learnersNext: each a count and its ids
  *     snapshot     index, term, bytes of the data, the data, zeros up to a multiple of 8, config
  */
 
-import { isRangeError } from "@titan/platform";
-import type { Entry } from "../core/entry.js";
+import { ByteReader, ByteWriter, isRangeError, MalformedBytes } from "@titan/platform";
+import { type Entry, NO_BYTES } from "../core/entry.js";
 import { type LogPosition, type NodeId, toLogIndex, toNodeId, toTerm } from "../core/ids.js";
 import type { ConfigState } from "../core/membership.js";
 import type { HardState, History, Snapshot } from "../core/storage.js";
@@ -47,6 +48,7 @@ import {
   writeU64,
 } from "./byte-layout.js";
 import { decodeEntries, encodeEntries, entriesBytes } from "./entries/entry-codec.js";
+import { readTerms, writeTerms } from "./term-codec.js";
 
 export const RECORD_HEADER_BYTES = 32;
 const CRC_AT = 28;
@@ -56,6 +58,7 @@ const HISTORY_AT = HARD_STATE_BYTES + POSITION_BYTES;
 const HISTORY_BYTES = 40;
 const CONFIG_FIXED_BYTES = 48;
 const SNAPSHOT_FIXED_BYTES = 24;
+const EMPTY_LIST = Uint8Array.of(0);
 
 export type WalRecord =
   | {
@@ -151,7 +154,7 @@ export function decodeRecord(
     return decodePayload(payload, header);
   } catch (error) {
     // The checksums agree, but a number is invalid or a list runs past the end.
-    if (isRangeError(error)) return undefined;
+    if (isRangeError(error) || error instanceof MalformedBytes) return undefined;
     throw error;
   }
 }
@@ -187,7 +190,9 @@ function payloadBytes(record: WalRecord): number {
     case "relocated":
       return entriesBytes(record.entries);
     case "hard-state":
-      if (record.hardState.history !== undefined) return HISTORY_AT + HISTORY_BYTES;
+      if (record.hardState.history !== undefined) {
+        return HISTORY_AT + HISTORY_BYTES + encodeTerms(record.hardState.history).length;
+      }
       return HARD_STATE_BYTES + (record.hardState.forgotten === undefined ? 0 : POSITION_BYTES);
     case "snapshot":
     case "install":
@@ -246,6 +251,25 @@ function encodeHistory(buffer: Buffer, history: History, at: number): void {
   writeU64(buffer, history.founders, at + 8);
   encodePosition(buffer, history.start, at + 16);
   writeU64(buffer, history.isCommitted ? 1 : 0, at + 32);
+  buffer.set(encodeTerms(history), at + HISTORY_BYTES);
+}
+
+function encodeTerms({ terms }: History): Uint8Array {
+  if (terms === undefined) return NO_BYTES;
+  if (terms.length === 0) return EMPTY_LIST;
+  const writer = new ByteWriter();
+  writeTerms(writer, terms);
+  return writer.finish();
+}
+
+/** The same hard state with other terms in its history. */
+export function withTerms(hardState: HardState, terms: History["terms"]): HardState {
+  if (hardState.history === undefined) return hardState;
+  const { id, founders, start, isCommitted } = hardState.history;
+  const history = terms
+    ? { id, founders, start, isCommitted, terms }
+    : { id, founders, start, isCommitted };
+  return { ...hardState, history };
 }
 
 function decodeHistory(payload: Buffer): History {
@@ -254,6 +278,9 @@ function decodeHistory(payload: Buffer): History {
     founders: readU64(payload, 8),
     start: decodePosition(payload.subarray(16)),
     isCommitted: readU64(payload, 32) === 1,
+    ...(payload.length > HISTORY_BYTES && {
+      terms: readTerms(new ByteReader(payload, HISTORY_BYTES)),
+    }),
   };
 }
 

@@ -16,7 +16,7 @@ import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/membership.js";
 import type { Message, PeerMessage } from "../../core/message.js";
 import type { ConfigChangeOptions, RaftCore } from "../../core/raft-core.js";
 import type { ApplyTask } from "../../core/ready.js";
-import type { History, LogStorage, Snapshot } from "../../core/storage.js";
+import type { LogStorage, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { onMachine, RaftHostError, toGroupFailure } from "../errors.js";
 import { GroupHistory } from "../history/group-history.js";
@@ -30,6 +30,7 @@ import {
   type HostMessage,
   isLeaseMessage,
   isSleepMessage,
+  type StatedHistory,
   type WireMessage,
 } from "../wire/host-message.js";
 import { AppendTasks } from "./append-tasks.js";
@@ -148,7 +149,7 @@ export class HostedGroup implements GroupState {
   // ── input ────────────────────────────────────────────────────────────────
 
   /** @param theirs the sender's history; undefined from an earlier release */
-  step(received: PeerMessage | HostMessage | HistoryMessage, theirs?: History): void {
+  step(received: PeerMessage | HostMessage | HistoryMessage, theirs?: StatedHistory): void {
     this.#guard(() => {
       const message = this.history.admit(received, theirs);
       if (message === undefined) return;
@@ -294,7 +295,9 @@ export class HostedGroup implements GroupState {
     this.state = "failed";
     this.refusal = toGroupFailure(this.id, cause);
     this.#rejectAll(this.refusal);
-    this.host.writer.drop(this.id);
+    // The commit index is the evidence of a fork, which the next start must find again.
+    if (this.refusal.code === "RAFT_HOST_OTHER_HISTORY") void this.appends.settleCommit();
+    else this.host.writer.drop(this.id);
     void Promise.all([this.compaction.stop(), this.pipeline.stop()]);
     this.host.observer.onGroupFailed?.(this.id, cause);
   }

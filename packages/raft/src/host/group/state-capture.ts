@@ -5,7 +5,7 @@
  */
 
 import { within } from "@titan/platform";
-import { isBytes, requireBytes, tagOf, wrongType } from "../../core/arguments.js";
+import { isBytes, requireBytes, tagOf, warnOnce, wrongType } from "../../core/arguments.js";
 import { RaftHostError } from "../errors.js";
 import { CHUNK_BYTES } from "../snapshot/snapshot-format.js";
 import type { SnapshotChunks, StateMachine } from "../state-machine.js";
@@ -15,6 +15,11 @@ import type { HostedGroup } from "./hosted-group.js";
 type Pause = "none" | "first-chunk" | "last-chunk" | "or-discard";
 
 const MAX_PAUSE_MS = 2000;
+const SLOW_MS = 500;
+const ADVICE =
+  "Set stateMachine.snapshotIsCopy to true if its chunks come from a copy of the state, or to " +
+  "false if they come from the live state";
+const SLOW = `stateMachine.snapshot() has streamed for over ${SLOW_MS} ms, and commands wait until it ends. ${ADVICE}`;
 
 /** A generator starts after the call, so even one that reads a copy needs time to make it. */
 export function pauseOf(machine: StateMachine): Pause {
@@ -93,8 +98,11 @@ export class StateCapture {
     // The limit doubles with each discarded snapshot, so that one eventually succeeds.
     const limitMs = MAX_PAUSE_MS * 2 ** (overruns.get(machine) ?? 0);
     let waitedMs = 0;
+    let streamedMs = 0;
     let cancel: (() => void) | undefined;
     const watch = (): void => {
+      streamedMs += tickMs;
+      if (streamedMs > SLOW_MS) warnOnce(SLOW);
       if (pipeline.hasQueued) waitedMs += tickMs;
       if (waitedMs >= limitMs) this.#onOverrun(limitMs);
       else cancel = host.ports.clock.schedule(tickMs, watch);
@@ -114,8 +122,7 @@ export class StateCapture {
     overruns.set(machine, (overruns.get(machine) ?? 0) + 1);
     const message =
       `commands of group ${id} have waited ${limitMs} ms for stateMachine.snapshot(), so it was ` +
-      "discarded. Set stateMachine.snapshotIsCopy to true if its chunks come from a copy of the " +
-      "state, or to false if they come from the live state";
+      `discarded. ${ADVICE}`;
     this.#fail(new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message }));
   }
 

@@ -1,14 +1,15 @@
 /**
- * Finds a fork within one history. Members that have lost their disks can elect a leader that lacks
- * committed entries. A member that has those could never follow it, and must not seem to.
+ * Finds a fork within one history. Members whose disks were lost or rolled back can elect a leader
+ * that lacks committed entries. A member that has those could never follow it, and must not seem to.
  */
 
-import type { LogPosition } from "../../core/ids.js";
+import { type LogPosition, shiftIndex } from "../../core/ids.js";
 import type { RaftCore } from "../../core/raft-core.js";
-import type { WireMessage } from "../wire/host-message.js";
+import type { TermStart } from "../../core/storage.js";
+import type { Lineage, WireMessage } from "../wire/host-message.js";
 
 export interface Fork {
-  /** An index that is committed here, at which the sender has another entry. */
+  /** An index from which the two logs differ. */
   readonly index: number;
   /** Whether the sender has committed its entry too. If not, it may just be a deposed leader. */
   readonly isCertain: boolean;
@@ -16,6 +17,45 @@ export interface Fork {
 
 type Log = Pick<RaftCore, "termAt" | "commitIndex">;
 
+/** Compares two logs by their terms after `shared`, up to whose first entry they are equal. */
+export function compareLineages(
+  own: Lineage,
+  theirs: Lineage,
+  shared: TermStart | undefined,
+): Fork | undefined {
+  const isLater = ({ term }: TermStart): boolean => term > (shared?.term ?? 0);
+  const ownTerms = own.terms.filter(isLater);
+  const theirTerms = theirs.terms.filter(isLater);
+  const ownEntries = committedEntries(ownTerms, own.committed);
+  const theirEntries = committedEntries(theirTerms, theirs.committed);
+  const certain =
+    // A term has one leader, which draws one ID.
+    theirTerms.find(({ term }) => ownTerms.some((start) => start.term === term)) ??
+    theirTerms.find(
+      (start) => start.index <= theirs.committed.index && excludes(start, ownEntries),
+    ) ??
+    ownTerms.find((start) => start.index <= own.committed.index && excludes(start, theirEntries));
+  const found = certain ?? theirTerms.find((start) => excludes(start, ownEntries));
+  return found && { index: found.index, isCertain: certain !== undefined };
+}
+
+/** The committed entries whose terms follow from a lineage. */
+function committedEntries(terms: readonly TermStart[], committed: LogPosition): LogPosition[] {
+  const entries = terms.flatMap((start) => [
+    { index: shiftIndex(start.index, -1), term: start.previousTerm },
+    start,
+  ]);
+  return [...entries.filter(({ index }) => index <= committed.index), committed];
+}
+
+/** Whether no log can have both `start` and all of `entries`, since terms never decrease. */
+function excludes(start: TermStart, entries: readonly LogPosition[]): boolean {
+  return entries.some(({ index, term }) =>
+    index >= start.index ? term < start.term : term > start.previousTerm,
+  );
+}
+
+/** Compares a leader's entries with the log. This also works for terms that have no ID. */
 export function findFork(message: WireMessage, log: Log): Fork | undefined {
   if (message.type === "snapshot-request") {
     const { meta } = message.snapshot;

@@ -10,6 +10,8 @@
  * The ID is not part of the entry, which earlier releases could not apply. Their logs have none,
  * and their messages are not checked. A leader with such a log takes a committed ID from a member,
  * or draws one for a new empty entry once all members have reported that they have none.
+ *
+ * Copies of one founding can also fork, which `term-history.ts` and `fork.ts` find.
  */
 
 import { crc32 } from "node:zlib";
@@ -18,18 +20,21 @@ import { isRaftError } from "../../core/errors.js";
 import { INDEX_ZERO, type LogIndex, type NodeId, TERM_ZERO, toLogIndex } from "../../core/ids.js";
 import { type ConfigState, isMember } from "../../core/membership.js";
 import type { PeerMessage } from "../../core/message.js";
-import type { History } from "../../core/storage.js";
+import type { History, TermStart } from "../../core/storage.js";
 import { RaftHostError } from "../errors.js";
 import {
   type HistoryMessage,
   type HostMessage,
   isHistoryMessage,
+  type StatedHistory,
   type WireMessage,
+  withLineage,
 } from "../wire/host-message.js";
 import { Conflict } from "./conflict.js";
-import { findFork } from "./fork.js";
+import { compareLineages, type Fork, findFork } from "./fork.js";
 import type { HistoryGroup } from "./history-group.js";
 import { haveOtherFounders, judge } from "./relation.js";
+import { TermHistory } from "./term-history.js";
 
 const NO_HISTORY: History = {
   id: 0,
@@ -41,10 +46,28 @@ const NO_HISTORY: History = {
 /** The founding snapshot stands at index 1. */
 const FIRST_ENTRY = toLogIndex(2);
 
+/** The round of the queries that belong to no conflict. */
+const NO_ROUND = 0;
+
+/** These rare messages carry all terms, because the addressee must be able to judge them at once. */
+const WITH_ALL_TERMS: ReadonlySet<WireMessage["type"]> = new Set([
+  "pre-vote-request",
+  "vote-request",
+  "snapshot-request",
+  "history-request",
+  "history-response",
+  "history-claim",
+] as const);
+
 export class GroupHistory {
   /** This member's history. It is replaced, never changed. */
   own: History;
+  /** The running calls of `RaftGroup.verifyHistory`. */
+  readonly checks = new Set<{ readonly peer: NodeId; hasMatched: boolean }>();
   readonly #group: HistoryGroup;
+  readonly #terms: TermHistory;
+  /** `own` with its terms, and the `own` that it was made from. */
+  #durable: { readonly of: History; readonly history: History };
   #conflict: Conflict | undefined;
   /** The term in which an ID was last dropped. Earlier messages were made for other entries. */
   #droppedInTerm = 0;
@@ -54,12 +77,35 @@ export class GroupHistory {
   constructor(group: HistoryGroup, stored: History | undefined) {
     this.#group = group;
     this.own = stored ?? NO_HISTORY;
+    this.#terms = new TermHistory(group, stored?.terms);
+    this.#durable = { of: this.own, history: this.own };
     this.update();
   }
 
   /** What to store with the hard state. */
   get durable(): History | undefined {
-    return this.own.id === 0 ? undefined : this.own;
+    const { id, founders, start, isCommitted } = this.own;
+    if (id === 0) return undefined;
+    const terms = this.#terms.terms.length > 0 ? this.#terms.terms : undefined;
+    if (this.#durable.of !== this.own || this.#durable.history.terms !== terms) {
+      this.#durable = { of: this.own, history: { id, founders, start, isCommitted, terms } };
+    }
+    return this.#durable.history;
+  }
+
+  /** What to say about this member's log in a message. */
+  stateFor({ type, to }: WireMessage): StatedHistory {
+    return withLineage(this.own, this.#terms.lineage(WITH_ALL_TERMS.has(type) ? undefined : to));
+  }
+
+  /** Asks a peer for its history, for one of the `checks`. */
+  ask(to: NodeId): void {
+    this.#group.send({
+      type: "history-request",
+      from: this.#group.host.nodeId,
+      to,
+      round: NO_ROUND,
+    });
   }
 
   /** Whether a message has waited so long that `own` does not describe it. It must not be sent. */
@@ -74,19 +120,15 @@ export class GroupHistory {
    */
   admit(
     message: PeerMessage | HostMessage | HistoryMessage,
-    theirs: History | undefined,
+    theirs: StatedHistory | undefined,
   ): PeerMessage | HostMessage | undefined {
+    const shared = this.#terms.hear(message.from, theirs?.lineage);
     if (theirs === undefined) return this.#unlessForked(message);
-    const { core, host, id } = this.#group;
+    const { core } = this.#group;
     const verdict = judge(this.own, theirs, message, core);
-    if (message.type === "history-request") {
-      const { from, to, round } = message;
-      this.#group.send({ type: "history-response", from: to, to: from, round });
-    }
+    if (message.type === "history-request") this.#answer(message, message.round);
     if (verdict === "accept") {
-      const isConfirmation = message.type === "history-response" && theirs.id === this.own.id;
-      if (isConfirmation) this.#conflict?.hearConfirmation(message);
-      return this.#unlessForked(message);
+      return this.#fits(message, theirs, shared) ? this.#unlessForked(message) : undefined;
     }
     if (verdict === "needs-snapshot" && message.type === "append-request") {
       // No entry has term 0, so the core answers that it has nothing in common with the leader.
@@ -95,45 +137,105 @@ export class GroupHistory {
     const hasOtherFounders = haveOtherFounders(this.own, theirs);
     if (verdict === "ignore" && !hasOtherFounders) return undefined;
     const difference = hasOtherFounders ? "other founders" : `history ${hex(theirs)}`;
-    const detail = `${message.type}: RAFT_HOST_OTHER_HISTORY (group ${id}, ${difference})`;
-    host.observer.onDropped?.(message.from, "refused", detail);
+    this.#reportDrop(message, difference);
     if (verdict === "ignore") return undefined;
-    if (this.#conflict === undefined && host.observer.onDropped === undefined) {
-      const warning = `group ${id} refuses node ${message.from}, which comes from another founding (${difference})`;
-      process.emitWarning(warning, { type: "TitanRaftWarning", code: "RAFT_HOST_OTHER_HISTORY" });
-    }
-    this.#conflict ??= new Conflict(this.#group);
     const reason =
       verdict === "overruled"
         ? `node ${message.from} leads another founding of this group`
-        : this.#conflict.hearForeign(message);
+        : this.#contest(message, `comes from another founding (${difference})`);
     if (reason !== undefined) this.#stop(reason, theirs);
     return undefined;
   }
 
   /** Follows the core after it has handled a message that `admit` let through. */
-  learn(message: PeerMessage, theirs: History | undefined): void {
-    if (this.own.isCommitted) return;
+  learn(message: PeerMessage, theirs: StatedHistory | undefined): void {
     this.update();
+    if (!this.own.isCommitted) this.#learnId(message, theirs);
+    const lineage = this.#lineageOf(theirs);
+    if (lineage !== undefined) this.#terms.adopt(lineage);
+  }
+
+  /** Terms can be compared only within one founding. */
+  #lineageOf(theirs: StatedHistory | undefined): StatedHistory["lineage"] {
+    return this.own.id !== 0 && theirs?.id === this.own.id ? theirs.lineage : undefined;
+  }
+
+  /** Whether the sender's terms allow its message to be handled. It may stop the group. */
+  #fits(message: WireMessage, theirs: StatedHistory, shared: TermStart | undefined): boolean {
+    const lineage = this.#lineageOf(theirs);
+    if (lineage?.isPartial === true && shared === undefined) {
+      // The sender is wrong about what this log has. The answer makes it send all of its terms.
+      this.#answer(message, NO_ROUND);
+      return false;
+    }
+    const isSame =
+      shared === this.#terms.terms.at(-1) && shared?.term === lineage?.terms.at(-1)?.term;
+    const fork =
+      lineage && !isSame ? compareLineages(this.#terms.lineage(), lineage, shared) : undefined;
+    if (fork?.isCertain === true) {
+      this.#reportDrop(message, `forked at index ${fork.index}`);
+      const reason = this.#contest(message, `has another entry at index ${fork.index}`);
+      if (reason !== undefined) this.#stopAt(fork, message.from);
+      return false;
+    }
+    if (message.type === "history-response") {
+      if (theirs.id === this.own.id) this.#conflict?.hearConfirmation(message);
+      for (const check of this.checks) check.hasMatched ||= check.peer === message.from;
+    }
+    // A leader that lacks committed entries must not commit its own with this member's help.
+    return (
+      fork === undefined ||
+      message.type !== "append-request" ||
+      message.term < this.#group.core.term
+    );
+  }
+
+  #answer({ from, to }: WireMessage, round: number): void {
+    this.#group.send({ type: "history-response", from: to, to: from, round });
+  }
+
+  #reportDrop({ type, from }: WireMessage, difference: string): void {
+    const { host, id } = this.#group;
+    const detail = `${type}: RAFT_HOST_OTHER_HISTORY (group ${id}, ${difference})`;
+    host.observer.onDropped?.(from, "refused", detail);
+  }
+
+  /** Handles a message from another history. @returns why this member must stop, if it must */
+  #contest(message: WireMessage, finding: string): string | undefined {
+    const { host, id } = this.#group;
+    if (this.#conflict === undefined && host.observer.onDropped === undefined) {
+      const warning = `group ${id} refuses node ${message.from}, which ${finding}`;
+      process.emitWarning(warning, { type: "TitanRaftWarning", code: "RAFT_HOST_OTHER_HISTORY" });
+    }
+    this.#conflict ??= new Conflict(this.#group);
+    const isChecked = [...this.checks].some(({ peer }) => peer === message.from);
+    return isChecked ? `node ${message.from} ${finding}` : this.#conflict.hearForeign(message);
+  }
+
+  #learnId(message: PeerMessage, theirs: History | undefined): void {
     if (theirs === undefined || haveOtherFounders(this.own, theirs)) return;
     const { core, config } = this.#group;
     const { id } = this.own;
     if (id !== 0) {
-      if (id === theirs.id && theirs.isCommitted) this.own = theirs;
+      if (id === theirs.id && theirs.isCommitted) this.own = withoutLineage(theirs);
       return;
     }
     if (!("term" in message) || message.term !== core.term) return;
     if (core.role !== "leader") {
       if (message.from === core.leader) this.#adopt(theirs);
     } else if (message.type === "heartbeat-response" && isMember(config, message.from)) {
-      if (theirs.isCommitted) this.own = theirs;
+      if (theirs.isCommitted) this.own = withoutLineage(theirs);
       else if (theirs.id === 0) this.#membersWithoutId().add(message.from);
     }
   }
 
   /** Brings `own` in line with the core's log. Call it before the core's work is handed out. */
   update(): void {
-    if (this.own.isCommitted) return;
+    if (!this.own.isCommitted) this.#updateId();
+    this.#terms.update();
+  }
+
+  #updateId(): void {
     const { core, config } = this.#group;
     const { id, start } = this.own;
     if (id !== 0) {
@@ -143,6 +245,7 @@ export class GroupHistory {
       }
       this.own = NO_HISTORY;
       this.#droppedInTerm = core.term;
+      this.#terms.terms = [];
     }
     const isFirstLeader = core.role === "leader" && core.termAt(FIRST_ENTRY) === core.term;
     if (isFirstLeader) {
@@ -178,12 +281,16 @@ export class GroupHistory {
     if (isHistoryMessage(message)) return undefined;
     const fork = findFork(message, this.#group.core);
     if (fork === undefined) return message;
-    if (!fork.isCertain) return undefined;
-    this.#fail(
-      `node ${message.from} has committed another entry at index ${fork.index}, as after a ` +
-        "majority has lost its directories or unsynced writes. This node's data is unchanged",
-    );
+    if (fork.isCertain) this.#stopAt(fork, message.from);
     return undefined;
+  }
+
+  #stopAt({ index }: Fork, peer: NodeId): void {
+    this.#fail(
+      `the history has forked: node ${peer} has committed another entry at index ${index}, as after a ` +
+        "majority was rolled back, or has lost its directories or unsynced writes. This node's " +
+        "data is unchanged, and may hold acknowledged writes that the others lack",
+    );
   }
 
   #adopt(theirs: History): void {
@@ -191,7 +298,7 @@ export class GroupHistory {
     // A member without entries may still found another history, which needs an ID of its own.
     if (theirs.id === 0 || core.lastIndex < FIRST_ENTRY) return;
     const { index, term } = theirs.start;
-    if (theirs.isCommitted || core.termAt(index) === term) this.own = theirs;
+    if (theirs.isCommitted || core.termAt(index) === term) this.own = withoutLineage(theirs);
   }
 
   #draw(index: LogIndex, founders: number): void {
@@ -222,6 +329,10 @@ export class GroupHistory {
       "(docs/raft/operations.md)";
     this.#group.fail(new RaftHostError({ code: "RAFT_HOST_OTHER_HISTORY", message }));
   }
+}
+
+function withoutLineage({ id, founders, start, isCommitted }: History): History {
+  return { id, founders, start, isCommitted };
 }
 
 /** Never 0, except for a member that has no configuration yet. */

@@ -10,11 +10,11 @@
 import { crc32 } from "node:zlib";
 import { NO_BYTES } from "../../core/entry.js";
 import type { Addressed, SnapshotRequest } from "../../core/message.js";
-import type { History } from "../../core/storage.js";
 import { readU64, writeU64 } from "../../wal/byte-layout.js";
 import { snapshotDamaged } from "../errors.js";
 import type { SnapshotChunks } from "../state-machine.js";
 import { decodeFrame, encodeFrame } from "../wire/frame-codec.js";
+import type { StatedHistory } from "../wire/host-message.js";
 
 /** The bytes of every chunk but the last. */
 export const CHUNK_BYTES = 256 * 1024;
@@ -194,7 +194,7 @@ export interface StreamHeader {
   readonly name: string;
   readonly offset: number;
   /** The sender's history; earlier releases state none. */
-  readonly history?: History | undefined;
+  readonly history?: StatedHistory | undefined;
 }
 
 export function encodeHeader({ group, message, name, offset, history }: StreamHeader): Uint8Array {

@@ -11,14 +11,16 @@
 
 import { ByteReader, ByteWriter, isRangeError, MalformedBytes } from "@titan/platform";
 import type { Addressed } from "../../core/message.js";
-import type { History } from "../../core/storage.js";
-import type { WireMessage } from "./host-message.js";
+import { type StatedHistory, type WireMessage, withLineage } from "./host-message.js";
 import {
   HISTORY_CODE,
+  LINEAGE_CODE,
   MESSAGE_CODES,
   readHistory,
+  readLineage,
   readMessageBody,
   writeHistory,
+  writeLineage,
   writeMessageBody,
 } from "./message-codec.js";
 
@@ -28,13 +30,13 @@ export interface GroupMessage {
   readonly group: number;
   readonly message: WireMessage;
   /** The sender's history; earlier releases state none. */
-  readonly history?: History | undefined;
+  readonly history?: StatedHistory | undefined;
 }
 
 export class FrameBuilder {
   readonly #writer = new ByteWriter(512);
   /** The history that was stated last, and of which group. */
-  #history: History | undefined;
+  #history: StatedHistory | undefined;
   #group = 0;
 
   constructor() {
@@ -51,6 +53,11 @@ export class FrameBuilder {
       const start = this.#beginSection(HISTORY_CODE, group);
       writeHistory(writer, history);
       this.#endSection(start);
+      if (history.lineage !== undefined) {
+        const next = this.#beginSection(LINEAGE_CODE, group);
+        writeLineage(writer, history.lineage);
+        this.#endSection(next);
+      }
     }
     this.#history = history;
     this.#group = group;
@@ -114,7 +121,7 @@ function readFrame(frame: Uint8Array, ends: Addressed): DecodedFrame {
   if (frame[0] !== FRAME_VERSION) return { problem: `frame version ${frame[0] ?? "missing"}` };
   const messages: GroupMessage[] = [];
   let unknownSections = 0;
-  let history: History | undefined;
+  let history: StatedHistory | undefined;
   let lastGroup = 0;
   let at = 1;
   while (at < frame.length) {
@@ -130,6 +137,11 @@ function readFrame(frame: Uint8Array, ends: Addressed): DecodedFrame {
     at = end;
     if (code === HISTORY_CODE) {
       history = readHistory(section);
+      section.expectEnd();
+      continue;
+    }
+    if (code === LINEAGE_CODE && history !== undefined) {
+      history = withLineage(history, readLineage(section));
       section.expectEnd();
       continue;
     }

@@ -1,7 +1,21 @@
 /** What hosts say to each other about a group, beside the messages of the protocol. */
 
-import type { LogIndex, Term } from "../../core/ids.js";
+import type { LogIndex, LogPosition, Term } from "../../core/ids.js";
 import type { Addressed, PeerMessage } from "../../core/message.js";
+import type { History, TermStart } from "../../core/storage.js";
+
+/** The terms of a member's log, and how far it is committed. */
+export interface Lineage {
+  readonly committed: LogPosition;
+  readonly terms: readonly TermStart[];
+  /** Whether earlier terms are left out, because the addressee is expected to have the first one. */
+  readonly isPartial: boolean;
+}
+
+/** What a message says about its sender's log. Releases up to 0.2.0 state no lineage. */
+export interface StatedHistory extends History {
+  readonly lineage?: Lineage | undefined;
+}
 
 /**
  * With `sleep-request`, an idle leader whose log ends at `index`, all committed, asks a member to
@@ -52,13 +66,18 @@ interface HistoryClaim extends Addressed {
   readonly voters: number;
 }
 
-/** Sent only when two histories have met; see `history/conflict.ts`. */
+/** Sent only to compare histories, as when two have met; see `history/conflict.ts`. */
 export type HistoryMessage = HistoryQuery | HistoryClaim;
 
 /** The messages that a hosted group handles itself, without its core. */
 export type HostMessage = SleepMessage | LeaseMessage | NoticeRequest;
 
 export type WireMessage = PeerMessage | HostMessage | ResumeMessage | HistoryMessage;
+
+export function withLineage(history: History, lineage: Lineage): StatedHistory {
+  const { id, founders, start, isCommitted } = history;
+  return { id, founders, start, isCommitted, lineage };
+}
 
 export function isHistoryMessage(message: WireMessage): message is HistoryMessage {
   const { type } = message;

@@ -21,7 +21,8 @@ import type {
   VoteResponse,
 } from "../../core/message.js";
 import type { History, Snapshot } from "../../core/storage.js";
-import type { WireMessage } from "./host-message.js";
+import { readTerms, writeTerms } from "../../wal/term-codec.js";
+import type { Lineage, WireMessage } from "./host-message.js";
 
 /** The codes on the wire. A code is never reused. */
 export const MESSAGE_CODES = {
@@ -53,6 +54,8 @@ export const MESSAGE_CODES = {
 
 /** The code of the section that states the history of the messages after it. */
 export const HISTORY_CODE = 22;
+/** The code of the section that adds a lineage to the history before it. */
+export const LINEAGE_CODE = 26;
 
 type FieldsByType = {
   readonly [Message in Exclude<
@@ -244,6 +247,16 @@ export function readHistory(reader: ByteReader): History {
   const isCommitted = reader.flag();
   if (id === 0 && isCommitted) throw new MalformedBytes("a committed history without an ID");
   return { id, founders, start, isCommitted };
+}
+
+export function writeLineage(writer: ByteWriter, lineage: Lineage): void {
+  writePosition(writer, lineage.committed);
+  writer.flag(lineage.isPartial);
+  writeTerms(writer, lineage.terms);
+}
+
+export function readLineage(reader: ByteReader): Lineage {
+  return { committed: readPosition(reader), isPartial: reader.flag(), terms: readTerms(reader) };
 }
 
 function readTerm(reader: ByteReader): Term {

@@ -1,0 +1,110 @@
+/**
+ * Remembers where the terms of a log begin, so that a fork can be found after compaction too. A
+ * majority that was rolled back can use a term again, so each leader draws an ID for its term.
+ *
+ * The list travels beside the entries, where earlier releases skip it. It may therefore have gaps,
+ * and every item is a fact of its own: this log has, or had before compaction, that entry.
+ */
+
+import { type LogIndex, type NodeId, shiftIndex, TERM_ZERO } from "../../core/ids.js";
+import type { TermStart } from "../../core/storage.js";
+import { MAX_TERMS } from "../../wal/term-codec.js";
+import type { Lineage } from "../wire/host-message.js";
+import type { HistoryGroup } from "./history-group.js";
+
+/** So many of the newest terms are always kept. */
+const RECENT_TERMS = 32;
+const MAX_PEERS = 1024;
+
+export class TermHistory {
+  /** Oldest first. It is replaced, never changed. */
+  terms: readonly TermStart[];
+  readonly #group: HistoryGroup;
+  /** The newest term that each peer is known to share. Messages leave out the earlier ones. */
+  readonly #shared = new Map<NodeId, TermStart | undefined>();
+  /** Terms that begin up to here are committed. Later ones may still be overwritten. */
+  #finalThrough: LogIndex;
+  #hasHadLeader = false;
+
+  constructor(group: HistoryGroup, stored: readonly TermStart[] = []) {
+    const { core } = group;
+    this.#group = group;
+    this.#finalThrough = core.commitIndex;
+    // A crash may have cut a large write short.
+    const found = stored.filter(
+      ({ index, term }) => index <= core.lastIndex && (core.termAt(index) ?? term) === term,
+    );
+    this.terms = found.length === stored.length ? stored : found;
+  }
+
+  /** @param peer leaves out what this peer is known to share */
+  lineage(peer?: NodeId): Lineage {
+    const { core } = this.#group;
+    const shared = peer === undefined ? undefined : this.#shared.get(peer);
+    const from = shared === undefined ? 0 : this.terms.lastIndexOf(shared);
+    return {
+      committed: { index: core.commitIndex, term: core.termAt(core.commitIndex) ?? TERM_ZERO },
+      terms: from > 0 ? this.terms.slice(from) : this.terms,
+      isPartial: from > 0,
+    };
+  }
+
+  /**
+   * Notes what a peer has. One that states nothing is sent as little as possible.
+   * @returns the newest term that both logs have
+   */
+  hear(peer: NodeId, theirs: Lineage | undefined): TermStart | undefined {
+    const shared = this.terms.findLast(
+      (own) => theirs?.terms.some(({ term, id }) => term === own.term && id === own.id) ?? true,
+    );
+    if (this.#shared.size >= MAX_PEERS) this.#shared.clear();
+    this.#shared.set(peer, shared);
+    return shared;
+  }
+
+  /** Takes over the terms that this log has in common with a peer's. Call `update` first. */
+  adopt(theirs: Lineage): void {
+    const { core } = this.#group;
+    const newest = this.terms.at(-1);
+    if (theirs.terms.at(-1)?.term === newest?.term) return;
+    const committed = Math.min(core.commitIndex, theirs.committed.index);
+    const added = theirs.terms.filter(({ index, term }) => {
+      if (newest !== undefined && (term <= newest.term || index <= newest.index)) return false;
+      const own = core.termAt(index);
+      return own === undefined ? index <= committed : own === term;
+    });
+    if (added.length > 0) this.#append(added);
+  }
+
+  /** Drops the terms that were overwritten, and adds the one that this member has begun to lead. */
+  update(): void {
+    const { core } = this.#group;
+    const isKept = ({ index, term }: TermStart): boolean =>
+      index <= this.#finalThrough || core.termAt(index) === term;
+    const newest = this.terms.at(-1);
+    if (newest !== undefined && !isKept(newest)) this.terms = this.terms.filter(isKept);
+    if (core.role === "leader" && this.terms.at(-1)?.term !== core.term) this.#begin();
+    this.#finalThrough = core.commitIndex;
+    this.#hasHadLeader ||= core.leader !== undefined;
+  }
+
+  #begin(): void {
+    const { core, host } = this.#group;
+    const { term } = core;
+    let index = core.lastIndex;
+    while (core.termAt(shiftIndex(index, -1)) === term) index = shiftIndex(index, -1);
+    const previousTerm = core.termAt(shiftIndex(index, -1)) ?? TERM_ZERO;
+    const id = host.ports.random.nextInt(2 ** 32);
+    this.#append([{ index, term, id, previousTerm, isAfterRestart: !this.#hasHadLeader }]);
+  }
+
+  /** A fork begins with the first term after a restart, so a full list drops other terms first. */
+  #append(added: readonly TermStart[]): void {
+    const terms = [...this.terms, ...added];
+    while (terms.length > MAX_TERMS) {
+      const ordinary = terms.slice(0, -RECENT_TERMS).findIndex((start) => !start.isAfterRestart);
+      terms.splice(Math.max(0, ordinary), 1);
+    }
+    this.terms = terms;
+  }
+}
