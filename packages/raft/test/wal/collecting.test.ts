@@ -36,6 +36,22 @@ describe("garbage collection", () => {
     expect(describeWal(await reopened(world))).toBe(before);
   });
 
+  test("keeps the terms of a history, which are written only when they change", async () => {
+    const world = createWorld();
+    const wal = await openWal(world);
+    const start = { index: toLogIndex(2), term: toTerm(2) };
+    const terms = [{ ...start, id: 7, previousTerm: toTerm(1), isAfterRestart: true }];
+    terms.push({ ...terms[0]!, index: toLogIndex(900), term: toTerm(4), isAfterRestart: false });
+    const history = { id: 5, founders: 6, start, isCommitted: true, terms };
+    const first = await wal.append([{ group: 9, hardState: { ...vote, history } }]);
+    await fill(wal, 4);
+    const hardState = { ...vote, term: toTerm(5), history };
+    expect((await wal.append([{ group: 9, hardState }])).bytes).toBeLessThan(first.bytes);
+    expect((await wal.collectGarbage()).segmentsFreed).toBeGreaterThan(0);
+    await wal.append([{ group: 9, hardState }]);
+    expect((await reopened(world)).storage(9).initialState().hardState).toEqual(hardState);
+  });
+
   test("reports who pins a segment that is too full to copy", async () => {
     const wal = await openWal(createWorld());
     await wal.append([{ group: 5, entries: entryRange(1, 20, 1, 80) }]);

@@ -9,7 +9,10 @@ import type { Message } from "../../core/message.js";
 import type { AppendTask } from "../../core/ready.js";
 import type { HardState, History, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
-import type { WriteJob } from "../log-writer.js";
+import { ignore, type WriteJob } from "../log-writer.js";
+
+/** How long a commit index waits for another write to carry it. */
+const MAX_UNWRITTEN_TICKS = 5;
 
 interface Waiting {
   readonly responses: readonly Message[];
@@ -35,6 +38,7 @@ export class AppendTasks {
   readonly #waiting: Waiting[] = [];
   /** The newest hard state, if only its commit index has changed and it has not been written. */
   #unwritten: HardState | undefined;
+  #unwrittenTicks = 0;
   /** The newest hard state, written or not. */
   #latest: HardState;
   /** Callers of `settleCommit` that are still waiting. */
@@ -57,6 +61,7 @@ export class AppendTasks {
     if (task.hardState !== undefined || isHistoryNew) {
       this.#latest = withHistory(task.hardState ?? this.#latest, history);
       this.#unwritten = this.#latest;
+      this.#unwrittenTicks = 0;
     }
     const waiting: Waiting = { responses, isDone: false };
     this.#waiting.push(waiting);
@@ -79,6 +84,14 @@ export class AppendTasks {
       onWritten: snapshot === undefined ? done : () => restore(snapshot, done),
       onRefused,
     });
+  }
+
+  /** Without the last commit index, a restarted member would let a forked leader overwrite its entries. */
+  tick(): void {
+    this.#unwrittenTicks += 1;
+    const update = this.#unwrittenTicks >= MAX_UNWRITTEN_TICKS ? this.takeUnwritten() : undefined;
+    const { write, onRefused } = this.#deps;
+    if (update !== undefined) write({ update, mustSync: false, onWritten: ignore, onRefused });
   }
 
   /** Delivers the responses of the leading tasks that are done. */
@@ -111,7 +124,7 @@ export class AppendTasks {
     for (const giveUp of this.#settling) giveUp();
   }
 
-  /** The commit index that has not been written yet, if any, for a clean shutdown. */
+  /** The commit index that has not been written yet, if any. */
   takeUnwritten(): GroupUpdate | undefined {
     const state = this.#takeState();
     return "hardState" in state ? { group: this.#deps.group, ...state } : undefined;

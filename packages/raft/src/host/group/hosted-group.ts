@@ -184,6 +184,7 @@ export class HostedGroup implements GroupState {
       const { core } = this;
       core.tick();
       this.history.tick();
+      this.appends.tick();
       this.#hasTicked = core.hasReady;
       this.leadership.update();
       this.#notices?.tick();
