@@ -21,7 +21,13 @@ import { LiveReads } from "./live-reads.js";
 import { LockWaits } from "./lock-waits.js";
 import { LockedReads } from "./locked-reads.js";
 import { ReadBarrier } from "./read-barrier.js";
-import { assertRunning, damageOf, isDamage, toShardError } from "./replica-errors.js";
+import {
+  assertRunning,
+  damageOf,
+  forkedReplica,
+  isDamage,
+  toShardError,
+} from "./replica-errors.js";
 import type { ShardChecksum } from "./shard-checksums.js";
 import { PROMOTED_REVISION, ShardClock } from "./shard-clock.js";
 import { nextUpkeepMs } from "./shard-expiry.js";
@@ -61,6 +67,7 @@ interface ShardReplicaInit
   /** Keyspaces whose keys are to be removed, by the cluster map. @default none */
   readonly droppedKeyspaces?: () => readonly number[];
   readonly isStandby?: () => boolean;
+  readonly isForked?: () => boolean;
   readonly onReclaimFailed?: (error: unknown) => void;
   readonly options?: ShardOptions;
   readonly group?: GroupOptions;
@@ -138,7 +145,7 @@ export class OpenShardReplica implements ShardReplica {
     this.#machine = machine;
     const isDetached = () => init.isStandby?.() === true && machine.revision < PROMOTED_REVISION;
     this.#clock = new ShardClock(init.time, machine.nowMs, isDetached);
-    this.#barrier = new ReadBarrier(group, machine, init.ports.clock);
+    this.#barrier = new ReadBarrier(group, machine, init.ports.clock, init.isForked);
     this.#waits = new LockWaits(machine, init.ports.clock);
     this.#lockedReads = new LockedReads(group, machine, this.#waits);
     this.#liveReads = new LiveReads(machine, this.#clock, () => this.#upkeep.poke());
@@ -188,6 +195,11 @@ export class OpenShardReplica implements ShardReplica {
 
   get isSealed(): boolean {
     return this.#machine.isSealed;
+  }
+
+  /** If so, it serves only stale pins; see `Forks`. */
+  get isForked(): boolean {
+    return this.#barrier.isForked();
   }
 
   get stalenessMs(): number {
@@ -341,7 +353,7 @@ export class OpenShardReplica implements ShardReplica {
     limits: RequestScope,
     range?: ShardRange,
   ): Promise<ShardHistory> {
-    assertRunning(this.group, this.#machine.loss);
+    assertRunning(this.group, this.isForked ? forkedReplica() : this.#machine.loss);
     const machine = this.#machine;
     if (from === "now") {
       const deadline = new Deadline(this.#init.ports.clock, limits);
@@ -394,7 +406,7 @@ export class OpenShardReplica implements ShardReplica {
   ): Promise<{ view: StoreView; nowMs: number; layout?: ReplicaLayout | undefined }> {
     this.#assertState();
     const deadline = new Deadline(this.#init.ports.clock, limits);
-    await this.#barrier.pass(freshness, limits);
+    if (!this.isForked || freshness.type !== "stale") await this.#barrier.pass(freshness, limits);
     await this.#generations.beforeRead(freshness, deadline);
     this.#generations.assert(freshness.generation);
     return new Promise((resolve, reject) => {

@@ -8,7 +8,7 @@ import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import { KvError } from "../model/kv/kv-error.js";
 import { checkLimits, type RequestScope, unlessCancelled } from "../model/request-scope.js";
-import { toShardError } from "./replica-errors.js";
+import { forkedReplica, toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";
 
@@ -28,6 +28,7 @@ interface Proof {
 }
 
 export class ReadBarrier {
+  readonly isForked: () => boolean;
   readonly #group: RaftGroup;
   readonly #machine: ShardMachine;
   readonly #clock: Clock;
@@ -35,7 +36,13 @@ export class ReadBarrier {
   #proven: Moment | undefined;
   #proof: Proof | undefined;
 
-  constructor(group: RaftGroup, machine: ShardMachine, clock: Clock) {
+  constructor(
+    group: RaftGroup,
+    machine: ShardMachine,
+    clock: Clock,
+    isForked = (): boolean => false,
+  ) {
+    this.isForked = isForked;
     this.#group = group;
     this.#machine = machine;
     this.#clock = clock;
@@ -52,6 +59,7 @@ export class ReadBarrier {
    */
   async pass(freshness: Freshness, limits: RequestScope): Promise<void> {
     checkLimits(limits);
+    if (this.isForked()) throw forkedReplica();
     if (freshness.type === "linearizable") {
       await unlessCancelled(this.#prove(limits.timeoutMs), limits, "not-applied");
       return;

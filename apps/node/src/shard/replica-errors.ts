@@ -100,6 +100,11 @@ export function tooShort(): KvError {
   return new KvError({ code: "FIELD_INVALID", message: "command: shorter than its header" });
 }
 
+export function forkedReplica(): KvError {
+  const message = "the shard has a forked history on this node; run titan doctor";
+  return new KvError({ code: "STORE_FAILED", message });
+}
+
 export function damageOf(group: RaftGroup): KvError | undefined {
   if (group.state !== "failed") return undefined;
   return new KvError({ code: FAILED[0], message: FAILED[1] });

@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { syncNames } from "@titan/platform";
 import type { Logger } from "../model/logger.js";
+import { NodeError } from "../model/node-error.js";
 import type { Settings } from "../model/settings/settings.js";
 import { holdProcess, waitFor } from "../model/waiting.js";
 import type { NodeDirectory } from "../services/join/node-identity.js";
@@ -26,6 +27,13 @@ export async function discardDepartedData(
   { ports, logger }: DepartedDeps,
 ): Promise<void> {
   if (!(await directory.hasLeft())) return;
+  if (await directory.has("forked")) {
+    throw new NodeError(
+      "NODE_CLUSTER_REFUSED",
+      `this node has left its cluster, but ${directory.path} may hold writes that the cluster has lost. To discard ` +
+        "them and join again, delete the file forked in that directory (docs/operate/runbooks.md#forked-history)",
+    );
+  }
   const lock = await lockDataDirectory({ directory, ports });
   try {
     if (!(await directory.hasLeft())) return;

@@ -151,7 +151,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   opened.push(() => node.close());
   await whenReady(cluster, guard, local.failure, signal);
   await deps.extension?.prepare(cluster, logger, signal);
-  front.health.set("serving");
+  if (cluster.map.isForked !== true) front.health.set("serving");
   const { address, raftAddress: raft, nodeId } = node;
   const { clusterId } = cluster.map.current;
   const fields = { address, raft, nodeId, dataDir, sync: settings.sync, clusterId };
@@ -264,6 +264,7 @@ async function whenReady(
   const endMs = clock.monotonicMs() + LONGEST_MS;
   const connectedMs = clock.monotonicMs() + CONNECT_MS;
   while (!(isReady(cluster) && guard.isSettled) && clock.monotonicMs() < endMs) {
+    if (cluster.map.isForked === true) return;
     if (clock.monotonicMs() >= connectedMs && servesInMinority(cluster)) return;
     // A node alone has the only replicas, so it cannot serve without one of them.
     const isAlone = presentNodes(cluster.map.current).length === 1;
@@ -288,7 +289,7 @@ function servesInMinority({ calls, map, quorum }: Cluster): boolean {
 
 function isReady({ replicas, meta }: Cluster): boolean {
   if (!meta.isFounded || meta.leader === undefined || !replicas.isSettled) return false;
-  return replicas.replicas().every(({ leader }) => leader !== undefined);
+  return replicas.replicas().every(({ leader, isForked }) => leader !== undefined || isForked);
 }
 
 /** The departure is written to disk first, or the next start would have to be told again. */

@@ -7,7 +7,7 @@ import { type Logger, loggerOf, loggingAs } from "../model/logger.js";
 import { type ClusterMap, META_GROUP, nodeOf, shardOfGroup } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
 import type { Self } from "../model/map/genesis.js";
-import { MapSource, type MapView } from "../model/map/map-source.js";
+import { forkedMap, MapSource, type MapView } from "../model/map/map-source.js";
 import { isDiskError } from "../model/node-error.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
 import {
@@ -38,6 +38,7 @@ import type { StoreFailure } from "../services/cluster/store-failure.js";
 import { TransactionReporter } from "../services/cluster/transaction-report.js";
 import type { WorkerDeps } from "../services/cluster/worker-deps.js";
 import { Auditor, serveAudits } from "../services/integrity/auditor.js";
+import { Forks } from "../services/integrity/forks.js";
 import { ReplicaRepairer } from "../services/integrity/replica-repairer.js";
 import { AddressReconciler } from "../services/join/address-reconciler.js";
 import type { ClusterDialer } from "../services/join/cluster-dialer.js";
@@ -105,7 +106,11 @@ type Late = {
 type Shared = Pick<
   Cluster,
   "self" | "calls" | "clock" | "clusterClock" | "wallClocks" | "detector"
-> & { readonly map: MapSource; readonly placement: Settings["leaderPlacement"] };
+> & {
+  readonly map: MapSource;
+  readonly forks: Forks;
+  readonly placement: Settings["leaderPlacement"];
+};
 
 type Foundation = ReturnType<typeof layFoundation>;
 
@@ -113,7 +118,8 @@ type Foundation = ReturnType<typeof layFoundation>;
 export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   const late: Late = {};
   const foundation = layFoundation(setup, await openClock(setup), late);
-  const { self, map, calls, clock, clusterClock, replicas, quorum } = foundation;
+  const { self, map, calls, clock, clusterClock, replicas, quorum, forks } = foundation;
+  await forks.load();
   calls.serve("meta", (_from, body, limits) => started(late.meta).serve(body, limits));
   serveReplicaChanges(calls, replicas);
   serveClones(calls, replicas);
@@ -136,12 +142,24 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   // The host starts last, as calls come in from then on.
   const host = await startHost(setup, foundation, late);
   late.host = host;
+  if (forks.has(META_GROUP)) quarantine(setup, map, host);
   try {
     return await startWork(setup, { ...foundation, repair }, host, late);
   } catch (error) {
     await Promise.all([host.close(), quorum.close()]);
     throw error;
   }
+}
+
+/** With a forked map, the node could confuse keyspaces, shards and users with the cluster's. */
+function quarantine(
+  { failure }: Pick<ClusterSetup, "failure">,
+  map: MapSource,
+  host: RaftHost,
+): void {
+  map.isForked = true;
+  failure.quarantine(forkedMap());
+  void host.resign(0);
 }
 
 /** Makes everything that needs no host yet. */
@@ -182,7 +200,8 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
   const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
   const detector = new FailureDetector(probing, probeTimingOf(settings));
   const placement = settings.leaderPlacement;
-  const shared = { self, placement, map, calls, clock, clusterClock, wallClocks, detector };
+  const forks = new Forks(data.directory, loggerOf(logger, "integrity"));
+  const shared = { self, placement, map, forks, calls, clock, clusterClock, wallClocks, detector };
   return { ...shared, addresses, finder, ...layStorage(setup, shared, late, finder) };
 }
 
@@ -252,7 +271,7 @@ function countRequest(replica: OpenShardReplica | undefined): void {
 function findingsOf(late: Late, map: MapView, replicas: ReplicaReconciler, keyMemory: KeyMemory) {
   return {
     balancer: late.balancer === undefined ? "" : describeBalancer(late.balancer.status()),
-    troubles: troublesOf(late.host?.status(), replicas, keyMemory),
+    troubles: troublesOf(late.host?.status(), replicas, keyMemory, map.isForked),
     isFit: (late.host?.status().isFit ?? true) && replicas.canAllLead,
     divergent: late.auditor?.divergent ?? [],
     fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>
@@ -279,7 +298,7 @@ async function openClock({ settings, data, logger }: ClusterSetup): Promise<Clus
 
 async function startHost(
   { settings, member, data, log, logger, monitoring, failure }: ClusterSetup,
-  { calls: { transport }, replicas }: Foundation,
+  { calls: { transport }, replicas, forks, map }: Foundation,
   late: Late,
 ): Promise<RaftHost> {
   const { directory } = data;
@@ -287,6 +306,8 @@ async function startHost(
   const told = {
     onLogFailed: (error: unknown) => failure.fail(error),
     onGroupFailed: (group: number, error: unknown) => {
+      const isNewFork = forks.noteFailure(group, error);
+      if (isNewFork && group === META_GROUP) quarantine({ failure }, map, started(late.host));
       failure.failBy(error);
       if (failure.hasFailed || !isDiskError(error)) return;
       // Everything holds on to the meta group, so only a new process can open it again.
@@ -338,6 +359,7 @@ async function startWork(
   const { random } = data.ports;
   const meta = new MetaGroup({ self, map, calls, clock, group, machine, random });
   late.meta = meta;
+  map.catchUp = (patienceMs) => meta.catchUp(patienceMs);
   campaignEarly(group, () => group.status().config.voters, { self, calls, clock });
   const deps: WorkerDeps = { self, clock, map, meta, replicas, reports, calls, logger };
   const workers = new Workers();

@@ -1,8 +1,9 @@
 /** Wires up a node's replicas: their settings, their reconciler and the clones for splits. */
 
-import { type GroupLogs, latestCommands, type RaftHost } from "@titan/raft";
+import { type GroupLogs, latestCommands, type RaftGroup, type RaftHost } from "@titan/raft";
 import { type Logger, loggerOf } from "../model/logger.js";
 import { type ClusterMap, groupOfShard } from "../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
 import { campaignOrder } from "../model/map/leader-order.js";
 import type { MapView } from "../model/map/map-source.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
@@ -11,6 +12,7 @@ import { leadWhenPreferred } from "../services/cluster/first-leader.js";
 import type { NodeReports } from "../services/cluster/node-reports.js";
 import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
+import type { Forks } from "../services/integrity/forks.js";
 import type { Quotas } from "../services/limits/quotas.js";
 import { ShardClones } from "../services/split/shard-clones.js";
 import { openShardReplica } from "../shard/open-shard-replica.js";
@@ -29,6 +31,7 @@ interface ReplicaSetup {
 
 type Shared = Pick<Cluster, "self" | "calls" | "clock" | "clusterClock"> & {
   readonly map: MapView;
+  readonly forks: Forks;
   readonly placement: Settings["leaderPlacement"];
 };
 
@@ -50,6 +53,7 @@ const MESSAGE_DELAYS = {
 };
 /** Loading all of a child's index at once would delay its election and the calls that wait for it. */
 const CHILD_IMAGE_DELAY_MS = 1_000;
+const VERIFY = { timeoutMs: 2_000 };
 
 export function layReplicas(
   setup: ReplicaSetup,
@@ -88,7 +92,8 @@ export function layReplicas(
         quotas: later.quotas(),
         keepClone: keepCloneOf(shard),
       }),
-    isExpelled: (shard) => isExpelled(later.reports(), map.current, shard, self),
+    isExpelled: (shard) =>
+      isExpelled(later.reports(), map.current, shard, self, replicas.replica(shard)?.group),
     onOpened: (replica) => {
       replica.group.setWindows(windowsOf(data.memory, map.current));
       const origin = map.current.shards[replica.shard]?.origin;
@@ -105,7 +110,7 @@ export function layReplicas(
 
 function replicaInit(
   { settings, data, log, logger, failure }: ReplicaSetup,
-  { self, map, clusterClock }: Shared,
+  { self, map, clusterClock, forks }: Shared,
   shard: number,
 ) {
   const { ports, directory } = data;
@@ -121,7 +126,8 @@ function replicaInit(
     ports,
     time: clusterClock,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
-    droppedKeyspaces: () => map.current.droppedKeyspaces,
+    isForked: () => forks.has(group),
+    droppedKeyspaces: () => (map.isForked === true ? [] : map.current.droppedKeyspaces),
     isStandby: () => map.current.standby !== undefined,
     successors: () => campaignOrder(map.current, shard, settings.leaderPlacement),
     isAlone: () => map.current.shards[shard]?.replicas.every((node) => node === self) ?? true,
@@ -160,18 +166,26 @@ function committedIn(log: GroupLogs, group: number): number {
   return Math.max(commit, storage.snapshot()?.meta.index ?? 0);
 }
 
-/** Whether the leader of a shard says that this node is no member of its group. */
+/** Whether the leader of a shard says that this node is no member of its group, and has its history. */
 async function isExpelled(
   reports: NodeReports,
   map: ClusterMap,
   shard: number,
   self: number,
+  group: RaftGroup | undefined,
 ): Promise<boolean> {
   for (const node of map.shards[shard]?.replicas ?? []) {
     const report = await reports.ask(node, "all");
     const seen = report?.shards.find((one) => one.shard === shard);
     if (seen?.role !== "leader") continue;
-    return ![...seen.voters, ...seen.votersOutgoing, ...seen.learners].includes(self);
+    if ([...seen.voters, ...seen.votersOutgoing, ...seen.learners].includes(self)) return false;
+    if (group?.state !== "running" || featureLevelOf(map) < FEATURE_LEVELS.forkDetection)
+      return true;
+    // A replica that was removed while it was away gets no message that would reveal a fork.
+    return group.verifyHistory(node, VERIFY).then(
+      () => true,
+      () => false,
+    );
   }
   return false;
 }

@@ -29,6 +29,7 @@ import {
   type StatusAnswer,
   type View,
 } from "./finding.js";
+import { checkForks, hasForkedMap } from "./fork-checks.js";
 import { checkMachines } from "./machine-checks.js";
 import { checkMemory } from "./memory-checks.js";
 import {
@@ -101,7 +102,8 @@ export function diagnose(
   });
   const nodes = answers.flatMap((answer) => (answer.kind === "status" ? [answer.status] : []));
   const known = [...nodes, ...others];
-  const best = bestOf(views);
+  const trusted = views.filter(({ nodeId, cluster }) => !hasForkedMap(nodeId, cluster));
+  const best = bestOf(trusted) ?? bestOf(views);
   const found = [
     ...checkEndpoints(answers, views),
     ...checkClusters(nodes, best?.cluster),
@@ -131,9 +133,13 @@ function checkCluster(
   const views = all.filter((view) => view.cluster.clusterId === cluster.clusterId);
   return [
     ...checkCoverage([...views, ...others], cluster),
+    ...checkForks(cluster),
     ...checkNodes(views, cluster),
     ...checkTroubles(cluster),
-    ...checkMaps(views, cluster),
+    ...checkMaps(
+      views.filter(({ nodeId }) => !hasForkedMap(nodeId, cluster)),
+      cluster,
+    ),
     ...checkMetaLeader(cluster),
     ...checkLeaving(cluster),
     ...checkVersions(cluster),

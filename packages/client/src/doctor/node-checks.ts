@@ -16,6 +16,7 @@ import {
   type View,
   warning,
 } from "./finding.js";
+import { isFork } from "./fork-checks.js";
 import {
   canReplace,
   hasLostMajority,
@@ -193,27 +194,33 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
 /** What nodes say of themselves: full and slow disks, damaged replicas, memory that is short. */
 export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
   return cluster.nodes.flatMap(({ nodeId, troubles = [] }) =>
-    troubles.map((trouble) => {
-      const found = (advice: string, relation?: Relation): Observation =>
-        problem("troubles", `${nodeId}: ${trouble}.`, advice, relation);
-      if (isOfReplica(trouble)) {
-        const advice = howToRepair(nodeId, Number(trouble.split(" ")[1]), cluster);
-        return found(advice, { ...rootOf(damageCause(nodeId)), delaysRestart: true });
-      }
-      if (trouble.startsWith("its disk is full")) {
-        const advice =
-          "Enlarge the disk or remove unrelated files, never files of the data directory. The node resumes automatically.";
-        return found(advice, rootOf(diskCause(nodeId)));
-      }
-      if (trouble.startsWith("its disk is slow")) {
-        const advice = "Check that disk's health, and what else is using it.";
-        return found(advice, rootOf(diskCause(nodeId)));
-      }
-      if (trouble.startsWith("its key memory")) {
-        return found("Delete keys, or restart it with --index disk or a higher --max-key-memory.");
-      }
-      return found("That node's log has the details.");
-    }),
+    troubles
+      .filter((trouble) => !isFork(trouble))
+      .map((trouble) => {
+        const found = (advice: string, relation?: Relation): Observation =>
+          problem("troubles", `${nodeId}: ${trouble}.`, advice, relation);
+        if (isOfReplica(trouble)) {
+          const advice = trouble.includes("the shard has stopped")
+            ? `The log of ${nodeId} says why. After a disk error the replica is reopened; otherwise restart the node, and replace it if the replica stops again.`
+            : howToRepair(nodeId, Number(trouble.split(" ")[1]), cluster);
+          return found(advice, { ...rootOf(damageCause(nodeId)), delaysRestart: true });
+        }
+        if (trouble.startsWith("its disk is full")) {
+          const advice =
+            "Enlarge the disk or remove unrelated files, never files of the data directory. The node resumes automatically.";
+          return found(advice, rootOf(diskCause(nodeId)));
+        }
+        if (trouble.startsWith("its disk is slow")) {
+          const advice = "Check that disk's health, and what else is using it.";
+          return found(advice, rootOf(diskCause(nodeId)));
+        }
+        if (trouble.startsWith("its key memory")) {
+          return found(
+            "Delete keys, or restart it with --index disk or a higher --max-key-memory.",
+          );
+        }
+        return found("That node's log has the details.");
+      }),
   );
 }
 

@@ -16,6 +16,7 @@ import {
   shardsNamed,
   warning,
 } from "./finding.js";
+import { isFork } from "./fork-checks.js";
 import { awayFrom, hasMajority, howToRegainMajority, upOf, votersOf } from "./majority.js";
 import { howToReplace, isOfReplica } from "./node-checks.js";
 
@@ -114,10 +115,13 @@ function tooMany(
   return warning("replicas", sentence(meaning), advice, { delaysRestart: false, cause });
 }
 
-export function checkLag({ shards }: ClusterStatus): readonly Observation[] {
+export function checkLag({ shards, nodes }: ClusterStatus): readonly Observation[] {
+  // A forked replica never catches up, and `checkForks` reports it.
+  const forked = nodes.filter(({ troubles }) => troubles?.some(isFork)).map(({ nodeId }) => nodeId);
   const behind = shards.flatMap(({ shard, replicas }) =>
     replicas
       .filter(({ lag, voter, reachable }) => lag >= LAG_ENTRIES && voter && reachable)
+      .filter(({ nodeId }) => !forked.includes(nodeId))
       .map(({ nodeId, lag }) => ({ shard, nodeId, lag })),
   );
   if (behind.length === 0) return [ok("lag", "No replica is far behind its leader.")];

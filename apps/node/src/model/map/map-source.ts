@@ -1,14 +1,29 @@
 /** The newest map that this node knows, for all who work by it. */
 
+import { KvError } from "../kv/kv-error.js";
 import { type Timers, waitFor } from "../waiting.js";
 import type { ClusterMap } from "./cluster-map.js";
 
 /** It must not throw. */
 type MapListener = (map: ClusterMap) => void;
 
-export type MapView = Pick<MapSource, "current" | "onChange" | "reach">;
+export type MapView = Pick<MapSource, "current" | "onChange" | "reach"> & {
+  readonly isForked?: boolean;
+};
+
+export function forkedMap(): KvError {
+  const message = "the cluster map has forked on this node: use another node, and run titan doctor";
+  return new KvError({ code: "NOT_SERVING", message });
+}
 
 export class MapSource implements MapView {
+  /** Set if this node's map belongs to a forked history. It then neither changes nor is passed on. */
+  isForked = false;
+  /**
+   * Applies all that the meta group has committed. Never rejects.
+   * @returns false if that is not possible, or there is no leader within `patienceMs`
+   */
+  catchUp: ((patienceMs: number) => Promise<boolean>) | undefined;
   #current: ClusterMap;
   readonly #listeners = new Set<MapListener>();
 
@@ -24,9 +39,16 @@ export class MapSource implements MapView {
 
   /** Takes a committed map. Older ones, as from a replay of the log, are ignored. */
   offer(map: ClusterMap): void {
+    if (this.isForked) return;
     if (map.clusterId !== this.#current.clusterId || map.epoch <= this.#current.epoch) return;
     this.#current = map;
     for (const listener of [...this.#listeners]) listener(map);
+  }
+
+  /** Takes a peer's map only if the log cannot be read, since that peer's history may have forked. */
+  async adopt(map: ClusterMap, patienceMs = 0): Promise<void> {
+    if (map.epoch > this.#current.epoch && (await this.catchUp?.(patienceMs)) !== true)
+      this.offer(map);
   }
 
   /** @returns a function that ends the calls */

@@ -8,7 +8,7 @@ import { ByteReader, ByteWriter } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
 import { decodeMap, encodeMap } from "../../model/map/map-schema.js";
-import type { MapSource } from "../../model/map/map-source.js";
+import { forkedMap, type MapSource } from "../../model/map/map-source.js";
 import { throwSaveFailure } from "../../model/map/save-failure.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
@@ -48,7 +48,10 @@ export class Epochs {
   constructor(deps: EpochsDeps, store: SyncedStore) {
     this.#deps = deps;
     this.#store = store;
-    deps.calls.serve("quorumMap", async () => encodeMap(deps.map.current));
+    deps.calls.serve("quorumMap", async () => {
+      if (deps.map.isForked) throw forkedMap();
+      return encodeMap(deps.map.current);
+    });
   }
 
   get current(): number {
@@ -162,7 +165,7 @@ export class Epochs {
       this.#fetches.get(peer) ??
       calls
         .call(peer, "quorumMap", NO_BYTES, { timeoutMs })
-        .then((bytes) => map.offer(decodeMap(bytes)))
+        .then((bytes) => map.adopt(decodeMap(bytes)))
         .catch(() => undefined)
         .finally(() => this.#fetches.delete(peer));
     this.#fetches.set(peer, fetch);

@@ -18,6 +18,7 @@ import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { type Timers, waitFor } from "../../model/waiting.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
+import { forkedReplica } from "../../shard/replica-errors.js";
 import { type BackupCuts, type Cut, isCutLost, shardsChanged, shardsOf } from "./backup-cuts.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
 
@@ -55,6 +56,7 @@ export function servePins(
 ): void {
   peers.serve("pinShard", async (_from, body, limits) => {
     const { backupId, shards, stale } = PinShardsRequest.decode(body);
+    if (local.isForked(shards[0]?.shard ?? 0)) throw forkedReplica();
     const pin = await local.pin(backupId, shards[0] ?? { shard: 0 }, stale, limits);
     return ShardPin.encode(pin).finish();
   });
@@ -287,6 +289,9 @@ export class ClusterPins {
     const { view } = this.#deps;
     const { shard, shardCount = 0 } = wanted;
     const limits = { timeoutMs: timeoutMs / 2 };
+    // A forked replica is read only through its own node, and then whatever its revision.
+    if (this.#deps.local.isForked(shard))
+      return this.#pinAt(view.nodeNumber, wanted, request, limits);
     const asked = this.#holders(shard, request.avoidNode).map((node) =>
       this.#pinAt(node, wanted, request, limits).catch(async (error: unknown) => {
         if (!isCutLost(error)) return void goneOrThrow(error);

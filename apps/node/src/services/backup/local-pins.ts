@@ -65,6 +65,10 @@ export class LocalPins {
     return Math.max(0, ...holding.map(({ openedMs }) => nowMs - openedMs));
   }
 
+  isForked(shard: number): boolean {
+    return this.#deps.replica(shard)?.isForked === true;
+  }
+
   /** Their backups continue on other replicas or with new pins, or start over. */
   freeMemory(ageMs: number): void {
     const latestMs = this.#deps.clock.monotonicMs() - ageMs;

@@ -18,7 +18,9 @@ import type { KeyRange, StoreView } from "../../shard/store/shard-store.js";
 import { mergeCommits, shardsChanged } from "./backup-cuts.js";
 
 export interface PinSource {
-  readonly replica: (shard: number) => Pick<OpenShardReplica, "pin" | "status"> | undefined;
+  readonly replica: (
+    shard: number,
+  ) => (Pick<OpenShardReplica, "pin" | "status"> & { readonly isForked?: boolean }) | undefined;
   readonly map: () => Pick<ClusterMap, "shards">;
 }
 

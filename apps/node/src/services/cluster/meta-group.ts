@@ -24,6 +24,8 @@ export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls"
 }
 
 const RETRY_MS = { least: 25, spread: 75 };
+/** Quorum calls may wait for this, and must not depend on the meta group. */
+const CATCH_UP = { timeoutMs: 250 };
 /** With these codes another node, or a later attempt, may succeed. */
 const PASSING: ReadonlySet<KvErrorCode> = new Set([
   "NOT_LEADER",
@@ -86,6 +88,20 @@ export class MetaGroup {
       await this.#deps.group.readIndex({ timeoutMs: Math.max(1, limits.timeoutMs) });
     } catch (error) {
       throw ofMap(toShardError(error, this.leader));
+    }
+  }
+
+  /** See `MapSource.catchUp`. */
+  async catchUp(patienceMs: number): Promise<boolean> {
+    const { group } = this.#deps;
+    try {
+      if (patienceMs > 0) await group.waitForLeader({ timeoutMs: patienceMs });
+      if (group.leader === undefined) return false;
+      await group.readIndex(CATCH_UP);
+      return true;
+    } catch {
+      // A node that is closing must not act on a new map.
+      return group.state === "closed";
     }
   }
 

@@ -100,25 +100,30 @@ export function roomOf(
   };
 }
 
+/** `titan doctor` recognizes a fork by these words. */
+const FORKED = "has a forked history on this node";
+
 /** Only a replica's troubles begin with `shard N `, and `titan doctor --wait` relies on that. */
 export function troublesOf(
   host: HostStatus | undefined,
   replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
   keyMemory: Pick<KeyMemory, "isFull">,
+  isMapForked = false,
 ): readonly string[] {
-  const troubles: string[] = [];
+  const troubles: string[] = isMapForked ? [`the cluster map ${FORKED}`] : [];
   if (host?.isShortOfSpace === true) {
     troubles.push(
       "its disk is full (free space is below --min-free-bytes): reads and deletes still work",
     );
-  } else if (host?.isFit === false) {
+  } else if (host?.isFit === false && !isMapForked) {
     troubles.push("its disk is slow, so it leads only groups that have no other leader");
   }
   if (keyMemory.isFull) {
     troubles.push("its key memory is at the limit (--max-key-memory): new keys are rejected");
   }
-  for (const { shard, damage } of replicas.replicas()) {
-    if (damage !== undefined)
+  for (const { shard, damage, isForked } of replicas.replicas()) {
+    if (isForked) troubles.push(`shard ${shard} ${FORKED}`);
+    else if (damage !== undefined)
       troubles.push(`shard ${shard} is damaged on this node: ${damage.message}`);
   }
   for (const [shard, failure] of replicas.unopened()) {

@@ -205,12 +205,16 @@ export class ReplicaReconciler {
       return true;
     }
     if (this.#isWanted(shard)) return true;
+    // It may hold the only copy of acknowledged writes.
+    const isKept = (): boolean => slot.replica?.isForked === true || map.isForked === true;
+    if (isKept()) return false;
     const { epoch } = map.current;
     const { voters, votersOutgoing, learners } = slot.replica.status();
     const isMember = [...voters, ...votersOutgoing, ...learners].includes(self);
     if (isMember && !(await isExpelled(shard))) return false;
     // What the leader said may be older than a map that has come meanwhile.
     if (map.current.epoch !== epoch || this.#isStopped) return false;
+    if (isKept()) return false;
     const { replica } = slot;
     slot.replica = undefined;
     await replica.destroy();

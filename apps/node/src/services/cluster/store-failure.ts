@@ -4,7 +4,7 @@ import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
 import { isFatalWrite } from "../../shard/store/store-errors.js";
 
-type Admission = { stop(refusal: KvError): void };
+type Admission = { stop(refusal: KvError, admitsBackups?: boolean): void };
 type HealthState = { set(state: "not-serving"): void };
 
 export class StoreFailure {
@@ -27,7 +27,7 @@ export class StoreFailure {
     return this.#hasFailed;
   }
 
-  /** Names what has to refuse calls after a failure. */
+  /** Names what has to refuse calls after a failure. The first admission is that of data calls. */
   guard(health: HealthState, admissions: readonly Admission[]): void {
     this.#health = health;
     this.#admissions = admissions;
@@ -49,6 +49,12 @@ export class StoreFailure {
   withdraw(error: NodeError): void {
     const message = "the node has withdrawn from the cluster: see its log";
     if (!this.#hasFailed) this.#end(error, new KvError({ code: "NOT_SERVING", message }));
+  }
+
+  /** Refuses all data calls but those of a backup. The node keeps running and reports its status. */
+  quarantine(refusal: KvError): void {
+    this.#health?.set("not-serving");
+    this.#admissions[0]?.stop(refusal, true);
   }
 
   #end(error: NodeError, refusal: KvError): void {

@@ -43,7 +43,7 @@ export class ReplicaRepairer {
     this.#cancel = this.#deps.clock.schedule(POLL_MS, () => {
       for (const replica of this.#deps.replicas.replicas()) {
         const { damage } = replica;
-        if (isDamage(damage)) this.#handleDamage(replica, damage);
+        if (isDamage(damage) && !replica.isForked) this.#handleDamage(replica, damage);
       }
       this.start();
     });

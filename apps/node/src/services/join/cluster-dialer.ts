@@ -200,6 +200,7 @@ export function answerHello(
   self: Self,
   founders: readonly StaticPeer[],
   map: ClusterMap | undefined,
+  isForked = false,
 ): HelloResponse {
   // A node that has left counts as known, so that it learns this from the map.
   const isKnown =
@@ -210,7 +211,7 @@ export function answerHello(
     joinToken: map === undefined && founders.length > 0 ? self.joinToken : "",
     peersDigest: digestOfPeers(founders),
     clusterId: map?.clusterId ?? "",
-    map: map !== undefined && isKnown === true ? encodeMap(map) : new Uint8Array(0),
+    map: map !== undefined && isKnown === true && !isForked ? encodeMap(map) : new Uint8Array(0),
     self: toClusterNode(self),
     featureLevel: FEATURE_LEVEL,
   };

@@ -45,6 +45,8 @@ type Marker =
   | "join-only"
   /** The node has withdrawn in favour of an earlier cluster. */
   | "second-cluster"
+  /** Lists the groups whose history has forked; see `Forks`. */
+  | "forked"
   /** A lone node has changed its addresses, so it was not created in a lost member's place. */
   | "moved"
   /** The node stopped cleanly, so this is no snapshot of a running one. */
@@ -159,7 +161,8 @@ export class NodeDirectory {
   /** Notes for good that the node has left its cluster. */
   writeLeft(): Promise<void> {
     const text =
-      "This node has left its cluster. The data in this directory is no longer needed.\n";
+      "This node has left its cluster. The data in this directory is no longer needed, " +
+      "unless there is a file named forked.\n";
     return this.mark("left-cluster", text);
   }
 
@@ -173,6 +176,11 @@ export class NodeDirectory {
 
   async has(marker: Marker): Promise<boolean> {
     return (await this.#fileSystem.stat(this.#join(marker))) !== undefined;
+  }
+
+  /** @returns "" if there is no such marker */
+  async textOf(marker: Marker): Promise<string> {
+    return new TextDecoder().decode(await readSmallFile(this.#fileSystem, this.#join(marker)));
   }
 
   unmark(marker: Marker): Promise<void> {

@@ -30,6 +30,8 @@ export interface PeerFinderDeps {
 
 /** Nodes that start together know no cluster at first, so they are asked at doubling intervals. */
 const FIRST_LOOK_MS = 500;
+/** How long a peer's map waits for the meta group's leader, whose log is the better source. */
+const LEADER_MS = 1_000;
 const LAST_LOOK_MS = 32_000;
 
 export class PeerFinder {
@@ -148,11 +150,12 @@ export class PeerFinder {
       await dialer.join(address, joinRequest(self, clusterId), this.#stopping.signal);
     }
     if (newer.epoch <= known.epoch) return;
+    await map.adopt(newer, LEADER_MS);
+    if (map.current !== newer) return;
     const hasLeft = nodeOf(newer, number)?.state === "left";
     logger.info(
       { from: nodeId, epoch: newer.epoch, hasLeft },
       "no peer is responding, but a newer cluster map was received over gRPC",
     );
-    map.offer(newer);
   }
 }

@@ -54,6 +54,7 @@ export class Admission {
   /** The scans whose first page was charged to the rates, and whose stream is still to come. */
   readonly #begunScans: string[] = [];
   #refusal: KvError | undefined;
+  #admitsBackups = false;
   readonly #stopping = new AbortController();
 
   constructor(limits: AdmissionLimits) {
@@ -76,8 +77,9 @@ export class Admission {
     return this.#stopping.signal;
   }
 
-  /** Refuses every later request with `error`. */
-  stop(error: KvError): void {
+  /** Refuses every later request with `error`. @param admitsBackups except those of a backup */
+  stop(error: KvError, admitsBackups = false): void {
+    this.#admitsBackups = admitsBackups && this.#refusal === undefined;
     this.#refusal = error;
     this.#stopping.abort(error);
   }
@@ -92,7 +94,7 @@ export class Admission {
    * @throws KvError `OVERLOADED`, `RATE_LIMITED`, or what {@link Admission.stop} was given
    */
   enter(bytes: number, client: string, request: unknown, isCharged = false): void {
-    this.check();
+    if (!this.#admitsBackups || !isOfBackup(request)) this.check();
     checkClient(this.#requests, client, this.#limits.clientRequests, "requests");
     checkShare(this.#requests, client, 1, "requests");
     checkShare(this.#bytes, client, bytes, "bytes of requests");
@@ -145,6 +147,10 @@ export class Admission {
     this.#limits.clientRates?.admit(client);
     this.quotas?.admitCall(request as { readonly keyspace?: string });
   }
+}
+
+function isOfBackup(request: unknown): boolean {
+  return (request as { readonly backupId?: string } | undefined)?.backupId !== undefined;
 }
 
 function scanName(client: string, request: unknown): string {

@@ -1,0 +1,53 @@
+/**
+ * The groups whose history on this node has forked from the cluster's. Their replicas may hold the
+ * only copy of acknowledged writes, so they serve only a stale backup and are never deleted. Raft
+ * finds a fork whenever the members meet; the file `forked` remembers it across restarts.
+ */
+
+import { isRaftHostError } from "@titan/raft";
+import type { Logger } from "../../model/logger.js";
+import type { NodeDirectory } from "../join/node-identity.js";
+
+const NOTE =
+  "This directory may hold acknowledged writes that its cluster has lost. " +
+  "See docs/operate/runbooks.md#forked-history.\n";
+
+export class Forks {
+  readonly #directory: NodeDirectory;
+  readonly #logger: Logger;
+  readonly #groups = new Set<number>();
+
+  constructor(directory: NodeDirectory, logger: Logger) {
+    this.#directory = directory;
+    this.#logger = logger;
+  }
+
+  async load(): Promise<void> {
+    const text = await this.#directory.textOf("forked");
+    for (const [, group] of text.matchAll(/^group (\d+)$/gm)) this.#groups.add(Number(group));
+    if (this.#groups.size > 0) this.#report();
+  }
+
+  has(group: number): boolean {
+    return this.#groups.has(group);
+  }
+
+  /** Records a fork if that is why the group has stopped. @returns whether it is a new one */
+  noteFailure(group: number, error: unknown): boolean {
+    const isFork = isRaftHostError(error) && error.code === "RAFT_HOST_OTHER_HISTORY";
+    if (!isFork || this.has(group)) return false;
+    this.#groups.add(group);
+    const lines = [...this.#groups].map((one) => `group ${one}\n`);
+    this.#directory.mark("forked", NOTE + lines.join("")).catch((cause: unknown) => {
+      this.#logger.warn({ error: cause }, "could not record the fork in the data directory");
+    });
+    if (this.#groups.size === 1) this.#report();
+    return true;
+  }
+
+  #report(): void {
+    const message =
+      "this node's history has forked from the cluster's: keep its data directory, and run titan doctor";
+    this.#logger.error({}, message);
+  }
+}

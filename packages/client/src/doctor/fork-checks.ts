@@ -1,0 +1,34 @@
+/** Reports the nodes whose history has forked from the cluster's. */
+import type { ClusterStatus } from "../admin/cluster-status.js";
+import { listed, nodeCause, type Observation, problem, rootOf, shardsNamed } from "./finding.js";
+
+const FORKED = " has a forked history on this node";
+const MAP = "the cluster map";
+
+export function isFork(trouble: string): boolean {
+  return trouble.endsWith(FORKED);
+}
+
+/** Such a node's view does not describe the cluster. */
+export function hasForkedMap(nodeId: string, { nodes }: ClusterStatus): boolean {
+  return nodes.some((node) => node.nodeId === nodeId && node.troubles?.includes(MAP + FORKED));
+}
+
+export function checkForks(cluster: ClusterStatus): readonly Observation[] {
+  return cluster.nodes.flatMap(({ nodeId, grpcAddr, troubles = [] }) => {
+    const shards = troubles
+      .filter((trouble) => isFork(trouble) && !trouble.startsWith(MAP))
+      .map((trouble) => ({ shard: Number(trouble.split(" ")[1]) }));
+    const parts = hasForkedMap(nodeId, cluster) ? [MAP] : [];
+    if (shards.length > 0) parts.push(shardsNamed(shards, cluster.shards.length));
+    if (parts.length === 0) return [];
+    const meaning =
+      `${nodeId} has a forked history of ${listed(parts)}, as after a majority of the nodes was rolled back ` +
+      "to an earlier state. It no longer serves that data, and may hold the only copy of acknowledged writes.";
+    const advice =
+      `Keep its data directory. Save its data with \`titan backup forked-${nodeId} --stale --endpoint ${grpcAddr}\`, ` +
+      `and see what the cluster lacks with \`titan restore forked-${nodeId} --keyspace default --only-missing --dry-run\`. ` +
+      "Then replace the node: docs/operate/runbooks.md#forked-history.";
+    return problem("divergence", meaning, advice, rootOf(nodeCause(nodeId)));
+  });
+}
