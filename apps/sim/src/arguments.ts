@@ -19,6 +19,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --transactions            the same for cross-shard transactions
   --splits                  the same for shard splits, under all kinds of workloads
   --recovery                the same for snapshots, continuous backups, standbys and rescues
+  --forks                   the same for rollbacks of a majority's disks
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -49,6 +50,7 @@ const OPTIONS = {
   transactions: SWITCH,
   splits: SWITCH,
   recovery: SWITCH,
+  forks: SWITCH,
   planted: SWITCH,
   record: SWITCH,
   history: SWITCH,

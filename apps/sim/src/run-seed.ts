@@ -8,6 +8,7 @@ import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { Stage } from "./quorum/stage.js";
 import { runDisaster, startRecovery } from "./recovery/phases.js";
+import { runRollback } from "./rollback.js";
 import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
 import { ensureSplit, turnOnAutoSplit } from "./splits/phases.js";
 import { SPLIT_SCRIPTS } from "./splits/scripts.js";
@@ -27,6 +28,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
   await world.run(async () => {
     cluster.found();
     if (!scenario.startsEarly) await settle(cluster);
+    if (scenario.rollback) await runRollback(cluster, scenario.rollback);
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
     if (transactions) await prepareTransactions(cluster);
     if (splits?.isAuto) await turnOnAutoSplit(cluster);

@@ -12,6 +12,7 @@ import { SCRIPTS } from "./quorum/scripts.js";
 import { RECOVERY_FAULTS, STANDBY_SITE_FAULTS } from "./recovery/faults.js";
 import { recoveryPlanOf } from "./recovery/plan.js";
 import { REPLICATION_FAULTS } from "./replication.js";
+import { rollbackPlanOf } from "./rollback.js";
 import { SPLIT_FAULTS } from "./splits/faults.js";
 import { SPLIT_SCRIPTS } from "./splits/scripts.js";
 import { TRANSACTION_FAULTS } from "./transactions/faults.js";
@@ -29,7 +30,7 @@ export const ALL_FAULTS = {
 export type FaultName = keyof typeof ALL_FAULTS;
 
 /** In each mode, a seed stands for a different scenario. */
-export const MODES = ["quorum", "transactions", "splits", "recovery"] as const;
+export const MODES = ["quorum", "transactions", "splits", "recovery", "forks"] as const;
 export type Mode = (typeof MODES)[number];
 
 export interface PlannedFault {
@@ -124,6 +125,7 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   // The world's own dice start from the seed itself.
   const dice = new Dice(~seed);
   if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, dice);
+  if (mode === "forks") return forkScenario(seed, dice);
   const makers = {
     raft: raftScenario,
     quorum: quorumScenario,
@@ -163,6 +165,25 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     workloads: whole.workloads.filter((name) => workloads?.includes(name) ?? true),
     faults: whole.faults.filter(({ number }) => faults?.includes(number) ?? true),
     burstsMs: [0, ...whole.faults.flatMap(burstsOf)].sort((a, b) => a - b),
+  };
+}
+
+function forkScenario(seed: number, dice: Dice): Scenario {
+  const { settings, ...base } = raftScenario(seed, dice);
+  const nodes = dice.pick([3, 3, 3, 3, 5]);
+  const fixed = { replicationFactor: nodes, replaceAfter: 1_800_000, auditInterval: 5_000 };
+  return {
+    ...base,
+    nodes,
+    startsEarly: false,
+    isUpgrade: false,
+    isLong: false,
+    rollback: rollbackPlanOf(seed, dice),
+    settings: { ...settings, ...LONG_SETTINGS, ...fixed },
+    ticks: LONG_TICKS,
+    workloads: [],
+    faults: [],
+    burstsMs: [0],
   };
 }
 

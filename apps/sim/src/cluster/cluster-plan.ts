@@ -40,6 +40,16 @@ export interface ClusterPlan {
   };
   /** Set if the run takes snapshots and keeps a continuous backup. */
   readonly recovery?: RecoveryPlan;
+  /** Set if a majority's disks are rolled back. */
+  readonly rollback?: {
+    /** Where the other nodes are while the majority starts again. */
+    readonly minority: "down" | "isolated" | "restarting" | "up";
+    /** How often the leaders change in the history that is lost. With 1, a term repeats. */
+    readonly lostTerms: number;
+    readonly losesKeyspace: boolean;
+    /** How many keys the majority writes before it meets the others. */
+    readonly newKeys: number;
+  };
   /** Set if nodes choose their index mode at each start. */
   readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;

@@ -7,6 +7,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import type * as Backups from "@titan/client/backup";
 import type { RunningNode } from "@titan/node";
+import type { HostObserver } from "@titan/raft";
 import { currentProcess, loadProgram, type Process } from "@titan/testkit/world";
 import { ROOT } from "../folders.js";
 import type * as Product from "../product.js";
@@ -142,7 +143,7 @@ function watchHosts({ RaftHost }: Release): void {
     const { clock, random } = currentProcess().ports;
     const host = await start(
       { ...deps, ports: { ...deps.ports, clock, random } },
-      { ...options, ...scenario.ticks },
+      { ...options, ...scenario.ticks, observer: watchForks(node, options?.observer) },
     );
     const openGroup = host.openGroup.bind(host);
     host.openGroup = (init) => {
@@ -153,6 +154,26 @@ function watchHosts({ RaftHost }: Release): void {
     };
     node.raft = host;
     return host;
+  };
+}
+
+/** Without a rollback, no member may stop for a fork, or even refuse a message because of one. */
+function watchForks({ cluster, id }: SimNode, observer: HostObserver = {}): HostObserver {
+  const check = (report: string): void => {
+    if (report.includes("RAFT_HOST_OTHER_HISTORY") && !cluster.isRolledBack) {
+      cluster.world.fail("no false fork", `${id}: ${report}`);
+    }
+  };
+  return {
+    ...observer,
+    onDropped(from, reason, detail) {
+      check(detail);
+      observer.onDropped?.(from, reason, detail);
+    },
+    onGroupFailed(group, error) {
+      check(`${(error as { code?: string }).code} in group ${group}: ${String(error)}`);
+      observer.onGroupFailed?.(group, error);
+    },
   };
 }
 

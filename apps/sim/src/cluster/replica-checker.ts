@@ -159,6 +159,7 @@ export class ReplicaChecker {
   }
 
   #agree({ id }: SimNode, what: string, hash: number): void {
+    if (this.#cluster.isRolledBack) return;
     const first = this.#seen.get(what);
     if (first === undefined) this.#seen.set(what, { by: id, hash });
     else if (first.hash !== hash) {

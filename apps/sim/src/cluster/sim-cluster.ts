@@ -54,6 +54,8 @@ export class SimCluster {
   victim: SimNode | undefined;
   /** The node chosen for the latest fault. */
   faultTarget: SimNode | undefined;
+  /** Whether two histories may exist. Until then, a report of a fork is a false alarm. */
+  isRolledBack = false;
   /** Whether any node has changed its address. */
   hasMoved = false;
   /** When the workloads and the schedule of faults began. */

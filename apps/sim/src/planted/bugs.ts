@@ -1,4 +1,6 @@
 /** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that mended them. */
+
+import { FORK_BUGS } from "./fork-bugs.js";
 import type { PlantedBug } from "./planted-bug.js";
 import { QUORUM_BUGS } from "./quorum-bugs.js";
 import { RECOVERY_BUGS } from "./recovery-bugs.js";
@@ -405,4 +407,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TRANSACTION_BUGS,
   ...SPLIT_BUGS,
   ...RECOVERY_BUGS,
+  ...FORK_BUGS,
 ];

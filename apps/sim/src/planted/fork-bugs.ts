@@ -1,0 +1,68 @@
+/** The bugs that `pnpm sim --planted --forks` has to find. */
+import type { Scenario } from "../scenario.js";
+import type { PlantedBug } from "./planted-bug.js";
+
+const NODE = "apps/node/src";
+const HOST = "packages/raft/src/host";
+
+const forks = ({ rollback }: Scenario): boolean =>
+  rollback?.minority === "down" || rollback?.minority === "isolated";
+const forksOnlyShards = (scenario: Scenario): boolean =>
+  forks(scenario) && scenario.rollback?.lostTerms === 0 && !scenario.rollback.losesKeyspace;
+const forksMap = (scenario: Scenario): boolean =>
+  forks(scenario) && scenario.rollback?.losesKeyspace === true;
+
+const BUGS: readonly Omit<PlantedBug, "part">[] = [
+  {
+    name: "terms-have-the-same-id",
+    file: `${HOST}/history/term-history.ts`,
+    before: "host.ports.random.nextInt(2 ** 32)",
+    after: "1",
+    suits: (scenario) => forks(scenario) && scenario.rollback?.lostTerms === 1,
+  },
+  {
+    name: "idle-commit-index-is-not-written",
+    file: `${HOST}/group/hosted-group.ts`,
+    before: "this.appends.tick();",
+    after: "",
+    suits: ({ rollback }) =>
+      rollback?.minority === "down" && rollback.losesKeyspace && rollback.lostTerms === 0,
+  },
+  {
+    name: "forked-replica-serves-stale-reads",
+    file: `${NODE}/shard/read-barrier.ts`,
+    before: "if (this.isForked()) throw forkedReplica();",
+    after: "",
+    suits: forksOnlyShards,
+  },
+  {
+    name: "fork-is-forgotten-at-a-restart",
+    file: `${NODE}/wiring/open-cluster.ts`,
+    before: "await forks.load();",
+    after: "",
+    suits: forks,
+  },
+  {
+    name: "forked-replica-is-deleted",
+    file: `${NODE}/services/cluster/replica-reconciler.ts`,
+    before: "slot.replica?.isForked === true ||",
+    after: "",
+    suits: forksOnlyShards,
+  },
+  {
+    name: "forked-map-is-used",
+    file: `${NODE}/wiring/open-cluster.ts`,
+    before: "failure.quarantine(forkedMap());",
+    after: "",
+    suits: forksMap,
+  },
+  {
+    name: "rescue-prefers-the-longer-history",
+    file: `${NODE}/services/backup/cluster-pins.ts`,
+    before: "if (this.#deps.local.isForked(shard))",
+    after: "if (false)",
+    suits: (scenario) => forks(scenario) && (scenario.rollback?.newKeys ?? 0) > 30,
+  },
+];
+
+export const FORK_BUGS: readonly PlantedBug[] = BUGS.map((bug) => ({ ...bug, part: "forks" }));
