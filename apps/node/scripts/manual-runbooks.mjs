@@ -2,8 +2,17 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
 import { TitanClient } from "@titan/client";
 import { inspectFeed, isFeed, readBackup, verifyBackup } from "@titan/client/backup";
@@ -199,6 +208,50 @@ async function assertRescued() {
   }
 }
 
+/** The third node keeps 100 writes and a change of the map that the others lose. */
+async function rollBack(machines, profile) {
+  const data = (machine) => join(folder, machine, "restored");
+  const commands = new Map([...nodes].map(([machine, { command }]) => [machine, command]));
+  const restart = (machine) =>
+    startNode(machine, commands.get(machine).replace("exec ", ""), profile);
+  // The copies are kept off the machines' small disks.
+  const copy = (machine) => join(folder, `copy-of-${machine}`);
+  for (const machine of machines) nodes.get(machine).child.kill("SIGSTOP");
+  await sleep(200);
+  for (const machine of machines) copyFiles(data(machine), copy(machine));
+  for (const machine of machines) nodes.get(machine).child.kill("SIGCONT");
+  await writeMore();
+  await ask(MACHINES[2], (client) => client.admin.createKeyspace("lost"));
+  await ask(MACHINES[2], (client) => assertComplete(client.scan()));
+  await endNode(MACHINES[2], "SIGTERM");
+  await Promise.all(machines.map((machine) => endNode(machine, "SIGKILL")));
+  for (const machine of machines) {
+    rmSync(data(machine), { recursive: true });
+    copyFiles(copy(machine), data(machine));
+    restart(machine);
+  }
+  await allServing();
+  // Every shard must have elected a leader, or the third node might win.
+  await ask(FIRST, (client) => client.scan({ prefix: "none/" })[Symbol.asyncIterator]().next());
+  restart(MACHINES[2]);
+  await until(async () => {
+    const { cluster } = await ask(FIRST, (client) => client.status());
+    const forks = cluster.nodes
+      .flatMap(({ troubles }) => troubles)
+      .filter((one) => one.includes("forked"));
+    return forks.length === cluster.shards.length + 1;
+  });
+}
+
+function copyFiles(from, to) {
+  cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+}
+
+async function assertMerged() {
+  await ask(FIRST, (client) => assertComplete(client.keyspace("forked").scan()));
+  await assertServing();
+}
+
 async function untilCaughtUp(standby) {
   await writeMore();
   const writtenMs = Date.now();
@@ -258,6 +311,7 @@ export function prepareRunbooks(nodeProfile, profile) {
       [/^# the node on (\S+) has died$/, destroy],
       [/^# the nodes on (\S+) and (\S+) are lost for good$/, loseMajority],
       [/^# the disks of (\S+) and (\S+) have filled up$/, fillDisks],
+      [/^# the disks of (\S+) and (\S+) were rolled back$/, (...two) => rollBack(two, nodeProfile)],
       [/^# the disks have room again$/, freeDisks],
       [/^# the backup (\S+) has begun$/, (name) => until(() => isFeed(join(folder, name)))],
       [/^# the standby on (\S+) has caught up$/, untilCaughtUp],
@@ -272,6 +326,7 @@ export function prepareRunbooks(nodeProfile, profile) {
       ["Certificates", assertRenewed],
       ["Lost majority", assertRescued],
       ["Restore", assertServingUsersOnly],
+      ["Forked history", assertMerged],
       ["Lost site", assertPromoted],
       ["Upgrade", assertUpgraded],
     ]),
