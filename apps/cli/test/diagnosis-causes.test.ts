@@ -37,6 +37,18 @@ function empty(nodeId: string): StatusAnswer {
   return { kind: "status", status: { ...answerOf(nodeId).status, cluster: undefined } };
 }
 
+test("a fork is one cause, whose advice saves the data and promises no repair", () => {
+  const troubles = ["the cluster map", "shard 0"].map(
+    (part) => `${part} has a forked history on this node`,
+  );
+  const cluster = withNodes({ n3: { troubles } }, withReplicas({ n3: { lag: 5_000 } }));
+  const own = { ...cluster, epoch: cluster.epoch + 9, metaLeader: undefined };
+  const cause = onlyCause([answerOf("n1", cluster), answerOf("n2", cluster), answerOf("n3", own)]);
+  expect(cause.meaning).toContain("n3 has a forked history of the cluster map and shard 0");
+  expect(cause.advice).toContain("titan backup forked-n3 --stale --endpoint");
+  expect(cause.effects).toEqual([]);
+});
+
 test("a node that is down is one cause, and its removal takes quorum keyspaces into account", () => {
   const cluster = without(["n3"], withNodes({ n1: { quorum: HINTS }, n2: { quorum: HINTS } }));
   const cause = onlyCause([

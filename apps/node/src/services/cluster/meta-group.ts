@@ -12,6 +12,7 @@ import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { assertKnownLevel } from "../../model/map/feature-level.js";
 import { type MapCommand, mapResultSchema } from "../../model/map/map-command.js";
 import { decodeMap, encodeMap, mapCommandSchema } from "../../model/map/map-schema.js";
+import { forkedMap } from "../../model/map/map-source.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sharedController, sleep } from "../../model/waiting.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
@@ -73,6 +74,7 @@ export class MetaGroup {
    */
   async change(command: MapCommand, limits: RequestScope) {
     const { clock, map } = this.#deps;
+    if (map.isForked === true) throw forkedMap();
     const endMs = clock.monotonicMs() + limits.timeoutMs;
     const body = encodeJson(command);
     const { epoch, number } = await this.#done(body, endMs, limits.signal);
@@ -83,6 +85,7 @@ export class MetaGroup {
 
   /** Resolves when this node's map holds every change made before the call. @throws KvError */
   async refresh(limits: RequestScope): Promise<void> {
+    if (this.#deps.map.isForked === true) throw forkedMap();
     try {
       // A caller may have used up its time, and Raft refuses a timeout of 0 as a programming error.
       await this.#deps.group.readIndex({ timeoutMs: Math.max(1, limits.timeoutMs) });
