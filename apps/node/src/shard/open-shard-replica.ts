@@ -83,14 +83,13 @@ export async function openShardReplica(
   lostBy?: Error,
 ): Promise<OpenShardReplica> {
   const machine = new ShardMachine({ ...init, lostBy, options: resolveShardOptions(init.options) });
-  const { founders } = init;
   let group: RaftGroup;
   try {
     group = await host.openGroup({
       group: groupOfShard(init.shard),
       stateMachine: machine,
       successors: init.successors,
-      ...(founders && { founders: { voters: founders } }),
+      ...(init.founders && { founders: { voters: init.founders } }),
       options: { compaction: CHECKPOINTS, ...init.group },
     });
   } catch (error) {
@@ -111,7 +110,6 @@ export async function openShardReplica(
 const CHANGES_PAGE = { changes: 4096, bytes: 1024 * 1024 } as const;
 const LINEARIZABLE: Freshness = { type: "linearizable" };
 const UPKEEP_LIMITS: RequestScope = { timeoutMs: 5_000 };
-
 /** How long the start of a watch waits for locks that may be outside its range. */
 const ALL_LOCKS_MS = 250;
 
@@ -158,9 +156,7 @@ export class OpenShardReplica implements ShardReplica {
       locks: this.#lockedReads,
       shardClock: this.#clock,
       timers: init.ports.clock,
-      onRequest: () => {
-        this.requests += 1;
-      },
+      onRequest: () => void (this.requests += 1),
     });
     this.#proposer = new ShardProposer(init, group, machine, this.#clock, this.#waits);
     const parts = { barrier: this.#barrier, proposer: this.#proposer, shardClock: this.#clock };
@@ -278,8 +274,7 @@ export class OpenShardReplica implements ShardReplica {
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     const splitting = this.#generations.beforeRead(freshness, deadline);
     if (splitting !== undefined) await splitting;
-    const { clock } = this.#init.ports;
-    const pause = () => sleep(clock, 0).then(() => checkLimits(limits));
+    const pause = () => sleep(this.#init.ports.clock, 0).then(() => checkLimits(limits));
     const step = limits.trace?.begin("store.read", this.shard);
     try {
       const sized = { ...size, memory: limits.memory };
@@ -387,8 +382,7 @@ export class OpenShardReplica implements ShardReplica {
   async checksum(index: number, limits: RequestScope): Promise<ShardChecksum | undefined> {
     assertRunning(this.group, this.#machine.loss);
     const known = this.#damage;
-    const atLeast = { type: "stale", maxStalenessMs: 0, atLeast: index } as const;
-    await this.#barrier.pass(atLeast, limits);
+    await this.#barrier.pass({ type: "stale", maxStalenessMs: 0, atLeast: index }, limits);
     try {
       const checksum = await unlessCancelled(this.#machine.checksum(index), limits, "not-applied");
       // Everything could be read, so the damaged value has been overwritten since.
@@ -501,7 +495,6 @@ export class OpenShardReplica implements ShardReplica {
 
   /** A replica without state refuses at once, since it would never catch up. */
   #assertState(): void {
-    const { loss } = this.#machine;
-    if (loss !== undefined) throw loss;
+    if (this.#machine.loss !== undefined) throw this.#machine.loss;
   }
 }
