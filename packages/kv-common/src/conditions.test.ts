@@ -61,7 +61,8 @@ test("other JSON is equal if it parses alike", () => {
   for (const invalid of ["[1,]", "[1", '["', "\ufeff[1]", "[01]", "[1]\u00a0", ""])
     assert.equal(compare(invalid, "[1]"), Number.NaN);
   const deep = `${'{"a":'.repeat(20_000)}1${"}".repeat(20_000)}`;
-  assert.equal(compare(deep, ` ${deep}`), 0);
+  assert.equal(compare(deep, deep.replace("1", "1.0")), 0);
+  assert.equal(compare('{"a":[1,2,3,4,5,6],"a":1}', '{"a":1}'), 0);
 });
 
 test("each value is read and parsed once", () => {

@@ -183,6 +183,20 @@ function kindOf(text: string): keyof typeof COMPARERS {
   return /^[-\d]/.test(text) ? "number" : "other";
 }
 
+/** `JSON.parse` can take fifty times the memory of its text. */
+const MAX_COUNTED_LENGTH = 1024 * 1024;
+
+function countValues(text: string): number {
+  const pending: unknown[] = [JSON.parse(text)];
+  let count = 0;
+  for (; pending.length > 0; count += 1) {
+    const value = pending.pop();
+    if (typeof value !== "object" || value === null) continue;
+    for (const part of Array.isArray(value) ? value : Object.values(value)) pending.push(part);
+  }
+  return count;
+}
+
 /** Each parses a stored value, and returns a function that compares it with one of the same kind. */
 const COMPARERS = {
   number(text: string, rounds: boolean) {
@@ -203,8 +217,16 @@ const COMPARERS = {
     };
   },
   other(text: string, rounds: boolean) {
-    const stored = canonicalJson(text, rounds);
-    return (operand: string): number =>
-      stored === canonicalJson(operand, rounds) ? 0 : Number.NaN;
+    let stored: string | undefined;
+    let values: number | undefined;
+    return (operand: string): number => {
+      if (text === operand) return 0;
+      if (text[0] !== operand[0]) return Number.NaN;
+      // Counting is several times quicker, and usually rules out a much shorter operand.
+      const isCounted = text.length > 2 * operand.length && text.length <= MAX_COUNTED_LENGTH;
+      if (isCounted && (values ??= countValues(text)) !== countValues(operand)) return Number.NaN;
+      stored ??= canonicalJson(text, rounds);
+      return stored === canonicalJson(operand, rounds) ? 0 : Number.NaN;
+    };
   },
 };

@@ -18,7 +18,6 @@ interface Part {
 }
 
 const NUMBER = /[-+.\deE]+/y;
-const COLON = /\s*:/y;
 /** Such a number is exactly what `String` prints for its nearest double. */
 const PLAIN_NUMBER = /^(?:0|-?[1-9]\d*(?:\.\d*[1-9])?)$/;
 const PLAIN_LENGTH = 15;
@@ -31,18 +30,21 @@ function scan(text: string, visit: (token: Token, start: number, end: number) =>
     else if (char === '"') {
       while (text[end] !== '"') end += text[end] === "\\" ? 2 : 1;
       end += 1;
-      COLON.lastIndex = end;
-      if (COLON.test(text)) visit("name", start, (end = COLON.lastIndex));
+      const next = skipSpace(text, end);
+      if (text[next] === ":") visit("name", start, (end = next + 1));
       else visit("string", start, end);
     } else if (char === "-" || (char >= "0" && char <= "9")) {
       NUMBER.lastIndex = start;
       NUMBER.test(text);
       visit("number", start, (end = NUMBER.lastIndex));
-    } else if (char <= " ") {
-      while (text.charCodeAt(end) <= 0x20) end += 1;
-      visit("space", start, end);
-    }
+    } else if (char <= " ") visit("space", start, (end = skipSpace(text, end)));
   }
+}
+
+function skipSpace(text: string, start: number): number {
+  let end = start;
+  while (end < text.length && text.charCodeAt(end) <= 0x20) end += 1;
+  return end;
 }
 
 export function toDecimal(number: string): Decimal {
@@ -68,6 +70,7 @@ export function compareDecimals(a: Decimal, b: Decimal): number {
 export function isRounded(number: string): boolean {
   const double = Number(number);
   if (!Number.isFinite(double)) return true;
+  if (double === 0) return /^[-0.]*[1-9]/.test(number);
   // Doubles keep 15 digits, except near their smallest values.
   if (number.length <= PLAIN_LENGTH && Math.abs(double) > 1e-300) return false;
   const printed = String(double);
