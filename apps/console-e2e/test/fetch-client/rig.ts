@@ -61,7 +61,7 @@ export async function checkBehaviours(run: Run): Promise<void> {
 export async function checkPortableParts(run: Run, { grpc }: Rig): Promise<void> {
   const { token, ...rest } = (await run("portableParts", "ada")) as { token: string };
   expect(rest).toEqual({ refusal: "TypeError", mirrored: { list: [1, "😀"] } });
-  const misused = "CLIENT_TRANSACTION_MISUSED";
+  const misused = "TRANSACTION_MISUSED";
   expect(await run("nesting", "nested")).toEqual([misused, misused, "ok", "ok"]);
   await using ada = new TitanClient({ endpoints: [grpc], token, timeoutMs });
   expect((await ada.access.whoAmI()).user).toBe("ada");

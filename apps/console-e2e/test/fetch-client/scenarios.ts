@@ -50,7 +50,7 @@ export const SCENARIOS = {
         .transaction((tx) => tx.put(key, "v"), { independent })
         .then(
           () => "ok",
-          (error: { code: string }) => error.code,
+          (error: { reason: string }) => error.reason,
         );
     let wake = (): void => undefined;
     const outside = new Promise<void>((resolve) => (wake = resolve)).then(() => inner());
