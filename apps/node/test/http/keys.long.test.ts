@@ -1,7 +1,7 @@
 import type { TitanClient } from "@titan/client";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { RunningNode } from "../../src/wiring/running-node.js";
-import { TlsRig } from "../tls/rig.js";
+import { TlsRig, until } from "../tls/rig.js";
 import { ApiClient, escaped, type Headers, head, RawConnection } from "./api-client.js";
 
 const MiB = 1024 * 1024;
@@ -174,6 +174,13 @@ test("a node that has begun to stop applies a write on a kept connection", async
   using kept = new RawConnection(stopping.apiAddress, head("GET /readyz"));
   await kept.sees(/"ready":true/);
   const stopped = stopping.close();
+  const newcomer = new ApiClient(stopping.apiAddress, { agent: false });
+  await until(() =>
+    newcomer.send("GET /readyz").then(
+      () => false,
+      () => true,
+    ),
+  );
   kept.socket.write(head("PUT /v1/kv/k", "content-length: 0"));
   expect(await kept.closed()).toMatch(/connection: close.*"revision"/is);
   await stopped;

@@ -435,7 +435,7 @@ describe("HTTP/2", () => {
     const late = start();
     await new Promise<void>((resolve) => late.stream.end("xx", resolve));
     await new Promise((resolve) => session.ping(resolve));
-    clock.advance(CHECK_MS);
+    clock.advance(2 * CHECK_MS);
     await until(() => session.closed && late.text === "length 2");
     await once(call.stream.end("x"), "close");
     expect([call.text, await closing]).toEqual(["length 1", true]);

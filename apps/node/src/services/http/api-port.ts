@@ -53,6 +53,8 @@ const SPARE_CONNECTIONS = 1024;
 const HEADER_BYTES = 32 * 1024;
 /** Node's default length of the queue of connections that are not accepted yet. */
 const BACKLOG = 512;
+/** Its HTTP server may not take connections from another listener. */
+const IS_OLD_BUN = /^1\.[0-4]\./.test(process.versions["bun"] ?? "");
 const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: IDLE_MS };
 /** A load balancer's probe has no client certificate, and may send any host. */
 export const PROBE_PATH = "/readyz";
@@ -73,6 +75,7 @@ export class ApiPort {
   readonly #batch = new CallBatch();
   readonly #maxConnections: number;
   #cancelCheck: (() => void) | undefined;
+  #isDraining = false;
   #closed: Promise<void> | undefined;
 
   constructor(protocols: readonly ApiProtocol[], deps: ApiPortDeps) {
@@ -85,10 +88,10 @@ export class ApiPort {
     this.#streams = new Http2Streams(this.#maxConnections, deps.uploads.fullBytes);
     this.#http1 = this.#createHttp1();
     this.#gate = tls?.gate("any-http", (socket, verdict) => this.#admit(socket, verdict));
-    this.#listener =
-      this.#gate === undefined
-        ? this.#http1.on("connection", (socket) => this.#admit(socket))
-        : createListener(TCP_OPTIONS, this.#gate.accept);
+    const accept = this.#gate?.accept ?? ((socket: Socket) => this.#admit(socket));
+    // Where the HTTP servers of Bun and Deno listen themselves, they cannot close in stages.
+    const listener = IS_OLD_BUN && tls === undefined ? this.#http1 : createListener(TCP_OPTIONS);
+    this.#listener = listener.on("connection", accept);
   }
 
   /** @throws NodeError `NODE_ADDRESS` */
@@ -115,6 +118,7 @@ export class ApiPort {
    */
   async close(timeoutMs: number): Promise<boolean> {
     const closed = this.#stop();
+    this.#drainConnections();
     let isDrained = true;
     this.#gate?.close();
     const timer = setTimeout(() => {
@@ -131,8 +135,12 @@ export class ApiPort {
     return isDrained;
   }
 
-  #stop(): Promise<void> {
+  #drainConnections(): void {
+    this.#isDraining = true;
     for (const connection of this.#connections.values()) connection.drain();
+  }
+
+  #stop(): Promise<void> {
     return (this.#closed ??= this.#closeListener());
   }
 
@@ -142,7 +150,10 @@ export class ApiPort {
     this.#listener.on("connection", () => (quietTurns = 0));
     for (let turn = 0; turn < BACKLOG && quietTurns < 2; turn += 1, quietTurns += 1)
       await nextTurn();
-    await new Promise((resolve) => this.#listener.close(resolve));
+    const closed = new Promise((resolve) => this.#listener.close(resolve));
+    // Clients that were sent away earlier would reconnect just as the listener closes.
+    this.#drainConnections();
+    await closed;
   }
 
   #createHttp1(): Server {
@@ -214,7 +225,7 @@ export class ApiPort {
       closeInStages(socket);
       if (this.#listener !== this.#http1) this.#http1.emit("connection", socket.resume());
     }
-    if (this.#closed !== undefined) connection.drain();
+    if (this.#isDraining) connection.drain();
     this.#cancelCheck ??= this.#deps.clock.schedule(CHECK_MS, () => this.#check());
     return verdict?.certificate === undefined ? undefined : () => connection.drain();
   }

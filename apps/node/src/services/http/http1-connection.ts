@@ -169,6 +169,8 @@ class Http1Exchange extends Exchange {
   }
 
   protected writeHead(status: number, headers: HeaderList): void {
+    // Unlike Node, Deno does not discard the rest of a body by itself.
+    if (!this.isReceived) this.input.resume();
     this.response.writeHead(status, headers as string[]);
   }
 

@@ -19,8 +19,9 @@ import {
 import { Exchange, type ExchangeDeps, type HeaderList, type RequestHead } from "./exchange.js";
 import type { RequestBody } from "./request-body.js";
 
-/** How long new requests are held before a GOAWAY, and how many. */
-const HOLD_MS = 250;
+/** Before a GOAWAY, new requests are held until a round of this length has been quiet. */
+const ROUND_MS = 100;
+const MAX_ROUNDS = 7;
 const MAX_HELD = 256;
 
 /** The streams of all connections to a port. Their number and their headers are bounded together. */
@@ -109,8 +110,7 @@ export class Http2Connection extends ApiConnection {
    */
   drain(): void {
     if (this.refusal !== undefined || this.#session?.closed === true) return this.#goAway();
-    const { clock } = this.deps;
-    this.#hold ??= { exchanges: [], cancel: clock.schedule(HOLD_MS, () => this.#goAway()) };
+    if (this.#hold === undefined) this.#holdRound([], 1);
   }
 
   check(): void {
@@ -122,6 +122,18 @@ export class Http2Connection extends ApiConnection {
     if (!this.timer.isOverdue(this.isBusy ? "serving" : rest, this.socket.bytesRead)) return;
     if (isClosed) this.socket.destroy();
     else this.#goAway();
+  }
+
+  #holdRound(exchanges: Exchange[], round: number): void {
+    const { id } = this.#latest;
+    // The answer to a running request may prompt another request.
+    const unanswered = [...this.#exchanges].filter(({ response }) => !response.headersSent);
+    const isRunning = unanswered.length > exchanges.length;
+    const cancel = this.deps.clock.schedule(ROUND_MS, () => {
+      if (round === MAX_ROUNDS || (!isRunning && id === this.#latest.id)) this.#goAway();
+      else this.#holdRound(exchanges, round + 1);
+    });
+    this.#hold = { exchanges, cancel };
   }
 
   #goAway(): void {
