@@ -26,6 +26,8 @@ export class Liveness {
   readonly #options: ResolvedFetchOptions;
   readonly #clock: Clock;
   readonly #interruptible = new Set<AbortController>();
+  /** Slow calls can look like dead connections, so all must end between two interruptions. */
+  #mayInterrupt = true;
   #heardAtMs: number | undefined;
   /** The next three describe the time since the last answer. */
   #waitingSinceMs: number | undefined;
@@ -82,7 +84,9 @@ export class Liveness {
     const unlisten = onAbort(signal, () => stop.abort(signal.reason));
     this.#interruptible.add(stop);
     try {
-      return await send(stop.signal);
+      const answer = await send(stop.signal);
+      this.#mayInterrupt ||= this.#interruptible.size === 1;
+      return answer;
     } finally {
       this.#interruptible.delete(stop);
       unlisten();
@@ -151,6 +155,8 @@ export class Liveness {
   }
 
   #interrupt(): void {
+    if (!this.#mayInterrupt) return;
+    this.#mayInterrupt = this.#interruptible.size === 0;
     for (const stop of this.#interruptible) stop.abort(connectionLost("the connection is silent"));
   }
 }

@@ -3,6 +3,7 @@ import { OpenSessionResponse } from "@titan/proto";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { toFrame } from "../../src/fetch/frames.js";
 import { TitanClient } from "../../src/fetch/index.js";
+import { Liveness } from "../../src/fetch/liveness.js";
 
 const OK = toFrame(Buffer.from("grpc-status:0\r\n")).fill(0x80, 0, 1);
 const SESSION = OpenSessionResponse.encode(
@@ -81,4 +82,28 @@ test("only one of many calls sweeps a server that never answers", async () => {
   const { client, pool } = await afterIdling(Infinity, "silent");
   await settle(Array.from({ length: 10 }, () => client.get("k")));
   expect(pool.requests).toBeLessThan(2 * 121);
+});
+
+test("a browser's slow call is interrupted for probes only once", async () => {
+  const options = { isBrowser: true, retry: { maxAttempts: Infinity } };
+  const schedule = (delayMs: number, callback: () => void) => {
+    const timer = setTimeout(callback, delayMs);
+    return () => clearTimeout(timer);
+  };
+  const liveness = new Liveness(options as never, { monotonicMs: () => Date.now(), schedule });
+  const { signal } = new AbortController();
+  const never = new Promise<never>(() => {});
+  const tries: AbortSignal[] = [];
+  while (tries.length < 2) {
+    void liveness.interruptibly(signal, (end) => (tries.push(end), never));
+    await settle([
+      liveness.check(
+        () => never,
+        signal,
+        () => false,
+      ),
+    ]);
+    liveness.heard();
+  }
+  expect(tries.map(({ aborted }) => aborted)).toEqual([true, false]);
 });
