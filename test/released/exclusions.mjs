@@ -5,6 +5,12 @@ const SHORT_SERVICE_LIST = {
   test: "buf curl finds the services by reflection",
   corrected: "Reflection's list left out services that the port serves.",
 };
+const IGNORED_VALUE = {
+  file: "packages/client/test/conditions.test.ts",
+  test: "a result of the client stands for its revision, even after its value was changed",
+  corrected:
+    "The value of a condition was ignored beside its revision, although the call did not write it.",
+};
 
 /**
  * Tests of a release that expect a wrong result, and so are not run against today's build. `test` is
@@ -14,6 +20,7 @@ const SHORT_SERVICE_LIST = {
  */
 export const EXCLUSIONS = {
   "9eb556e5": [
+    IGNORED_VALUE,
     SHORT_SERVICE_LIST,
     {
       file: "apps/cli/test/cluster-commands.test.ts",
@@ -79,6 +86,13 @@ export const EXCLUSIONS = {
     },
   ],
   "9c69d673": [
+    {
+      file: "apps/node/test/grpc-web/fetch-client.long.test.ts",
+      test: "is unknown, and with exactlyOnce happens once",
+      corrected:
+        "With the default options in Node.js, a write failed when a routine event lost its answer.",
+    },
+    IGNORED_VALUE,
     SHORT_SERVICE_LIST,
     {
       file: "apps/cli/test/import-command.test.ts",

@@ -67,11 +67,11 @@ function unpack({ folders, tools, standIns, files }, root) {
 /** Imports change when a source file moves, and the test stays the same. */
 const withoutImports = (text) => text.replaceAll(/^import [^;]* from "[^"]*";\n/gm, "");
 
-/** The top-level statements of a file, in groups that blank lines separate. */
+/** The statements of a file and of its `describe` blocks, in groups that blank lines separate. */
 const blocksOf = (text) =>
   withoutImports(text)
     .trim()
-    .split(/\n\n+(?=\S)/);
+    .split(/\n\n+(?= {0,2}\S)/);
 
 /** Tests and functions that were added to a file do not count as a change. */
 function isUnchanged(paths, files) {
