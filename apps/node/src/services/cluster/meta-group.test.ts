@@ -7,6 +7,7 @@ test("a change that waits for a leader is given up when the node stops, and says
   let looks = 0;
   const deps = {
     self: 1,
+    map: { isForked: false },
     group: {
       role: "follower",
       get leader() {

@@ -50,9 +50,14 @@ async function foundAgain(world: FoundingWorld, areAllEmptied: boolean): Promise
   const majority = voters.slice(0, Math.ceil(voters.length / 2));
   const strays = world.nodes(voters.slice(majority.length));
   await world.found(voters);
+  const firstId = world.node(1).storedId;
   const kept = new Map(strays.map((node) => [node, node.disk]));
   await empty(world, world.nodes(voters));
   await world.found(voters, areAllEmptied ? voters : majority);
+  // Term IDs would tell them apart too, but release 0.2.0 compares only this ID.
+  if (firstId !== undefined && world.node(1).storedId === firstId) {
+    world.base.checker.report("state-machine-safety", "two foundings have the same ID");
+  }
   for (const [node, disk] of kept) {
     node.crash(false);
     node.disk = disk;
