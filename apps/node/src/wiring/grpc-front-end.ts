@@ -388,7 +388,13 @@ export class GrpcFrontEnd {
     const hello = (request: HelloRequest) => {
       this.onHello?.(request);
       const offered = this.isFounding ? founders : [];
-      return answerHello(request, this.self, offered, this.#open?.map.current);
+      return answerHello(
+        request,
+        this.self,
+        offered,
+        this.#open?.map.current,
+        this.#open?.map.isForked,
+      );
     };
     const watches = { admission: this.#admission, calls, errors, monitor };
     const own = { hello, status: () => this.status(), stopping: this.#stopping.signal };

@@ -145,7 +145,7 @@ export class ReplicaCuts {
     const deadline = new Deadline(ports.clock, limits);
     if (machine.refusal !== undefined) throw viewLost(machine.refusal);
     // The barrier makes the leader announce its commits at once, which costs every write.
-    if (machine.revision < cut.revision) {
+    if (machine.revision < cut.revision || barrier.isForked()) {
       await barrier.pass({ type: "stale", maxStalenessMs: 0, atLeast: cut.revision }, limits);
     }
     const { marked, release } = machine.marks.claim(cut.revision);
