@@ -10,7 +10,7 @@ test.each(["titan-kv", "kvstore", "distkv"])(
     const results = ["put a 1", "status", "scan"].map((line) =>
       runTitan(["--compat", mode, "-timeout=2m", ...line.split(" ")], { endpoint }),
     );
-    const server = await Server.start(["--compat", mode, "--bootstrap", ...addresses]);
+    const server = Server.spawn(endpoint, ["--compat", mode, "--bootstrap", ...addresses]);
     onTestFinished(() => server.stop());
     for (const { code, stderr } of await Promise.all(results)) expect(code, stderr).toBe(0);
   },

@@ -76,8 +76,14 @@ export class Server {
     this.#directory = directory;
   }
 
-  static async start(args = ["--grpc-addr", "127.0.0.1:0"]): Promise<Server> {
+  /** Returns before the node listens. */
+  static spawn(endpoint: string, args: readonly string[]): Server {
     const { child, directory } = spawnNode([...args, "--sync", "never"]);
+    return new Server(endpoint, child, directory);
+  }
+
+  static async start(): Promise<Server> {
+    const { child, directory } = spawnNode(["--grpc-addr", "127.0.0.1:0", "--sync", "never"]);
     const endpoint = await new Promise<string>((resolve, reject) => {
       child.once("exit", (code) => reject(new Error(`titan-node ended with ${String(code)}`)));
       child.on("message", (message: { type: string; address: string }) => {
