@@ -26,7 +26,7 @@ export const FEATURE_LEVELS = {
   corrections: 7,
   /** Shards compare JSON numbers exactly, and sessions remember which request had each write ID. */
   exactRequests: 8,
-  /** Raft logs identify their terms, so that members can detect a forked history. */
+  /** Every node states its Raft history, so a replica is checked for a fork before it is deleted. */
   forkDetection: 8,
 } as const;
 

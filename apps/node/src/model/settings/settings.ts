@@ -293,7 +293,7 @@ const LIMIT_SETTINGS = {
   maxStreamsPerConnection: setting(
     wholeNumber(1, 100_000).default(2048),
     "COUNT",
-    "Maximum number of concurrent gRPC streams per connection. Further calls are queued in the client.",
+    "Maximum number of concurrent gRPC or HTTP/2 streams per connection. Further calls are queued in the client.",
   ),
   scanPageBytes: setting(
     byteSize(1, 64 * MiB).default(64 * 1024),
