@@ -277,10 +277,21 @@ describe("cleanup", () => {
     rig.change({ type: "finish-drop-keyspace", keyspace: 2 });
     rig.createKeyspace("carts");
     await rig.store([1], [keyOf("k1", 3)], VALUE);
+    rig.node(2).map.offer(rig.map);
     await rig.run(3 * PASS_MS);
     expect(rig.counts()).toEqual([1, 1, 600, 0]);
     rig.away.clear();
     rig.crash(3);
+    await rig.run(3 * PASS_MS);
+    // A peer's map may belong to a forked history, so the removal waits for the node's own log.
+    const { map } = rig.node(3);
+    expect(map.current.epoch).toBe(rig.map.epoch);
+    expect(rig.counts()).toEqual([1, 1, 601, 0]);
+    map.isForked = true;
+    map.offer(rig.map);
+    await rig.run(3 * PASS_MS);
+    expect(rig.counts()).toEqual([1, 1, 601, 0]);
+    map.isForked = false;
     await rig.run(3 * PASS_MS);
     expect(rig.counts()).toEqual([1, 1, 1, 0]);
   });

@@ -9,6 +9,7 @@ type MapListener = (map: ClusterMap) => void;
 
 export type MapView = Pick<MapSource, "current" | "onChange" | "reach"> & {
   readonly isForked?: boolean;
+  readonly applied?: ClusterMap;
 };
 
 export function forkedMap(): KvError {
@@ -24,12 +25,15 @@ export class MapSource implements MapView {
    * @returns false if that is not possible, or there is no leader within `patienceMs`
    */
   catchUp: ((patienceMs: number) => Promise<boolean>) | undefined;
+  /** The latest map from this node's log. `current` may be a peer's, and so of another history. */
+  applied: ClusterMap;
   #current: ClusterMap;
   readonly #listeners = new Set<MapListener>();
 
   /** @param first what was known when the node last ran, or what it was founded with */
   constructor(first: ClusterMap) {
     this.#current = first;
+    this.applied = first;
   }
 
   /** Other nodes may know a newer one. */
@@ -37,8 +41,13 @@ export class MapSource implements MapView {
     return this.#current;
   }
 
-  /** Takes a committed map. Older ones, as from a replay of the log, are ignored. */
+  /** Takes a map from the log. An older one, as from a replay, does not become current. */
   offer(map: ClusterMap): void {
+    if (map.clusterId === this.#current.clusterId) this.applied = map;
+    this.#advance(map);
+  }
+
+  #advance(map: ClusterMap): void {
     if (this.isForked) return;
     if (map.clusterId !== this.#current.clusterId || map.epoch <= this.#current.epoch) return;
     this.#current = map;
@@ -48,7 +57,7 @@ export class MapSource implements MapView {
   /** Takes a peer's map only if the log cannot be read, since that peer's history may have forked. */
   async adopt(map: ClusterMap, patienceMs = 0): Promise<void> {
     if (map.epoch > this.#current.epoch && (await this.catchUp?.(patienceMs)) !== true)
-      this.offer(map);
+      this.#advance(map);
   }
 
   /** @returns a function that ends the calls */

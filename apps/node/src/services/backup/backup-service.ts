@@ -77,7 +77,7 @@ export function createBackupService(
       );
       // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
       if (!request.stale) await meta.refresh({ timeoutMs });
-      return { pins: taken, keyspaces: pinnedKeyspaces(map.current) };
+      return { pins: taken, keyspaces: pinnedKeyspaces(mapOfData(map)) };
     }),
     reconcilePins: read(PAGE_BYTES, (request: ReconcilePinsRequest, limits) =>
       parts().rescue.reconcile(request, limits),
@@ -91,8 +91,8 @@ export function createBackupService(
         throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
       }
       const { map, meta } = parts();
-      if (keyspaceId >= map.current.nextKeyspaceNumber) await meta.refresh({ timeoutMs });
-      checkReader(map.current, request);
+      if (keyspaceId >= mapOfData(map).nextKeyspaceNumber) await meta.refresh({ timeoutMs });
+      checkReader(mapOfData(map), request);
       return parts().pins.read(request, timeoutMs);
     }),
     restoreEntries: calls.unary(
@@ -100,6 +100,11 @@ export function createBackupService(
       requestTimeoutMs,
     ),
   };
+}
+
+/** Before its fork was found, a node may have adopted a map that lacks some of its keyspaces. */
+function mapOfData({ isForked, current, applied = current }: Parts["map"]): ClusterMap {
+  return isForked === true ? applied : current;
 }
 
 export function pinnedKeyspaces({ keyspaces, replicationFactor }: ClusterMap): PinnedKeyspace[] {

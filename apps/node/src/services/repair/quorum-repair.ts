@@ -155,7 +155,9 @@ export class QuorumRepair {
         if (place !== undefined) await handOver(context, map, place);
       });
     }
-    await this.#attempt("removal of dropped keyspaces", (map) => removeDropped(context, map));
+    await this.#attempt("removal of dropped keyspaces", (map) =>
+      removeDropped(context, this.#deps.map.applied ?? map),
+    );
     const isTimeConfirmed = !clusterClock.isGuess && meta().leader !== undefined;
     if (isTimeConfirmed && pass % INTERVALS_PER_COLLECTION === 0) {
       await this.#attempt("expiry", (map) => removeExpired(context, map, clusterClock.nowMs()));
@@ -205,6 +207,8 @@ export class QuorumRepair {
   async #attempt(work: string, run: (map: ClusterMap) => Promise<unknown>): Promise<boolean> {
     const { map, logger } = this.#deps;
     const { signal } = this.#stopping;
+    // A keyspace number may have another meaning for the peers, so no record is sent or removed.
+    if (map.isForked === true) return false;
     try {
       signal.throwIfAborted();
       await run(map.current);
