@@ -57,7 +57,7 @@ import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { createGovernor } from "./node-memory.js";
 import type { NodeData } from "./open-data.js";
 import { openQuorum, quorumReportOf } from "./open-quorum.js";
-import { layReplicas, presentShards } from "./open-replicas.js";
+import { divergenceMarker, layReplicas, presentShards } from "./open-replicas.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
 
 interface ClusterSetup {
@@ -123,7 +123,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   calls.serve("meta", (_from, body, limits) => started(late.meta).serve(body, limits));
   serveReplicaChanges(calls, replicas);
   serveClones(calls, replicas);
-  serveAudits(calls, replicas, (shard) => late.auditor?.request(shard));
+  serveAudits(calls, replicas, (shard) => late.auditor?.request(shard), divergenceMarker(setup));
   const repair = new QuorumRepair({
     self,
     map,
@@ -387,7 +387,7 @@ async function startWork(
   });
   late.balancer = workers.start(balancer);
   map.onChange(() => balancer.nudge());
-  const integrity = loggingAs("integrity", deps);
+  const integrity = loggingAs("integrity", { ...deps, markDivergent: divergenceMarker(setup) });
   const auditor = new Auditor(integrity, { everyMs: settings.auditInterval });
   late.auditor = workers.start(auditor);
   workers.start(new ReplicaRepairer({ ...integrity, request: (shard) => auditor.request(shard) }));

@@ -17,6 +17,7 @@ import type { Quotas } from "../services/limits/quotas.js";
 import { ShardClones } from "../services/split/shard-clones.js";
 import { openShardReplica } from "../shard/open-shard-replica.js";
 import type { KeepClone } from "../shard/split/store-cloner.js";
+import { ShardDirectory } from "../shard/store/shard-directory.js";
 import { progressLogger } from "./index-mode.js";
 import { followReplicaPlan, windowsOf } from "./node-memory.js";
 import type { NodeData } from "./open-data.js";
@@ -106,6 +107,14 @@ export function layReplicas(
   });
   followReplicaPlan(data.memory, map, replicas);
   return { replicas, clones };
+}
+
+export function divergenceMarker({ data }: ReplicaSetup): (shard: number) => Promise<void> {
+  const { fileSystem } = data.ports;
+  return (shard) => {
+    const path = fileSystem.join(data.directory.shardsPath, String(shard));
+    return new ShardDirectory(fileSystem, path).markDivergent();
+  };
 }
 
 function replicaInit(

@@ -133,7 +133,7 @@ async function rewriteShards(job: StoreJob): Promise<boolean> {
     if (job.signal.aborted) {
       throw new NodeError("NODE_STOPPED", "stopped while encrypting; the next start continues");
     }
-    if (!/[\\/]\d+$/.test(path) || (await rewriteShard(job, path))) continue;
+    if (!/[\\/]\d+(?:\.divergent)?$/.test(path) || (await rewriteShard(job, path))) continue;
     isComplete = false;
     job.logger.warn(
       { path },

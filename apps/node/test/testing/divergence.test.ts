@@ -58,6 +58,14 @@ test("a replica whose data was changed is found by the audit, and gets the major
     );
     await cluster.settled();
     expect(await staleValue()).toBe("right");
+    await using kept = await Bitcask.open(
+      await firstStoreOf(cluster.dataDir(victim), "0.divergent"),
+    );
+    let keptValues = 0;
+    for await (const { value } of kept.entries({})) {
+      if (Buffer.from(value).includes("wrong")) keptValues += 1;
+    }
+    expect(keptValues).toBe(changed);
   } finally {
     channel.close();
   }

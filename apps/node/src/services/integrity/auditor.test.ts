@@ -5,7 +5,6 @@ import { toRevision } from "../../model/kv/requests.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { encodeResult } from "../../shard/commands/command-codec.js";
-import type { WorkerDeps } from "../cluster/worker-deps.js";
 import { Auditor } from "./auditor.js";
 
 const LEADER = 1;
@@ -52,7 +51,7 @@ async function changesFor(
         },
       },
       logger: { error: () => undefined },
-    } as unknown as WorkerDeps,
+    } as unknown as ConstructorParameters<typeof Auditor>[0],
     { everyMs: 0 },
   );
   await auditor.audit(0);

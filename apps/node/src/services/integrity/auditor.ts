@@ -1,7 +1,7 @@
 /**
  * Compares the replicas of the shards that this node leads, one shard at a time, by their digests
  * as of the same command. A replica that differs from the majority is logged and replaced from a
- * snapshot. Where no majority agrees, nothing is changed and a person has to look.
+ * snapshot, and its node keeps the old data. Where no majority agrees, nothing is changed.
  *
  * A replica that cannot read all of its state is replaced too, but only once the leader has read
  * all of its own, so the last good copy of a value is never given up.
@@ -31,7 +31,12 @@ const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
 const CHANGE: RequestScope = { timeoutMs: 5_000 };
 
 const NOT_A_QUESTION = "malformed shard state request";
-const askSchema = z.object({ shard: z.int().min(0), index: z.int().min(1) });
+const askSchema = z.object({
+  shard: z.int().min(0),
+  index: z.int().min(1),
+  /** The replica is about to be replaced. Releases up to 0.2.0 ignore this. */
+  isDivergent: z.boolean().optional(),
+});
 const requestSchema = z.object({ shard: z.int().min(0) });
 const answerSchema = z.object({
   sha256: z.string().optional(),
@@ -40,8 +45,15 @@ const answerSchema = z.object({
 });
 type Answer = z.output<typeof answerSchema>;
 
+/** Records durably that this node must keep a replica's data when the replica is removed. */
+type MarkDivergent = (shard: number) => Promise<void>;
+
+interface AuditorDeps extends WorkerDeps {
+  readonly markDivergent: MarkDivergent;
+}
+
 export class Auditor {
-  readonly #deps: WorkerDeps;
+  readonly #deps: AuditorDeps;
   readonly #everyMs: number;
   readonly #divergent = new Map<number, readonly number[]>();
   readonly #stopped = sharedController();
@@ -52,7 +64,7 @@ export class Auditor {
   readonly #loop: BackgroundLoop<void>;
 
   /** @param options `everyMs` is the time from one shard to the next; 0 means never */
-  constructor(deps: WorkerDeps, options: { readonly everyMs: number }) {
+  constructor(deps: AuditorDeps, options: { readonly everyMs: number }) {
     this.#deps = deps;
     this.#everyMs = options.everyMs;
     const audit = () =>
@@ -122,7 +134,7 @@ export class Auditor {
       this.#divergent.delete(shard);
       if (damaged.length > 0) await this.#onDamage(replica, damaged, [...digests.keys()]);
     } else if (verdict.type === "divergent")
-      await this.#onDivergence(shard, verdict.nodes, digests);
+      await this.#onDivergence(shard, result.revision, verdict.nodes, digests);
     else {
       this.#divergent.set(shard, verdict.groups.flat());
       logger.error(
@@ -167,18 +179,25 @@ export class Auditor {
 
   async #onDivergence(
     shard: number,
+    index: number,
     nodes: readonly number[],
     digests: ReadonlyMap<number, string>,
   ): Promise<void> {
-    const { map, logger } = this.#deps;
+    const { self, map, calls, logger, markDivergent } = this.#deps;
     this.#divergent.set(shard, nodes);
     const names = nodes.map((number) => nodeOf(map.current, number)?.id);
     logger.error(
       { shard, nodes: names, digests: Object.fromEntries(digests) },
-      "audit: a replica has different data from the majority because of a disk fault or a bug. It will be replaced by " +
-        "a snapshot from the majority; check the disk of that node",
+      "audit: a replica has different data from the majority because of a disk fault, a rollback or a bug. It will be replaced by " +
+        `a snapshot from the majority, and kept in shards/${shard}.divergent; check the disk of that node`,
     );
-    await this.#takeOut(shard, nodes[0]);
+    const [node] = nodes;
+    if (node === undefined) return;
+    // After a fork that Raft could not detect, it is the majority that has lost writes.
+    if (node === self) await markDivergent(shard);
+    else
+      await calls.call(node, "checksum", encodeJson({ shard, index, isDivergent: true }), CHANGE);
+    await this.#takeOut(shard, node);
   }
 
   /** @param whole nodes whose replicas have been read to their end, and are the same */
@@ -247,10 +266,12 @@ export function serveAudits(
   calls: PeerCalls,
   replicas: ReplicaReconciler,
   request: (shard: number) => void,
+  markDivergent: MarkDivergent,
 ): void {
   calls.serve("checksum", async (_from, body, limits) => {
-    const { shard, index } = decodeCall(askSchema, body, NOT_A_QUESTION);
+    const { shard, index, isDivergent } = decodeCall(askSchema, body, NOT_A_QUESTION);
     const replica = replicas.replica(shard);
+    if (isDivergent === true && replica !== undefined) await markDivergent(shard);
     const answer = replica === undefined ? {} : await digestHere(replica, index, limits);
     return encodeJson(answer);
   });

@@ -11,6 +11,7 @@ import { DamagedDirectory, synced } from "./store-errors.js";
 const CURRENT = "current";
 const HISTORY = "history";
 const CLONE_NOTE = "clone";
+const DIVERGENT = "divergent";
 const MAX_NOTE_BYTES = 256;
 const STORE = /^store-([1-9][0-9]*)$/u;
 const CRC_BYTES = 4;
@@ -41,7 +42,7 @@ export class ShardDirectory {
     const bytes = await this.#read(CURRENT, MAX_CURRENT_BYTES);
     const number = bytes === undefined ? 0 : parseCurrent(bytes, this.path);
     this.#number = number;
-    const keep = new Set([CURRENT, HISTORY, CLONE_NOTE, `store-${number}`]);
+    const keep = new Set([CURRENT, HISTORY, CLONE_NOTE, DIVERGENT, `store-${number}`]);
     const leftovers = names.filter((name) => !keep.has(name));
     // Until the name `current` is durable, a power cut could bring back one that names a leftover.
     if (leftovers.length > 0) await synced(syncNames(this.#fileSystem, this.path), this.path);
@@ -68,6 +69,11 @@ export class ShardDirectory {
   async readCloneNote(): Promise<Uint8Array | undefined> {
     const bytes = await this.#read(CLONE_NOTE, MAX_NOTE_BYTES);
     return bytes && checked(bytes);
+  }
+
+  /** Makes {@link removeShardDirectory} keep the data, which may be the only copy of some writes. */
+  async markDivergent(): Promise<void> {
+    await this.#replace(DIVERGENT, new Uint8Array(0));
   }
 
   /** A fresh directory for a store, which is not the shard's yet. */
@@ -141,10 +147,19 @@ export class ShardDirectory {
 
 /**
  * Removes a shard replica's directory. A crash in the middle leaves one that opens as empty.
+ * A divergent replica is renamed instead, and replaces the one that was kept before.
  * @throws what the file system throws
  */
 export async function removeShardDirectory(fileSystem: FileSystem, path: string): Promise<void> {
   if ((await fileSystem.stat(path)) === undefined) return;
+  if ((await fileSystem.stat(fileSystem.join(path, DIVERGENT))) !== undefined) {
+    const kept = `${path}.${DIVERGENT}`;
+    await removeTree(fileSystem, kept);
+    await unlinkIfPresent(fileSystem, fileSystem.join(path, HISTORY));
+    await fileSystem.rename(path, kept);
+    await synced(syncNames(fileSystem, fileSystem.join(path, "..")), path);
+    return;
+  }
   await unlinkIfPresent(fileSystem, fileSystem.join(path, CURRENT));
   // Also if it was gone: an earlier attempt may have removed it, and then failed to sync.
   await synced(syncNames(fileSystem, path), path);

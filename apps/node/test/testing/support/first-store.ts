@@ -2,7 +2,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-export async function firstStoreOf(dataDir: string, shard: number): Promise<string> {
+export async function firstStoreOf(dataDir: string, shard: number | string): Promise<string> {
   const directory = join(dataDir, "shards", String(shard));
   const name = (await readdir(directory)).find((one) => one.startsWith("store-"));
   if (name === undefined) throw new Error(`${directory} holds no store`);
