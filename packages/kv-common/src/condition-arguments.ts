@@ -111,6 +111,8 @@ function onEntryValue(operand: unknown, context: ConditionContext): Condition {
   const exact = onValue(operand, "equal", context);
   const refine = (stored: ComparedValue, order: number): number => {
     if (order === 0 || codec.kind === "bytes") return order;
+    // No read returns such a number, so the caller means all its digits.
+    if (exact.json && findNumbers(jsonText(exact.value) ?? "", isRounded).size > 0) return order;
     if (typeof operand === "number" && Buffer.from(String(operand)).equals(stored.bytes)) return 0;
     const read = decoded(stored, codec);
     if (

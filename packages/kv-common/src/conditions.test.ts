@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { expect, test, vi } from "vitest";
-import { ComparedValue, conditionTest } from "./conditions.js";
+import { parseCondition } from "./condition-arguments.js";
+import { ComparedValue, conditionHolds, conditionTest } from "./conditions.js";
 import { checkConditionText } from "./exact-json.js";
+import { resolveValues } from "./values.js";
 
 function compare(stored: string, operand: string, rounds = false): number {
   const value = new ComparedValue({ value: Buffer.from(stored) }, { rounds });
@@ -83,4 +85,17 @@ test("the text of a transaction loses no condition and no digit", () => {
   expect(() => check('{"if":[{"revision":7.00000000000000001}]}')).toThrow("if[0].revision!");
   const text = '{"then":[{"value":1}],"if":[{"key":{"hex":"00"}},{"value":0.10000000000000001}]}';
   expect([...check(text)]).toEqual([[1, "0.10000000000000001"]]);
+});
+
+test("beside its revision, a number that is given with all its digits is not rounded", () => {
+  // These are the bytes of a `JSON.rawJSON`, which Node.js 20 lacks.
+  const encode = (text: unknown) => Buffer.from(text as string);
+  const context = { codec: resolveValues("json"), hasRevisions: true, encode };
+  const entry = { value: encode("1790000000000000001"), revision: 7 };
+  const holds = (value: string) =>
+    parseCondition({ key: "k", value, revision: 7 }, context).every((one) =>
+      conditionHolds(one, entry),
+    );
+  expect(holds("1790000000000000001")).toBe(true);
+  expect(holds("1790000000000000002")).toBe(false);
 });
