@@ -25,7 +25,11 @@ export async function openApi(address: string, path: CallPath, parts: ApiParts):
   const { settings, handlers, calls, ports } = path;
   // The first one that accepts a request serves it.
   const protocols: ApiProtocol[] = [
-    new GrpcWeb(maxMessageBytes(settings), () => path.cluster().router.clusterId),
+    new GrpcWeb(
+      maxMessageBytes(settings),
+      () => path.cluster().router.clusterId,
+      (peer) => parts.tls?.clientCertificateOf(peer)?.names,
+    ),
     new RestApi({ settings, health: parts.health }),
   ];
   const port = new ApiPort(protocols, {

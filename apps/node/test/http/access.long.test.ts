@@ -263,4 +263,22 @@ test("with TLS, a client certificate names the user, and only the probe works wi
     return answer[":status"];
   });
   expect(await Promise.all(statuses)).toEqual([200, 401]);
+
+  // The result that is kept for a resent write belongs to the holder of its certificate.
+  const other = await authority.client("bob");
+  const bob = new ApiClient(secure.apiAddress, {
+    ca,
+    cert: readFileSync(other.certFile),
+    key: readFileSync(other.keyFile),
+  });
+  const named = { "content-type": "application/grpc-web", "titan-request-id": "1" };
+  const body = Buffer.from("00000000030a016b", "hex");
+  const remove = async (api: ApiClient) =>
+    (await api.send("POST /titan.v1.KvService/Delete", body, named)).text;
+  const first = await remove(alice);
+  expect(first).toContain("grpc-status:0");
+  expect(await remove(bob)).toContain("grpc-status:16");
+  expect(await remove(new ApiClient(secure.apiAddress, { ca, cert, key, agent: false }))).toBe(
+    first,
+  );
 });

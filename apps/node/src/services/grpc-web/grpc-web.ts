@@ -49,10 +49,16 @@ const UNIT_MS = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 } as
 export class GrpcWeb implements ApiProtocol {
   readonly #maxMessageBytes: number;
   readonly #clusterId: () => string;
+  readonly #certificateNames: (peer: string) => readonly string[] | undefined;
   readonly #resent = new ResentWrites();
 
   /** @param clusterId throws `NOT_SERVING` until the node belongs to a cluster */
-  constructor(maxMessageBytes: number, clusterId: () => string) {
+  constructor(
+    maxMessageBytes: number,
+    clusterId: () => string,
+    certificateNames: (peer: string) => readonly string[] | undefined,
+  ) {
+    this.#certificateNames = certificateNames;
     this.#clusterId = clusterId;
     this.#maxMessageBytes = maxMessageBytes;
   }
@@ -117,7 +123,9 @@ export class GrpcWeb implements ApiProtocol {
     };
     const { "titan-request-id": id, authorization } = exchange.request.headers;
     if (id === undefined || CALLS[route.method].kind === "read") return run();
-    return this.#resent.once([id, route.method, authorization], message, run);
+    // A copy skips access control, so it must have the credentials of its original.
+    const credentials = [authorization, this.#certificateNames(exchange.peer)];
+    return this.#resent.once([id, route.method, credentials], message, run);
   }
 
   async #read(exchange: Exchange): Promise<Buffer[]> {
