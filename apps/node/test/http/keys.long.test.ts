@@ -135,7 +135,6 @@ describe("a mistake", () => {
     ["POST /v1/txn", "415 MEDIA_TYPE_UNSUPPORTED"],
     ["POST /v1/batch", "400 FIELD_INVALID", { "if-match": "*" }],
     ["DELETE /v1/sessions/00", "400 FIELD_INVALID", { "if-match": '"1"' }],
-    ["PUT /v1/kv/k", "400 FIELD_INVALID", { "if-unmodified-since": new Date(0).toUTCString() }],
     ["GET /v1/", "404 PATH_UNKNOWN"],
     ["GET /v1/kvx", "404 PATH_UNKNOWN"],
   ])("in %s is answered with %s", async (line, brief, headers = {}) => {
@@ -162,6 +161,8 @@ test.each<[Headers, "base64" | "utf8", number]>([
   [{ accept: "application/grpc-web-text;q=0, */*" }, "utf8", 0],
   [{ accept: "application/grpc-web-text, application/grpc-web" }, "utf8", 0],
   [{ "if-match": '"1"' }, "utf8", 3],
+  [{ "if-none-match": "*" }, "utf8", 3],
+  [{ "if-match": "*", "if-none-match": '"page"' }, "utf8", 0],
 ])("gRPC-Web with %j is answered in %s with status %i", async (given, encoding, status) => {
   const headers = { "content-type": "application/grpc-web", ...given };
   const body = Buffer.from("00000000030a016b", "hex");
@@ -195,6 +196,7 @@ describe("preconditions", () => {
     [{ "if-match": '"x,y", "1N" , "N"' }, 200, 200, 412],
     [{ "if-match": '"1N", "2N"' }, 412, 412, 412],
     [{ "if-match": 'W/"N"' }, 412, 412, 412],
+    [{ "if-unmodified-since": new Date(0).toUTCString() }, 200, 200, 200],
     [{ "if-match": '"N-gzip"' }, 200, 200, 412],
     [{ "if-none-match": '"N-br"' }, 304, 412, 200],
     [{ "if-match": '"0"' }, 412, 412, 412],
@@ -239,6 +241,7 @@ describe("preconditions", () => {
     ['[{"key":"none","revision":9007199254740993}]', 400],
     ['[{"key":"none","revision":1,"revision":0}]', 400],
     ['[{"key":"none","exists":true}],"if":[]', 400],
+    ['[],"then":[{"type":"get","key":"none","key":"none"}]', 200],
   ])("in JSON are not rounded or dropped: %s", async (conditions, status) => {
     const type = { "content-type": "application/json" };
     expect((await api.send("POST /v1/txn", `{"if":${conditions}}`, type)).status).toBe(status);

@@ -34,9 +34,6 @@ export function etagOf(revision: number): string {
 export function preconditionsOf(headers: IncomingHttpHeaders): Preconditions | undefined {
   const match = headers["if-match"];
   const noneMatch = headers["if-none-match"];
-  if (match === undefined && headers["if-unmodified-since"] !== undefined) {
-    throw invalidField("If-Unmodified-Since", "values have no modification date: use If-Match");
-  }
   if (match === undefined && noneMatch === undefined) return undefined;
   return {
     match: match === undefined ? undefined : parseTags("If-Match", match),
@@ -44,9 +41,14 @@ export function preconditionsOf(headers: IncomingHttpHeaders): Preconditions | u
   };
 }
 
-/** For requests that cannot evaluate them. Ignoring them would make a write unconditional. */
-export function refusePreconditions(headers: IncomingHttpHeaders): void {
-  if (preconditionsOf(headers) === undefined) return;
+/**
+ * For requests whose target has no ETag. Ignoring a precondition would make a write unconditional.
+ * @param isStrict also refuses those that always hold there, since they were meant for a key
+ */
+export function refusePreconditions(headers: IncomingHttpHeaders, isStrict = false): void {
+  const given = preconditionsOf(headers);
+  if (given === undefined) return;
+  if (!isStrict && (given.match ?? "*") === "*" && given.noneMatch !== "*") return;
   throw invalidField("If-Match", 'applies only to one key: use the "if" of /v1/txn');
 }
 

@@ -104,7 +104,7 @@ export class RestApi implements ApiProtocol {
       throw new HttpError("METHOD_NOT_ALLOWED", message, ["allow", allowed]);
     }
     const isConditional = chosen.method === "GET" || chosen.headers?.["If-Match"] !== undefined;
-    if (!isConditional) refusePreconditions(exchange.request.headers);
+    if (!isConditional) refusePreconditions(exchange.request.headers, chosen.method === "POST");
     const query = parseQuery(chosen.query, search);
     return chosen.serve(exchange, query, percentDecode("path", path.slice(restAt)), this.#context);
   }

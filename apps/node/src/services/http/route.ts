@@ -1,8 +1,8 @@
 /** A route of the HTTP API. One declaration gives its validation and its OpenAPI description. */
 
 import { isUtf8 } from "node:buffer";
+import { checkConditionText } from "@titan/kv-common";
 import { reasonOf } from "@titan/platform";
-import { visit } from "jsonc-parser";
 import { z } from "zod";
 import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
@@ -135,36 +135,8 @@ export async function readJson<Body, Request>(
     throw invalidField("body", `expected JSON: ${reasonOf(error).slice(0, 256)}`);
   }
   const body = checked(schema, value, "body");
-  if (Object.hasOwn(body as object, "if")) checkParsedExactly(text);
+  if (Object.hasOwn(body as object, "if")) checkConditionText(text, invalidField);
   return convert(body);
-}
-
-/** A body is an object with lists of flat objects. */
-const MAX_DEPTH = 3;
-
-/** `JSON.parse` drops repeated members and rounds numbers, which could change a condition. */
-function checkParsedExactly(text: string): void {
-  const names: Set<string>[] = [];
-  const enter = (): void => {
-    if (names.push(new Set()) > MAX_DEPTH) throw invalidField("body", "is nested too deeply");
-  };
-  const leave = (): void => void names.pop();
-  visit(text, {
-    ...{ onObjectBegin: enter, onArrayBegin: enter, onObjectEnd: leave, onArrayEnd: leave },
-    onObjectProperty(name) {
-      if (names.at(-1)?.has(name) === true) throw invalidField(shownName(name), "is given twice");
-      names.at(-1)?.add(name);
-    },
-    onLiteralValue(value, offset, length) {
-      if (typeof value !== "number") return;
-      const literal = text.slice(offset, offset + length);
-      const [, whole = "", fraction = "", exponent = 0] =
-        /(\d+)\.?(\d*)(?:e(.+))?/i.exec(literal) ?? [];
-      const decimals = (whole + fraction).slice(Math.max(0, whole.length + Number(exponent)));
-      if (!/[1-9]/.test(decimals)) return;
-      throw invalidField("body", `expected a whole number, not ${literal.slice(0, 64)}`);
-    },
-  });
 }
 
 /** Enough for the largest operation in each of a transaction's three lists. */
