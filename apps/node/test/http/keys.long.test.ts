@@ -150,6 +150,12 @@ describe("a mistake", () => {
   });
 });
 
+test("JSON may begin with a byte order mark", async () => {
+  const body = '\uFEFF{"operations":[{"type":"delete","key":"bom"}]}';
+  const type = { "content-type": "application/json" };
+  expect((await api.send("POST /v1/batch", body, type)).status).toBe(200);
+});
+
 test("only a refused content coding is answered with Accept-Encoding", async () => {
   const coded = await api.send("PUT /v1/kv/k", "v", { "content-encoding": "gzip" });
   expect([coded.status, coded.headers["accept-encoding"]]).toEqual([415, "identity"]);

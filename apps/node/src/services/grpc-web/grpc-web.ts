@@ -150,7 +150,10 @@ function routeOf({ method, url = "", headers }: RequestHead): Route {
   const [path = ""] = url.split("?", 1);
   const route = ROUTES.get(path);
   if (route !== undefined) return route;
-  const advice = path.indexOf("/titan.v1.") > 0 ? ": the proxy must remove its path prefix" : "";
+  const advice =
+    path.indexOf("/titan.v1.") > 0
+      ? ": correct the client's URL, or the proxy must remove its path prefix"
+      : "";
   const message = `there is no method ${path.slice(0, 200)} on this port${advice}`;
   throw new KvError({ code: "NOT_IMPLEMENTED", message });
 }

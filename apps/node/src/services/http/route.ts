@@ -127,7 +127,8 @@ export async function readJson<Body, Request>(
   const bytes = await exchange.readBody({ bytes: limit, exceeded: () => requestTooLarge(limit) });
   if (!isUtf8(bytes)) throw invalidField("body", "expected JSON in UTF-8");
   checkItemCount(bytes, settings.maxBatchOperations);
-  const text = bytes.toString();
+  // Windows tools begin UTF-8 files with a byte order mark.
+  const text = bytes.toString().replace(/^\uFEFF/, "");
   let value: unknown;
   try {
     value = JSON.parse(text);
