@@ -109,12 +109,22 @@ export function wrongCluster(expected: string, found: string, wasRefused: boolea
 export function networkFailure(error: unknown, options: ResolvedFetchOptions): RpcFailure {
   const cause = isRecord(error) ? error["cause"] : undefined;
   const code = posixCode(cause) ?? "";
-  const why = cause === undefined ? "" : ` (${reasonOf(cause).trim() || code})`;
+  const why = cause === undefined ? "" : ` (${explain(cause, code)})`;
   // Browsers hide the reason.
   const advice = options.isBrowser ? "; a page of another origin needs --api-origins" : "";
   // The runtime or a custom function may have made an earlier attempt.
   const neverSent = !options.mayResend && options.fetch === undefined && UNCONNECTED.test(code);
   return connectionLost(`${reasonOf(error)}${why}${advice}`, neverSent, error);
+}
+
+function explain(cause: unknown, code: string): string {
+  if (/^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/.test(code)) {
+    return "the server does not speak TLS: check the scheme and port of url";
+  }
+  const reason = reasonOf(cause).trim() || code;
+  return isRecord(cause) && cause["name"] === "HTTPParserError"
+    ? `${reason}: ${NOT_TITAN}`
+    : reason;
 }
 
 /**

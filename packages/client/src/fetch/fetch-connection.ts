@@ -130,6 +130,11 @@ export class FetchConnection implements Connection {
   }
 
   async *scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
+    // A silent scan is retried only after half of its time, which may not suffice for a sweep.
+    if (this.#liveness.isIdle && !this.#liveness.isInDoubt && !this.isAnswering()) {
+      const failure = await this.#check(signal);
+      if (failure instanceof RpcFailure) throw failure;
+    }
     if (this.#options.multiplexing && this.#streamedScans >= STREAMED_SCANS) {
       // The scanner asks again at this page's cursor.
       yield await this.#readPage(request, signal);

@@ -94,6 +94,8 @@ const NAMES: OptionNames<ClientOptions> = {
   logger: true,
 };
 const CONCURRENT_CALLS = 64;
+/** Headers that are copied from another request may include these, which only `fetch` can set. */
+const TRANSFER_HEADER = /^(content-length|transfer-encoding|keep-alive|expect|upgrade)$/;
 const EXAMPLE = '"https://titan.example.com"';
 
 /** @throws TypeError, RangeError */
@@ -192,7 +194,8 @@ function checkHeaders(headers: unknown): Record<string, string> {
     throw new TypeError("headers must be a plain object of strings");
   }
   try {
-    return Object.fromEntries(new Headers(headers as Record<string, string>));
+    const all = [...new Headers(headers as Record<string, string>)];
+    return Object.fromEntries(all.filter(([name]) => !TRANSFER_HEADER.test(name)));
   } catch {
     throw new TypeError("headers has a name or a value that HTTP does not allow");
   }

@@ -107,3 +107,11 @@ test("a browser's slow call is interrupted for probes only once", async () => {
   }
   expect(tries.map(({ aborted }) => aborted)).toEqual([true, false]);
 });
+
+test("a scan does not spend half of its time on a dead connection", async () => {
+  const { client } = await afterIdling(64, "silent");
+  const scan = client.scan()[Symbol.asyncIterator]().next();
+  const late = vi.advanceTimersByTimeAsync(2_000).then(() => "late");
+  expect(await Promise.race([scan, late])).toMatchObject({ done: true });
+  await late;
+});

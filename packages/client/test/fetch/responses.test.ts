@@ -353,3 +353,22 @@ test.each<[object | undefined, RegExp]>([
 ])("the options %o are refused", (options, message) => {
   expect(() => new TitanClient(options as never)).toThrow(message);
 });
+
+test("headers that describe the transfer of another request are left out", async () => {
+  const transfer = ["Content-Length", "Transfer-Encoding", "Keep-Alive", "Expect", "Upgrade"];
+  const names = [...transfer, "Cookie"];
+  const headers = Object.fromEntries(names.map((name) => [name, "3"]));
+  const { client, sent } = answered([frames(FOUND, OK)], { headers });
+  await client.get("k");
+  expect(names.filter((name) => sent[0]?.headers.has(name))).toEqual(["Cookie"]);
+});
+
+test.each([
+  [{ code: "ERR_SSL_WRONG_VERSION_NUMBER" }, /does not speak TLS/],
+  [{ code: "ERR_SSL_PACKET_LENGTH_TOO_LONG" }, /does not speak TLS/],
+  [{ name: "HTTPParserError" }, /--api-addr/],
+])("a port with another protocol is explained: %o", async (fields, message) => {
+  const cause = Object.assign(new Error("unexpected bytes"), fields);
+  const { client } = answered([new TypeError("fetch failed", { cause })]);
+  await expect(client.get("k")).rejects.toThrow(message);
+});
