@@ -1,7 +1,8 @@
 /**
- * The internal fields of Node that the server uses. `tls/connections.test.ts` and
- * `grpc/internals.test.ts` fail when they change.
+ * The internal fields of Node that the server uses. `tls/connections.test.ts`,
+ * `http/api-port.test.ts` and `grpc/internals.test.ts` fail when they change.
  */
+import type { Server as HttpServer } from "node:http";
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import type { SecureContext, Server } from "node:tls";
@@ -14,6 +15,11 @@ export function allowPartialTrustChain(server: Server): void {
   const context = (server as { _sharedCreds?: SecureContext })._sharedCreds?.context;
   if (context?.setAllowPartialTrustChain !== undefined) context.setAllowPartialTrustChain();
   else process.emitWarning("this Node.js needs the root of every CA in --tls-ca-file: add it");
+}
+
+/** By default, an HTTP server drops the response once a client has closed its sending side. */
+export function answerHalfClosed(server: HttpServer): void {
+  Object.assign(server, { httpAllowHalfOpen: true });
 }
 
 /** Whether the system's send buffer is full. HTTP/2 writes past the socket's `writableLength`. */

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
 import { until } from "../tls/rig.js";
-import { ApiClient, type ServerEvent } from "./api-client.js";
+import { ApiClient, head, RawConnection, type ServerEvent } from "./api-client.js";
 
 const SETTINGS = { apiAddr: "127.0.0.1:0", shards: 4, scanPageBytes: 256, requestTimeout: "60s" };
 let cluster: TestCluster;
@@ -33,6 +33,15 @@ test("a watch reports puts, deletes and expiries of its key, and progress in bet
     { type: "put", valueBase64: "/w==" },
     { type: "expire", key: "a b" },
   ]);
+});
+
+test("an event has no character that a line reader could take for a line break", async () => {
+  const { apiAddress } = cluster.node(cluster.nodes[0] ?? "");
+  using watch = new RawConnection(apiAddress, head("GET /v1/watch?key=lines"));
+  await watch.sees(/progress/);
+  await cluster.client().put("lines", "\u0085\u2028\u2029");
+  await watch.sees(/"shard"/);
+  expect(watch.received).toContain(String.raw`"value":"\u0085\u2028\u2029"`);
 });
 
 test("a watch resumes on any node after each event, also within a batch", async () => {

@@ -113,6 +113,19 @@ test("incomplete headers are bounded over all connections, also behind a request
   expect(exchanges.filter(({ request }) => !request.socket.destroyed)).toHaveLength(8);
 });
 
+test("a client that has closed its sending side is answered, but not awaited for long", async () => {
+  const { open, exchanges, passUntil } = await openPort(async () => undefined);
+  const client = open(put(0));
+  client.socket.end();
+  await until(() => exchanges[0]?.request.socket.readableEnded === true);
+  exchanges[0]?.send(200, [], "done");
+  await until(() => client.socket.closed);
+  expect(client.received).toMatch(/done$/);
+  open(put(0)).socket.end();
+  await until(() => exchanges[1]?.request.socket.readableEnded === true);
+  expect(await passUntil(() => exchanges[1]?.isGone === true)).toBeLessThan(HEAD_MS);
+});
+
 test("oversized headers are refused with a reason", async () => {
   const client = (await openPort()).open(`GET /${"k".repeat(40 * KiB)} HTTP/1.1\r\n`);
   await until(() => client.socket.closed);
@@ -374,6 +387,19 @@ describe("HTTP/2", () => {
     await until(() => uploads.heldBytes === BUDGET);
     expect(await passUntil(() => call.stream.closed)).toBeGreaterThan(BODY_MS + LINGER_MS);
     expect([call.status, uploads.heldBytes, session.closed]).toEqual([408, 0, false]);
+  });
+
+  test("many cancellations retire a connection without failing its other requests", async () => {
+    const { start, session, exchanges } = await openSession(async () => undefined);
+    const kept = start({ ":method": "GET" });
+    for (let round = 0; round < 60 && !session.closed && !session.destroyed; round += 1) {
+      const calls = Array.from({ length: 50 }, () => start({ ":method": "GET" }));
+      await new Promise((resolve) => session.ping(resolve));
+      for (const { stream } of calls) stream.close(constants.NGHTTP2_CANCEL);
+    }
+    exchanges[0]?.send(200, [], "done");
+    await until(() => kept.stream.destroyed);
+    expect([kept.text, session.closed]).toEqual(["done", true]);
   });
 
   test("few bodies may wait for memory", async () => {

@@ -13,6 +13,7 @@ import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { SMALL_BYTES } from "../../model/memory-budget.js";
+import { answerHalfClosed } from "../../model/node-internals.js";
 import { callPlanOf, memoryPlanOf } from "../../model/settings/memory-settings.js";
 import { closeInStages, listenHttp } from "../monitoring/http-port.js";
 import { CallBatch } from "../rpc/call-batch.js";
@@ -167,6 +168,7 @@ export class ApiPort {
       // Node's own refusal would have no reason.
       requireHostHeader: false,
     });
+    if (!IS_OLD_BUN) answerHalfClosed(server);
     // Node drops further headers silently, even a condition. One more shows that there are too many.
     server.maxHeadersCount = MAX_HEADERS + 1;
     // Node would also close those whose last response is not sent yet.
@@ -223,6 +225,11 @@ export class ApiPort {
     if (connection instanceof Http2Connection) this.#startHttp2(connection);
     else {
       closeInStages(socket);
+      if (!IS_OLD_BUN) {
+        socket.allowHalfOpen = true;
+        // The HTTP server must see the end first, so that it can refuse an incomplete request.
+        socket.once("end", () => process.nextTick(() => connection.onInputEnd()));
+      }
       if (this.#listener !== this.#http1) this.#http1.emit("connection", socket.resume());
     }
     if (this.#isDraining) connection.drain();

@@ -9,6 +9,8 @@ import { Exchange, type ExchangeDeps, type HeaderList, SAFETY_HEADERS } from "./
 import { errorBodyOf, type HttpFailure, httpFailure, statusCodeOf } from "./http-failure.js";
 
 const MAX_PIPELINED = 32;
+/** A client that has closed only its sending side looks like one that has gone, so this is short. */
+const HALF_CLOSED_MS = 2_000;
 
 export class Http1Connection extends ApiConnection {
   /** Pipelined requests are served one at a time, so each sees the effect of those before it. */
@@ -52,6 +54,13 @@ export class Http1Connection extends ApiConnection {
     this.timer.hurry();
     const [current] = this.#queue;
     if (current !== undefined) current.response.shouldKeepAlive = false;
+  }
+
+  /** A client may close its sending side after its request, and still wait for the answer. */
+  onInputEnd(): void {
+    const end = (): void => void this.socket.end();
+    if (!this.isServing || this.#queue[0]?.response.headersSent === true) end();
+    else this.socket.once("close", this.deps.clock.schedule(HALF_CLOSED_MS, end));
   }
 
   /** @param code of the parser's error */

@@ -23,6 +23,11 @@ import type { RequestBody } from "./request-body.js";
 const ROUND_MS = 100;
 const MAX_ROUNDS = 7;
 const MAX_HELD = 256;
+/**
+ * After 1,000 quick cancellations, Node ends a connection with an error, which fails its other
+ * requests too. It stops counting after a GOAWAY, so the client is asked to reconnect before that.
+ */
+const MAX_CANCELLED = 400;
 
 /** The streams of all connections to a port. Their number and their headers are bounded together. */
 export class Http2Streams {
@@ -62,6 +67,7 @@ export class Http2Connection extends ApiConnection {
   readonly #streams: Http2Streams;
   readonly #exchanges = new Set<Http2Exchange>();
   readonly #headTimer = new PhaseTimer();
+  #cancelled = 0;
   #session: ServerHttp2Session | undefined;
   #hold: { readonly exchanges: Exchange[]; readonly cancel: () => void } | undefined;
   /** The latest stream whose headers have arrived, and how much had been read by then. */
@@ -136,6 +142,13 @@ export class Http2Connection extends ApiConnection {
     this.#hold = { exchanges, cancel };
   }
 
+  #countCancelled(): void {
+    if (this.#session?.destroyed !== false) return;
+    this.#cancelled += 1;
+    if (this.#cancelled === MAX_CANCELLED) this.drain();
+    else if (this.#cancelled === 2 * MAX_CANCELLED) this.#goAway();
+  }
+
   #goAway(): void {
     const hold = this.#hold;
     this.#hold = undefined;
@@ -160,6 +173,7 @@ export class Http2Connection extends ApiConnection {
       this.#exchanges.delete(exchange);
       this.#streams.delete(exchange);
       exchange.onClose();
+      if (stream.aborted || stream.rstCode === constants.NGHTTP2_CANCEL) this.#countCancelled();
     });
     if (exchange.headerBytes > this.deps.maxHeaderBytes)
       exchange.sendFailure(this.headersTooLarge());

@@ -85,7 +85,7 @@ export const WATCH_KEYS = route({
       if (lastId !== "" && TRANSIENT.has(failure.status)) begin(exchange);
       if (!response.headersSent) throw namesUnknownShard(failure) ? compacted() : error;
       // Without an ID, a client that keeps that of each event would reconnect from now on.
-      const data = JSON.stringify(errorBodyOf(failure));
+      const data = toLine(errorBodyOf(failure));
       exchange.end(`event: failure\nid: ${position.id}\ndata: ${data}\n\n`);
     }
   },
@@ -127,11 +127,19 @@ function* eventsOf(
   for (const [at, change] of changes.entries()) {
     const isNew = position.pass(change);
     if (at === changes.length - 1) position.reach(progress);
-    if (isNew) yield `id: ${position.id}\ndata: ${JSON.stringify(toChange(change, form))}\n\n`;
+    if (isNew) yield `id: ${position.id}\ndata: ${toLine(toChange(change, form))}\n\n`;
   }
   if (changes.length > 0) return;
   position.reach(progress);
   yield `event: progress\nid: ${position.id}\ndata: {}\n\n`;
+}
+
+/** JSON allows these characters, but line readers such as Python's `splitlines` split at them. */
+function toLine(data: object): string {
+  return JSON.stringify(data).replace(
+    /[\u0085\u2028\u2029]/g,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 }
 
 function toChange({ kind, entry, shard }: Change, { keysOnly, base64 }: EntryForm): object {
