@@ -23,7 +23,8 @@ const NO_CREDENTIALS: Denial = {
   code: "UNAUTHENTICATED",
   message:
     "access control is on, and the call has neither a token nor a verified client certificate: " +
-    "set TITAN_TOKEN_FILE, or the client's option `token`",
+    "set the client's option `token`, TITAN_TOKEN_FILE for the CLI, " +
+    "or the header `Authorization: Bearer TOKEN`",
 };
 const UNKNOWN_TOKEN: Denial = {
   code: "UNAUTHENTICATED",

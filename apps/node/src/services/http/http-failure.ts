@@ -48,6 +48,23 @@ const BY_REASON: Readonly<Partial<Record<HttpFailure["reason"], number>>> = {
   QUOTA_EXCEEDED: 507,
 };
 
+/** What an HTTP client calls the fields of the contract. `metadata.field` keeps the contract's name. */
+const HTTP_NAMES: ReadonlyMap<string, string> = new Map([
+  ["idle_timeout_ms", "idleTimeout (in ms)"],
+  ["progress_interval_ms", "progressInterval (in ms)"],
+  ["quorum.context", "context"],
+  ["quorum.request_id", "requestId"],
+  ["quorum.siblings", "siblings"],
+  ["range.end", "end"],
+  ["range.prefix", "prefix"],
+  ["range.start", "start"],
+  ["read.at_least", "atLeast"],
+  ["snapshot_id", "snapshot"],
+  ["ttl_ms", "ttl (in ms)"],
+  ["write_id", "Idempotency-Key"],
+  ["write_id.sequence", "the number in Idempotency-Key"],
+]);
+
 export class HttpError extends Error {
   override readonly name: string = "HttpError";
   readonly failure: HttpFailure;
@@ -91,6 +108,11 @@ export function statusCodeOf({ status, reason, metadata }: HttpFailure): number 
 /** A failure without an outcome is that of a read, or of a request that reached no handler. */
 export function errorBodyOf({ status, reason, message, metadata, retryMs }: HttpFailure) {
   const { outcome = "not-applied", ...details } = metadata;
-  const error = { status, reason, message, outcome: outcome as Outcome };
+  // The name of an unknown parameter is the client's own.
+  const shown = message.replace(
+    /^[\w.]+(?=: (?!is not a parameter))/,
+    (field) => HTTP_NAMES.get(field) ?? field,
+  );
+  const error = { status, reason, message: shown, outcome: outcome as Outcome };
   return { error: { ...error, metadata: details, retryAfterMs: retryMs } };
 }
