@@ -59,7 +59,10 @@ export function proxyFailure({ status, type, headers }: Response, wallMs?: numbe
     BY_HTTP_STATUS[status] ?? (status >= 500 ? STATUS.UNAVAILABLE : STATUS.UNIMPLEMENTED);
   const mediaType =
     headers.get("content-type")?.split(";", 1)[0]?.slice(0, 64) ?? "no content type";
-  const advice = code === STATUS.UNIMPLEMENTED ? `: ${NOT_TITAN}` : "";
+  const remedy = headers.has("titan-reason")
+    ? "the fetch function and any proxy must keep the request's method and headers"
+    : NOT_TITAN;
+  const advice = code === STATUS.UNIMPLEMENTED ? `: ${remedy}` : "";
   return new RpcFailure({
     status: code,
     message: `received HTTP status code ${status} with ${mediaType} instead of gRPC-Web${advice}`,

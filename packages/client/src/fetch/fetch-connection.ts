@@ -36,7 +36,7 @@ import {
   wrongCluster,
 } from "./failures.js";
 import type { Fetch, ResolvedFetchOptions } from "./fetch-options.js";
-import { messagesOf, toFrame } from "./frames.js";
+import { discard, messagesOf, toFrame } from "./frames.js";
 import { Liveness } from "./liveness.js";
 import { SharedWatches } from "./shared-watches.js";
 
@@ -318,7 +318,8 @@ export class FetchConnection implements Connection {
       count();
       this.#answeredAtMs.set(method, this.#clock.monotonicMs());
       let isFirst = true;
-      for await (const bytes of messagesOf(body, this.#options.maxMessageBytes, signal)) {
+      const { maxMessageBytes } = this.#options;
+      for await (const bytes of messagesOf(body, maxMessageBytes, signal, this.#clock)) {
         // A stream that goes on says nothing about the other connections.
         if (isFirst) this.#liveness.heard();
         isFirst = false;
@@ -376,6 +377,9 @@ export class FetchConnection implements Connection {
     } catch (error) {
       throw networkFailure(error, this.#options);
     }
+    if (typeof response?.headers?.get !== "function") {
+      throw new TypeError("the fetch function must return a Response");
+    }
     try {
       const found = response.headers.get(CLUSTER_ID);
       if (found !== null && found !== (this.#clusterId ??= found)) {
@@ -388,7 +392,7 @@ export class FetchConnection implements Connection {
         throw proxyFailure(response, this.#clock.wallMs?.());
       return response.body;
     } catch (error) {
-      response.body?.cancel().catch(nothing);
+      discard(response.body);
       throw error;
     }
   }

@@ -8,12 +8,48 @@
  */
 
 import { onAbort, reasonOf } from "@titan/platform";
+import type { Clock } from "../ports.js";
 import { nothing } from "../retry/call-scope.js";
 import { connectionLost, STATUS } from "../retry/failure-mapping.js";
 import { bareFailure, checkStatus } from "./failures.js";
 
 const HEADER_BYTES = 5;
 const TRAILER = 0x80;
+/** How long a proxy may keep a body open after its status. */
+const END_MS = 1_000;
+
+interface BodyReader {
+  read(): Promise<{ readonly done?: boolean; readonly value?: Uint8Array | undefined }>;
+  cancel(): Promise<void>;
+}
+
+/** The body that node-fetch and the libraries built on it return. */
+interface NodeBody extends AsyncIterable<Uint8Array, undefined> {
+  destroy(): void;
+}
+
+/** Frees the connection of a body that will not be read. */
+export function discard(body: Response["body"]): void {
+  try {
+    if (body !== null) readerOf(body).cancel().catch(nothing);
+  } catch {
+    // The body is missing, or another reader is responsible for it.
+  }
+}
+
+function readerOf(body: ReadableStream<Uint8Array> | NodeBody | undefined): BodyReader {
+  if (body !== undefined && "getReader" in body) {
+    if (!body.locked) return body.getReader();
+    throw new TypeError("the fetch function has already read the response: return it unread");
+  }
+  if (typeof body?.destroy !== "function") {
+    throw new TypeError(
+      "the response has no body stream: set the option fetch to one that streams",
+    );
+  }
+  const chunks = body[Symbol.asyncIterator]();
+  return { read: () => chunks.next(), cancel: async () => body.destroy() };
+}
 
 export function toFrame(message: Uint8Array): Uint8Array<ArrayBuffer> {
   const frame = new Uint8Array(HEADER_BYTES + message.length);
@@ -22,14 +58,19 @@ export function toFrame(message: Uint8Array): Uint8Array<ArrayBuffer> {
   return frame;
 }
 
-/** Yields each message in a buffer of its own, and returns at the status OK. @throws RpcFailure */
+/**
+ * Yields each message in a buffer of its own, and returns at the status OK.
+ * @param clock limits the wait for the end of the body, so that its connection can be used again
+ * @throws RpcFailure
+ */
 export async function* messagesOf(
   body: ReadableStream<Uint8Array> | null,
   maxBytes: number,
   signal: AbortSignal,
+  clock?: Clock,
 ): AsyncGenerator<Uint8Array, void> {
   if (body === null) throw cutOff();
-  const input = new Input(body.getReader());
+  const input = new Input(readerOf(body));
   // The reader may never ask for the next message, so the signal has to end the body too.
   const unlisten = onAbort(signal, () => input.cancel());
   let isComplete = false;
@@ -53,7 +94,7 @@ export async function* messagesOf(
     }
   } finally {
     unlisten();
-    if (isComplete) input.finish();
+    if (isComplete) input.finish(clock);
     else input.cancel();
   }
 }
@@ -75,10 +116,10 @@ function cutOff(cause?: unknown): Error {
 
 /** Reads exact numbers of bytes from chunks of any size. */
 class Input {
-  readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
+  readonly #reader: BodyReader;
   #rest: Uint8Array = new Uint8Array(0);
 
-  constructor(reader: ReadableStreamDefaultReader<Uint8Array>) {
+  constructor(reader: BodyReader) {
     this.#reader = reader;
   }
 
@@ -95,8 +136,12 @@ class Input {
   }
 
   /** Reads on to the end, since cancelling would close a connection that can be used again. */
-  finish(): void {
-    this.#reader.read().then(({ done }) => done || this.cancel(), nothing);
+  finish(clock: Clock | undefined): void {
+    const cancelTimer = clock?.schedule(END_MS, () => this.cancel());
+    void this.#reader
+      .read()
+      .then(({ done }) => done || this.cancel(), nothing)
+      .then(cancelTimer);
   }
 
   cancel(): void {
