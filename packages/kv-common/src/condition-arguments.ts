@@ -7,6 +7,7 @@ import {
   type Condition,
   isOrdering,
   jsonOperandProblem,
+  type Refine,
 } from "./conditions.js";
 import { findNumbers, isRounded } from "./exact-json.js";
 import { encodeJson, jsonText } from "./json-values.js";
@@ -109,11 +110,11 @@ function onJson(value: Uint8Array, operator: Comparison): OnValue {
 function onEntryValue(operand: unknown, context: ConditionContext): Condition {
   const { codec } = context;
   const exact = onValue(operand, "equal", context);
-  const refine = (stored: ComparedValue, order: number): number => {
+  const refine: Refine = (bytes, order, stored) => {
     if (order === 0 || codec.kind === "bytes") return order;
     // No read returns such a number, so the caller means all its digits.
     if (exact.json && findNumbers(jsonText(exact.value) ?? "", isRounded).size > 0) return order;
-    if (typeof operand === "number" && Buffer.from(String(operand)).equals(stored.bytes)) return 0;
+    if (typeof operand === "number" && Buffer.from(String(operand)).equals(bytes)) return 0;
     const read = decoded(stored, codec);
     if (
       read !== undefined &&
@@ -123,7 +124,7 @@ function onEntryValue(operand: unknown, context: ConditionContext): Condition {
       )
     )
       return 0;
-    return exact.refine?.(stored, order) ?? order;
+    return exact.refine?.(bytes, order, stored) ?? order;
   };
   return { ...exact, refine, ofEntry: true };
 }
@@ -137,10 +138,13 @@ function onValue(operand: unknown, operator: Comparison, context: ConditionConte
   if (codec.kind === "json") return onJson(value, operator);
   if (!isOrdering(operator)) {
     // Under a schema, `refine` alone tells apart values whose bytes differ.
-    return { ...onBytes, refine: (stored, order) => order && compareAsRead(stored, value, codec) };
+    return {
+      ...onBytes,
+      refine: (_bytes, order, stored) => order && compareAsRead(stored, value, codec),
+    };
   }
   if (!isNumeric(operand)) return onBytes;
-  const refine = (stored: ComparedValue): number => {
+  const refine: Refine = (_bytes, _order, stored) => {
     const read = decoded(stored, codec);
     if (!isNumeric(read)) return Number.NaN;
     return Number(read > operand) - Number(read < operand);
@@ -158,7 +162,7 @@ function onBound(bound: unknown, operator: Comparison, codec: ResolvedCodec<unkn
     const message = `"${operator}" compares JSON numbers or strings only: ${reasonOf(cause)}`;
     throw new TypeError(message, { cause });
   }
-  const refine = (stored: ComparedValue, order: number): number => {
+  const refine: Refine = (_bytes, order, stored) => {
     if (!Number.isNaN(order)) return order;
     const read = stored.once("output", () =>
       attempt(() => new ComparedValue({ value: encodeJson(decoded(stored, codec)) })),

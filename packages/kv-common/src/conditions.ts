@@ -6,6 +6,9 @@ import { canonicalJson, compareDecimals, findNumbers, isRounded, toDecimal } fro
 import { jsonText } from "./json-values.js";
 import { toLatin1 } from "./key-span.js";
 
+/** The first two parameters are released, through the server's `router`. */
+export type Refine = (bytes: Uint8Array, order: number, stored: ComparedValue) => number;
+
 export type Comparison = "equal" | "not-equal" | "less" | "greater";
 
 export type Condition = { readonly operator: Comparison } & (
@@ -19,7 +22,7 @@ export type Condition = { readonly operator: Comparison } & (
       /** It follows a condition on the revision of the same entry. */
       readonly ofEntry?: true;
       /** Corrects `order` with a schema or codec, which only the caller's process has. */
-      readonly refine?: ((stored: ComparedValue, order: number) => number) | undefined;
+      readonly refine?: Refine | undefined;
     }
 );
 
@@ -162,7 +165,7 @@ function orderOf(
 ): number {
   if (stored === undefined) return Number.NaN;
   const order = json ? stored.compareJson(value) : Buffer.compare(stored.bytes, value);
-  return refine === undefined ? order : refine(stored, order);
+  return refine === undefined ? order : refine(stored.bytes, order, stored);
 }
 
 function comparerOf(stored: Uint8Array, rules: JsonRules): (operand: Uint8Array) => number {
