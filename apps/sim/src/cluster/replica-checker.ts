@@ -148,6 +148,8 @@ export class ReplicaChecker {
     const isSplitting = map.shards.some(({ split }) => split !== undefined);
     if (added > 0) this.#cluster.count("splits finished", added);
     else if (wasSplitting && !isSplitting) this.#cluster.count("splits cancelled");
+    for (const { number, state } of map.nodes)
+      if (state === "left") this.#checkLastVote(node, number);
     this.map = map;
     this.#cluster.owners.onMap(map);
     for (const listener of this.mapListeners) listener(node, map);
@@ -156,6 +158,18 @@ export class ReplicaChecker {
     const nodes = map.nodes.map(({ id, number, state }) => `${number}=${id} ${state}`).join(", ");
     const shards = map.shards.map(({ replicas, move, split }) => ({ replicas, move, split }));
     world.note("map", `epoch ${map.epoch}: ${nodes}`, shards);
+  }
+
+  /** A node stops once it has left, so the meta group must not depend on its vote any more. */
+  #checkLastVote({ raft }: SimNode, leaver: number): void {
+    const { scenario, isRolledBack, world } = this.#cluster;
+    const before = this.map?.nodes.find(({ number }) => number === leaver);
+    if (before?.state !== "draining" || scenario.isUpgrade || isRolledBack) return;
+    const config = raft?.group(META_GROUP)?.status().config;
+    for (const voters of [config?.voters, config?.votersOutgoing]) {
+      if (voters?.length === 1 && voters[0] === leaver)
+        world.fail("placement", `${before.id} has left with the only vote of the meta group`);
+    }
   }
 
   #agree({ id }: SimNode, what: string, hash: number): void {
