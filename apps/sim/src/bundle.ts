@@ -17,6 +17,8 @@ const INTERNALS = `
   export { ChangeHistory } from "../node/src/shard/state/change-history.js";
   export { layoutAt, layoutOf } from "../node/src/model/map/shard-layout.js";
   export { ReplicaCuts } from "../node/src/shard/cut/replica-cuts.js";
+  export { ReadBarrier } from "../node/src/shard/read-barrier.js";
+  export { verdictsIn } from "../node/src/shard/state/transaction-records.js";
   export { openFeed } from "../../packages/client/src/backup/feed/feed.js";
   export { TokenRanges, tokenOf } from "../../packages/ring/src/index.js";
   export { decodeCommand } from "../node/src/shard/commands/command-codec.js";

@@ -39,6 +39,8 @@ export type Release = typeof Product & {
   // These are only in the bundle of this checkout.
   readonly ShardRequests?: Steps;
   readonly ReplicaCuts?: Steps;
+  readonly ReadBarrier?: Steps;
+  readonly verdictsIn?: (view: object, parts: unknown) => unknown;
   readonly PeerNetwork: {
     readonly prototype: {
       call(to: number, method: string, body: Uint8Array, limits: object): Promise<Uint8Array>;
@@ -86,6 +88,7 @@ export function loadRelease(path: string): Release {
   watchWrites(release);
   shortenHistories(release);
   disturbFrames(release);
+  watchVerdicts(release);
   stallRequests(release);
   return release;
 }
@@ -213,20 +216,54 @@ function stateOf(node: SimNode, group: number): MachineInternals["state"] | unde
   return machine?.prepared && machine.state;
 }
 
-/** Holds up single steps of a coordinator, so that whole transactions pass between them. */
-function stallRequests({ ShardRequests, ReplicaCuts }: Release): void {
-  stall(ShardRequests, ["write", "writeKey", "inspect", "validate"], [30, 200, 600, 2_500]);
-  stall(ReplicaCuts, ["mark", "release"], [30, 100, 200, 600]);
+/** A release must report the verdicts as of its mark, whatever was decided during its barrier. */
+function watchVerdicts({ ReplicaCuts, verdictsIn }: Release): void {
+  const release = ReplicaCuts?.prototype["release"];
+  if (ReplicaCuts === undefined || release === undefined || verdictsIn === undefined) return;
+  ReplicaCuts.prototype["release"] = function watched(...args) {
+    const node = currentNode();
+    const answer = release.apply(this, args);
+    if (node.cluster.scenario.recovery?.stallsBarriers !== true) return answer;
+    const { revision, parts } = args[0] as { revision: number; parts: unknown };
+    return answer.then((verdicts) => {
+      // The request does not name its shard, so every mark at this revision is a candidate.
+      const atMarks = [...node.stateMachines.keys()].flatMap((group) => {
+        try {
+          const view = internalsOf(node, group)?.marks?.find(revision).view;
+          return view === undefined ? [] : [JSON.stringify(verdictsIn(view, parts))];
+        } catch {
+          return [];
+        }
+      });
+      if (atMarks.length > 0 && !atMarks.includes(JSON.stringify(verdicts)))
+        node.cluster.world.fail("one instant", `${node.id} reports a verdict from after its mark`);
+      return verdicts;
+    });
+  };
 }
 
-function stall(steps: Steps | undefined, methods: string[], maxDelaysMs: number[]): void {
+/** Holds up single steps of a coordinator, so that whole transactions pass between them. */
+function stallRequests({ ShardRequests, ReplicaCuts, ReadBarrier }: Release): void {
+  stall(ShardRequests, ["write", "writeKey", "inspect", "validate"], [30, 200, 600, 2_500]);
+  stall(ReplicaCuts, ["mark", "release"], [30, 100, 200, 600]);
+  const stallsBarriers = (): boolean =>
+    currentNode().cluster.scenario.recovery?.stallsBarriers === true;
+  stall(ReadBarrier, ["pass"], [30, 100, 200], stallsBarriers);
+}
+
+function stall(
+  steps: Steps | undefined,
+  methods: string[],
+  maxDelaysMs: number[],
+  isEnabled = (): boolean => true,
+): void {
   if (steps === undefined) return;
   for (const method of methods) {
     const send = steps.prototype[method];
     if (send === undefined) throw new Error(`there is no method ${method} to stall`);
     steps.prototype[method] = function stalled(...args) {
       const { cluster, machine } = currentNode();
-      if (!machine.dice.chance(cluster.stallRate)) return send.apply(this, args);
+      if (!isEnabled() || !machine.dice.chance(cluster.stallRate)) return send.apply(this, args);
       const delayMs = machine.dice.between(0, machine.dice.pick(maxDelaysMs));
       cluster.count("stalled requests");
       return currentProcess()

@@ -37,7 +37,7 @@ export interface MachineInternals {
   readonly map?: ClusterMap;
   readonly loss?: Error;
   readonly appliedIndex: number;
-  readonly marks?: { readonly size: number };
+  readonly marks?: { readonly size: number; find(revision: number): { readonly view: object } };
   readonly prepared?: object;
   readonly layout?: { readonly generation: number; readonly seal?: object; readonly trim?: object };
   readonly state: {

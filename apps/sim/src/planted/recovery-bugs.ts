@@ -53,7 +53,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     file: `${NODE}/shard/cut/replica-cuts.ts`,
     before: "verdictsIn(machine.marks.find(revision).view, parts)",
     after: "verdictsIn(machine.db, parts)",
-    suits: hasSlowSteps,
+    suits: (scenario) => hasSlowSteps(scenario) && scenario.recovery?.stallsBarriers === true,
   },
   {
     name: "caller-joins-a-started-cut",

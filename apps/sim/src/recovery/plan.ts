@@ -8,6 +8,8 @@ export interface RecoveryPlan {
   readonly disaster: (typeof DISASTERS)[number];
   /** The share of the steps of transactions and cuts that are delayed. */
   readonly stallRate: number;
+  /** Whether read barriers are delayed too, so that commits pass between a release and its answer. */
+  readonly stallsBarriers: boolean;
   readonly follow: Pick<FollowOptions, "intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "keep">;
   /** The cluster into which the backup is restored. */
   readonly site: { readonly nodes: number; readonly shards: number };
@@ -18,6 +20,7 @@ export function recoveryPlanOf(seed: number, dice: Dice): RecoveryPlan {
   return {
     disaster: DISASTERS[seed % DISASTERS.length] ?? "rescue",
     stallRate: dice.pick([0.05, 0.15, 0.3]),
+    stallsBarriers: seed % 10 === 9,
     follow: { intervalMs: dice.pick([500, 1_000, 1_000]), ...(dice.chance(0.25) && bases) },
     site: { nodes: dice.chance(0.1) ? 3 : 1, shards: dice.pick([1, 2, 2, 3]) },
   };
