@@ -1,31 +1,20 @@
 /** The import rules of docs/internals/architecture.md, checked by `npm run layers`. */
 
 /** All lists begin at the bottom. */
-const LAYERS = ["model", "shard", "routing", "services", "wiring"];
-const SERVICES = [
-  "tls",
-  "encryption",
-  "cluster",
-  "split",
-  "join",
-  "balancer",
-  "integrity",
-  "repair",
-  "limits",
-  "admin",
-  "rpc",
-  "access",
-  "backup",
-  "cuts",
-  "snapshots",
-  "feed",
-  "standby",
-  "monitoring",
-  "console",
-  "grpc",
-  "http",
-  "grpc-web",
-];
+const SERVER_LAYERS = {
+  model: [],
+  security: ["tls", "encryption"],
+  shard: [],
+  peer: [],
+  routing: [],
+  quorum: ["replication", "repair"],
+  cluster: ["control", "split", "join", "balancer", "integrity", "limits", "admin"],
+  calls: ["rpc", "access"],
+  recovery: ["backup", "cuts", "snapshots", "feed", "standby"],
+  monitoring: [],
+  frontends: ["console", "grpc", "http", "grpc-web"],
+  wiring: [],
+};
 const STORE_LAYERS = ["model", "files", "index", "engine", "api"];
 const SERVER = "^apps/node/src/";
 const GRPC = "node_modules/(@grpc/|nice-grpc)";
@@ -43,15 +32,17 @@ function ordered(root, folders) {
 
 module.exports = {
   forbidden: [
-    ...ordered(SERVER, LAYERS),
-    ...ordered(`${SERVER}services/`, SERVICES),
+    ...ordered(SERVER, Object.keys(SERVER_LAYERS)),
+    ...Object.entries(SERVER_LAYERS).flatMap(([layer, parts]) =>
+      ordered(`${SERVER}${layer}/`, parts),
+    ),
     {
       // The path of a call serves every protocol. The exceptions are gRPC clients and schemas.
       name: "no-grpc-outside-its-front-end",
       severity: "error",
       from: {
         path: SERVER,
-        pathNot: `${SERVER}(services/grpc/|services/join/cluster-dialer|wiring/dev/|wiring/compat/schema)`,
+        pathNot: `${SERVER}(frontends/grpc/|cluster/join/cluster-dialer|wiring/dev/|wiring/compat/schema)`,
       },
       to: { path: GRPC },
     },

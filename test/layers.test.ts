@@ -12,8 +12,8 @@ const IMPORTS = {
   "apps/node/src/model/base": [],
   "apps/node/src/model/upward": ["../shard/downward"],
   "apps/node/src/shard/downward": ["../model/base"],
-  "apps/node/src/services/cluster/upward": ["../rpc/downward"],
-  "apps/node/src/services/rpc/downward": ["../../shard/downward"],
+  "apps/node/src/cluster/control/upward": ["../admin/downward"],
+  "apps/node/src/cluster/admin/downward": ["../../shard/downward"],
   "packages/any/src/outer": ["./folder/inner"],
   "packages/any/src/folder/inner": ["../outer"],
   "packages/any/src/left": ["./right"],
@@ -35,8 +35,8 @@ test("the layer check fails for upward type imports and for cycles across folder
   );
   expect(stdout.match(/no-[a-z-]+: \S+/g)?.sort()).toEqual([
     "no-cycle-across-folders: packages/any/src/folder/inner.ts",
+    "no-upward-import: apps/node/src/cluster/control/upward.ts",
     "no-upward-import: apps/node/src/model/upward.ts",
-    "no-upward-import: apps/node/src/services/cluster/upward.ts",
   ]);
   expect(status).toBe(3);
 });

@@ -1,8 +1,8 @@
 /** The first pages of scans in a pipeline, between the SDK and real nodes. */
 import { TitanClient } from "@titan/client";
 import { afterEach, expect, test, vi } from "vitest";
+import { Admission } from "../src/calls/rpc/admission.js";
 import { Router } from "../src/routing/router.js";
-import { Admission } from "../src/services/rpc/admission.js";
 import { TestCluster } from "../src/testing/index.js";
 import { withTitan } from "./support/titan-client.js";
 

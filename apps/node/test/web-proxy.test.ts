@@ -1,6 +1,6 @@
 import { createServer } from "node:net";
 import { expect, test, vi } from "vitest";
-import { createDialer } from "../src/services/join/cluster-dialer.js";
+import { createDialer } from "../src/cluster/join/cluster-dialer.js";
 import { withNode } from "./support/test-node.js";
 
 test("a proxy for the way out of the network does not come between nodes", async () => {

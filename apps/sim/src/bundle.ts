@@ -12,7 +12,7 @@ const ENTRY = join(SIM, "src", "product.ts");
 const INTERNALS = `
   export { partsOf } from "../node/src/wiring/running-node.js";
   export { ShardRequests } from "../node/src/routing/shard-requests.js";
-  export { PeerNetwork } from "../node/src/routing/peer/peer-network.js";
+  export { PeerNetwork } from "../node/src/peer/peer-network.js";
   export { ShardState } from "../node/src/shard/state/shard-state.js";
   export { ChangeHistory } from "../node/src/shard/state/change-history.js";
   export { layoutAt, layoutOf } from "../node/src/model/map/shard-layout.js";
@@ -56,9 +56,9 @@ const EARLY_TRIM = {
 
 /** With the real sizes, a run's deltas would all have one page for each shard, and no parts. */
 const SMALL_DELTAS = [
-  ["apps/node/src/services/feed/change-pages.ts", "PAGE_BYTES = 1024 * 1024;", "PAGE_BYTES = 300;"],
+  ["apps/node/src/recovery/feed/change-pages.ts", "PAGE_BYTES = 1024 * 1024;", "PAGE_BYTES = 300;"],
   [
-    "apps/node/src/services/feed/change-pages.ts",
+    "apps/node/src/recovery/feed/change-pages.ts",
     "BATCH_BYTES = 768 * 1024;",
     "BATCH_BYTES = 400;",
   ],

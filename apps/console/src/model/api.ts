@@ -1,7 +1,7 @@
 /** The server defines the API. Only types are imported, since its package depends on this one. */
-import type { ConsoleApi, Overview } from "../../../node/src/services/console/api.js";
+import type { ConsoleApi, Overview } from "../../../node/src/frontends/console/api.js";
 
-export type * from "../../../node/src/services/console/api.js";
+export type * from "../../../node/src/frontends/console/api.js";
 
 export type RequestOf<Name extends keyof ConsoleApi> = ConsoleApi[Name]["request"];
 export type ResponseOf<Name extends keyof ConsoleApi> = ConsoleApi[Name]["response"];

@@ -28,15 +28,15 @@ import type {
 import { MAX_SHARDS, type MapKeyspace } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
 import type { RequestScope } from "../model/request-scope.js";
+import type { QuorumParts } from "../quorum/replication/quorum-parts.js";
+import { QuorumReplication } from "../quorum/replication/quorum-replication.js";
+import { VersionedCalls } from "../quorum/replication/versioned-calls.js";
 import type { CommandBody } from "../shard/commands/command-codec.js";
 import { keyWriteOf, levelOf } from "../shard/commands/key-writes.js";
 import type { ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
 import { FeatureGate } from "./feature-gate.js";
 import type { MergedEntry } from "./merged-scan.js";
-import type { QuorumParts } from "./quorum/quorum-parts.js";
-import { QuorumReplication } from "./quorum/quorum-replication.js";
-import { VersionedCalls } from "./quorum/versioned-calls.js";
 import { raftReplication } from "./raft-replication.js";
 import { onShards, type ReplanDeps } from "./replan.js";
 import type {

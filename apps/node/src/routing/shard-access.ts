@@ -11,6 +11,7 @@ import {
   takeMemory,
 } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
+import type { PeerCalls, PeerScope } from "../peer/peer-calls.js";
 import { bodyOf, hasTrait, keyWriteIn } from "../shard/commands/command-codec.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
@@ -24,7 +25,6 @@ import {
   type GroupCall,
 } from "./group-bodies.js";
 import { GroupReader } from "./group-reader.js";
-import type { PeerCalls, PeerScope } from "./peer/peer-calls.js";
 import {
   type ChangesCall,
   decodeChangesCall,

@@ -1,9 +1,9 @@
 /** What routing sees of the cluster, and whom it asks about a shard in which order. */
 import { type ClusterMap, holdersOf } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
+import type { PeerCalls } from "../peer/peer-calls.js";
 import type { ShardReplica } from "../shard/shard-replica.js";
 import { LeaderlessWaits } from "./leaderless-waits.js";
-import type { PeerCalls } from "./peer/peer-calls.js";
 
 export interface ClusterView {
   /** The number of this node. */

@@ -1,6 +1,7 @@
 /** The command line: settings, start, signals and exit code. */
 
 import type { Clock } from "@titan/platform";
+import { logGrpcTo } from "../frontends/grpc/grpc-server.js";
 import {
   EXIT_ADDRESS,
   EXIT_CLUSTER_REFUSED,
@@ -18,7 +19,6 @@ import { createLogger, type Logger, type LogSink, withLevels } from "../model/lo
 import { NodeError, type NodeErrorCode } from "../model/node-error.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
-import { logGrpcTo } from "../services/grpc/grpc-server.js";
 import type { OpenMode } from "./compat/open-mode.js";
 import { CONTAINER_VARIABLE, readVariable } from "./config/environment.js";
 import { selectMode } from "./config/foreign-settings.js";

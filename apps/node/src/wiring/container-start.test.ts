@@ -1,7 +1,7 @@
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { freeAddress, replaceFile } from "@titan/platform";
 import { expect, onTestFinished, test } from "vitest";
-import { reservePort } from "../services/join/reserved-port.js";
+import { reservePort } from "../cluster/join/reserved-port.js";
 import type { Environment } from "./config/sources.js";
 import { waitInContainer } from "./container-start.js";
 import { nodePorts } from "./store-ports.js";

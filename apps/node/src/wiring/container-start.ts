@@ -1,13 +1,13 @@
 /** What a node in the container image waits for before it starts. */
 
 import { once } from "node:events";
+import { reaches } from "../cluster/join/cluster-dialer.js";
 import { EXIT_CRASH, EXIT_OK } from "../model/exit-code.js";
 import type { LogSink } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import { quote } from "../model/settings/quote.js";
 import { addressList } from "../model/settings/value-types.js";
 import { sleep } from "../model/waiting.js";
-import { reaches } from "../services/join/cluster-dialer.js";
 import { readVariable } from "./config/environment.js";
 import type { Environment } from "./config/sources.js";
 import type { StorePorts } from "./store-ports.js";

@@ -3,8 +3,8 @@ import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { type Entry, toLogIndex, toNodeId, toTerm } from "@titan/raft/core";
 import { nodePorts, RaftWal } from "@titan/raft/wal";
 import { expect, test } from "vitest";
-import { DataKeys } from "../services/encryption/data-keys.js";
-import { sealedLog } from "../services/encryption/sealed-log.js";
+import { DataKeys } from "../security/encryption/data-keys.js";
+import { sealedLog } from "../security/encryption/sealed-log.js";
 import { copyLog } from "./reencrypt.js";
 
 test("the encrypted copy of a compacted log has its votes, snapshot and entries", async () => {

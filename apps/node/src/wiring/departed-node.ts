@@ -2,12 +2,12 @@
 
 import { once } from "node:events";
 import { syncNames } from "@titan/platform";
+import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import type { Settings } from "../model/settings/settings.js";
 import { holdProcess, waitFor } from "../model/waiting.js";
-import type { NodeDirectory } from "../services/join/node-identity.js";
-import { probePages } from "../services/monitoring/probes.js";
+import { probePages } from "../monitoring/probes.js";
 import { removeTree } from "../shard/store/shard-directory.js";
 import { lockDataDirectory } from "./reencrypt.js";
 import type { StorePorts } from "./store-ports.js";
@@ -57,7 +57,7 @@ export async function idleAfterLeaving(
   wasActive: boolean,
   { ports: { clock }, logger, signal }: DepartedDeps,
 ): Promise<void> {
-  const { openHttpPort } = await import("../services/monitoring/http-port.js");
+  const { openHttpPort } = await import("../monitoring/http-port.js");
   const deps = { pages: probePages(() => ({})), clock, logger };
   const port = httpAddr === undefined ? undefined : await openHttpPort(httpAddr, deps);
   if (wasActive) {

@@ -3,6 +3,37 @@
 import { hostname } from "node:os";
 import { randomHex } from "@titan/platform";
 import { GetStatusResponse, type HelloRequest } from "@titan/proto";
+import type { AccessControl } from "../calls/access/access-control.js";
+import { Admission } from "../calls/rpc/admission.js";
+import type { CallMonitor } from "../calls/rpc/call-monitor.js";
+import { Calls, type ContractHandlers } from "../calls/rpc/calls.js";
+import {
+  toCacheActivity,
+  toClusterStatus,
+  toMemoryStatus,
+  toStoreStatus,
+} from "../calls/rpc/cluster-codec.js";
+import { createClusterService } from "../calls/rpc/cluster-service.js";
+import { KvCalls, type Shards } from "../calls/rpc/kv-calls.js";
+import { kvHandlers } from "../calls/rpc/kv-service.js";
+import { createQuotaService } from "../calls/rpc/quota-service.js";
+import { RecentCalls } from "../calls/rpc/recent-calls.js";
+import { RpcErrors } from "../calls/rpc/rpc-error.js";
+import type { Cluster } from "../cluster/admin/cluster.js";
+import { raiseFeatureLevel, whileFounding } from "../cluster/admin/raise-feature-level.js";
+import { serveTransfers } from "../cluster/balancer/replica-change.js";
+import type { StoreFailure } from "../cluster/control/store-failure.js";
+import { answerHello, type ClusterDialer } from "../cluster/join/cluster-dialer.js";
+import type { NodeIdentity } from "../cluster/join/node-identity.js";
+import type { ReservedPort } from "../cluster/join/reserved-port.js";
+import { ClientRates } from "../cluster/limits/rates.js";
+import type { WebConsole } from "../frontends/console/web-console.js";
+import { type GrpcServer, listenGrpc } from "../frontends/grpc/grpc-server.js";
+import { HealthState } from "../frontends/grpc/health-service.js";
+import { createPipelineService, type PipelinedShards } from "../frontends/grpc/pipeline-service.js";
+import { SERVED_NAMES } from "../frontends/grpc/reflection-service.js";
+import { createWatchService } from "../frontends/grpc/watch-service.js";
+import type { ApiPort } from "../frontends/http/api-port.js";
 import { encodeJson } from "../model/json.js";
 import { KvError, started } from "../model/kv/kv-error.js";
 import type { KvLimits } from "../model/kv/limits.js";
@@ -14,55 +45,24 @@ import { callPlanOf, memoryPlanOf } from "../model/settings/memory-settings.js";
 import type { PlacedSettings, Settings } from "../model/settings/settings.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
+import { createMonitoringService } from "../monitoring/log-level-service.js";
+import { BackupCuts } from "../recovery/backup/backup-cuts.js";
+import { createBackupService } from "../recovery/backup/backup-service.js";
+import { ClusterPins, type PageReader, servePins } from "../recovery/backup/cluster-pins.js";
+import { LocalPins } from "../recovery/backup/local-pins.js";
+import { readQuorumPage } from "../recovery/backup/quorum-entries.js";
+import { RescuePins } from "../recovery/backup/rescue/rescue-pins.js";
+import { Cuts } from "../recovery/cuts/cuts.js";
+import { ClusterChanges } from "../recovery/feed/cluster-changes.js";
+import { createFeedService } from "../recovery/feed/feed-service.js";
+import { createSnapshotService } from "../recovery/snapshots/snapshot-service.js";
+import { guardingStandby } from "../recovery/standby/standby-caller.js";
+import { standbyStatus } from "../recovery/standby/standby-progress.js";
+import { createStandbyService } from "../recovery/standby/standby-service.js";
 import { Router } from "../routing/router.js";
 import { ShardAccess, servePeers } from "../routing/shard-access.js";
 import { ShardRoutes } from "../routing/shard-routes.js";
-import type { AccessControl } from "../services/access/access-control.js";
-import type { Cluster } from "../services/admin/cluster.js";
-import { raiseFeatureLevel, whileFounding } from "../services/admin/raise-feature-level.js";
-import { BackupCuts } from "../services/backup/backup-cuts.js";
-import { createBackupService } from "../services/backup/backup-service.js";
-import { ClusterPins, type PageReader, servePins } from "../services/backup/cluster-pins.js";
-import { LocalPins } from "../services/backup/local-pins.js";
-import { readQuorumPage } from "../services/backup/quorum-entries.js";
-import { RescuePins } from "../services/backup/rescue/rescue-pins.js";
-import { serveTransfers } from "../services/balancer/replica-change.js";
-import type { StoreFailure } from "../services/cluster/store-failure.js";
-import type { WebConsole } from "../services/console/web-console.js";
-import { Cuts } from "../services/cuts/cuts.js";
-import { ClusterChanges } from "../services/feed/cluster-changes.js";
-import { createFeedService } from "../services/feed/feed-service.js";
-import { type GrpcServer, listenGrpc } from "../services/grpc/grpc-server.js";
-import { HealthState } from "../services/grpc/health-service.js";
-import { createPipelineService, type PipelinedShards } from "../services/grpc/pipeline-service.js";
-import { SERVED_NAMES } from "../services/grpc/reflection-service.js";
-import { createWatchService } from "../services/grpc/watch-service.js";
-import type { ApiPort } from "../services/http/api-port.js";
-import { answerHello, type ClusterDialer } from "../services/join/cluster-dialer.js";
-import type { NodeIdentity } from "../services/join/node-identity.js";
-import type { ReservedPort } from "../services/join/reserved-port.js";
-import { ClientRates } from "../services/limits/rates.js";
-import { createMonitoringService } from "../services/monitoring/log-level-service.js";
-import { Admission } from "../services/rpc/admission.js";
-import type { CallMonitor } from "../services/rpc/call-monitor.js";
-import { Calls, type ContractHandlers } from "../services/rpc/calls.js";
-import {
-  toCacheActivity,
-  toClusterStatus,
-  toMemoryStatus,
-  toStoreStatus,
-} from "../services/rpc/cluster-codec.js";
-import { createClusterService } from "../services/rpc/cluster-service.js";
-import { KvCalls, type Shards } from "../services/rpc/kv-calls.js";
-import { kvHandlers } from "../services/rpc/kv-service.js";
-import { createQuotaService } from "../services/rpc/quota-service.js";
-import { RecentCalls } from "../services/rpc/recent-calls.js";
-import { RpcErrors } from "../services/rpc/rpc-error.js";
-import { createSnapshotService } from "../services/snapshots/snapshot-service.js";
-import { guardingStandby } from "../services/standby/standby-caller.js";
-import { standbyStatus } from "../services/standby/standby-progress.js";
-import { createStandbyService } from "../services/standby/standby-service.js";
-import type { NodeTls } from "../services/tls/node-tls.js";
+import type { NodeTls } from "../security/tls/node-tls.js";
 import type { CallPath, NodeExtension } from "./node-extension.js";
 import { type CallBudgets, createBudgets } from "./node-memory.js";
 import type { ClusterFoundation } from "./open-cluster.js";
@@ -180,7 +180,7 @@ export class GrpcFrontEnd {
     const settings = this.#settings;
     if (settings.consoleAddr === undefined) return;
     const { self, path } = started(this.#listening);
-    const { WebConsole } = await import("../services/console/web-console.js");
+    const { WebConsole } = await import("../frontends/console/web-console.js");
     this.webConsole = await WebConsole.open(settings.consoleAddr, {
       ...this.#deps,
       settings,

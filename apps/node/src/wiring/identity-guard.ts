@@ -2,15 +2,15 @@
 
 import type { Clock, Random } from "@titan/platform";
 import type { HelloRequest } from "@titan/proto";
+import type { Cluster } from "../cluster/admin/cluster.js";
+import type { StoreFailure } from "../cluster/control/store-failure.js";
+import { type Holding, IdentityClaim } from "../cluster/join/identity-claim.js";
+import type { NodeDirectory } from "../cluster/join/node-identity.js";
+import { secondClusterRefusal } from "../cluster/join/second-cluster.js";
 import type { Logger } from "../model/logger.js";
 import { presentNodes } from "../model/map/cluster-map.js";
 import type { Self } from "../model/map/genesis.js";
 import type { NodeError } from "../model/node-error.js";
-import type { Cluster } from "../services/admin/cluster.js";
-import type { StoreFailure } from "../services/cluster/store-failure.js";
-import { type Holding, IdentityClaim } from "../services/join/identity-claim.js";
-import type { NodeDirectory } from "../services/join/node-identity.js";
-import { secondClusterRefusal } from "../services/join/second-cluster.js";
 
 interface IdentityGuardDeps {
   readonly self: Self;

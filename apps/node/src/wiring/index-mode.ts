@@ -2,11 +2,11 @@
 
 import { Bitcask, type IndexMode, isBitcaskError } from "@titan/bitcask";
 import { type Clock, reasonOf, replaceFile, syncNames } from "@titan/platform";
+import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import type { MemoryPlan } from "../model/settings/memory-settings.js";
 import { MiB } from "../model/settings/value-types.js";
-import type { NodeDirectory } from "../services/join/node-identity.js";
 import { resolveShardOptions, type ShardOptions, storeOptions } from "../shard/shard-options.js";
 import { ShardDirectory } from "../shard/store/shard-directory.js";
 import { pathsIn } from "./reencrypt.js";

@@ -1,11 +1,11 @@
 /** How `--compat` attaches to a node. */
 
+import type { Calls, ContractHandlers } from "../calls/rpc/calls.js";
+import type { ExtraMethod, ExtraSchema } from "../calls/rpc/extra-services.js";
+import type { KvCalls, Shards } from "../calls/rpc/kv-calls.js";
+import type { Cluster } from "../cluster/admin/cluster.js";
 import type { Logger } from "../model/logger.js";
 import type { Settings } from "../model/settings/settings.js";
-import type { Cluster } from "../services/admin/cluster.js";
-import type { Calls, ContractHandlers } from "../services/rpc/calls.js";
-import type { ExtraMethod, ExtraSchema } from "../services/rpc/extra-services.js";
-import type { KvCalls, Shards } from "../services/rpc/kv-calls.js";
 import type { StorePorts } from "./store-ports.js";
 
 /** The path that every call takes. */

@@ -1,6 +1,15 @@
 /** The composition root: makes every part of a node, in order, and takes them down again. */
 
 import type { z } from "zod";
+import { AccessControl } from "../calls/access/access-control.js";
+import type { Cluster } from "../cluster/admin/cluster.js";
+import { raiseFeatureLevel } from "../cluster/admin/raise-feature-level.js";
+import { RolloutGate } from "../cluster/admin/rollout-gate.js";
+import { StoreFailure } from "../cluster/control/store-failure.js";
+import { createDialer } from "../cluster/join/cluster-dialer.js";
+import { callerFromFormerCluster, enterCluster, knowSelf } from "../cluster/join/enter-cluster.js";
+import type { NodeDirectory } from "../cluster/join/node-identity.js";
+import { reservePort } from "../cluster/join/reserved-port.js";
 import {
   type ComponentLogger,
   type Logger,
@@ -14,19 +23,10 @@ import { raftListenAddress, withReachableAddress } from "../model/settings/addre
 import { type Settings, settingsConflict, settingsSchema } from "../model/settings/settings.js";
 import { VERSION } from "../model/version.js";
 import { holdProcess, sharedController, sleep } from "../model/waiting.js";
-import { AccessControl } from "../services/access/access-control.js";
-import type { Cluster } from "../services/admin/cluster.js";
-import { raiseFeatureLevel } from "../services/admin/raise-feature-level.js";
-import { RolloutGate } from "../services/admin/rollout-gate.js";
-import { StoreFailure } from "../services/cluster/store-failure.js";
-import { createDialer } from "../services/join/cluster-dialer.js";
-import { callerFromFormerCluster, enterCluster, knowSelf } from "../services/join/enter-cluster.js";
-import type { NodeDirectory } from "../services/join/node-identity.js";
-import { reservePort } from "../services/join/reserved-port.js";
-import { serveLogLevels } from "../services/monitoring/log-level-service.js";
-import { openMonitoring } from "../services/monitoring/monitoring.js";
-import { standbyStatus } from "../services/standby/standby-progress.js";
-import { openTls } from "../services/tls/node-tls.js";
+import { serveLogLevels } from "../monitoring/log-level-service.js";
+import { openMonitoring } from "../monitoring/monitoring.js";
+import { standbyStatus } from "../recovery/standby/standby-progress.js";
+import { openTls } from "../security/tls/node-tls.js";
 import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
 import { GrpcFrontEnd } from "./grpc-front-end.js";
 import { IdentityGuard } from "./identity-guard.js";

@@ -1,16 +1,16 @@
 /** Connects the quorum data plane to the node's disk and log. */
 
+import type { NodeReport } from "../cluster/control/node-report.js";
+import type { StoreFailure } from "../cluster/control/store-failure.js";
 import { toKvError } from "../model/kv/engine-failure.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { type Logger, loggerOf } from "../model/logger.js";
 import type { Settings } from "../model/settings/settings.js";
 import { sleep } from "../model/waiting.js";
-import { Quorum } from "../routing/quorum/quorum.js";
-import type { QuorumDeps } from "../routing/quorum/quorum-parts.js";
-import { openQuorumEngine } from "../routing/quorum/synced-store.js";
-import type { NodeReport } from "../services/cluster/node-report.js";
-import type { StoreFailure } from "../services/cluster/store-failure.js";
-import type { QuorumRepair } from "../services/repair/quorum-repair.js";
+import type { QuorumRepair } from "../quorum/repair/quorum-repair.js";
+import { Quorum } from "../quorum/replication/quorum.js";
+import type { QuorumDeps } from "../quorum/replication/quorum-parts.js";
+import { openQuorumEngine } from "../quorum/replication/synced-store.js";
 import { progressLogger } from "./index-mode.js";
 import type { NodeData } from "./open-data.js";
 

@@ -1,20 +1,20 @@
 /** Wires up a node's replicas: their settings, their reconciler and the clones for splits. */
 
 import { type GroupLogs, latestCommands, type RaftGroup, type RaftHost } from "@titan/raft";
+import type { Cluster } from "../cluster/admin/cluster.js";
+import { leadWhenPreferred } from "../cluster/control/first-leader.js";
+import type { NodeReports } from "../cluster/control/node-reports.js";
+import { ReplicaReconciler } from "../cluster/control/replica-reconciler.js";
+import type { StoreFailure } from "../cluster/control/store-failure.js";
+import type { Forks } from "../cluster/integrity/forks.js";
+import type { Quotas } from "../cluster/limits/quotas.js";
+import { ShardClones } from "../cluster/split/shard-clones.js";
 import { type Logger, loggerOf } from "../model/logger.js";
 import { type ClusterMap, groupOfShard } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
 import { campaignOrder } from "../model/map/leader-order.js";
 import type { MapView } from "../model/map/map-source.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
-import type { Cluster } from "../services/admin/cluster.js";
-import { leadWhenPreferred } from "../services/cluster/first-leader.js";
-import type { NodeReports } from "../services/cluster/node-reports.js";
-import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
-import type { StoreFailure } from "../services/cluster/store-failure.js";
-import type { Forks } from "../services/integrity/forks.js";
-import type { Quotas } from "../services/limits/quotas.js";
-import { ShardClones } from "../services/split/shard-clones.js";
 import { openShardReplica } from "../shard/open-shard-replica.js";
 import type { KeepClone } from "../shard/split/store-cloner.js";
 import { ShardDirectory } from "../shard/store/shard-directory.js";

@@ -1,12 +1,12 @@
 /** Puts the lease table and the routing of snapshots together. */
 
 import type { Settings } from "../model/settings/settings.js";
-import type { PeerCalls } from "../routing/peer/peer-calls.js";
+import type { PeerCalls } from "../peer/peer-calls.js";
+import type { Cuts } from "../recovery/cuts/cuts.js";
+import { ClusterSnapshots } from "../recovery/snapshots/cluster-snapshots.js";
+import { serveSnapshots } from "../recovery/snapshots/local-reads.js";
+import { SnapshotLeases } from "../recovery/snapshots/snapshot-leases.js";
 import type { ClusterView } from "../routing/shard-routes.js";
-import type { Cuts } from "../services/cuts/cuts.js";
-import { ClusterSnapshots } from "../services/snapshots/cluster-snapshots.js";
-import { serveSnapshots } from "../services/snapshots/local-reads.js";
-import { SnapshotLeases } from "../services/snapshots/snapshot-leases.js";
 import type { StorePorts } from "./store-ports.js";
 
 interface SnapshotDeps {

@@ -1,16 +1,16 @@
 /** A node that serves, and how it ends. */
 
 import type { GetStatusResponse } from "@titan/proto";
+import type { Cluster } from "../cluster/admin/cluster.js";
+import type { RolloutGate } from "../cluster/admin/rollout-gate.js";
+import type { StoreFailure } from "../cluster/control/store-failure.js";
+import type { ReservedPort } from "../cluster/join/reserved-port.js";
 import type { Logger } from "../model/logger.js";
 import type { NodeError } from "../model/node-error.js";
 import type { Settings } from "../model/settings/settings.js";
 import { holdProcess } from "../model/waiting.js";
+import type { Monitoring } from "../monitoring/monitoring.js";
 import type { Router } from "../routing/router.js";
-import type { Cluster } from "../services/admin/cluster.js";
-import type { RolloutGate } from "../services/admin/rollout-gate.js";
-import type { StoreFailure } from "../services/cluster/store-failure.js";
-import type { ReservedPort } from "../services/join/reserved-port.js";
-import type { Monitoring } from "../services/monitoring/monitoring.js";
 import type { GrpcFrontEnd } from "./grpc-front-end.js";
 
 export interface RunningNodeParts {

@@ -2,7 +2,7 @@ import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { toyNode } from "../../test/balancer/support/toy-cluster.js";
 import { genesisMap } from "../model/map/genesis.js";
-import { DataKeys } from "../services/encryption/data-keys.js";
+import { DataKeys } from "../security/encryption/data-keys.js";
 import { nodeDirectory } from "./sealed-directory.js";
 
 const SECRET = "5ec2e7".repeat(8);

@@ -1,11 +1,11 @@
 /** Keeps the secret of quorum contexts encrypted in the saved cluster map. */
 
 import type { FileSystem } from "@titan/platform";
+import { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { ClusterMap } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
 import { NodeError } from "../model/node-error.js";
-import type { DataKeys } from "../services/encryption/data-keys.js";
-import { NodeDirectory } from "../services/join/node-identity.js";
+import type { DataKeys } from "../security/encryption/data-keys.js";
 
 const PREFIX = "sealed:";
 const PLACE = "quorum secret";

@@ -1,7 +1,7 @@
 /** What the matrix test sends, and who must get through. */
 import type { Grant } from "@titan/client";
 import type { DeepPartial } from "@titan/proto";
-import type { MethodName, RequestOf } from "../../src/services/rpc/calls.js";
+import type { MethodName, RequestOf } from "../../src/calls/rpc/calls.js";
 
 const onPrefix = (permission: Grant["permission"]) => ({
   permission,

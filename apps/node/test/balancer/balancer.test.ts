@@ -3,9 +3,9 @@ import {
   BALANCER_DEFAULTS,
   Balancer,
   type BalancerPort,
-} from "../../src/services/balancer/balancer.js";
-import { describeBalancer } from "../../src/services/balancer/cluster-balancer.js";
-import type { Step } from "../../src/services/balancer/facts.js";
+} from "../../src/cluster/balancer/balancer.js";
+import { describeBalancer } from "../../src/cluster/balancer/cluster-balancer.js";
+import type { Step } from "../../src/cluster/balancer/facts.js";
 import { ToyCluster, toyNode } from "./support/toy-cluster.js";
 
 const OPTIONS = { ...BALANCER_DEFAULTS, idleMs: 1000, stepMs: 100, settleMs: 10_000 };

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
+import type { ClusterFacts } from "../../src/cluster/balancer/facts.js";
+import { LeaderPolicy } from "../../src/cluster/balancer/leader-policy.js";
+import { planNext } from "../../src/cluster/balancer/plan.js";
+import { type LeaderReport, LeaderReporter } from "../../src/cluster/control/leader-report.js";
 import { cpuLimit } from "../../src/model/cpu-usage.js";
 import type { MapNode } from "../../src/model/map/cluster-map.js";
-import type { ClusterFacts } from "../../src/services/balancer/facts.js";
-import { LeaderPolicy } from "../../src/services/balancer/leader-policy.js";
-import { planNext } from "../../src/services/balancer/plan.js";
-import { type LeaderReport, LeaderReporter } from "../../src/services/cluster/leader-report.js";
 import { ToyCluster, toyNode } from "./support/toy-cluster.js";
 
 /** A demand of 1 saturates a node that leads all shards. */

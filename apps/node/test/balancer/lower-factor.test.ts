@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
+import { planNext } from "../../src/cluster/balancer/plan.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import { genesisMap } from "../../src/model/map/genesis.js";
-import { planNext } from "../../src/services/balancer/plan.js";
-import { copyMovingShards } from "../../src/services/repair/handover.js";
+import { copyMovingShards } from "../../src/quorum/repair/handover.js";
 
 const NODES = [1, 2, 3, 4, 5];
 

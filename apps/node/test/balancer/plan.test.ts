@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { PlanOptions, Step } from "../../src/services/balancer/facts.js";
-import { planNext } from "../../src/services/balancer/plan.js";
+import type { PlanOptions, Step } from "../../src/cluster/balancer/facts.js";
+import { planNext } from "../../src/cluster/balancer/plan.js";
 import { ToyCluster, toyNode } from "./support/toy-cluster.js";
 
 const OPTIONS: PlanOptions = { caughtUpLag: 1000, replaceAfterMs: 60_000 };

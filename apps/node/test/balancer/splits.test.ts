@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { growthObstacle, type SplitReport } from "../../src/cluster/balancer/split-obstacles.js";
+import { SplitProgress } from "../../src/cluster/balancer/split-progress.js";
 import { decodeMap, encodeMap } from "../../src/model/map/map-schema.js";
 import { layoutAt, layoutOf } from "../../src/model/map/shard-layout.js";
-import { growthObstacle, type SplitReport } from "../../src/services/balancer/split-obstacles.js";
-import { SplitProgress } from "../../src/services/balancer/split-progress.js";
 import { SplittingCluster } from "./support/splitting-cluster.js";
 
 const GIB = 1024 ** 3;

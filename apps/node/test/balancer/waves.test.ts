@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Step } from "../../src/services/balancer/facts.js";
+import type { Step } from "../../src/cluster/balancer/facts.js";
 import { SplittingCluster } from "./support/splitting-cluster.js";
 
 function nextSteps(cluster: SplittingCluster): readonly Step[] {

@@ -3,7 +3,7 @@ import { TitanClient } from "@titan/client";
 import { backup } from "@titan/client/backup";
 import { withTemporaryDirectory } from "@titan/testkit";
 import { expect, test, vi } from "vitest";
-import { VersionedCalls } from "../../src/routing/quorum/versioned-calls.js";
+import { VersionedCalls } from "../../src/quorum/replication/versioned-calls.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 
 const PATIENT = { timeout: 120_000, interval: 100 };

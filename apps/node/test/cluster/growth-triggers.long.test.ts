@@ -1,6 +1,6 @@
 import type { MemoryFileSystem } from "@titan/bitcask/testing";
 import { afterEach, expect, test, vi } from "vitest";
-import { GROWTH_LIMITS } from "../../src/services/balancer/growth-policy.js";
+import { GROWTH_LIMITS } from "../../src/cluster/balancer/growth-policy.js";
 import { MemoryDisk } from "../../src/testing/node-disk.js";
 import { TestCluster, type TestClusterOptions } from "../../src/testing/test-cluster.js";
 

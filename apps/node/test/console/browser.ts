@@ -9,7 +9,7 @@ import type {
   ConsoleApi,
   LiveEvent,
   LiveRequest,
-} from "../../src/services/console/api.js";
+} from "../../src/frontends/console/api.js";
 import type { RunningNode } from "../../src/wiring/running-node.js";
 
 /** Latin-1 lets a string spell any bytes. */

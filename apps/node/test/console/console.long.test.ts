@@ -4,7 +4,7 @@ import { text } from "node:stream/consumers";
 import type { TitanClient } from "@titan/client";
 import { TestAuthority } from "@titan/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Gateway } from "../../src/services/console/gateway.js";
+import { Gateway } from "../../src/frontends/console/gateway.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { parseDevOptions, planDevCluster } from "../../src/wiring/dev/dev-plan.js";
 import { partsOf, type RunningNode } from "../../src/wiring/running-node.js";

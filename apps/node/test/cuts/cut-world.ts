@@ -8,10 +8,10 @@ import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { type RequestScope, timedOut } from "../../src/model/request-scope.js";
 import type { ClusterTime } from "../../src/model/time/cluster-clock.js";
 import { sleep } from "../../src/model/waiting.js";
-import type { PeerHandler, PeerMethod } from "../../src/routing/peer/peer-calls.js";
+import type { PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
+import { type Cut, Cuts } from "../../src/recovery/cuts/cuts.js";
 import { ShardAccess } from "../../src/routing/shard-access.js";
 import { ShardRoutes } from "../../src/routing/shard-routes.js";
-import { type Cut, Cuts } from "../../src/services/cuts/cuts.js";
 import {
   type AnswerTo,
   type CommandBody,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Cut } from "../../src/services/cuts/cuts.js";
+import type { Cut } from "../../src/recovery/cuts/cuts.js";
 import { isViewLost } from "../../src/shard/cut/cut-types.js";
 import type { CutView } from "../../src/shard/cut/cut-view.js";
 import { partsOf } from "../../src/wiring/running-node.js";

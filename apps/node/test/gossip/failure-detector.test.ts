@@ -2,12 +2,12 @@ import { setImmediate as settle } from "node:timers/promises";
 import { ManualClock } from "@titan/bitcask/testing";
 import { SeededRandom } from "@titan/raft/testing";
 import { expect, test } from "vitest";
+import { FailureDetector } from "../../src/cluster/control/gossip/failure-detector.js";
 import { silentLogger } from "../../src/model/logger.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import { MapSource } from "../../src/model/map/map-source.js";
 import { probeTimingOf, timingConflict } from "../../src/model/settings/timing-settings.js";
-import type { PeerHandler } from "../../src/routing/peer/peer-calls.js";
-import { FailureDetector } from "../../src/services/cluster/gossip/failure-detector.js";
+import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { OPTIONS, SEED } from "./swim-network.js";
 
 function mapAt(featureLevel: number): ClusterMap {

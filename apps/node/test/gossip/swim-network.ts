@@ -1,7 +1,7 @@
 /** SWIM cores on a simulated network, in virtual time. */
 import { SeededRandom } from "@titan/raft/testing";
-import type { Message } from "../../src/services/cluster/gossip/messages.js";
-import { type Health, Swim } from "../../src/services/cluster/gossip/swim.js";
+import type { Message } from "../../src/cluster/control/gossip/messages.js";
+import { type Health, Swim } from "../../src/cluster/control/gossip/swim.js";
 
 export const SEED = Number(process.env["TITAN_SEED"] ?? 1);
 export const OPTIONS = { probeIntervalMs: 1_000, suspicionTimeoutMs: 5_000 };

@@ -8,7 +8,7 @@ import { CALLS, GetRequest, GetResponse, KvServiceDefinition, SERVICES } from "@
 import fc from "fast-check";
 import { createChannel, createClient, Status } from "nice-grpc-web";
 import { beforeAll, expect, test } from "vitest";
-import { toFrames } from "../../src/services/grpc-web/frames.js";
+import { toFrames } from "../../src/frontends/grpc-web/frames.js";
 import { TestCluster } from "../../src/testing/index.js";
 
 const BINARY = "application/grpc-web+proto";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { TitanClient } from "@titan/client";
 import { TestAuthority } from "@titan/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ROUTES } from "../../src/services/http/rest-api.js";
+import { ROUTES } from "../../src/frontends/http/rest-api.js";
 import type { RunningNode } from "../../src/wiring/running-node.js";
 import { TlsRig, until } from "../tls/rig.js";
 import { ApiClient, type Headers } from "./api-client.js";

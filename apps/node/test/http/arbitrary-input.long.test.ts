@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { ROUTES } from "../../src/services/http/rest-api.js";
+import { ROUTES } from "../../src/frontends/http/rest-api.js";
 import type { RunningNode } from "../../src/wiring/running-node.js";
 import { TlsRig } from "../tls/rig.js";
 import { ApiClient, escaped, head, RawConnection } from "./api-client.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import openapiTS, { astToString } from "openapi-typescript";
 import { expect, onTestFinished, test } from "vitest";
-import { ROUTES } from "../../src/services/http/rest-api.js";
+import { ROUTES } from "../../src/frontends/http/rest-api.js";
 import { TlsRig } from "../tls/rig.js";
 import { ApiClient } from "./api-client.js";
 

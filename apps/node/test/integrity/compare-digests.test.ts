@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compareDigests } from "../../src/services/integrity/auditor.js";
+import { compareDigests } from "../../src/cluster/integrity/auditor.js";
 
 const digests = (...all: readonly (readonly [number, string])[]) => new Map(all);
 

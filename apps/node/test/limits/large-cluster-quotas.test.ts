@@ -1,8 +1,8 @@
 /** What quotas cost, and how exact they stay, when a round does not ask every node. */
 import { ManualClock } from "@titan/platform/testing";
 import { expect, onTestFinished, test } from "vitest";
+import { Quotas } from "../../src/cluster/limits/quotas.js";
 import { genesisMap } from "../../src/model/map/genesis.js";
-import { Quotas } from "../../src/services/limits/quotas.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
 import { put } from "../support/transaction-commands.js";
 

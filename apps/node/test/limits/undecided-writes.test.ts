@@ -1,6 +1,6 @@
 /** Quotas beside writes that are in a log, but whose caller has given up or whose leader has gone. */
 import { expect, onTestFinished, test } from "vitest";
-import { Quotas } from "../../src/services/limits/quotas.js";
+import { Quotas } from "../../src/cluster/limits/quotas.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
 import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
 import { ShardWorld } from "../support/shard-world.js";

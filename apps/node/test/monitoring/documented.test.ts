@@ -1,8 +1,8 @@
 import { VirtualClock } from "@titan/raft/testing";
 import { expect, test } from "vitest";
+import { CallMonitor } from "../../src/calls/rpc/call-monitor.js";
 import { COMPONENTS } from "../../src/model/logger.js";
-import { createNodeMetrics } from "../../src/services/monitoring/node-metrics.js";
-import { CallMonitor } from "../../src/services/rpc/call-monitor.js";
+import { createNodeMetrics } from "../../src/monitoring/node-metrics.js";
 import { dashboardQueries, repositoryFile } from "./support/deployed.js";
 
 const clock = new VirtualClock();

@@ -9,7 +9,7 @@ import {
   MAX_CONNECTIONS,
   openHttpPort,
   type Page,
-} from "../../src/services/monitoring/http-port.js";
+} from "../../src/monitoring/http-port.js";
 
 const clock = new VirtualClock();
 const pages = new Map<string, () => Promise<Page>>([

@@ -15,7 +15,7 @@ test("the bundled command's --log-caller names source files and lines", { timeou
       const { output } = cluster.nodes[0]!.process;
       expect(output).not.toContain("program.cjs");
       const line = Number(/\(enter-cluster\.ts:(\d+)\)/.exec(output)?.[1]);
-      const source = readFileSync(pathOf("src/services/join/enter-cluster.ts"), "utf8").split("\n");
+      const source = readFileSync(pathOf("src/cluster/join/enter-cluster.ts"), "utf8").split("\n");
       expect(source[line - 1]).toMatch(/\.info\(/);
     } finally {
       await cluster.close();

@@ -2,7 +2,7 @@ import { VirtualClock } from "@titan/raft/testing";
 import { expect, test, vi } from "vitest";
 import { withLevels } from "../../src/model/logger.js";
 import { settingsSchema } from "../../src/model/settings/settings.js";
-import { openMonitoring } from "../../src/services/monitoring/monitoring.js";
+import { openMonitoring } from "../../src/monitoring/monitoring.js";
 import { recordedLog } from "./support/recorded-log.js";
 
 test.each(["raft=debug, slow=silent", { raft: "debug", slow: "silent" }])(

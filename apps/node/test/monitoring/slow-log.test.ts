@@ -1,8 +1,8 @@
 import { VirtualClock } from "@titan/raft/testing";
 import { expect, test } from "vitest";
+import { CallMonitor, SlowLog } from "../../src/calls/rpc/call-monitor.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { groupOfShard } from "../../src/model/map/cluster-map.js";
-import { CallMonitor, SlowLog } from "../../src/services/rpc/call-monitor.js";
 import { recordedLog } from "./support/recorded-log.js";
 
 function setUp() {

@@ -2,7 +2,7 @@ import { trace } from "@opentelemetry/api";
 import { BasicTracerProvider, type SpanProcessor } from "@opentelemetry/sdk-trace-base";
 import { VirtualClock } from "@titan/raft/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Spans } from "../../src/services/rpc/spans.js";
+import { Spans } from "../../src/calls/rpc/spans.js";
 import { recordedLog } from "./support/recorded-log.js";
 
 const GLOBAL_API = Symbol.for("opentelemetry.js.api.1");

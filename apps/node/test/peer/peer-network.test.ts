@@ -4,9 +4,9 @@ import { LossyTransport, MemoryNetwork } from "@titan/raft/transport";
 import { afterEach, expect, test, vi } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { silentLogger } from "../../src/model/logger.js";
-import type { PeerLimits } from "../../src/routing/peer/peer-calls.js";
-import { PeerNetwork } from "../../src/routing/peer/peer-network.js";
-import { PEER_STREAM_HEADER } from "../../src/routing/peer/peer-record.js";
+import type { PeerLimits } from "../../src/peer/peer-calls.js";
+import { PeerNetwork } from "../../src/peer/peer-network.js";
+import { PEER_STREAM_HEADER } from "../../src/peer/peer-record.js";
 
 interface Node {
   readonly peers: PeerNetwork;

@@ -11,7 +11,7 @@ import {
   verifyBackup,
 } from "@titan/client/backup";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { recordKey } from "../../src/routing/quorum/store-keys.js";
+import { recordKey } from "../../src/quorum/replication/store-keys.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
 import { installRelease } from "../releases/install-release.mjs";

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { recordKey } from "../../src/routing/quorum/store-keys.js";
-import { createQuorumKeyspace } from "../../src/services/admin/quorum-keyspaces.js";
-import { readiness } from "../../src/services/monitoring/probes.js";
+import { createQuorumKeyspace } from "../../src/cluster/admin/quorum-keyspaces.js";
+import { readiness } from "../../src/monitoring/probes.js";
+import { recordKey } from "../../src/quorum/replication/store-keys.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
 

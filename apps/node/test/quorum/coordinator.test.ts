@@ -1,7 +1,7 @@
 import { createHmac } from "node:crypto";
 import { describe, expect, it } from "vitest";
+import { createQuorumKeyspace } from "../../src/cluster/admin/quorum-keyspaces.js";
 import { LINEARIZABLE } from "../../src/routing/replication.js";
-import { createQuorumKeyspace } from "../../src/services/admin/quorum-keyspaces.js";
 import { QuorumNodes, SCOPE, text, turns } from "../support/quorum-nodes.js";
 
 const NOTHING = new Uint8Array(0);

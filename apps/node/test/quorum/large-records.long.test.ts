@@ -1,6 +1,6 @@
 import { EMPTY, write } from "@titan/versions";
 import { expect, it, vi } from "vitest";
-import { NO_BYTES, type QuorumRecord } from "../../src/routing/quorum/record-codec.js";
+import { NO_BYTES, type QuorumRecord } from "../../src/quorum/replication/record-codec.js";
 import { QuorumNodes, SCOPE } from "../support/quorum-nodes.js";
 
 vi.setConfig({ testTimeout: 60_000 });

@@ -1,8 +1,8 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { MapSource } from "../../src/model/map/map-source.js";
-import type { PeerHandler } from "../../src/routing/peer/peer-calls.js";
-import { Epochs } from "../../src/routing/quorum/epochs.js";
+import type { PeerHandler } from "../../src/peer/peer-calls.js";
+import { Epochs } from "../../src/quorum/replication/epochs.js";
 import { ToyCluster, toyNode } from "../balancer/support/toy-cluster.js";
 import { SCOPE } from "../support/quorum-nodes.js";
 

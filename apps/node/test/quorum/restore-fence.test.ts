@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
+import { restoreSiblings } from "../../src/recovery/backup/quorum-entries.js";
+import { admission, fenceQuorumWrites } from "../../src/recovery/backup/quorum-fence.js";
 import type { Router } from "../../src/routing/router.js";
-import { restoreSiblings } from "../../src/services/backup/quorum-entries.js";
-import { admission, fenceQuorumWrites } from "../../src/services/backup/quorum-fence.js";
 import { QuorumNodes, SCOPE } from "../support/quorum-nodes.js";
 
 /** Restores `k` through a node. `check` stands for the check of the step. */

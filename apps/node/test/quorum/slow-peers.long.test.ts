@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { PeerHandler } from "../../src/routing/peer/peer-calls.js";
+import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { QuorumNodes, SCOPE, turns } from "../support/quorum-nodes.js";
 
 describe("a coordinator", () => {

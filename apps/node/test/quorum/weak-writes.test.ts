@@ -1,8 +1,8 @@
 /** Writes with W = 1 while a shard's replicas change. */
 
 import { describe, expect, it } from "vitest";
-import type { UnaryContext } from "../../src/services/rpc/calls.js";
-import { type KvCall, KvCalls } from "../../src/services/rpc/kv-calls.js";
+import type { UnaryContext } from "../../src/calls/rpc/calls.js";
+import { type KvCall, KvCalls } from "../../src/calls/rpc/kv-calls.js";
 import { Gateway } from "../../src/wiring/compat/gateway.js";
 import type { CallPath } from "../../src/wiring/node-extension.js";
 import { keyOf, PASS_MS, Rig, VALUE } from "../repair/rig.js";

@@ -1,11 +1,11 @@
 import { createHmac } from "node:crypto";
 import { TokenRanges, toToken } from "@titan/ring";
 import { describe, expect, it } from "vitest";
-import { Contexts } from "../../src/routing/quorum/contexts.js";
-import { Placement } from "../../src/routing/quorum/placement.js";
-import { recordKey } from "../../src/routing/quorum/store-keys.js";
-import { HashTree } from "../../src/services/repair/hash-tree.js";
-import { HASH_MODULUS } from "../../src/services/repair/tree-entry.js";
+import { HashTree } from "../../src/quorum/repair/hash-tree.js";
+import { HASH_MODULUS } from "../../src/quorum/repair/tree-entry.js";
+import { Contexts } from "../../src/quorum/replication/contexts.js";
+import { Placement } from "../../src/quorum/replication/placement.js";
+import { recordKey } from "../../src/quorum/replication/store-keys.js";
 import { QuorumNodes } from "../support/quorum-nodes.js";
 
 describe("the write path of quorum keyspaces", () => {

@@ -1,8 +1,8 @@
 /** The response to a put must not depend on stored values, since the caller may not read them. */
 import type { PutRequest } from "@titan/proto";
 import { expect, test } from "vitest";
+import { quorumPut } from "../../src/calls/rpc/quorum-calls.js";
 import type { Router } from "../../src/routing/router.js";
-import { quorumPut } from "../../src/services/rpc/quorum-calls.js";
 import { QuorumNodes, SCOPE } from "../support/quorum-nodes.js";
 
 const NOTHING = new Uint8Array(0);

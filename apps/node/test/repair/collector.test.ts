@@ -1,6 +1,6 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { Collector } from "../../src/services/repair/collector.js";
+import { Collector } from "../../src/quorum/repair/collector.js";
 import { ToyCluster, toyNode } from "../balancer/support/toy-cluster.js";
 
 test("a replica move counts as a stall while there are tombstones", async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Deadline } from "../../src/model/request-scope.js";
-import { listQuorum } from "../../src/routing/quorum/quorum-list.js";
-import { AREA } from "../../src/routing/quorum/store-keys.js";
+import { listQuorum } from "../../src/quorum/replication/quorum-list.js";
+import { AREA } from "../../src/quorum/replication/store-keys.js";
 import { keyOf, PASS_MS, Rig, VALUE } from "./rig.js";
 
 const KEY = keyOf("damaged");

@@ -11,12 +11,12 @@ import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import { genesisMap } from "../../src/model/map/genesis.js";
 import type { MapCommand } from "../../src/model/map/map-command.js";
 import { MapSource } from "../../src/model/map/map-source.js";
-import type { PeerCalls, PeerHandler, PeerMethod } from "../../src/routing/peer/peer-calls.js";
-import { Quorum } from "../../src/routing/quorum/quorum.js";
-import type { QuorumRecord } from "../../src/routing/quorum/record-codec.js";
-import { AREA, inArea, recordKey } from "../../src/routing/quorum/store-keys.js";
-import { END, fromHex, toHex } from "../../src/services/repair/key-range.js";
-import { QuorumRepair } from "../../src/services/repair/quorum-repair.js";
+import type { PeerCalls, PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
+import { END, fromHex, toHex } from "../../src/quorum/repair/key-range.js";
+import { QuorumRepair } from "../../src/quorum/repair/quorum-repair.js";
+import { Quorum } from "../../src/quorum/replication/quorum.js";
+import type { QuorumRecord } from "../../src/quorum/replication/record-codec.js";
+import { AREA, inArea, recordKey } from "../../src/quorum/replication/store-keys.js";
 import type { KeyRange, ShardStore, StoreChange } from "../../src/shard/store/shard-store.js";
 import { toyNode } from "../balancer/support/toy-cluster.js";
 

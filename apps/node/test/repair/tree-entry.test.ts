@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { treeEntryOf } from "../../src/services/repair/tree-entry.js";
+import { treeEntryOf } from "../../src/quorum/repair/tree-entry.js";
 
 const value = { value: Buffer.of(), writeId: Buffer.of(), writtenAtMs: 0, expiresAtMs: undefined };
 

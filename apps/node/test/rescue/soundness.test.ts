@@ -8,7 +8,7 @@ import { tokenOf } from "@titan/ring";
 import { expect, test } from "vitest";
 import { toStoreKey } from "../../src/model/kv/keyspace.js";
 import { layoutAt } from "../../src/model/map/shard-layout.js";
-import { reconcile } from "../../src/services/backup/rescue/reconcile.js";
+import { reconcile } from "../../src/recovery/backup/rescue/reconcile.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
 import { replay } from "../../src/shard/rescue/replay.js";
 import { type Survivor, settle, survey } from "../../src/shard/rescue/survivor.js";

@@ -1,6 +1,6 @@
 import { type Compare, CompareOperator } from "@titan/proto";
 import { expect, test } from "vitest";
-import { toTxn } from "../../src/services/rpc/kv-codec.js";
+import { toTxn } from "../../src/calls/rpc/kv-codec.js";
 import { openMachineRouter } from "../support/machine-router.js";
 import { MachineBench } from "../support/shard-machine.js";
 

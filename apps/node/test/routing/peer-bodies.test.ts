@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { KV_ERRORS, KvError, type KvErrorCode } from "../../src/model/kv/kv-error.js";
 import { toRevision } from "../../src/model/kv/requests.js";
-import { decodeError, encodeError } from "../../src/routing/peer/peer-record.js";
+import { decodeError, encodeError } from "../../src/peer/peer-record.js";
 import * as bodies from "../../src/routing/peer-bodies.js";
 
 const bytes = fc.uint8Array({ maxLength: 20 });

@@ -1,10 +1,10 @@
 import { setImmediate } from "node:timers/promises";
 import { METHODS } from "@titan/proto";
 import { expect, test } from "vitest";
+import { KvCalls } from "../../src/calls/rpc/kv-calls.js";
+import { toWriteId } from "../../src/calls/rpc/kv-codec.js";
 import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import type { Router } from "../../src/routing/router.js";
-import { KvCalls } from "../../src/services/rpc/kv-calls.js";
-import { toWriteId } from "../../src/services/rpc/kv-codec.js";
 import { RoutingRig } from "../splits/routing-rig.js";
 import { openMachineRouter } from "../support/machine-router.js";
 

@@ -1,7 +1,7 @@
 import { isChange, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
+import { StoreFailure } from "../../src/cluster/control/store-failure.js";
 import { silentLogger } from "../../src/model/logger.js";
-import { StoreFailure } from "../../src/services/cluster/store-failure.js";
 import { removeShardDirectory, ShardDirectory } from "../../src/shard/store/shard-directory.js";
 import { MachineBench } from "../support/shard-machine.js";
 

@@ -1,13 +1,13 @@
 /** Quorum keyspaces across shard splits, which change only the map. */
 
 import { describe, expect, it } from "vitest";
+import { QuorumUsage } from "../../src/cluster/limits/quorum-usage.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import type { MapCommand } from "../../src/model/map/map-command.js";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
+import { rangeOf, shardOfKey, toHex } from "../../src/quorum/repair/key-range.js";
 import { LINEARIZABLE } from "../../src/routing/replication.js";
-import { QuorumUsage } from "../../src/services/limits/quorum-usage.js";
-import { rangeOf, shardOfKey, toHex } from "../../src/services/repair/key-range.js";
 import { HOLDERS, manyKeys, PASS_MS, Rig, ROUND_MS, TOMBSTONE, VALUE } from "../repair/rig.js";
 import { QuorumNodes, SCOPE, text } from "../support/quorum-nodes.js";
 

@@ -3,14 +3,14 @@
 import { SystemClock } from "@titan/bitcask";
 import { SeededRandom } from "@titan/bitcask/testing";
 import { onTestFinished } from "vitest";
+import { raiseFeatureLevel } from "../../src/cluster/admin/raise-feature-level.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
-import type { PeerCalls } from "../../src/routing/peer/peer-calls.js";
+import type { PeerCalls } from "../../src/peer/peer-calls.js";
 import { decodeProposal } from "../../src/routing/peer-bodies.js";
 import type { WriteCall } from "../../src/routing/replication.js";
 import { Router } from "../../src/routing/router.js";
-import { raiseFeatureLevel } from "../../src/services/admin/raise-feature-level.js";
 import { decodeCommand } from "../../src/shard/commands/command-codec.js";
 import { TestCluster, type TestClusterOptions } from "../../src/testing/index.js";
 import { partsOf } from "../../src/wiring/running-node.js";

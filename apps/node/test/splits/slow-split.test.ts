@@ -1,12 +1,12 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { SplitProgress } from "../../src/cluster/balancer/split-progress.js";
+import type { WorkerDeps } from "../../src/cluster/control/worker-deps.js";
+import { SplitDriver } from "../../src/cluster/split/split-driver.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { MapCommand } from "../../src/model/map/map-command.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
 import { sleep } from "../../src/model/waiting.js";
-import { SplitProgress } from "../../src/services/balancer/split-progress.js";
-import type { WorkerDeps } from "../../src/services/cluster/worker-deps.js";
-import { SplitDriver } from "../../src/services/split/split-driver.js";
 import { decodeCommand, encodeResult } from "../../src/shard/commands/command-codec.js";
 import { wrongShard } from "../../src/shard/replica-errors.js";
 import type { Seal } from "../../src/shard/state/layout-record.js";

@@ -1,7 +1,7 @@
+import type { Admission } from "../../src/calls/rpc/admission.js";
+import { type Caller, Calls, type RequestContext } from "../../src/calls/rpc/calls.js";
+import { RpcErrors } from "../../src/calls/rpc/rpc-error.js";
 import { silentLogger } from "../../src/model/logger.js";
-import type { Admission } from "../../src/services/rpc/admission.js";
-import { type Caller, Calls, type RequestContext } from "../../src/services/rpc/calls.js";
-import { RpcErrors } from "../../src/services/rpc/rpc-error.js";
 
 export const CLIENT: RequestContext = { peer: "client", metadata: { get: () => undefined } };
 

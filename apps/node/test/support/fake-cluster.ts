@@ -8,7 +8,7 @@ import { TokenRanges } from "@titan/ring";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
-import type { PeerHandler, PeerMethod } from "../../src/routing/peer/peer-calls.js";
+import type { PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
 import { Router } from "../../src/routing/router.js";
 import { servePeers } from "../../src/routing/shard-access.js";
 import type { ClusterView } from "../../src/routing/shard-routes.js";

@@ -7,13 +7,13 @@ import type { ClusterMap, MapKeyspace, QuorumSettings } from "../../src/model/ma
 import type { MapCommand } from "../../src/model/map/map-command.js";
 import { MapSource } from "../../src/model/map/map-source.js";
 import { ExpiryClock } from "../../src/model/time/expiry-clock.js";
-import type { PeerCalls, PeerHandler } from "../../src/routing/peer/peer-calls.js";
-import { Quorum } from "../../src/routing/quorum/quorum.js";
-import type { QuorumDeps } from "../../src/routing/quorum/quorum-parts.js";
-import { QuorumReplication } from "../../src/routing/quorum/quorum-replication.js";
-import { recordKey } from "../../src/routing/quorum/store-keys.js";
-import { openQuorumEngine } from "../../src/routing/quorum/synced-store.js";
-import { VersionedCalls } from "../../src/routing/quorum/versioned-calls.js";
+import type { PeerCalls, PeerHandler } from "../../src/peer/peer-calls.js";
+import { Quorum } from "../../src/quorum/replication/quorum.js";
+import type { QuorumDeps } from "../../src/quorum/replication/quorum-parts.js";
+import { QuorumReplication } from "../../src/quorum/replication/quorum-replication.js";
+import { recordKey } from "../../src/quorum/replication/store-keys.js";
+import { openQuorumEngine } from "../../src/quorum/replication/synced-store.js";
+import { VersionedCalls } from "../../src/quorum/replication/versioned-calls.js";
 import type { QuorumLevels } from "../../src/routing/replication.js";
 import { KV_LIMITS } from "./kv-limits.js";
 

@@ -36,7 +36,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "unanswered-join-founds-a-cluster",
     part: "node",
-    file: "apps/node/src/services/join/membership.ts",
+    file: "apps/node/src/cluster/join/membership.ts",
     before: "reportWaiting(problems);",
     after: "return foundAlone(deps);",
     suits: ({ founding }) => founding === "join",
@@ -126,7 +126,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "requests-are-admitted-without-limit",
     part: "node",
-    file: "apps/node/src/services/rpc/admission.ts",
+    file: "apps/node/src/calls/rpc/admission.ts",
     before: 'checkShare(this.#requests, client, 1, "requests");',
     after: "",
     needs: ["overload"],
@@ -135,7 +135,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "replica-that-moved-away-is-kept",
     part: "node",
-    file: "apps/node/src/services/cluster/replica-reconciler.ts",
+    file: "apps/node/src/cluster/control/replica-reconciler.ts",
     before: "if (this.#isWanted(shard)) return true;",
     after: "if (this.#place(shard).founders.includes(self) || this.#isWanted(shard)) return false;",
     needs: ["join"],
@@ -155,7 +155,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "peer-is-not-told-of-a-move",
     part: "node",
     // A node announces a move both at its start and later, so the bug is in the receiver.
-    file: "apps/node/src/services/admin/cluster-admin.ts",
+    file: "apps/node/src/cluster/admin/cluster-admin.ts",
     before: "addresses.hear(known.number, facts);",
     after: "void addresses;",
     needs: ["new address", "copied folder"],
@@ -165,7 +165,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "node-leaves-with-its-vote",
     part: "balancer",
-    file: "apps/node/src/services/balancer/plan.ts",
+    file: "apps/node/src/cluster/balancer/plan.ts",
     before: "!metaVoters.includes(number)",
     after: "true",
     needs: ["leave"],
@@ -175,7 +175,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "silent-node-is-replaced-at-once",
     part: "balancer",
-    file: "apps/node/src/services/balancer/plan.ts",
+    file: "apps/node/src/cluster/balancer/plan.ts",
     before: ">= options.replaceAfterMs",
     after: ">= 0",
     needs: ["kill", "stop", "power cut"],
@@ -184,7 +184,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "finished-move-keeps-the-old-replica",
     part: "balancer",
-    file: "apps/node/src/services/balancer/move-step.ts",
+    file: "apps/node/src/cluster/balancer/move-step.ts",
     before: "shard.replicas.filter((node) => voters.includes(node))",
     after: "shard.replicas",
     needs: ["leave"],
@@ -192,7 +192,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "dead-node-is-never-marked-as-left",
     part: "balancer",
-    file: "apps/node/src/services/balancer/plan.ts",
+    file: "apps/node/src/cluster/balancer/plan.ts",
     before: "nodeThatMayGo(facts) ??",
     after: "(facts.silentMs.size === 0 ? nodeThatMayGo(facts) : undefined) ??",
     needs: ["lost machine"],
@@ -200,7 +200,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "shard-settles-for-ever-after-a-transfer",
     part: "balancer",
-    file: "apps/node/src/services/balancer/balancer.ts",
+    file: "apps/node/src/cluster/balancer/balancer.ts",
     before: "if (atMs <= since)",
     after: "if (atMs === since)",
     needs: ["transfer leader"],
@@ -303,7 +303,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "watch-without-credit-loses-frames",
     part: "watches",
-    file: "apps/node/src/services/rpc/multiplexed-watch.ts",
+    file: "apps/node/src/calls/rpc/multiplexed-watch.ts",
     before: "if (this.#frame === undefined) this.#poll();",
     after: "this.#poll();",
     needs: ["watches"],

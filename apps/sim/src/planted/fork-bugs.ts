@@ -44,7 +44,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   },
   {
     name: "forked-replica-is-deleted",
-    file: `${NODE}/services/cluster/replica-reconciler.ts`,
+    file: `${NODE}/cluster/control/replica-reconciler.ts`,
     before: "slot.replica?.isForked === true ||",
     after: "",
     suits: forksOnlyShards,
@@ -58,7 +58,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   },
   {
     name: "rescue-prefers-the-longer-history",
-    file: `${NODE}/services/backup/cluster-pins.ts`,
+    file: `${NODE}/recovery/backup/cluster-pins.ts`,
     before: "if (this.#deps.local.isForked(shard))",
     after: "if (false)",
     suits: (scenario) => forks(scenario) && (scenario.rollback?.newKeys ?? 0) > 30,

@@ -2,8 +2,8 @@
 import type { Scenario } from "../scenario.js";
 import type { PlantedBug } from "./planted-bug.js";
 
-const DATA_PLANE = "apps/node/src/routing/quorum";
-const REPAIR = "apps/node/src/services/repair";
+const DATA_PLANE = "apps/node/src/quorum/replication";
+const REPAIR = "apps/node/src/quorum/repair";
 const EXPIRY_CLOCK = "apps/node/src/model/time/expiry-clock.ts";
 
 const hasStrictQuorums = ({ quorum, nodes, settings }: Scenario): boolean =>
@@ -163,7 +163,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   {
     name: "absent-node-leaves-without-a-handover",
     part: "quorum",
-    file: "apps/node/src/services/balancer/quorum-gates.ts",
+    file: "apps/node/src/cluster/balancer/quorum-gates.ts",
     before: "nodeOf(map, node)?.isForced === true",
     after: "true",
     suits: isScript(94),

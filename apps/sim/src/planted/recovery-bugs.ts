@@ -5,7 +5,7 @@ import type { PlantedBug } from "./planted-bug.js";
 
 const NODE = "apps/node/src";
 const BACKUP = "packages/client/src/backup";
-const CHANGE_PAGES = `${NODE}/services/feed/change-pages.ts`;
+const CHANGE_PAGES = `${NODE}/recovery/feed/change-pages.ts`;
 const DELTA_WRITER = `${BACKUP}/feed/delta-writer.ts`;
 const PROMOTE = `${BACKUP}/standby/promote.ts`;
 const HOLD = {
@@ -57,7 +57,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   },
   {
     name: "caller-joins-a-started-cut",
-    file: `${NODE}/services/cuts/cut-coordinator.ts`,
+    file: `${NODE}/recovery/cuts/cut-coordinator.ts`,
     before: "const result = this.#refusal() ?? (await this.#attempt());",
     after: `const result = this.#refusal() ?? (await this.#attempt());
       for (const late of this.#waiting) waiters.add(late);

@@ -7,8 +7,8 @@ import type { PlantedBug } from "./planted-bug.js";
 
 const SHARD = "apps/node/src/shard";
 const COMMANDS = `${SHARD}/commands/split-commands.ts`;
-const DRIVER = "apps/node/src/services/split/split-driver.ts";
-const CLONES = "apps/node/src/services/split/shard-clones.ts";
+const DRIVER = "apps/node/src/cluster/split/split-driver.ts";
+const CLONES = "apps/node/src/cluster/split/shard-clones.ts";
 const ROUTING = "apps/node/src/routing";
 
 const script =
@@ -105,7 +105,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     // A pin has a second guard, which compares the numbers of shards.
     also: [
       {
-        file: "apps/node/src/services/backup/shard-pin.ts",
+        file: "apps/node/src/recovery/backup/shard-pin.ts",
         before: "layout.generation < shardCount",
         after: "true",
       },

@@ -76,7 +76,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   },
   {
     name: "pin-is-taken-outside-the-gate",
-    file: "apps/node/src/services/backup/local-pins.ts",
+    file: "apps/node/src/recovery/backup/local-pins.ts",
     before: "if (!fits(lastCommit)) throw cutLost();",
     // No pin from behind the gate fits, so each is replaced after the gate has reopened.
     after: "const lastCommit = snapshot.lastCommit + 1;",

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { readTokenFile } from "../../services/access/token-file.js";
-import { readKeyFile } from "../../services/encryption/key-file.js";
+import { readTokenFile } from "../../calls/access/token-file.js";
+import { readKeyFile } from "../../security/encryption/key-file.js";
 
 const SECRET = "5a".repeat(32);
 const directory = mkdtempSync(join(tmpdir(), "titan-text-"));

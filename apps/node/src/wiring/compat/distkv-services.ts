@@ -1,11 +1,11 @@
 /** The services of `--compat distkv`: `distkv.DistKV` and `distkv.AdminService`. */
 
 import type { VersionVector } from "@titan/versions";
+import type { UnaryContext } from "../../calls/rpc/calls.js";
+import { CallError, type FailureStatus } from "../../calls/rpc/rpc-error.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { Deadline } from "../../model/request-scope.js";
 import { quote } from "../../model/settings/quote.js";
-import type { UnaryContext } from "../../services/rpc/calls.js";
-import { CallError, type FailureStatus } from "../../services/rpc/rpc-error.js";
 import { isSameAddress } from "./draft.js";
 import type { Gateway } from "./gateway.js";
 import { errorText, method } from "./mode.js";

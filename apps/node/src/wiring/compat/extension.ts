@@ -1,16 +1,16 @@
 /** Attaches a mode's services and keyspace to a node. */
 
 import { reasonOf } from "@titan/platform";
+import { timeoutWithin } from "../../calls/rpc/call-deadline.js";
+import { checkForm, type UnaryContext } from "../../calls/rpc/calls.js";
+import type { ExtraMethod, ExtraSchema } from "../../calls/rpc/extra-services.js";
+import { CallError } from "../../calls/rpc/rpc-error.js";
+import type { Cluster } from "../../cluster/admin/cluster.js";
+import { createQuorumKeyspace } from "../../cluster/admin/quorum-keyspaces.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
 import { type Timers, waitFor } from "../../model/waiting.js";
-import type { Cluster } from "../../services/admin/cluster.js";
-import { createQuorumKeyspace } from "../../services/admin/quorum-keyspaces.js";
-import { timeoutWithin } from "../../services/rpc/call-deadline.js";
-import { checkForm, type UnaryContext } from "../../services/rpc/calls.js";
-import type { ExtraMethod, ExtraSchema } from "../../services/rpc/extra-services.js";
-import { CallError } from "../../services/rpc/rpc-error.js";
 import { COMPAT_MODES } from "../config/foreign-settings.js";
 import type { CallPath, NodeExtension } from "../node-extension.js";
 import { Gateway, type Quorums } from "./gateway.js";

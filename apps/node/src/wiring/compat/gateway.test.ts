@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { UnaryContext } from "../../services/rpc/calls.js";
-import type { KvCall } from "../../services/rpc/kv-calls.js";
+import type { UnaryContext } from "../../calls/rpc/calls.js";
+import type { KvCall } from "../../calls/rpc/kv-calls.js";
 import type { CallPath } from "../node-extension.js";
 import { Gateway } from "./gateway.js";
 

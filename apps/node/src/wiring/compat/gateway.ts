@@ -16,13 +16,13 @@ import {
   type Versions,
 } from "@titan/proto";
 import { EMPTY_CONTEXT, type VersionVector } from "@titan/versions";
+import type { Unary, UnaryContext } from "../../calls/rpc/calls.js";
+import type { KvCall } from "../../calls/rpc/kv-calls.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type MapNode, presentNodes } from "../../model/map/cluster-map.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
-import { Contexts } from "../../routing/quorum/contexts.js";
-import { recordKey } from "../../routing/quorum/store-keys.js";
-import type { Unary, UnaryContext } from "../../services/rpc/calls.js";
-import type { KvCall } from "../../services/rpc/kv-calls.js";
+import { Contexts } from "../../quorum/replication/contexts.js";
+import { recordKey } from "../../quorum/replication/store-keys.js";
 import type { CallPath } from "../node-extension.js";
 
 /** The values of the mode's flags for R and W. Without them, the keyspace's apply. */

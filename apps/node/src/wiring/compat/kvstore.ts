@@ -1,11 +1,11 @@
 /** `--compat kvstore`: a Dynamo-style store with the services `kvstore.KVStore` and `Membership`. */
 
 import type { VersionVector } from "@titan/versions";
+import type { FailureStatus } from "../../calls/rpc/rpc-error.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { splitAddress } from "../../model/settings/host-port.js";
 import { quote } from "../../model/settings/quote.js";
 import { addressList } from "../../model/settings/value-types.js";
-import type { FailureStatus } from "../../services/rpc/rpc-error.js";
 import { ConfigError } from "../config/sources.js";
 import { type Draft, peerAddressOf } from "./draft.js";
 import { errorText, isUnavailable, type Mode, method } from "./mode.js";

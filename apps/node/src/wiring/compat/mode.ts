@@ -1,8 +1,8 @@
 /** What describes a mode: its command line, and its services. */
 
+import type { UnaryContext } from "../../calls/rpc/calls.js";
+import type { FailureStatus } from "../../calls/rpc/rpc-error.js";
 import type { SettingName } from "../../model/settings/settings.js";
-import type { UnaryContext } from "../../services/rpc/calls.js";
-import type { FailureStatus } from "../../services/rpc/rpc-error.js";
 import type { Draft } from "./draft.js";
 import type { Gateway } from "./gateway.js";
 import type { Type } from "./schema.js";

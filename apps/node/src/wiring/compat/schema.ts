@@ -5,9 +5,9 @@
 
 import { fromJSON, type ServiceDefinition } from "@grpc/proto-loader";
 import { reasonOf } from "@titan/platform";
+import type { ExtraMethod, ExtraSchema } from "../../calls/rpc/extra-services.js";
+import { withJsonNames } from "../../frontends/grpc/descriptors.js";
 import { invalidField } from "../../model/kv/kv-error.js";
-import { withJsonNames } from "../../services/grpc/descriptors.js";
-import type { ExtraMethod, ExtraSchema } from "../../services/rpc/extra-services.js";
 
 export interface Type<Value = unknown> {
   readonly name: string;

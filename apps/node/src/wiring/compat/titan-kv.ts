@@ -1,8 +1,8 @@
 /** `--compat titan-kv`: a Raft store with the service `kvstore.KeyValueStore`. */
 
+import type { FailureStatus } from "../../calls/rpc/rpc-error.js";
 import { splitAddress } from "../../model/settings/host-port.js";
 import { hostPort } from "../../model/settings/value-types.js";
-import type { FailureStatus } from "../../services/rpc/rpc-error.js";
 import { ConfigError } from "../config/sources.js";
 import type { Draft } from "./draft.js";
 import { errorText, type Mode, method } from "./mode.js";

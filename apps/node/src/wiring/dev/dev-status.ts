@@ -2,8 +2,8 @@
 
 import { ClusterServiceDefinition, type GetStatusResponse } from "@titan/proto";
 import { ClientError, createClient, Status } from "nice-grpc";
-import { openNodeChannel } from "../../services/join/cluster-dialer.js";
-import type { NodeTls } from "../../services/tls/node-tls.js";
+import { openNodeChannel } from "../../cluster/join/cluster-dialer.js";
+import type { NodeTls } from "../../security/tls/node-tls.js";
 
 const ASK_MS = 1_000;
 const TIMEOUT_MS = 2_000;

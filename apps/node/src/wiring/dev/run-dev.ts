@@ -6,7 +6,7 @@ import { SystemClock } from "@titan/bitcask";
 import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../../model/exit-code.js";
 import { silentLogger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
-import { type NodeTls, openTls } from "../../services/tls/node-tls.js";
+import { type NodeTls, openTls } from "../../security/tls/node-tls.js";
 import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
 import { ConfigError } from "../config/sources.js";
 import { titanCommand, webNotice, welcome } from "./dev-banner.js";

@@ -1,5 +1,9 @@
 /** A cluster with the real map and balancer, whose groups do at once what the map says. */
 
+import type { ClusterFacts, Plan } from "../../../src/cluster/balancer/facts.js";
+import { GrowthPolicy } from "../../../src/cluster/balancer/growth-policy.js";
+import { planNext } from "../../../src/cluster/balancer/plan.js";
+import type { SplitReport } from "../../../src/cluster/balancer/split-obstacles.js";
 import { applyMapCommand } from "../../../src/model/map/apply-map-command.js";
 import type { ClusterMap } from "../../../src/model/map/cluster-map.js";
 import { FEATURE_LEVEL } from "../../../src/model/map/feature-level.js";
@@ -7,10 +11,6 @@ import { genesisMap } from "../../../src/model/map/genesis.js";
 import type { MapCommand } from "../../../src/model/map/map-command.js";
 import { layoutOf } from "../../../src/model/map/shard-layout.js";
 import { splittingShard } from "../../../src/model/map/splits.js";
-import type { ClusterFacts, Plan } from "../../../src/services/balancer/facts.js";
-import { GrowthPolicy } from "../../../src/services/balancer/growth-policy.js";
-import { planNext } from "../../../src/services/balancer/plan.js";
-import type { SplitReport } from "../../../src/services/balancer/split-obstacles.js";
 import type { ShardStatus } from "../../../src/shard/shard-replica.js";
 
 const founder = (id: string) => {

@@ -1,7 +1,7 @@
 /** A cluster of groups that do at once what they are told, or do not: what the balancer is tested on. */
 
+import type { ClusterFacts, ShardFacts, Step } from "../../../src/cluster/balancer/facts.js";
 import type { ClusterMap, MapNode } from "../../../src/model/map/cluster-map.js";
-import type { ClusterFacts, ShardFacts, Step } from "../../../src/services/balancer/facts.js";
 
 interface ToyShard {
   leader: number;

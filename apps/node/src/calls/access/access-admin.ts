@@ -1,0 +1,134 @@
+/** Takes changes of users, roles and the mode to the meta group, and on to every node. */
+
+import type { ClusterParts } from "../../cluster/admin/cluster.js";
+import { ADMIN_CHANGE } from "../../cluster/admin/cluster-admin.js";
+import { requireOperationsLevel } from "../../cluster/admin/raise-feature-level.js";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import {
+  type AccessChange,
+  type AccessState,
+  accessChangeSchema,
+  NO_ACCESS_STATE,
+} from "../../model/map/access-state.js";
+import { changeAccess } from "../../model/map/change-access.js";
+import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { MapRefusal } from "../../model/map/map-command.js";
+import { throwSaveFailure } from "../../model/map/save-failure.js";
+import type { Authorizer } from "./authorizer.js";
+
+/** A node that takes longer learns of a change through Raft, or loses its lease. */
+const SPREAD_MS = 1_000;
+const SWITCH_ON_MS = 4_000;
+const NOTHING = new Uint8Array(0);
+
+/** @throws KvError `FIELD_INVALID` */
+export function toAccessChange(
+  given: Pick<AccessChange, "kind"> & Record<string, unknown>,
+): AccessChange {
+  const result = accessChangeSchema.safeParse(given);
+  if (result.success) return result.data;
+  const [issue] = result.error.issues;
+  const field = issue?.path.join(".").replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+  throw invalidField(field ?? "request", issue?.message ?? "is not valid");
+}
+
+export class AccessAdmin {
+  readonly #authorizer: Authorizer;
+  readonly #saveMap: (map: ClusterMap) => Promise<void>;
+
+  constructor(authorizer: Authorizer, saveMap: (map: ClusterMap) => Promise<void>) {
+    this.#authorizer = authorizer;
+    this.#saveMap = saveMap;
+  }
+
+  /** Registers the peers' calls. It must be called before the transport starts. */
+  servePeers({ calls }: Pick<ClusterParts, "calls">): void {
+    calls.serve("syncMap", async (_from, _body, { timeoutMs }) => {
+      await this.#syncHere(timeoutMs);
+      return NOTHING;
+    });
+  }
+
+  /**
+   * Resolves when the change holds on every node that answers.
+   * @param presented the names in the caller's verified certificate
+   * @throws KvError
+   */
+  async change(change: AccessChange, presented: readonly string[] = []): Promise<void> {
+    await this.#commit(change, presented);
+    await this.#syncAll(SPREAD_MS);
+  }
+
+  /**
+   * A node that believes access control to be off asks nobody. So every node must have the change
+   * on its disk before this succeeds.
+   * @throws KvError `CLUSTER_STATE`
+   */
+  async switchOn(presented: readonly string[]): Promise<void> {
+    const away = await this.#syncAll(SWITCH_ON_MS);
+    if (away.length > 0) {
+      const message =
+        `no response from ${away.join(", ")}, which would remain unprotected: start or remove ` +
+        "those nodes first, or accept that with --force";
+      throw new KvError({ code: "CLUSTER_STATE", message });
+    }
+    await this.#commit({ kind: "set-mode", mode: "on" }, presented);
+    const late = await this.#syncAll(SWITCH_ON_MS);
+    if (late.length === 0) return;
+    const message =
+      `access control is on, but ${late.join(", ")} did not confirm it and may still be open: ` +
+      "repeat this as an administrator";
+    throw new KvError({ code: "CLUSTER_STATE", message, outcome: "unknown" });
+  }
+
+  /** The users and roles that a change would leave. @throws KvError if it would be refused */
+  async preview(change: AccessChange, presented: readonly string[]): Promise<AccessState> {
+    const { cluster, hasRootToken } = this.#authorizer;
+    await cluster.meta.refresh(ADMIN_CHANGE);
+    const command = { change, nowMs: cluster.clusterClock.nowMs(), hasRootToken, presented };
+    try {
+      return changeAccess(cluster.map.current, command).map.access ?? NO_ACCESS_STATE;
+    } catch (error) {
+      throw error instanceof MapRefusal && error.result.type === "refused"
+        ? new KvError(error.result)
+        : error;
+    }
+  }
+
+  async #commit(change: AccessChange, presented: readonly string[]): Promise<void> {
+    await this.requireLevel();
+    const { cluster, hasRootToken } = this.#authorizer;
+    // Older nodes would ignore `presented`, so until all are upgraded only this node checks it.
+    const isReplicated = featureLevelOf(cluster.map.current) >= FEATURE_LEVELS.exactResults;
+    if (!isReplicated) await this.preview(change, presented);
+    const nowMs = cluster.clusterClock.nowMs();
+    const command = { change, nowMs, hasRootToken, ...(isReplicated && { presented }) };
+    await cluster.meta.change({ type: "change-access", ...command }, ADMIN_CHANGE);
+  }
+
+  /** @throws KvError `CLUSTER_STATE` while a node may not know access control */
+  async requireLevel(): Promise<void> {
+    await requireOperationsLevel(this.#authorizer.cluster, "access control needs");
+  }
+
+  /** @returns the ids of the nodes that did not confirm that they have saved the latest map */
+  async #syncAll(timeoutMs: number): Promise<string[]> {
+    const { map, calls, self } = this.#authorizer.cluster;
+    const nodes = presentNodes(map.current);
+    const results = await Promise.allSettled(
+      nodes.map(async ({ number }) =>
+        number === self
+          ? this.#syncHere(timeoutMs)
+          : calls.call(number, "syncMap", NOTHING, { timeoutMs }),
+      ),
+    );
+    return nodes.filter((_, at) => results[at]?.status !== "fulfilled").map(({ id }) => id);
+  }
+
+  async #syncHere(timeoutMs: number): Promise<void> {
+    const { meta, map } = this.#authorizer.cluster;
+    await meta.refresh({ timeoutMs });
+    await this.#saveMap(map.current).catch(throwSaveFailure);
+  }
+}

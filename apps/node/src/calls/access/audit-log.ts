@@ -1,0 +1,127 @@
+/**
+ * Log lines about denied and administrative calls and bulk deletes. They hold no values or secrets,
+ * and no keys except the bounds of a range.
+ */
+import { isUtf8 } from "node:buffer";
+import { createHash } from "node:crypto";
+import type { Clock } from "@titan/platform";
+import type { DeleteRangeRequest, DeleteRangeResponse } from "@titan/proto";
+import type { KeyCount } from "../../cluster/admin/count-keys.js";
+import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
+import type { Logger } from "../../model/logger.js";
+import { tokenIdOf } from "../../model/map/access-state.js";
+import type { FailureStatus } from "../rpc/rpc-error.js";
+
+/** Anybody can cause denials. Those beyond this are only counted, so they cannot fill the disk. */
+const DENIALS_PER_SECOND = 100;
+const MAX_TEXT_LENGTH = 256;
+const MAX_ITEMS = 32;
+const MAX_OPEN_DELETES = 1024;
+
+export interface AuditEntry {
+  readonly method: string;
+  readonly address: string;
+  readonly user: string | undefined;
+  readonly credential: string | undefined;
+  readonly code: string;
+}
+
+export class AuditLog {
+  readonly #logger: Logger;
+  readonly #clock: Pick<Clock, "schedule">;
+  /** The keys that unfinished bulk deletes have removed, by the step that continues them. */
+  readonly #totals = new Map<string, number>();
+  #denials = 0;
+  #cancel: (() => void) | undefined;
+
+  constructor(logger: Logger, clock: Pick<Clock, "schedule">) {
+    this.#logger = logger;
+    this.#clock = clock;
+  }
+
+  administered(entry: AuditEntry, request: unknown, dropped?: KeyCount): void {
+    const count = dropped && { deleted: dropped.keys, isExact: dropped.isExact };
+    const fields = { audit: "admin", ...entry, request: redact(request, ""), ...count };
+    this.#logger.info(fields, "an administrative call was made");
+  }
+
+  /** Logs one step of a bulk delete, so that one that is abandoned leaves a record too. */
+  deletedRange(
+    entry: AuditEntry,
+    request: DeleteRangeRequest,
+    result: DeleteRangeResponse | FailureStatus,
+  ): void {
+    const { keyspace, range, cursor } = request;
+    const hasFailed = "reason" in result;
+    const deleted = hasFailed ? Number(result.metadata["deleted"] ?? 0) : result.deleted;
+    const bounds = {
+      prefix: bound(range?.prefix),
+      start: bound(range?.start),
+      end: bound(range?.end),
+    };
+    const target = { keyspace: redact(keyspace || DEFAULT_KEYSPACE, ""), range: bounds };
+    const stepAt = (at: Uint8Array): string =>
+      createHash("sha256")
+        .update(JSON.stringify([entry.address, target]))
+        .update(at)
+        .digest("base64");
+    const step = cursor.length > 0 ? stepAt(cursor) : "";
+    const total = (this.#totals.get(step) ?? 0) + deleted;
+    this.#totals.delete(step);
+    const next = hasFailed ? cursor : result.cursor;
+    if (next.length > 0) this.#totals.set(stepAt(next), total);
+    for (const oldest of this.#totals.keys()) {
+      if (this.#totals.size <= MAX_OPEN_DELETES) break;
+      this.#totals.delete(oldest);
+    }
+    const outcome = hasFailed ? result.metadata["outcome"] : next.length > 0 ? "continues" : "done";
+    const fields = { audit: "bulk-delete", ...entry, ...target, deleted, total, outcome };
+    this.#logger.info(fields, "a bulk delete was requested");
+  }
+
+  denied(entry: AuditEntry, reason: string, isEnforced: boolean): void {
+    this.#cancel ??= this.#clock.schedule(1_000, () => this.flush());
+    this.#denials += 1;
+    if (this.#denials > DENIALS_PER_SECOND) return;
+    this.#logger.warn(
+      { audit: isEnforced ? "denied" : "would-deny", ...entry, reason },
+      isEnforced ? "a call was denied" : "a call would be denied with access control on",
+    );
+  }
+
+  /** Logs how many denials were left out. */
+  flush(): void {
+    const count = this.#denials - DENIALS_PER_SECOND;
+    if (count > 0)
+      this.#logger.warn({ audit: "omitted", count }, "further denials were counted but not logged");
+    this.#denials = 0;
+    this.#cancel?.();
+    this.#cancel = undefined;
+  }
+}
+
+function bound(bytes: Uint8Array | undefined): unknown {
+  if (bytes === undefined || bytes.length === 0) return undefined;
+  const buffer = Buffer.from(bytes);
+  return redact(isUtf8(buffer) ? buffer.toString() : { hex: buffer.toString("hex") }, "");
+}
+
+function redact(value: unknown, field: string): unknown {
+  if (field.endsWith("Token")) return undefined;
+  if (value instanceof Uint8Array) {
+    const head = Buffer.from(value.subarray(0, MAX_TEXT_LENGTH + 1));
+    if (field === "tokenHash") return `${tokenIdOf(head.toString("hex"))}…`;
+    return field === "prefix" ? redact(head.toString(), "") : undefined;
+  }
+  if (typeof value === "string") {
+    // Somebody may give a token where its id belongs.
+    if (/^titan_[\w-]{43}$/.test(value)) return "(a token)";
+    return value.length > MAX_TEXT_LENGTH ? `${value.slice(0, MAX_TEXT_LENGTH)}…` : value;
+  }
+  if (Array.isArray(value)) {
+    const items = value.slice(0, MAX_ITEMS).map((item) => redact(item, field));
+    return value.length > MAX_ITEMS ? [...items, `${value.length - MAX_ITEMS} more`] : items;
+  }
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, redact(one, name)]));
+}

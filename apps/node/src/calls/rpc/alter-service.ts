@@ -1,0 +1,92 @@
+/** AlterService: changes the replication factor, shards, keyspaces and the record of backups. */
+
+import type { ReportBackupRequest } from "@titan/proto";
+import type { ClusterParts } from "../../cluster/admin/cluster.js";
+import { ADMIN_CHANGE, changeEverywhere } from "../../cluster/admin/cluster-admin.js";
+import { growShards } from "../../cluster/admin/grow-shards.js";
+import { requireFeatureLevel } from "../../cluster/admin/raise-feature-level.js";
+import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import { checkTtl } from "../../model/kv/limits.js";
+import type { QuorumLevel } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import type { MapCommand } from "../../model/map/map-command.js";
+import type { Calls, ServiceHandlers } from "./calls.js";
+
+/** As for `--replication-factor`. */
+const MAX_FACTOR = 9;
+const MAX_NAME_LENGTH = 64;
+const MAX_TARGET_LENGTH = 200;
+const MAX_AGE_MS = 2 ** 42;
+const RECORD = "a record of backups needs";
+
+export function createAlterService(
+  cluster: () => ClusterParts,
+  calls: Calls,
+): ServiceHandlers<"alter"> {
+  const change = async (need: string, command: MapCommand) => {
+    await requireFeatureLevel(cluster(), FEATURE_LEVELS.corrections, need);
+    await changeEverywhere(cluster(), command);
+    return {};
+  };
+  return {
+    alterKeyspace: calls.write(({ name, defaultTtlMs, r, w, force }) => {
+      if (name.length > MAX_NAME_LENGTH)
+        throw invalidField("name", `has at most ${MAX_NAME_LENGTH} characters`);
+      checkTtl(defaultTtlMs ?? 0, "default_ttl_ms");
+      return change("altering a keyspace needs", {
+        type: "alter-keyspace",
+        name: name || DEFAULT_KEYSPACE,
+        defaultTtlMs,
+        r: toLevel(r),
+        w: toLevel(w),
+        isForced: force,
+      });
+    }),
+    setReplicationFactor: calls.write(({ replicationFactor: factor, force }) => {
+      if (factor < 1 || factor > MAX_FACTOR)
+        throw invalidField("replication_factor", `must be from 1 to ${MAX_FACTOR}, not ${factor}`);
+      const command = { type: "set-replication-factor", factor, isForced: force } as const;
+      return change("changing the replication factor needs", command);
+    }),
+    growShards: calls.write(async ({ count }) => {
+      await growShards(cluster(), count);
+      return {};
+    }),
+    setAutoSplit: calls.write(({ enabled: isOn, stopGrowth: stopsGrowth }) =>
+      change("splitting shards needs", { type: "set-auto-split", isOn, stopsGrowth }),
+    ),
+    // Nobody reads a report back, so it does not wait for the other nodes, one of which may hang.
+    reportBackup: calls.write(async (request) => {
+      const { meta, clusterClock } = cluster();
+      const report = toReport(request, Math.floor(clusterClock.nowMs()));
+      await requireFeatureLevel(cluster(), FEATURE_LEVELS.corrections, RECORD);
+      await meta.change(report, ADMIN_CHANGE);
+      return {};
+    }),
+    forgetBackups: calls.write(({ target }) => {
+      if (target !== "") checkTarget(target, "target");
+      return change(RECORD, { type: "forget-backups", target });
+    }),
+  };
+}
+
+function toReport({ backupAgeMs, feed }: ReportBackupRequest, nowMs: number): MapCommand {
+  const timeOf = (ageMs: number | undefined) =>
+    ageMs === undefined ? undefined : nowMs - Math.min(ageMs, MAX_AGE_MS);
+  const report = { type: "report-backup", backupAtMs: timeOf(backupAgeMs) } as const;
+  if (feed === undefined) return report;
+  const { target, gaps } = feed;
+  checkTarget(target, "feed.target");
+  const times = { reportedAtMs: nowMs, lastGapAtMs: timeOf(feed.lastGapAgeMs) };
+  return { ...report, feed: { target, gaps, lagMs: Math.min(feed.lagMs, MAX_AGE_MS), ...times } };
+}
+
+function checkTarget(target: string, field: string): void {
+  if (target === "" || target.length > MAX_TARGET_LENGTH)
+    throw invalidField(field, `must have 1 to ${MAX_TARGET_LENGTH} characters`);
+}
+
+function toLevel(count: number | undefined): QuorumLevel | undefined {
+  return count === 0 ? "quorum" : count;
+}

@@ -1,0 +1,98 @@
+/** The running parts by which a node takes part in its cluster. */
+
+import type { RaftHost } from "@titan/raft";
+import type { Logger } from "../../model/logger.js";
+import { presentNodes } from "../../model/map/cluster-map.js";
+import type { ClusterClock } from "../../model/time/cluster-clock.js";
+import type { WallClocks } from "../../model/time/wall-clocks.js";
+import type { QuorumRepair } from "../../quorum/repair/quorum-repair.js";
+import type { Quorum } from "../../quorum/replication/quorum.js";
+import type { Balancer } from "../balancer/balancer.js";
+import type { FailureDetector } from "../control/gossip/failure-detector.js";
+import type { KeyMemory } from "../control/key-memory.js";
+import type { LeaderReporter } from "../control/leader-report.js";
+import type { TransactionReporter } from "../control/transaction-report.js";
+import type { WorkerDeps } from "../control/worker-deps.js";
+import type { Auditor } from "../integrity/auditor.js";
+import type { PeerAddresses } from "../join/peer-addresses.js";
+import type { MemoryGovernor } from "../limits/memory-governor.js";
+import type { Quotas } from "../limits/quotas.js";
+
+export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
+  readonly clusterClock: ClusterClock;
+  readonly wallClocks: WallClocks;
+  readonly detector: FailureDetector;
+  readonly keyMemory: KeyMemory;
+  readonly memory: MemoryGovernor;
+  readonly quotas: Quotas;
+  readonly quorum: Quorum;
+  readonly repair: QuorumRepair;
+  readonly addresses: PeerAddresses;
+  readonly balancer: Balancer;
+  readonly leaders: LeaderReporter;
+  readonly transactions: TransactionReporter;
+  readonly auditor: Auditor;
+  readonly host: RaftHost;
+}
+
+export interface Cluster extends ClusterParts {
+  /** Stops the workers and hands over all leaderships, so that nobody waits for an election. */
+  resign(timeoutMs: number): Promise<void>;
+  /** Answers what other nodes have asked, and has them ask no more, so that no call is cut off. */
+  drain(timeoutMs: number): Promise<void>;
+  /** Ends the work, and closes the replicas and the host. Idempotent. */
+  close(): Promise<void>;
+}
+
+interface Worker {
+  /** Absent if the constructor starts the work. */
+  start?(): void;
+  stop(): void | Promise<void>;
+}
+
+/** A node's background workers. Starting one also enters it for stopping. */
+export class Workers {
+  readonly #started: Worker[] = [];
+  #stopped: Promise<unknown> | undefined;
+
+  start<Started extends Worker>(worker: Started): Started {
+    worker.start?.();
+    this.#started.push(worker);
+    return worker;
+  }
+
+  /** Stops all at once. Idempotent. */
+  stop(): Promise<unknown> {
+    return (this.#stopped ??= Promise.all(this.#started.map(async (worker) => worker.stop())));
+  }
+}
+
+export function runningCluster(parts: ClusterParts, workers: Workers, logger: Logger): Cluster {
+  const { map, meta, calls, replicas, host } = parts;
+  let closing: Promise<void> | undefined;
+  const close = async (): Promise<void> => {
+    meta.close();
+    // A worker may wait for an answer that only the closing of the host brings.
+    const stopped = workers.stop();
+    await replicas.close();
+    try {
+      await host.close();
+    } finally {
+      await parts.quorum.close();
+    }
+    await stopped;
+  };
+  return {
+    ...parts,
+    resign: async (timeoutMs) => {
+      void workers.stop();
+      if (presentNodes(map.current).length < 2 || (await host.resign(timeoutMs))) return;
+      logger.warn({ timeoutMs }, "could not transfer the leadership of all groups");
+    },
+    drain: async (timeoutMs) => {
+      const isDrained = await calls.drain(timeoutMs);
+      if (!isDrained) logger.warn({ timeoutMs }, "requests from other nodes were aborted");
+    },
+    close: () => (closing ??= close()),
+  };
+}

@@ -1,0 +1,102 @@
+/** What the balancer decides on, and what it may decide. */
+
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import type { LeaderPlacement } from "../../model/map/leader-order.js";
+import type { ShardStatus } from "../../shard/shard-replica.js";
+import type { LeaderReport } from "../control/leader-report.js";
+import type { TransferFacts } from "./quorum-gates.js";
+import type { SplitReport } from "./split-obstacles.js";
+
+/** A shard's group, as its leader sees it. `votersOutgoing` is empty unless it is joint. */
+export interface ShardFacts
+  extends Pick<ShardStatus, "voters" | "votersOutgoing" | "learners" | "lag">,
+    Pick<ShardStatus, "generation" | "isSealed" | "isTrimming" | "splitProblem"> {
+  readonly leader: number;
+}
+
+/** The cluster at one moment, as the meta leader sees it. */
+export interface ClusterFacts extends TransferFacts {
+  /** Nodes whose votes the meta group counts. @default none */
+  readonly metaVoters?: readonly number[];
+  readonly map: ClusterMap;
+  /** A shard whose leader did not answer is missing. */
+  readonly shards: ReadonlyMap<number, ShardFacts>;
+  /** Numbers of the nodes that answer. */
+  readonly reachable: ReadonlySet<number>;
+  /** Milliseconds for which nodes have not answered a majority of all. */
+  readonly silentMs: ReadonlyMap<number, number>;
+  /** The highest feature level that all nodes know; undefined as long as one does not answer. */
+  readonly commonLevel: number | undefined;
+  /** The nodes that should not lead, because their disks are full or slow. @default none */
+  readonly unfit?: ReadonlySet<number>;
+  /** The moving shards whose new holder has not opened its replica. @default none */
+  readonly unopened?: ReadonlySet<number>;
+  /** @default "even" */
+  readonly placement?: LeaderPlacement;
+  /** By node. Older releases send none. */
+  readonly leaderReports?: ReadonlyMap<number, LeaderReport | undefined>;
+  /** By node, for deciding on splits. @default none, so that nothing is split */
+  readonly reports?: ReadonlyMap<number, SplitReport>;
+  /** Set while the next split is put off, because the last one was cancelled. */
+  readonly splitBackoff?: string | undefined;
+  /** The shards whose leader was changed so recently that they are left alone. */
+  readonly settling: ReadonlySet<number>;
+  /** The shards whose moves or splits no longer hold up others. @default none */
+  readonly stalled?: ReadonlySet<number>;
+  /** Those of them that take no step for now, with the failure of their last one. */
+  readonly postponed?: ReadonlyMap<number, string>;
+}
+
+/** A change of a shard's leader. */
+export interface Transfer {
+  readonly shard: number;
+  readonly from: number;
+  readonly to: number;
+}
+
+/** One action of the balancer. Each is idempotent. */
+export type Step =
+  /** These change the cluster map. */
+  | {
+      readonly type: "begin-move";
+      readonly shard: number;
+      readonly add: number | undefined;
+      readonly remove: number | undefined;
+    }
+  | { readonly type: "finish-move"; readonly shard: number; readonly replicas: readonly number[] }
+  | { readonly type: "prefer"; readonly shard: number; readonly replicas: readonly number[] }
+  | { readonly type: "begin-split"; readonly shard: number }
+  | { readonly type: "grow-shards"; readonly target: number; readonly reason: string }
+  | { readonly type: "drain"; readonly node: number }
+  | { readonly type: "mark-left"; readonly node: number }
+  /** Every node knows this level. */
+  | { readonly type: "raise-feature-level"; readonly level: number }
+  /** These change a shard's group. */
+  | { readonly type: "add-learner"; readonly shard: number; readonly node: number }
+  | {
+      readonly type: "change-voters";
+      readonly shard: number;
+      readonly add: number | undefined;
+      readonly remove: number | undefined;
+    }
+  | {
+      readonly type: "transfer-leaders";
+      readonly reason: string;
+      readonly transfers: readonly Transfer[];
+    }
+  | { readonly type: "transfer-leader"; readonly shard: number; readonly to: number };
+
+/** What is to be done next, or what is waited for. */
+export type Plan =
+  /** `more` are steps for other shards, which need no new look. */
+  | { readonly type: "step"; readonly step: Step; readonly more?: readonly Step[] }
+  | { readonly type: "wait"; readonly reason: string }
+  /** Everything is where it should be. */
+  | { readonly type: "even" };
+
+export interface PlanOptions {
+  /** A learner that is at most this many entries behind counts as caught up. */
+  readonly caughtUpLag: number;
+  /** Milliseconds after which a node that does not answer is replaced. Infinity: never. */
+  readonly replaceAfterMs: number;
+}

@@ -1,0 +1,101 @@
+/** Changes of a shard's members, made at its leader: on this node, or asked of a peer in JSON. */
+
+import { isRaftError, type MemberChange, toNodeId } from "@titan/raft";
+import { z } from "zod";
+import { decodeCall } from "../../model/json.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { PeerCalls } from "../../peer/peer-calls.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import { notLeader, toShardError } from "../../shard/replica-errors.js";
+import type { ReplicaReconciler } from "../control/replica-reconciler.js";
+import type { WorkerDeps } from "../control/worker-deps.js";
+
+const NOTHING = new Uint8Array(0);
+const node = z.int().min(1);
+const changeSchema = z.object({
+  shard: z.int().min(0),
+  addVoter: node.optional(),
+  addLearner: node.optional(),
+  remove: node.optional(),
+});
+
+export type ReplicaChange = z.infer<typeof changeSchema>;
+
+/** Registers the peers' call. It must be called before the transport starts. */
+export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconciler): void {
+  calls.serve("changeReplicas", async (_from, body, limits) => {
+    const change = decodeCall(changeSchema, body, "malformed or unsupported replica change");
+    await changeReplicas(replicas, change, limits);
+    return NOTHING;
+  });
+}
+
+/** Changes the members of a shard that this node leads, all at once. @throws KvError */
+export async function changeReplicas(
+  replicas: ReplicaReconciler,
+  { shard, addVoter, addLearner, remove }: ReplicaChange,
+  limits: RequestScope,
+): Promise<void> {
+  const { group } = leading(replicas, shard);
+  const changes: MemberChange[] = [];
+  if (addLearner !== undefined) {
+    changes.push({ operation: "add-learner", node: toNodeId(addLearner) });
+  }
+  if (addVoter !== undefined) changes.push({ operation: "add-voter", node: toNodeId(addVoter) });
+  if (remove !== undefined) changes.push({ operation: "remove", node: toNodeId(remove) });
+  const { changedAt } = group.status().config;
+  try {
+    const { timeoutMs } = limits;
+    await group.changeConfig(
+      { transition: "auto", changes },
+      { timeoutMs, ifChangedAt: changedAt },
+    );
+  } catch (error) {
+    throw refusal(error) ?? toShardError(error, group.leader);
+  }
+}
+
+/** Raft refuses while another change is under way, or a learner has not caught up. */
+function refusal(error: unknown): KvError | undefined {
+  if (!isRaftError(error) || error.code !== "RAFT_CONFIG_CHANGE_REFUSED") return undefined;
+  return new KvError({ code: "CLUSTER_STATE", message: error.message }, { cause: error });
+}
+
+function leading(replicas: ReplicaReconciler, shard: number): OpenShardReplica {
+  const replica = replicas.replica(shard);
+  if (replica === undefined) throw notLeader(undefined);
+  if (!replica.isLeader) throw notLeader(replica.leader);
+  return replica;
+}
+
+const TRANSFER_BYTES = 8;
+
+export function encodeTransfer(shard: number, to: number): Uint8Array {
+  const body = Buffer.alloc(TRANSFER_BYTES);
+  body.writeUInt32BE(shard, 0);
+  body.writeUInt32BE(to, 4);
+  return body;
+}
+
+export function serveTransfers({ calls, replicas }: Pick<WorkerDeps, "calls" | "replicas">): void {
+  calls.serve("transferLeader", async (_from, body) => {
+    if (body.length !== TRANSFER_BYTES) {
+      throw new KvError({
+        code: "FIELD_INVALID",
+        message: "malformed leadership transfer request",
+      });
+    }
+    const bytes = Buffer.from(body);
+    const shard = bytes.readUInt32BE(0);
+    const replica = replicas.replica(shard);
+    if (replica?.leader === undefined) {
+      throw new KvError({
+        code: "NO_LEADER",
+        message: `shard ${shard} has no leader on this node`,
+      });
+    }
+    replica.group.transferLeadership(bytes.readUInt32BE(4));
+    return NOTHING;
+  });
+}

@@ -1,0 +1,148 @@
+/** Runs SWIM over the nodes of the cluster map, by calls between peers. It needs no leader. */
+import type { Random } from "@titan/platform";
+import { decodeCall, decodeJson, encodeJson } from "../../../model/json.js";
+import type { Logger } from "../../../model/logger.js";
+import { type ClusterMap, nodeOf, presentNodes } from "../../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../../model/map/feature-level.js";
+import type { MapView } from "../../../model/map/map-source.js";
+import type { Timers } from "../../../model/waiting.js";
+import type { PeerNetwork } from "../../../peer/peer-network.js";
+import { type Message, messageSchema, refutationOf } from "./messages.js";
+import { type Health, Swim, type SwimOptions } from "./swim.js";
+
+interface FailureDetectorDeps {
+  readonly self: number;
+  readonly map: MapView;
+  readonly calls: Pick<PeerNetwork, "serve" | "call" | "lastHeardMs" | "markSilent">;
+  readonly clock: Timers;
+  readonly random: Pick<Random, "nextInt">;
+  readonly logger: Pick<Logger, "info" | "warn">;
+}
+
+interface MemberStatus {
+  readonly health: Health;
+  readonly incarnation: number;
+  /** Undefined if there has been no contact since this node started. */
+  readonly lastSeenAgoMs: number | undefined;
+}
+
+const NO_RESPONSE = new Uint8Array(0);
+
+export class FailureDetector {
+  readonly #deps: FailureDetectorDeps;
+  readonly #swim: Swim;
+  /** Longer than a probe, since a late response still shows that its sender is alive. */
+  readonly #callTimeoutMs: number;
+  /** Whether every node is known to serve `gossip`. */
+  #canGossip = false;
+  #cancelTick: (() => void) | undefined;
+
+  constructor(deps: FailureDetectorDeps, options: SwimOptions) {
+    this.#deps = deps;
+    this.#swim = new Swim(deps.self, deps.random, options);
+    this.#callTimeoutMs = options.suspicionTimeoutMs;
+    this.#onMap(deps.map.current);
+    deps.map.onChange((map) => this.#onMap(map));
+    deps.calls.serve("gossip", async (from, body) => {
+      const message = decodeCall(messageSchema, body, "malformed gossip message");
+      // The sender has seen the feature level, even if this node's map is behind.
+      this.#canGossip = true;
+      const response = this.#receive(from, message);
+      return response === undefined ? NO_RESPONSE : encodeJson(response);
+    });
+  }
+
+  get stats(): Readonly<Swim["stats"]> {
+    return this.#swim.stats;
+  }
+
+  start(): void {
+    const { clock } = this.#deps;
+    this.#cancelTick = clock.schedule(this.#swim.tickMs, () => {
+      this.start();
+      for (const node of this.#swim.peers.keys()) this.#noteTraffic(node);
+      this.#swim.tick(clock.monotonicMs());
+      this.#runEffects();
+    });
+  }
+
+  /** Stops probing. The probes of other nodes are still answered. */
+  stop(): void {
+    this.#cancelTick?.();
+  }
+
+  /** @returns undefined for a node that is not a member */
+  statusOf(node: number): MemberStatus | undefined {
+    if (node === this.#deps.self) {
+      return { health: "alive", incarnation: this.#swim.incarnation, lastSeenAgoMs: 0 };
+    }
+    this.#noteTraffic(node);
+    const peer = this.#swim.peers.get(node);
+    if (peer === undefined) return undefined;
+    const { health, incarnation, lastSeenMs } = peer;
+    return { health, incarnation, lastSeenAgoMs: this.#elapsedSince(lastSeenMs) };
+  }
+
+  /** The peers that do not respond to this node directly, with the milliseconds since then. */
+  silences(): Map<number, number> {
+    const silences = new Map<number, number>();
+    for (const [node, peer] of this.#swim.peers) {
+      this.#noteTraffic(node);
+      const ms = this.#elapsedSince(peer.silentSinceMs);
+      if (ms !== undefined) silences.set(node, ms);
+    }
+    return silences;
+  }
+
+  #elapsedSince(atMs: number | undefined): number | undefined {
+    if (atMs === undefined) return undefined;
+    return Math.max(0, Math.floor(this.#deps.clock.monotonicMs() - atMs));
+  }
+
+  #noteTraffic(node: number): void {
+    this.#swim.heardFrom(node, this.#deps.calls.lastHeardMs(node));
+  }
+
+  #onMap(map: ClusterMap): void {
+    this.#canGossip ||= featureLevelOf(map) >= FEATURE_LEVELS.quorum;
+    this.#swim.setMembers(new Set(presentNodes(map).map(({ number }) => number)));
+  }
+
+  #receive(from: number, message: Message): Message | undefined {
+    const response = this.#swim.receive(from, message, this.#deps.clock.monotonicMs());
+    this.#runEffects();
+    return response;
+  }
+
+  #runEffects(): void {
+    const { calls, logger, map } = this.#deps;
+    for (const effect of this.#swim.takeEffects()) {
+      if (effect.type === "send") void this.#send(effect.to, effect.message);
+      else if (effect.type === "silent") calls.markSilent(effect.node);
+      else {
+        const { node, health } = effect;
+        const fields = { peer: node, peerId: nodeOf(map.current, node)?.id };
+        logger[health === "dead" ? "warn" : "info"](fields, `a peer is now considered ${health}`);
+      }
+    }
+  }
+
+  async #send(to: number, message: Message): Promise<void> {
+    // A failed call is a lost message, which the protocol's timeouts handle.
+    const response = await this.#exchange(to, message).catch(() => undefined);
+    if (response !== undefined) this.#receive(to, response);
+  }
+
+  async #exchange(to: number, message: Message): Promise<Message | undefined> {
+    const { calls } = this.#deps;
+    const scope = { timeoutMs: this.#callTimeoutMs };
+    if (this.#canGossip) {
+      const body = await calls.call(to, "gossip", encodeJson(message), scope);
+      return body.length === 0 ? undefined : decodeJson(messageSchema, body);
+    }
+    // Older releases can only be probed directly, by a call that all of them serve.
+    if (message.type !== "ping") return undefined;
+    await calls.call(to, "nodeStatus", encodeJson({ kind: "clock" }), scope);
+    return { type: "ack", subject: refutationOf(message.subject), news: [] };
+  }
+}

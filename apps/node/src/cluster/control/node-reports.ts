@@ -1,0 +1,329 @@
+/**
+ * Asks the other nodes how they are, answers them, and keeps the cluster's clock by it.
+ *
+ * In a small cluster every node asks all others. In a large one it asks a few in turn, and a node
+ * that is short of memory or disk space tells all others instead.
+ */
+
+import { z } from "zod";
+import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { holdersOf, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
+import type { LeaderPlacement } from "../../model/map/leader-order.js";
+import type { ClusterClock } from "../../model/time/cluster-clock.js";
+import type { WallClocks } from "../../model/time/wall-clocks.js";
+import { VERSION } from "../../model/version.js";
+import { sharedController } from "../../model/waiting.js";
+import type { DataKeys } from "../../security/encryption/data-keys.js";
+import { writesNothing } from "../../shard/commands/command-codec.js";
+import type { ShardStatus } from "../../shard/shard-replica.js";
+import type { FailureDetector } from "./gossip/failure-detector.js";
+import { FAN_OUT, isLargeCluster } from "./large-cluster.js";
+import type { LeaderReporter } from "./leader-report.js";
+import {
+  encodeReport,
+  type NodeReport,
+  type ReportKind,
+  reportRequestSchema,
+  reportSchema,
+} from "./node-report.js";
+import type { WorkerDeps } from "./worker-deps.js";
+
+export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "map" | "clock"> {
+  readonly clusterClock: ClusterClock;
+  readonly wallClocks: WallClocks;
+  readonly detector: Pick<FailureDetector, "silences">;
+  readonly shards: () => readonly ShardStatus[];
+  readonly isMemoryFull: () => boolean;
+  readonly isDiskLow?: () => boolean;
+  readonly writeRate?: () => number | undefined;
+  readonly leaders?: LeaderReporter;
+  readonly keys?: DataKeys | undefined;
+  /** How long a peer may take to answer. @default 1_000 */
+  readonly askMs?: number;
+  /** The parts of a full report that come from the balancer, the auditor and the replicas. */
+  readonly findings: () => Pick<
+    NodeReport,
+    keyof typeof NOTHING | "quorum" | "transactions" | "room"
+  >;
+  /** Called when a peer says that this node has left the cluster. */
+  readonly onLeft: () => void;
+  /**
+   * Called when this node or its peers may have moved, or it may have been removed: for two rounds
+   * no peer answered, or only some and with a newer map; or one is silent for long. Never rejects.
+   */
+  readonly onSilence: (signal: AbortSignal) => Promise<void>;
+}
+
+const NOTHING = {
+  balancer: "",
+  divergent: [],
+  fullKeyspaces: [],
+  troubles: [],
+  isFit: true,
+} satisfies Partial<NodeReport>;
+const ASK_MS = 1_000;
+/**
+ * The time between rounds of asking. It is short at the start, while writes wait for an agreed
+ * time, and while this node is alone or leaving, so that it soon hears that it has left.
+ */
+const ROUND_MS = { usual: 10_000, often: 1_000, untilAgreed: 100 };
+const FIRST_ROUNDS = 5;
+const LONG_SILENCE_MS = 25_000;
+
+const pressureSchema = reportSchema.pick({ isMemoryFull: true, isDiskLow: true, writeRate: true });
+type Pressure = z.output<typeof pressureSchema>;
+/** In a large cluster, a request carries the pressure on the node that asks. */
+const requestSchema = z.object({ ...reportRequestSchema.shape, asker: pressureSchema.optional() });
+
+export class NodeReports {
+  readonly #deps: NodeReportsDeps;
+  #cancel: () => void = () => undefined;
+  #rounds = 0;
+  /** Rounds in a row in which no peer answered, or only some and with a newer map. */
+  #silentRounds = 0;
+  /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
+  readonly #fullPeers = new Set<number>();
+  readonly #lowDiskPeers = new Set<number>();
+  readonly #writeRates = new Map<number, number>();
+  /** As of each peer's last full report. */
+  readonly #placements = new Map<number, LeaderPlacement>();
+  readonly #keyIds = new Map<number, number | undefined>();
+  /** Set while peers are about to be asked for their memory. */
+  #cancelAsking: (() => void) | undefined;
+  /** Set while this node checks whether it must tell the others of its pressure. */
+  #cancelTelling: (() => void) | undefined;
+  #wasUnderPressure = false;
+  /** Where the next round of a large cluster begins among the peers. */
+  #turn = 0;
+  readonly #stopping = sharedController();
+
+  constructor(deps: NodeReportsDeps) {
+    this.#deps = deps;
+    deps.calls.serve("nodeStatus", async (from, body) => {
+      const { kind, asker } = decodeCall(requestSchema, body, "malformed report request");
+      if (asker !== undefined) this.#notePressure(from, asker);
+      // The balancer asks as soon as the map has changed.
+      this.#tellIfLarge();
+      return encodeReport(this.#own(kind, from));
+    });
+  }
+
+  /** Any node that is set to `even`, or whose release has no such setting, decides for all. */
+  get leaderPlacement(): LeaderPlacement {
+    if (this.#others().some((peer) => this.#placements.get(peer) === "even")) return "even";
+    return this.#deps.leaders?.placement ?? "even";
+  }
+
+  start(): void {
+    this.#cancel = this.#deps.clock.schedule(0, () => void this.#round());
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#cancel();
+    this.#cancelAsking?.();
+    this.#cancelTelling?.();
+  }
+
+  /**
+   * Whether a peer that keeps a shard has no memory for keys. While this is being called, peers are
+   * asked once a second.
+   */
+  hasFullPeer(shard: number): boolean {
+    if (this.#cancelAsking === undefined) this.#askSoon();
+    if (this.#fullPeers.size === 0) return false;
+    const place = this.#deps.map.current.shards[shard];
+    return place !== undefined && holdersOf(place).some((node) => this.#fullPeers.has(node));
+  }
+
+  /** The lowest write rate that a peer asks for. Polls the peers as `hasFullPeer` does. */
+  peerWriteRate(): number {
+    if (this.#cancelAsking === undefined) this.#askSoon();
+    return Math.min(...this.#others().map((peer) => this.#writeRates.get(peer) ?? Infinity));
+  }
+
+  /**
+   * Refuses a write that a majority could only commit out of its disks' reserves. Once those are
+   * used up, not even a delete could be committed.
+   */
+  diskRefusalOf(shard: number, command: Uint8Array): KvError | undefined {
+    if (this.#lowDiskPeers.size === 0) return undefined;
+    const replicas = this.#deps.map.current.shards[shard]?.replicas ?? [];
+    const low = replicas.filter((node) => this.#lowDiskPeers.has(node)).length;
+    if (2 * low < replicas.length || writesNothing(command)) return undefined;
+    const message =
+      `${low} of the ${replicas.length} nodes that host shard ${shard} are low on disk space ` +
+      "(--min-free-bytes): delete keys, or free space on those nodes";
+    return new KvError({ code: "DISK_FULL", message });
+  }
+
+  /** Peers are asked after a delay, so that their answers include the writes under way. */
+  #askSoon(): void {
+    if (this.#stopping.signal.aborted) return;
+    this.#cancelAsking = this.#deps.clock.schedule(ROUND_MS.often, () => {
+      this.#cancelAsking = undefined;
+      const peers = this.#isLarge ? this.#peersUnderPressure() : this.#others();
+      for (const peer of peers) void this.ask(peer, "clock");
+    });
+  }
+
+  #tellIfLarge(): void {
+    const isDue = this.#cancelTelling === undefined && !this.#stopping.signal.aborted;
+    if (isDue && this.#isLarge) this.#tellSoon();
+  }
+
+  /** Tells all peers once a second while this node is under pressure, and once more after it. */
+  #tellSoon(): void {
+    this.#cancelTelling = this.#deps.clock.schedule(ROUND_MS.often, () => {
+      this.#tellSoon();
+      const { isMemoryFull, isDiskLow, writeRate } = this.#pressure();
+      const isUnderPressure = isMemoryFull || isDiskLow === true || writeRate !== undefined;
+      const hasNews = this.#isLarge && (isUnderPressure || this.#wasUnderPressure);
+      this.#wasUnderPressure = isUnderPressure;
+      for (const peer of hasNews ? this.#others() : []) void this.ask(peer, "clock");
+    });
+  }
+
+  get #isLarge(): boolean {
+    return isLargeCluster(this.#deps.map.current);
+  }
+
+  #pressure() {
+    const { isMemoryFull, isDiskLow, writeRate } = this.#deps;
+    return { isMemoryFull: isMemoryFull(), isDiskLow: isDiskLow?.(), writeRate: writeRate?.() };
+  }
+
+  #notePressure(peer: number, { isMemoryFull, isDiskLow, writeRate }: Pressure): void {
+    if (isMemoryFull === true) this.#fullPeers.add(peer);
+    else this.#fullPeers.delete(peer);
+    if (isDiskLow === true) this.#lowDiskPeers.add(peer);
+    else this.#lowDiskPeers.delete(peer);
+    if (writeRate === undefined) this.#writeRates.delete(peer);
+    else this.#writeRates.set(peer, writeRate);
+  }
+
+  #peersUnderPressure(): readonly number[] {
+    return [...new Set([...this.#fullPeers, ...this.#lowDiskPeers, ...this.#writeRates.keys()])];
+  }
+
+  /** Reports of this node and of all that answer in time, by number. */
+  async all(): Promise<ReadonlyMap<number, NodeReport>> {
+    const { self } = this.#deps;
+    const asked = this.#others().map(async (peer) => [peer, await this.ask(peer, "all")] as const);
+    const reports = new Map<number, NodeReport>([[self, this.#own("all", self)]]);
+    for (const [peer, report] of await Promise.all(asked)) {
+      if (report !== undefined) reports.set(peer, report);
+    }
+    return reports;
+  }
+
+  /** @returns undefined when the peer does not answer, or its answer is malformed */
+  async ask(peer: number, kind: ReportKind): Promise<NodeReport | undefined> {
+    const { calls, clock, clusterClock, wallClocks, onLeft } = this.#deps;
+    const timeoutMs = this.#deps.askMs ?? ASK_MS;
+    clusterClock.noticeSleep();
+    const askedMs = clusterClock.steadyMs();
+    try {
+      const request = encodeJson({ kind, asker: this.#isLarge ? this.#pressure() : undefined });
+      const answer = await calls.call(peer, "nodeStatus", request, { timeoutMs });
+      const report = decodeJson(reportSchema, answer);
+      const { wallMs, time } = report;
+      clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
+      wallClocks.take(peer, wallMs - clock.wallMs() + (clusterClock.steadyMs() - askedMs) / 2);
+      this.#notePressure(peer, report);
+      this.#keyIds.set(peer, report.keyId);
+      if (kind === "all") this.#placements.set(peer, report.leaders?.placement ?? "even");
+      if (report.hasAskerLeft) onLeft();
+      return report;
+    } catch {
+      this.#notePressure(peer, {});
+      return undefined;
+    }
+  }
+
+  #own(kind: ReportKind, asker: number): NodeReport {
+    const { clock, clusterClock, map, shards } = this.#deps;
+    return {
+      version: VERSION,
+      wallMs: clock.wallMs(),
+      featureLevel: FEATURE_LEVEL,
+      time: {
+        nowMs: clusterClock.nowMs(),
+        isAgreed: !clusterClock.isGuess,
+        reachedMs: clusterClock.isGuess ? clusterClock.expiry.nowMs() : undefined,
+      },
+      epoch: map.current.epoch,
+      hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
+      ...this.#pressure(),
+      keyId: this.#deps.keys?.currentId,
+      ...(kind === "all" ? this.#findings() : NOTHING),
+      silent: kind === "all" ? this.#deps.detector.silences() : new Map(),
+      leaders: kind === "all" ? this.#deps.leaders?.report() : undefined,
+      shards: kind === "all" ? shards() : [],
+    };
+  }
+
+  #findings(): ReturnType<NodeReportsDeps["findings"]> {
+    const { findings, keys, map } = this.#deps;
+    const found = findings();
+    const missingKeys = this.#others().flatMap((peer) => {
+      const keyId = this.#keyIds.get(peer);
+      if (keyId === undefined || keys?.ids.includes(keyId) === true) return [];
+      return [
+        `it lacks the encryption key of node ${nodeOf(map.current, peer)?.id ?? peer}, and ` +
+          "cannot receive replicas from it: add that key to its --encryption-key-file",
+      ];
+    });
+    return { ...found, troubles: [...found.troubles, ...missingKeys] };
+  }
+
+  #others(): readonly number[] {
+    const { map, self } = this.#deps;
+    return presentNodes(map.current).flatMap(({ number }) => (number === self ? [] : number));
+  }
+
+  /** A node that needs a majority for the time, or may be cut off, asks everyone. */
+  #peersOfRound(peers: readonly number[]): readonly number[] {
+    const { clusterClock, self } = this.#deps;
+    if (!this.#isLarge || clusterClock.isGuess || this.#silentRounds > 0) return peers;
+    const first = self + FAN_OUT * this.#turn++;
+    const inTurn = Array.from({ length: FAN_OUT }, (_, at) => peers[(first + at) % peers.length]);
+    return [...new Set([...(inTurn as number[]), ...this.#peersUnderPressure()])];
+  }
+
+  async #round(): Promise<void> {
+    const { map, self, clusterClock, wallClocks, clock, onSilence } = this.#deps;
+    const wasAgreed = clusterClock.isAgreed;
+    const peers = this.#others();
+    wallClocks.keepOnly(new Set(peers));
+    this.#tellIfLarge();
+    const asked = this.#peersOfRound(peers);
+    const reports = await Promise.all(asked.map((peer) => this.ask(peer, "clock")));
+    if (this.#stopping.signal.aborted) return;
+    clusterClock.agree(new Set(peers));
+    const isAlone = peers.length > 0 && reports.every((report) => report === undefined);
+    // The newer map may have the address of the silent peer, who may be the one to send that map.
+    const isBehind =
+      reports.includes(undefined) &&
+      reports.some((report) => report !== undefined && report.epoch > map.current.epoch);
+    const isLost = isAlone || isBehind;
+    // Rounds before the time is agreed follow each other too closely to tell anything.
+    this.#silentRounds = isLost && wasAgreed ? this.#silentRounds + 1 : 0;
+    const { signal } = this.#stopping;
+    // One silent round may only mean that the connections are being made anew.
+    const isLong = [...this.#deps.detector.silences().values()].some((ms) => ms >= LONG_SILENCE_MS);
+    if ((this.#silentRounds >= 2 || isLong) && !signal.aborted) await onSilence(signal);
+    this.#rounds += 1;
+    if (signal.aborted) return;
+    const isOften =
+      isLost ||
+      clusterClock.isGuess ||
+      this.#rounds < FIRST_ROUNDS ||
+      nodeOf(map.current, self)?.state === "draining";
+    const delayMs = isOften ? ROUND_MS.often : ROUND_MS.usual;
+    const nextMs = clusterClock.isAgreed ? delayMs : ROUND_MS.untilAgreed;
+    this.#cancel = clock.schedule(nextMs, () => void this.#round());
+  }
+}

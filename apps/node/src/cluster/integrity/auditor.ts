@@ -1,0 +1,304 @@
+/**
+ * Compares the replicas of the shards that this node leads, one shard at a time, by their digests
+ * as of the same command. A replica that differs from the majority is logged and replaced from a
+ * snapshot, and its node keeps the old data. Where no majority agrees, nothing is changed.
+ *
+ * A replica that cannot read all of its state is replaced too, but only once the leader has read
+ * all of its own, so the last good copy of a value is never given up.
+ */
+
+import { z } from "zod";
+import { addTo } from "../../model/collections.js";
+import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { nodeOf } from "../../model/map/cluster-map.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { BackgroundLoop, sharedController } from "../../model/waiting.js";
+import type { PeerCalls } from "../../peer/peer-calls.js";
+import { decodeResult, encodeCommand } from "../../shard/commands/command-codec.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import { isDamage } from "../../shard/replica-errors.js";
+import type { NodeReport } from "../control/node-report.js";
+import type { ReplicaReconciler } from "../control/replica-reconciler.js";
+import type { WorkerDeps } from "../control/worker-deps.js";
+
+/** Reading a large shard takes its time. */
+const LIMITS: RequestScope = { timeoutMs: 10 * 60_000 };
+/** A peer is asked again after this, since its answer may have been lost without a sign. */
+const ASK_MS = 10_000;
+/** The peer is still reading its state, or catching up with the log. */
+const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
+const CHANGE: RequestScope = { timeoutMs: 5_000 };
+
+const NOT_A_QUESTION = "malformed shard state request";
+const askSchema = z.object({
+  shard: z.int().min(0),
+  index: z.int().min(1),
+  /** The replica is about to be replaced. Releases up to 0.2.0 ignore this. */
+  isDivergent: z.boolean().optional(),
+});
+const requestSchema = z.object({ shard: z.int().min(0) });
+const answerSchema = z.object({
+  sha256: z.string().optional(),
+  /** The replica cannot read all of its state. */
+  isDamaged: z.boolean().optional(),
+});
+type Answer = z.output<typeof answerSchema>;
+
+/** Records durably that this node must keep a replica's data when the replica is removed. */
+type MarkDivergent = (shard: number) => Promise<void>;
+
+interface AuditorDeps extends WorkerDeps {
+  readonly markDivergent: MarkDivergent;
+}
+
+export class Auditor {
+  readonly #deps: AuditorDeps;
+  readonly #everyMs: number;
+  readonly #divergent = new Map<number, readonly number[]>();
+  readonly #stopped = sharedController();
+  /** These shards are audited next, out of turn. */
+  readonly #requested = new Set<number>();
+  /** Shard that was looked at last. */
+  #last = -1;
+  readonly #loop: BackgroundLoop<void>;
+
+  /** @param options `everyMs` is the time from one shard to the next; 0 means never */
+  constructor(deps: AuditorDeps, options: { readonly everyMs: number }) {
+    this.#deps = deps;
+    this.#everyMs = options.everyMs;
+    const audit = () =>
+      this.#auditNext().catch((error: unknown) => {
+        deps.logger.warn({ error }, "audit: a shard could not be compared");
+      });
+    this.#loop = new BackgroundLoop(deps.clock, audit, () => this.#pauseMs);
+  }
+
+  start(): void {
+    this.#loop.runIn(this.#pauseMs);
+  }
+
+  get #pauseMs(): number | undefined {
+    if (this.#requested.size > 0) return 0;
+    return this.#everyMs === 0 ? undefined : this.#everyMs;
+  }
+
+  /** Has a shard with a damaged replica audited next, if this node leads it. */
+  request(shard: number): void {
+    if (this.#deps.replicas.replica(shard)?.isLeader !== true) return;
+    this.#requested.add(shard);
+    this.start();
+  }
+
+  stop(): Promise<void> {
+    this.#stopped.abort(new KvError({ code: "NOT_SERVING", message: "the node is stopping" }));
+    return this.#loop.stop();
+  }
+
+  /** Replicas that differed when their shard was compared last. */
+  get divergent(): NodeReport["divergent"] {
+    return [...this.#divergent].flatMap(([shard, nodes]) => nodes.map((node) => ({ shard, node })));
+  }
+
+  /**
+   * Compares the replicas of a shard that this node leads, now.
+   * @throws KvError `NOT_LEADER`, and what keeps the leader's own digest from being known
+   */
+  async audit(shard: number): Promise<Verdict> {
+    const { self, replicas, logger } = this.#deps;
+    const replica = replicas.replica(shard);
+    if (replica === undefined)
+      throw new KvError({ code: "NOT_LEADER", message: "no replica on this node" });
+    const limits = { ...LIMITS, signal: this.#stopped.signal };
+    const command = encodeCommand({ body: { type: "checksum" }, atMs: 0, writeId: undefined });
+    const result = decodeResult(await replica.propose(command, limits));
+    if (result.type !== "checksum")
+      throw new Error(`a checksum command returned a result of type ${result.type}`);
+    const { voters, learners } = replica.status();
+    const members = [...voters, ...learners];
+    const asked = members.map(async (node) => {
+      const answer =
+        node === self
+          ? await digestHere(replica, result.revision, limits)
+          : await this.#ask(node, shard, result.revision, limits);
+      return [node, answer] as const;
+    });
+    const digests = new Map<number, string>();
+    const damaged: number[] = [];
+    for (const [node, { sha256, isDamaged }] of await Promise.all(asked)) {
+      if (sha256 !== undefined) digests.set(node, sha256);
+      else if (isDamaged === true) damaged.push(node);
+    }
+    const verdict = compareDigests(digests, voters.length);
+    if (verdict.type === "same") {
+      this.#divergent.delete(shard);
+      if (damaged.length > 0) await this.#onDamage(replica, damaged, [...digests.keys()]);
+    } else if (verdict.type === "divergent")
+      await this.#onDivergence(shard, result.revision, verdict.nodes, digests);
+    else {
+      this.#divergent.set(shard, verdict.groups.flat());
+      logger.error(
+        { shard, index: result.revision, digests: Object.fromEntries(digests) },
+        "audit: replicas of a shard hold different data and no majority agrees; nothing was changed. " +
+          "Keep copies of their directories, decide which is right, and replace the others",
+      );
+    }
+    return verdict;
+  }
+
+  async #auditNext(): Promise<void> {
+    const led = this.#deps.replicas
+      .replicas()
+      .filter(({ isLeader }) => isLeader)
+      .map(({ shard }) => shard)
+      .toSorted((a, b) => a - b);
+    const requested = led.find((shard) => this.#requested.has(shard));
+    this.#requested.clear();
+    const next = requested ?? led.find((shard) => shard > this.#last) ?? led[0];
+    if (next === undefined) return;
+    if (requested === undefined) this.#last = next;
+    await this.audit(next);
+  }
+
+  /** An empty answer leaves that replica to a later audit. */
+  async #ask(node: number, shard: number, index: number, limits: RequestScope): Promise<Answer> {
+    const { calls, clock } = this.#deps;
+    const deadline = new Deadline(clock, limits);
+    const body = encodeJson({ shard, index });
+    while (deadline.leftMs > 0) {
+      try {
+        const answer = await calls.call(node, "checksum", body, deadline.limits(ASK_MS));
+        return decodeJson(answerSchema, answer);
+      } catch (error) {
+        const isAtWork = error instanceof KvError && AT_WORK.has(error.code);
+        if (!isAtWork || !calls.isReachable(node)) break;
+      }
+    }
+    return {};
+  }
+
+  async #onDivergence(
+    shard: number,
+    index: number,
+    nodes: readonly number[],
+    digests: ReadonlyMap<number, string>,
+  ): Promise<void> {
+    const { self, map, calls, logger, markDivergent } = this.#deps;
+    this.#divergent.set(shard, nodes);
+    const names = nodes.map((number) => nodeOf(map.current, number)?.id);
+    logger.error(
+      { shard, nodes: names, digests: Object.fromEntries(digests) },
+      "audit: a replica has different data from the majority because of a disk fault, a rollback or a bug. It will be replaced by " +
+        `a snapshot from the majority, and kept in shards/${shard}.divergent; check the disk of that node`,
+    );
+    const [node] = nodes;
+    if (node === undefined) return;
+    // After a fork that Raft could not detect, it is the majority that has lost writes.
+    if (node === self) await markDivergent(shard);
+    else
+      await calls.call(node, "checksum", encodeJson({ shard, index, isDivergent: true }), CHANGE);
+    await this.#takeOut(shard, node);
+  }
+
+  /** @param whole nodes whose replicas have been read to their end, and are the same */
+  async #onDamage(
+    replica: OpenShardReplica,
+    damaged: readonly number[],
+    whole: readonly number[],
+  ): Promise<void> {
+    const { self, logger } = this.#deps;
+    const { shard, group } = replica;
+    if (whole.includes(self)) {
+      logger.error({ shard, nodes: damaged }, "audit: replacing a damaged replica with a snapshot");
+      await this.#takeOut(shard, damaged[0]);
+      return;
+    }
+    // Snapshots come from the leader, so a replica with everything has to lead.
+    const successor = whole.find((node) => replica.status().voters.includes(node));
+    if (successor !== undefined) group.transferLeadership(successor);
+  }
+
+  /** Moves the replica away, to a node without one of this shard if there is such a node. */
+  async #takeOut(shard: number, remove: number | undefined): Promise<void> {
+    const { map, meta, calls } = this.#deps;
+    const place = map.current.shards[shard];
+    // Only one move runs at a time, and the next audit finds what is left.
+    if (remove === undefined || place?.move !== undefined || !place?.replicas.includes(remove))
+      return;
+    if (map.current.isBalancerPaused) return;
+    const add = this.#spareFor(place.replicas);
+    const after = place.replicas.filter((node) => node !== remove);
+    if (add !== undefined) after.push(add);
+    // A move that waits for a node that is gone would keep the balancer from replacing that node.
+    if (2 * after.filter((node) => calls.isReachable(node)).length <= after.length) return;
+    await meta.change({ type: "begin-move", shard, move: { add, remove } }, CHANGE);
+  }
+
+  #spareFor(replicas: readonly number[]): number | undefined {
+    const { map, calls } = this.#deps;
+    const spare = map.current.nodes.find(
+      ({ number, state }) =>
+        state === "active" && !replicas.includes(number) && calls.isReachable(number),
+    );
+    return spare?.number;
+  }
+}
+
+async function digestHere(
+  replica: OpenShardReplica,
+  index: number,
+  limits: RequestScope,
+): Promise<Answer> {
+  try {
+    return { sha256: (await replica.checksum(index, limits))?.sha256 };
+  } catch (error) {
+    if (replica.damage === undefined) throw error;
+    // A replica whose group has stopped may have forgotten its votes, so a person has to look.
+    return isDamage(replica.damage) ? { isDamaged: true } : {};
+  }
+}
+
+/**
+ * Registers the peers' calls. It must be called before the transport starts.
+ * @param request see {@link Auditor.request}
+ */
+export function serveAudits(
+  calls: PeerCalls,
+  replicas: ReplicaReconciler,
+  request: (shard: number) => void,
+  markDivergent: MarkDivergent,
+): void {
+  calls.serve("checksum", async (_from, body, limits) => {
+    const { shard, index, isDivergent } = decodeCall(askSchema, body, NOT_A_QUESTION);
+    const replica = replicas.replica(shard);
+    if (isDivergent === true && replica !== undefined) await markDivergent(shard);
+    const answer = replica === undefined ? {} : await digestHere(replica, index, limits);
+    return encodeJson(answer);
+  });
+  calls.serve("audit", async (_from, body) => {
+    request(decodeCall(requestSchema, body, NOT_A_QUESTION).shard);
+    return Buffer.alloc(0);
+  });
+}
+
+type Verdict =
+  /** All that answered agree. */
+  | { readonly type: "same"; readonly compared: number }
+  /** More than half of all replicas agree, and these hold something else. */
+  | { readonly type: "divergent"; readonly nodes: readonly number[] }
+  /** They differ, and no majority says what is right. */
+  | { readonly type: "undecided"; readonly groups: readonly (readonly number[])[] };
+
+/**
+ * @param digests of the replicas that answered, by node number
+ * @param replicas how many there are
+ */
+export function compareDigests(digests: ReadonlyMap<number, string>, replicas: number): Verdict {
+  const holders = new Map<string, number[]>();
+  for (const [node, digest] of digests) addTo(holders, digest, node);
+  const groups = [...holders.values()].toSorted((a, b) => b.length - a.length);
+  const [largest = [], ...others] = groups;
+  if (others.length === 0) return { type: "same", compared: digests.size };
+  if (largest.length * 2 > replicas) return { type: "divergent", nodes: others.flat() };
+  return { type: "undecided", groups };
+}

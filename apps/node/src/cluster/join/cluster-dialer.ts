@@ -1,0 +1,218 @@
+/** Both ends of the gRPC calls between nodes that share no cluster yet, or lost each other. */
+
+import { createHash } from "node:crypto";
+import { connect } from "node:net";
+import { connectivityState } from "@grpc/grpc-js";
+import { connectionProblem } from "@titan/platform/tls";
+import {
+  ClusterServiceDefinition,
+  type DeepPartial,
+  type HelloRequest,
+  type HelloResponse,
+  type JoinRequest,
+  type JoinResponse,
+  type NodeState,
+} from "@titan/proto";
+import {
+  type Channel,
+  ChannelCredentials,
+  ClientError,
+  createChannel,
+  createClient,
+  Status,
+  waitForChannelReady,
+} from "nice-grpc";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
+import type { Self } from "../../model/map/genesis.js";
+import { encodeMap } from "../../model/map/map-schema.js";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
+import type { StaticPeer } from "../../model/settings/value-types.js";
+import { endOf } from "../../model/waiting.js";
+import { explainDial, type NodeTls } from "../../security/tls/node-tls.js";
+
+/** Why a node could not be asked, or said no. */
+export class DialFailure extends Error {
+  override readonly name: string = "DialFailure";
+  /** Whether asking again is useless until an operator changes something. */
+  readonly isFinal: boolean;
+
+  constructor(message: string, isFinal: boolean, options?: ErrorOptions) {
+    super(message, options);
+    this.isFinal = isFinal;
+  }
+
+  get isIdInUse(): boolean {
+    return this.cause instanceof ClientError && this.cause.code === Status.ALREADY_EXISTS;
+  }
+}
+
+/** A signal ends the wait for an answer. */
+export interface ClusterDialer {
+  /** @throws DialFailure */
+  hello(
+    address: string,
+    request: DeepPartial<HelloRequest>,
+    signal?: AbortSignal,
+  ): Promise<HelloResponse>;
+  /** @throws DialFailure */
+  join(
+    address: string,
+    request: DeepPartial<JoinRequest>,
+    signal?: AbortSignal,
+  ): Promise<JoinResponse>;
+  /** Whether a Raft address accepts connections. It sends nothing. */
+  reaches(address: string): Promise<boolean>;
+}
+
+/** The message about a node whose Raft address accepts no connections. */
+export function raftUnreachable(id: string, raftAddr: string): string {
+  return (
+    `node ${id} advertises the Raft address ${raftAddr}, which is unreachable: open that port, ` +
+    "or correct its --raft-addr or --advertise-raft-addr"
+  );
+}
+
+const CONNECT_MS = 1_500;
+const TIMEOUT_MS = 5_000;
+const FINAL: ReadonlySet<Status> = new Set([
+  Status.ALREADY_EXISTS,
+  Status.FAILED_PRECONDITION,
+  Status.INVALID_ARGUMENT,
+  Status.PERMISSION_DENIED,
+  Status.UNIMPLEMENTED,
+]);
+
+/** Each call has a connection of its own, since there are few of them. */
+export function createDialer(tls: NodeTls | undefined): ClusterDialer {
+  return {
+    hello: (address, request, stopping) =>
+      call(openNodeChannel(address, tls), stopping, (client, signal) =>
+        client.hello(request, { signal }),
+      ),
+    join: (address, request, stopping) =>
+      call(openNodeChannel(address, tls), stopping, (client, signal) =>
+        client.join(request, { signal }),
+      ),
+    reaches: (address) => reaches(address, CONNECT_MS),
+  };
+}
+
+export function reaches(address: string, timeoutMs: number): Promise<boolean> {
+  const { port } = splitAddress(address);
+  const socket = connect({ host: hostOf(address), port, timeout: timeoutMs });
+  return new Promise<boolean>((resolve) => {
+    socket.on("connect", () => resolve(true));
+    socket.on("error", () => resolve(false));
+    socket.on("timeout", () => resolve(false));
+  }).finally(() => socket.destroy());
+}
+
+type Client = ReturnType<typeof createClient<typeof ClusterServiceDefinition>>;
+
+/** A channel tells why it failed only to a call, which fails at once. */
+async function handshakeProblem(channel: Channel): Promise<string | undefined> {
+  if (channel.getConnectivityState(false) !== connectivityState.TRANSIENT_FAILURE) return undefined;
+  const client = createClient(ClusterServiceDefinition, channel);
+  const signal = AbortSignal.timeout(CONNECT_MS);
+  const error = await client.hello({}, { signal }).catch((failure: unknown) => failure);
+  return error instanceof ClientError ? explainDial(connectionProblem(error.details)) : undefined;
+}
+
+async function call<Response>(
+  channel: Channel,
+  stopping: AbortSignal | undefined,
+  ask: (client: Client, signal: AbortSignal) => Promise<Response>,
+): Promise<Response> {
+  const end = endOf(stopping);
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    const deadline = new Date(Date.now() + CONNECT_MS);
+    await waitForChannelReady(channel, deadline);
+    const client = createClient(ClusterServiceDefinition, channel);
+    timer = setTimeout(() => end.abort(), TIMEOUT_MS);
+    return await ask(client, end.signal);
+  } catch (error) {
+    if (error instanceof ClientError) {
+      throw new DialFailure(error.details, FINAL.has(error.code), { cause: error });
+    }
+    const problem = (await handshakeProblem(channel)) ?? "it does not respond";
+    throw new DialFailure(problem, false, { cause: error });
+  } finally {
+    clearTimeout(timer);
+    end.abort();
+    channel.close();
+  }
+}
+
+const CHANNEL_OPTIONS = {
+  // Channelz would keep statistics for each call and message, which nobody reads.
+  "grpc.enable_channelz": 0,
+  // Nodes are on an internal network, for which the proxy in http_proxy is not meant.
+  "grpc.enable_http_proxy": 0,
+} as const;
+
+export function openNodeChannel(address: string, tls: NodeTls | undefined): Channel {
+  const dial = tls?.dialOptions(hostOf(address));
+  if (dial === undefined) return createChannel(address, undefined, CHANNEL_OPTIONS);
+  const { secureContext, servername, ...verify } = dial;
+  return createChannel(address, ChannelCredentials.createFromSecureContext(secureContext, verify), {
+    ...CHANNEL_OPTIONS,
+    "grpc.ssl_target_name_override": servername,
+    "grpc.use_local_subchannel_pool": 1,
+  });
+}
+
+const STATE_UNSPECIFIED: NodeState = 0;
+
+/** Identifies a list of peers, in whatever order they are given. */
+export function digestOfPeers(peers: readonly StaticPeer[]): string {
+  if (peers.length === 0) return "";
+  const lines = peers.map(({ id, grpcAddr, raftAddr }) => `${id} ${grpcAddr} ${raftAddr}\n`);
+  return createHash("sha256").update(lines.sort().join("")).digest("hex");
+}
+
+/** @param clusterId the cluster that this node belongs to; "" for none */
+export function joinRequest(self: Self, clusterId: string) {
+  const { joinToken } = self;
+  return { joinToken, node: toClusterNode(self), clusterId, featureLevel: FEATURE_LEVEL };
+}
+
+/** `self` as it goes over the wire; number and state are left to the cluster. */
+export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
+  return {
+    number: 0,
+    nodeId: id,
+    grpcAddr,
+    raftAddr,
+    zone,
+    state: STATE_UNSPECIFIED,
+    weightPercent: Math.round(weight * 100),
+  };
+}
+
+/**
+ * The join token opens the cluster map, so only a founder that has yet to found tells it.
+ * @param founders the peers with which this node is still to found a cluster; otherwise none
+ */
+export function answerHello(
+  { nodeId, joinToken }: HelloRequest,
+  self: Self,
+  founders: readonly StaticPeer[],
+  map: ClusterMap | undefined,
+  isForked = false,
+): HelloResponse {
+  // A node that has left counts as known, so that it learns this from the map.
+  const isKnown =
+    joinToken !== "" &&
+    map?.nodes.some((node) => node.id === nodeId && node.joinToken === joinToken);
+  return {
+    nodeId: self.id,
+    joinToken: map === undefined && founders.length > 0 ? self.joinToken : "",
+    peersDigest: digestOfPeers(founders),
+    clusterId: map?.clusterId ?? "",
+    map: map !== undefined && isKnown === true && !isForked ? encodeMap(map) : new Uint8Array(0),
+    self: toClusterNode(self),
+    featureLevel: FEATURE_LEVEL,
+  };
+}

@@ -1,0 +1,279 @@
+/**
+ * Carries out the splits of the shards that this node leads (docs/internals/shard-splits.md). Each
+ * step follows from the map and the replica's state alone, so a new leader goes on where another
+ * stopped. The map decides how a split ends: it accepts either its finish or its cancellation.
+ */
+
+import { reasonOf } from "@titan/platform";
+import { z } from "zod";
+import { decodeCall, encodeJson } from "../../model/json.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { MapShard } from "../../model/map/cluster-map.js";
+import { layoutOf, parseToken } from "../../model/map/shard-layout.js";
+import { splittingShard } from "../../model/map/splits.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import { BackgroundLoop, sharedController, waitFor } from "../../model/waiting.js";
+import type { PeerCalls } from "../../peer/peer-calls.js";
+import {
+  type CommandBody,
+  decodeResult,
+  encodeCommand,
+  type ShardAnswer,
+} from "../../shard/commands/command-codec.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import { notLeader, toShardError } from "../../shard/replica-errors.js";
+import type { Seal } from "../../shard/state/layout-record.js";
+import type { ReplicaReconciler } from "../control/replica-reconciler.js";
+import type { WorkerDeps } from "../control/worker-deps.js";
+
+type Intent = NonNullable<MapShard["split"]>;
+
+const POLL_MS = 100;
+const STEP_MS = 5_000;
+/** Transactions wait while the gate is closed, so it is given up well before their deadlines. */
+const DRAIN = { firstMs: 2_000, mostMs: 8_000, gateMarginMs: 1_000, pollMs: 2 };
+const GATE_ID = Buffer.from("split");
+/** The shard is paused meanwhile, so a split is cancelled if its clones fail or its peers are slow. */
+const CLONE = { firstMs: 15_000, mostMs: 3_600_000, rounds: 3 };
+/** The meta group's leader cancels an older intent, as when the shard has no majority. */
+const ABANDON = { firstMs: 60_000, mostMs: 3_600_000 };
+
+const cloneCall = z.object({ shard: z.int().min(0), revision: z.int().min(1) });
+
+/** Registers the peers' call. It must be called before the transport starts. */
+export function serveClones(calls: PeerCalls, replicas: ReplicaReconciler): void {
+  calls.serve("splitClone", async (_from, body, limits) => {
+    const { shard, revision } = decodeCall(cloneCall, body, "malformed request for a clone");
+    const replica = replicas.replica(shard);
+    if (replica === undefined) throw notLeader(undefined);
+    await replica.split.cloned(revision, limits).catch((error: unknown) => {
+      const known = toShardError(error, replica.leader);
+      if (known instanceof KvError) throw known;
+      // The disk's error has been logged here, and the leader needs it as the reason to cancel.
+      throw new KvError({ code: "NOT_SERVING", message: reasonOf(error) }, { cause: error });
+    });
+    return new Uint8Array(0);
+  });
+}
+
+/** A timeout that doubles whenever it cancels a split, so that a slow cluster can still grow. */
+class Patience {
+  readonly #bounds: { readonly firstMs: number; readonly mostMs: number };
+  #last = { child: 0, epoch: 0, ms: 0 };
+
+  constructor(bounds: { readonly firstMs: number; readonly mostMs: number }) {
+    this.#bounds = bounds;
+  }
+
+  msFor({ child, epoch }: Intent): number {
+    const { firstMs, mostMs } = this.#bounds;
+    const last = this.#last;
+    if (last.child !== child) return firstMs;
+    return last.epoch === epoch ? last.ms : Math.min(mostMs, 2 * last.ms);
+  }
+
+  ranOut(intent: Intent): void {
+    this.#last = { child: intent.child, epoch: intent.epoch, ms: this.msFor(intent) };
+  }
+}
+
+export class SplitDriver {
+  readonly #deps: WorkerDeps;
+  readonly #loop: BackgroundLoop<void>;
+  readonly #stopping = sharedController();
+  readonly #patience = {
+    drain: new Patience(DRAIN),
+    clone: new Patience(CLONE),
+    intent: new Patience(ABANDON),
+  };
+  /** The intent that was seen last, and since when by the monotonic clock. */
+  #seen = { epoch: 0, sinceMs: 0 };
+  #endListening: () => void = () => undefined;
+
+  constructor(deps: WorkerDeps) {
+    this.#deps = deps;
+    const pauseAfter = () => (this.#hasWork ? POLL_MS : undefined);
+    this.#loop = new BackgroundLoop(deps.clock, () => this.#round(), pauseAfter);
+  }
+
+  start(): void {
+    this.#endListening = this.#deps.map.onChange(() => this.nudge());
+    this.nudge();
+  }
+
+  stop(): Promise<void> {
+    this.#endListening();
+    this.#stopping.abort();
+    return this.#loop.stop();
+  }
+
+  /** Must be called when a replica finds itself sealed. */
+  nudge(): void {
+    if (this.#hasWork) this.#loop.runIn(0);
+  }
+
+  get #hasWork(): boolean {
+    const { map, replicas } = this.#deps;
+    const isSealed = replicas.replicas().some((replica) => replica.isSealed);
+    return isSealed || splittingShard(map.current) !== undefined;
+  }
+
+  /** Never rejects. */
+  async #round(): Promise<void> {
+    const drive = async (replica: OpenShardReplica): Promise<void> => {
+      try {
+        if (replica.isLeader && replica.hasState) await this.#drive(replica);
+        replica.split.problem = undefined;
+      } catch (error) {
+        replica.split.problem = reasonOf(error);
+      }
+    };
+    const { replicas } = this.#deps;
+    await Promise.all([this.#cancelIfAbandoned(), ...replicas.replicas().map(drive)]);
+  }
+
+  async #cancelIfAbandoned(): Promise<void> {
+    const { map, meta, clock } = this.#deps;
+    const { shard = 0, split } = splittingShard(map.current) ?? {};
+    if (split === undefined) return;
+    const nowMs = clock.monotonicMs();
+    if (split.epoch !== this.#seen.epoch) this.#seen = { epoch: split.epoch, sinceMs: nowMs };
+    const patience = this.#patience.intent;
+    if (!meta.isLeader || nowMs - this.#seen.sinceMs < patience.msFor(split)) return;
+    patience.ranOut(split);
+    // The next round tries again.
+    await this.#cancel(shard, split, "the shard's leader did not finish it").catch(() => undefined);
+  }
+
+  async #drive(replica: OpenShardReplica): Promise<void> {
+    const { map, logger } = this.#deps;
+    const { shard } = replica;
+    const intentNow = () => map.current.shards[shard]?.split;
+    const intent = intentNow();
+    if (intent !== undefined && !replica.isSealed) await this.#seal(replica, intent);
+    const seal = replica.layout?.seal;
+    if (seal === undefined) return;
+    if (intent?.epoch === seal.epoch) await this.#publish(replica, intent, seal);
+    if (map.current.epoch < seal.epoch || intentNow()?.epoch === seal.epoch) {
+      throw new Error("waiting for the cluster map");
+    }
+    const { child, revision, nowMs } = seal;
+    const origin = map.current.shards[child]?.origin;
+    const isPublished = origin?.parent === shard && origin.revision === revision;
+    await this.#propose(replica, { type: "unseal", revision, isPublished });
+    if (!isPublished) return;
+    const sealedMs = (replica.layout?.splitAtMs ?? nowMs) - nowMs;
+    logger.info({ shard, child, sealedMs }, "split a shard");
+  }
+
+  async #seal(replica: OpenShardReplica, intent: Intent): Promise<void> {
+    const { map, clock } = this.#deps;
+    const { shard } = replica;
+    // Both come from the map that has the intent, so a replica that is ahead of it refuses them.
+    const layout = layoutOf(map.current);
+    const propose = (body: CommandBody) => this.#propose(replica, body, layout.generationOf(shard));
+    const { child, epoch } = intent;
+    const range = { ...layout.rangeOf(shard), middle: parseToken(intent.start) };
+    replica.split.problem = "waiting for prepared transactions";
+    const drainMs = this.#patience.drain.msFor(intent);
+    await propose({ type: "gate", id: GATE_ID, closeMs: drainMs + DRAIN.gateMarginMs });
+    const endMs = clock.monotonicMs() + drainMs;
+    do {
+      if (replica.lockStats().prepared > 0) await this.#pause(DRAIN.pollMs);
+      else {
+        const answer = await propose({ type: "seal", child, epoch, ...range });
+        if (answer.type === "seal" && answer.isSealed) return;
+      }
+    } while (clock.monotonicMs() < endMs && !this.#loop.isStopped);
+    this.#patience.drain.ranOut(intent);
+    await propose({ type: "gate", id: GATE_ID, closeMs: 0 });
+    await this.#cancel(shard, intent, "prepared transactions did not finish");
+  }
+
+  async #publish(replica: OpenShardReplica, intent: Intent, seal: Seal): Promise<void> {
+    const { map, meta, clock } = this.#deps;
+    const { shard } = replica;
+    const { epoch, index, revision } = seal;
+    const founders = map.current.shards[shard]?.replicas ?? [];
+    const patience = this.#patience.clone;
+    replica.split.problem = "waiting for a majority of the replicas to clone their stores";
+    let endMs = clock.monotonicMs() + patience.msFor(intent);
+    for (let failures = 0; ; ) {
+      const stepMs = Math.max(POLL_MS, Math.min(STEP_MS, endMs - clock.monotonicMs()));
+      const stepEndMs = clock.monotonicMs() + stepMs;
+      const failure = await this.#cloneMajority(replica, founders, seal, stepMs);
+      if (failure === undefined) break;
+      if (!replica.isLeader || this.#loop.isStopped) throw notLeader(replica.leader);
+      if (map.current.shards[shard]?.split?.epoch !== epoch) return;
+      const nowMs = clock.monotonicMs();
+      // The unseal waits for this replica's clone, so cancelling would not shorten the pause.
+      if (replica.split.isCloning) endMs = nowMs + patience.msFor(intent);
+      // Peers end their waits a little before the deadline, which is no failure.
+      if (nowMs < stepEndMs - stepMs / 2) failures += 1;
+      const isLate = nowMs + POLL_MS >= endMs;
+      if (isLate) patience.ranOut(intent);
+      if (isLate || failures >= CLONE.rounds) {
+        return this.#cancel(shard, intent, `no majority could clone its store: ${failure}`);
+      }
+      await this.#pause(POLL_MS);
+    }
+    replica.split.problem = "waiting for the cluster map to accept the new shard";
+    const finish = { type: "finish-split", shard, epoch, index, revision } as const;
+    await meta.change({ ...finish, founders: [...founders] }, this.#limits());
+  }
+
+  /** @returns why no majority of `founders` has a clone; undefined as soon as one has */
+  async #cloneMajority(
+    { shard, split }: OpenShardReplica,
+    founders: readonly number[],
+    { revision }: Seal,
+    timeoutMs: number,
+  ): Promise<string | undefined> {
+    const { self, calls, clock } = this.#deps;
+    const limits = this.#limits(timeoutMs);
+    const body = encodeJson({ shard, revision });
+    const majority = Math.floor(founders.length / 2) + 1;
+    const count = { cloned: 0, failed: 0 };
+    let failure = "it took too long";
+    await waitFor(clock, timeoutMs, limits.signal, (wake) => {
+      for (const node of founders) {
+        const asked =
+          node === self
+            ? split.cloned(revision, limits)
+            : calls.call(node, "splitClone", body, limits);
+        const onFailure = (error: unknown): void => {
+          failure = `node ${node}: ${reasonOf(error)}`;
+          count.failed += 1;
+          if (founders.length - count.failed < majority) wake();
+        };
+        asked.then(() => (count.cloned += 1) === majority && wake(), onFailure);
+      }
+    });
+    return count.cloned >= majority ? undefined : failure;
+  }
+
+  async #cancel(shard: number, { epoch }: Intent, reason: string): Promise<void> {
+    const { meta, logger } = this.#deps;
+    await meta.change({ type: "cancel-split", shard, epoch, failure: reason }, this.#limits());
+    logger.warn({ shard, reason }, "cancelled the split of a shard; it will be tried again");
+  }
+
+  async #propose(
+    replica: OpenShardReplica,
+    body: CommandBody,
+    generation?: number,
+  ): Promise<ShardAnswer> {
+    // A proposal would wait for an unseal that only this driver sends.
+    if (replica.isSealed && body.type !== "unseal") throw new Error("the shard is sealed");
+    const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
+    return decodeResult(await replica.propose(command, this.#limits()));
+  }
+
+  #limits(timeoutMs = STEP_MS): RequestScope {
+    return { timeoutMs, signal: this.#stopping.signal };
+  }
+
+  #pause(pauseMs: number): Promise<void> {
+    return waitFor(this.#deps.clock, pauseMs, this.#stopping.signal);
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * The interceptor of every gRPC call. It hands the unary calls of the contract straight to their
+ * handlers, since nice-grpc would make an `AbortSignal`, three sets of metadata and a stream for
+ * each. Streams, health checks and malformed calls, with no request or two, go on to nice-grpc.
+ */
+import { type Metadata, ServerInterceptingCall, status } from "@grpc/grpc-js";
+import { isError } from "@titan/platform";
+import type { CallBatch } from "../../calls/rpc/call-batch.js";
+import type { MethodName, Unary, UnaryContext } from "../../calls/rpc/calls.js";
+import { CallError } from "../../calls/rpc/rpc-error.js";
+import { SMALL_BYTES } from "../../model/memory-budget.js";
+import { toGrpcStatus } from "./grpc-status.js";
+import { type BaseCall, CallInternals, type SentStatus } from "./internals.js";
+import { Outlet } from "./outlet.js";
+import { type RequestBounds, Upload } from "./request-bounds.js";
+
+type Listener = Parameters<BaseCall["start"]>[0];
+
+/** A method of the contract. Only a unary one has `handle`. */
+export interface Route {
+  readonly method: MethodName;
+  readonly handle: Unary<unknown, unknown> | undefined;
+}
+
+export interface GrpcCallDeps {
+  /** By path. */
+  readonly routes: ReadonlyMap<string, Route>;
+  readonly bounds: RequestBounds;
+  readonly batch: CallBatch;
+  /** Of the open streams, by the value of their {@link OUTLET_HEADER}. */
+  readonly outlets: Map<string, Outlet>;
+  /** The answer to a call that its connection may not make. */
+  refusalOf(path: string, peer: string): Promise<SentStatus> | undefined;
+}
+
+/** nice-grpc gives a handler no access to its call, so a number in the metadata leads to it. */
+export const OUTLET_HEADER = "titan-internal-outlet";
+let lastOutletId = 0;
+
+/**
+ * grpc-js counts deadlines in 32 bits, so one beyond 24 days comes out as long past. A real
+ * deadline is never this far past when its call arrives.
+ */
+const MISCOUNTED_MS = 1_000;
+
+export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryContext {
+  readonly method: MethodName;
+  readonly peer: string;
+  readonly metadata: UnaryContext["metadata"] = this;
+  readonly timeLeftMs: number | undefined;
+  isGone = false;
+  readonly #deps: GrpcCallDeps;
+  readonly #call: BaseCall;
+  readonly #internals: CallInternals;
+  readonly #path: string;
+  readonly #route: Route | undefined;
+  readonly #isRequestStream: boolean;
+  #next: Listener | undefined;
+  #headers: Metadata | undefined;
+  #request: unknown;
+  #upload: Upload | undefined;
+  #streamOutlet: Outlet | undefined;
+  /** Whether a stream has passed on a request, which may be applied by now. */
+  mayHaveServed = false;
+
+  constructor(
+    deps: GrpcCallDeps,
+    { path, requestStream }: { readonly path: string; readonly requestStream: boolean },
+    call: BaseCall,
+  ) {
+    super(call);
+    this.#deps = deps;
+    this.#call = call;
+    this.#path = path;
+    this.#route = deps.routes.get(path);
+    this.#isRequestStream = requestStream;
+    this.#internals = new CallInternals(call, this);
+    this.method = this.#route?.method as MethodName;
+    this.peer = call.getPeer();
+    const leftMs = Number(call.getDeadline()) - Date.now();
+    this.timeLeftMs = leftMs < -MISCOUNTED_MS ? undefined : leftMs;
+  }
+
+  /** Repeated headers are joined, as nice-grpc joins them. An empty one still counts. */
+  get(name: string): string | undefined {
+    const values = this.#headers?.get(name);
+    return values?.length ? values.join(", ") : undefined;
+  }
+
+  /** Only an answer with values needs one. */
+  get outlet(): Outlet {
+    return new Outlet(this.#internals.stream);
+  }
+
+  override start(next: Listener): void {
+    this.#next = next;
+    const refusal = this.#deps.refusalOf(this.#path, this.peer);
+    if (refusal === undefined) this.#call.start(this);
+    else void refusal.then((answer) => this.#call.sendStatus(answer));
+  }
+
+  override sendMessage(message: unknown, onSent: () => void): void {
+    this.#upload?.onAnswer();
+    this.#call.sendMessage(message, () => {
+      this.#streamOutlet?.sent();
+      onSent();
+    });
+  }
+
+  onReceiveMetadata(headers: Metadata): void {
+    this.#headers = headers;
+    if (this.#route !== undefined && this.#route.handle === undefined) {
+      const id = String((lastOutletId += 1));
+      this.#streamOutlet = this.outlet;
+      this.#deps.outlets.set(id, this.#streamOutlet);
+      this.#internals.stream.once("close", () => this.#deps.outlets.delete(id));
+      headers.set(OUTLET_HEADER, id);
+    }
+    this.#next?.onReceiveMetadata(headers);
+  }
+
+  onReceiveMessage(message: unknown): void {
+    if (!this.#isRequestStream) this.#request = message;
+    this.#next?.onReceiveMessage(message);
+  }
+
+  onReceiveHalfClose(): void {
+    if (this.#route?.handle === undefined || this.#request === undefined)
+      return this.#next?.onReceiveHalfClose();
+    this.#deps.batch.add(this);
+    // A large request should be admitted or refused at once, but not overtake the others.
+    if (this.#internals.messageBytes > SMALL_BYTES) this.#deps.batch.flush();
+  }
+
+  serve(): void {
+    void this.#answer(this.#route?.handle as Unary<unknown, unknown>);
+  }
+
+  onCancel(): void {
+    this.isGone = true;
+    this.#next?.onCancel();
+  }
+
+  onData(hasCompleted: boolean): void {
+    this.mayHaveServed ||= hasCompleted && this.#isRequestStream;
+    if (this.#upload === undefined && this.#internals.missingBytes === 0) return;
+    this.#upload ??= new Upload(this.#deps.bounds, this, this.#internals, this.#isRequestStream);
+    this.#upload.onData(hasCompleted);
+  }
+
+  onOwnStatus(sent: SentStatus): SentStatus | undefined {
+    // It would end a call whose deadline it has miscounted.
+    if (sent.code === status.DEADLINE_EXCEEDED && this.timeLeftMs === undefined) return undefined;
+    // It refuses a request that is too large, before or after decompression, without details.
+    if (sent.code !== status.RESOURCE_EXHAUSTED) return sent;
+    return this.#deps.bounds.tooLarge[this.mayHaveServed ? "unknown" : "not-applied"];
+  }
+
+  async #answer(handle: Unary<unknown, unknown>): Promise<void> {
+    const call = this.#call;
+    try {
+      const answer = await handle(this.#request, this);
+      this.#upload?.onAnswer();
+      call.sendMessage(answer, () => call.sendStatus({ code: status.OK, details: "OK" }));
+    } catch (error) {
+      if (error instanceof CallError) return call.sendStatus(await toGrpcStatus(error.failure));
+      // `Calls` turns every failure of a call into a `CallError`, so this is a defect of its own.
+      process.emitWarning(isError(error) ? error : String(error));
+      call.sendStatus({ code: status.UNKNOWN, details: "the server has failed" });
+    }
+  }
+}

@@ -1,0 +1,300 @@
+/**
+ * PipelineService: calls that arrive together in frames of one stream, and are answered together.
+ * Calls in flight and unread answers hold up the reading, and HTTP/2 then holds up the client. A
+ * stopping node says so and refuses further calls, so the client knows the outcome of each.
+ */
+import type {
+  PipelineAnswer,
+  PipelineCall,
+  PipelineRequest,
+  PipelineResponse,
+  ScanRequest,
+  ShardLeader,
+} from "@titan/proto";
+import { Status } from "nice-grpc";
+import { timeoutWithin } from "../../calls/rpc/call-deadline.js";
+import {
+  type Caller,
+  type Calls,
+  checkForm,
+  type PipelineOutput,
+  type ServiceHandlers,
+  TOO_LARGE,
+} from "../../calls/rpc/calls.js";
+import {
+  bytesOfAnswer,
+  type KvCall,
+  type KvCalls,
+  type KvCallTable,
+  type KvMethod,
+} from "../../calls/rpc/kv-calls.js";
+import type { FailureStatus } from "../../calls/rpc/rpc-error.js";
+import { invalidField, starting } from "../../model/kv/kv-error.js";
+import type { Reservation } from "../../model/memory-budget.js";
+import type { Router } from "../../routing/router.js";
+
+type Answer = NonNullable<PipelineAnswer["answer"]>;
+
+/** The most calls of one stream that are in flight, or whose answers wait for the client. */
+const MAX_CALLS = 4096;
+/** The most bytes of values in answers that wait for the client. */
+const MAX_WAITING_BYTES = 8 * 1024 * 1024;
+/** A get with a larger value would hold up the answers behind it, so the client asks apart. */
+const LARGEST_ANSWER_BYTES = 128 * 1024;
+/** What an answer takes beside its values. */
+const ANSWER_BYTES = 128;
+const FRAME_BYTES = 256 * 1024;
+const FRAME_ANSWERS = 1024;
+
+export interface PipelinedShards {
+  readonly kvCalls: KvCallTable & Pick<KvCalls, "firstPage">;
+  readonly router: Pick<Router, "leaderElsewhere" | "positionOf">;
+}
+
+/** @param current what serves the calls, once the node is part of a cluster */
+export function createPipelineService(
+  current: () => PipelinedShards | undefined,
+  calls: Calls,
+  requestTimeoutMs: number,
+): ServiceHandlers<"pipeline"> {
+  return {
+    pipeline: calls.duplex((requests, signal, caller, output) =>
+      new PipelineStream({ current, calls, caller, requestTimeoutMs, ...output }).serve(
+        requests,
+        signal,
+      ),
+    ),
+  };
+}
+
+interface PipelineStreamDeps extends PipelineOutput {
+  readonly current: () => PipelinedShards | undefined;
+  readonly calls: Calls;
+  readonly caller: Caller;
+  readonly requestTimeoutMs: number;
+}
+
+class PipelineStream {
+  readonly #deps: PipelineStreamDeps;
+  /** For the answers that are not in a frame yet. */
+  readonly #memory: Reservation | undefined;
+  #answers: PipelineAnswer[] = [];
+  /** The leaders to report with the next answers, by the shard's position in token order. */
+  #leaders = new Map<number, number>();
+  #waitingBytes = 0;
+  #calls = 0;
+  #isReadToEnd = false;
+  #failure: { readonly error: unknown } | undefined;
+  readonly #client = { isGone: false };
+  #isWakeDue = false;
+  #wake: () => void = () => undefined;
+  #onRoom: () => void = () => undefined;
+
+  constructor(deps: PipelineStreamDeps) {
+    this.#deps = deps;
+    this.#memory = deps.memory?.part();
+  }
+
+  async *serve(
+    requests: AsyncIterable<PipelineRequest>,
+    signal: AbortSignal,
+  ): AsyncGenerator<PipelineResponse, void, undefined> {
+    const { calls, outlet } = this.#deps;
+    const { stopping } = calls;
+    const wake = (): void => this.#wake();
+    for (const one of [signal, stopping]) one.addEventListener("abort", wake);
+    this.#read(requests).catch((error: unknown) => {
+      this.#failure = { error };
+      this.#wake();
+    });
+    let hasSaidStopping = false;
+    try {
+      while (!signal.aborted) {
+        if (this.#failure !== undefined) throw this.#failure.error;
+        if (stopping.aborted && !hasSaidStopping) {
+          hasSaidStopping = true;
+          outlet?.sending(0);
+          yield { answers: [], stopping: true, leaders: [] };
+        }
+        const answers = this.#takeFrame();
+        if (answers.length > 0) {
+          yield { answers, stopping: false, leaders: this.#takeLeaders() };
+          if (outlet !== undefined && outlet.unsentBytes > FRAME_BYTES)
+            await outlet.drained(FRAME_BYTES);
+          this.#onRoom();
+        } else if (this.#isReadToEnd && this.#calls === 0) return;
+        else await this.#sleep();
+      }
+      throw signal.reason;
+    } finally {
+      this.#client.isGone = true;
+      this.#answers = [];
+      for (const one of [signal, stopping]) one.removeEventListener("abort", wake);
+    }
+  }
+
+  async #read(requests: AsyncIterable<PipelineRequest>): Promise<void> {
+    for await (const request of requests) {
+      checkForm(request);
+      for (const call of request.calls) {
+        while (this.#isFull) {
+          await new Promise<void>((resolve) => {
+            this.#onRoom = resolve;
+          });
+        }
+        if (this.#client.isGone) return;
+        this.#begin(call);
+      }
+    }
+    this.#isReadToEnd = true;
+    this.#wake();
+  }
+
+  get #isFull(): boolean {
+    const calls = this.#calls + this.#answers.length;
+    if (calls >= MAX_CALLS || this.#waitingBytes >= MAX_WAITING_BYTES) return true;
+    const memory = this.#memory;
+    return this.#answers.length > 0 && memory?.budget.hasRoom(memory.owner, true) === false;
+  }
+
+  #begin(message: PipelineCall): void {
+    const { id, timeoutMs, traceparent } = message;
+    const asked = callOf(message);
+    const { current, calls, caller, requestTimeoutMs } = this.#deps;
+    const shards = current();
+    this.#calls += 1;
+    if (asked === undefined || shards === undefined) {
+      const error = asked ? starting() : invalidField("call", "must be set exactly once");
+      this.#finish({ id, answer: toFailure(calls.describe(error)) });
+      return;
+    }
+    const memory = calls.reserve(caller.address);
+    // It would otherwise read all its values, only to be asked for again.
+    if (memory !== undefined && asked.$case === "getMany")
+      memory.mostBytes = 2 * LARGEST_ANSWER_BYTES;
+    const limits = {
+      timeoutMs: timeoutWithin(timeoutMs || undefined, requestTimeoutMs),
+      traceparent,
+      memory,
+      client: this.#client,
+      largestReadBytes:
+        asked.$case === "get" || asked.$case === "getMany" ? LARGEST_ANSWER_BYTES : Infinity,
+    };
+    const call = (asked.$case === "scan"
+      ? calls.page(caller, (request: ScanRequest, scope) =>
+          shards.kvCalls.firstPage(request, scope),
+        )
+      : shards.kvCalls[asked.$case]) as unknown as KvCall<unknown, object>;
+    void calls.run(asked.$case, caller, call, asked.value, limits).then((result) => {
+      if (result.type === "failure") this.#finish({ id, answer: toFailure(result.failure) });
+      else {
+        const reply = toReply(id, asked.$case, result.answer);
+        this.#tellLeader(shardOf(reply), shards);
+        this.#finish(reply);
+      }
+      memory?.release();
+    });
+  }
+
+  #tellLeader(shard: number | undefined, { router }: PipelinedShards): void {
+    const leader = shard === undefined ? undefined : router.leaderElsewhere(shard);
+    if (shard !== undefined && leader !== undefined)
+      this.#leaders.set(router.positionOf(shard), leader);
+  }
+
+  #takeLeaders(): ShardLeader[] {
+    if (this.#leaders.size === 0) return [];
+    const leaders = [...this.#leaders].map(([shard, nodeNumber]) => ({ shard, nodeNumber }));
+    this.#leaders.clear();
+    return leaders;
+  }
+
+  #finish(answer: PipelineAnswer): void {
+    this.#calls -= 1;
+    // Nobody would read or count the answers of a closed stream.
+    if (this.#client.isGone) return;
+    this.#answers.push(answer);
+    const bytes = bytesOfAnswer(answer);
+    this.#waitingBytes += bytes;
+    // Small answers are counted once per turn.
+    if (bytes > ANSWER_BYTES) this.#count();
+    if (this.#isWakeDue) return;
+    this.#isWakeDue = true;
+    // The wake-up waits for the other answers of this turn.
+    process.nextTick(() => {
+      this.#isWakeDue = false;
+      this.#count();
+      this.#wake();
+      this.#onRoom();
+    });
+  }
+
+  #count(): void {
+    this.#memory?.resize(this.#waitingBytes + ANSWER_BYTES * this.#answers.length);
+  }
+
+  #takeFrame(): PipelineAnswer[] {
+    let count = 0;
+    let bytes = 0;
+    for (const answer of this.#answers) {
+      if (count >= FRAME_ANSWERS || bytes >= FRAME_BYTES) break;
+      count += 1;
+      bytes += bytesOfAnswer(answer);
+    }
+    this.#waitingBytes -= bytes;
+    let frame = this.#answers;
+    if (count === frame.length) this.#answers = [];
+    else frame = frame.splice(0, count);
+    if (count > 0) this.#deps.outlet?.sending(bytes + ANSWER_BYTES * count);
+    this.#count();
+    return frame;
+  }
+
+  async #sleep(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
+    this.#wake = () => undefined;
+  }
+}
+
+/** Later calls are fields beside the oneof, whose type released programs depend on. */
+function callOf({ call, commit, getMany, firstPage: scan }: PipelineCall) {
+  if (scan)
+    return (call ?? commit ?? getMany) ? undefined : ({ $case: "scan", value: scan } as const);
+  if (commit) return (call ?? getMany) ? undefined : ({ $case: "commit", value: commit } as const);
+  if (getMany) return call ? undefined : ({ $case: "getMany", value: getMany } as const);
+  return call;
+}
+
+function shardOf({ answer, commit }: PipelineAnswer): number | undefined {
+  if (answer === undefined) return commit?.revisions[0]?.shard;
+  if (answer.$case === "failure" || answer.$case === "tooLarge") return undefined;
+  if (answer.$case !== "batch") return answer.value.shard;
+  const [first, ...others] = answer.value.revisions;
+  return others.length === 0 ? first?.shard : undefined;
+}
+
+function toReply(id: number, method: KvMethod | "scan", value: object): PipelineAnswer {
+  const reply: PipelineAnswer =
+    method === "commit" || method === "getMany" || method === "scan"
+      ? { id, answer: undefined, [method === "scan" ? "firstPage" : method]: value }
+      : { id, answer: { $case: method, value } as Answer };
+  const isRead = method === "get" || method === "getMany" || method === "scan";
+  const isTooLarge = isRead && (value === TOO_LARGE || bytesOfAnswer(reply) > LARGEST_ANSWER_BYTES);
+  return isTooLarge ? { id, answer: { $case: "tooLarge", value: true } } : reply;
+}
+
+function toFailure({ status, message, reason, metadata, retryMs }: FailureStatus): Answer {
+  const details = Object.entries(metadata).map(([name, value]) => ({ name, value }));
+  return {
+    $case: "failure",
+    value: {
+      status: Status[status],
+      message,
+      reason,
+      metadata: details,
+      retryAfterMs: retryMs ?? 0,
+    },
+  };
+}

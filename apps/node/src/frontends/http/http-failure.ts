@@ -1,0 +1,118 @@
+/** Failures as HTTP statuses with a JSON body. */
+
+import { CallError, type FailureStatus, type StatusName } from "../../calls/rpc/rpc-error.js";
+import type { Outcome } from "../../model/kv/kv-error.js";
+
+/** A failure of a call, or one of the reasons that only HTTP has. */
+export interface HttpFailure extends Omit<FailureStatus, "reason"> {
+  readonly reason: FailureStatus["reason"] | keyof typeof HTTP_REASONS;
+}
+
+/** The reasons that only HTTP has, each with its kind and its status code. */
+const HTTP_REASONS = {
+  KEY_NOT_FOUND: ["NOT_FOUND", 404],
+  PATH_UNKNOWN: ["NOT_FOUND", 404],
+  METHOD_NOT_ALLOWED: ["UNIMPLEMENTED", 405],
+  REQUEST_TIMED_OUT: ["DEADLINE_EXCEEDED", 408],
+  HISTORY_COMPACTED: ["FAILED_PRECONDITION", 410],
+  CONDITION_FAILED: ["FAILED_PRECONDITION", 412],
+  MEDIA_TYPE_UNSUPPORTED: ["INVALID_ARGUMENT", 415],
+  EXPECTATION_FAILED: ["INVALID_ARGUMENT", 417],
+  HEADERS_TOO_LARGE: ["INVALID_ARGUMENT", 431],
+} as const satisfies Record<string, readonly [StatusName, number]>;
+
+const BY_STATUS: Readonly<Record<StatusName, number>> = {
+  INVALID_ARGUMENT: 400,
+  UNAUTHENTICATED: 401,
+  PERMISSION_DENIED: 403,
+  NOT_FOUND: 404,
+  FAILED_PRECONDITION: 409,
+  ALREADY_EXISTS: 409,
+  RESOURCE_EXHAUSTED: 429,
+  INTERNAL: 500,
+  DATA_LOSS: 500,
+  UNIMPLEMENTED: 501,
+  UNAVAILABLE: 503,
+  DEADLINE_EXCEEDED: 504,
+};
+
+/** Clients repeat a request after 429, which would not help with a full disk or a large answer. */
+const BY_REASON: Readonly<Partial<Record<HttpFailure["reason"], number>>> = {
+  ...Object.fromEntries(Object.entries(HTTP_REASONS).map(([name, [, code]]) => [name, code])),
+  VALUE_TOO_LARGE: 413,
+  BATCH_TOO_LARGE: 413,
+  REQUEST_TOO_LARGE: 413,
+  RESPONSE_TOO_LARGE: 422,
+  DISK_FULL: 507,
+  INDEX_FULL: 507,
+  QUOTA_EXCEEDED: 507,
+};
+
+/** What an HTTP client calls the fields of the contract. `metadata.field` keeps the contract's name. */
+const HTTP_NAMES: ReadonlyMap<string, string> = new Map([
+  ["idle_timeout_ms", "idleTimeout (in ms)"],
+  ["progress_interval_ms", "progressInterval (in ms)"],
+  ["quorum.context", "context"],
+  ["quorum.request_id", "requestId"],
+  ["quorum.siblings", "siblings"],
+  ["range.end", "end"],
+  ["range.prefix", "prefix"],
+  ["range.start", "start"],
+  ["read.at_least", "atLeast"],
+  ["snapshot_id", "snapshot"],
+  ["ttl_ms", "ttl (in ms)"],
+  ["write_id", "Idempotency-Key"],
+  ["write_id.sequence", "the number in Idempotency-Key"],
+]);
+
+export class HttpError extends Error {
+  override readonly name: string = "HttpError";
+  readonly failure: HttpFailure;
+  /** Names and values in turn. */
+  readonly headers: readonly string[];
+
+  constructor(reason: keyof typeof HTTP_REASONS, message: string, headers: readonly string[] = []) {
+    super(message);
+    this.failure = httpFailure(reason, message);
+    this.headers = headers;
+  }
+}
+
+export function httpFailure(
+  reason: keyof typeof HTTP_REASONS,
+  message: string,
+  metadata: HttpFailure["metadata"] = {},
+): HttpFailure {
+  return { status: HTTP_REASONS[reason][0], reason, message, metadata, retryMs: undefined };
+}
+
+export function requestTooLarge(limitBytes: number): CallError {
+  return new CallError({
+    status: "INVALID_ARGUMENT",
+    message:
+      `the request exceeds the maximum of ${limitBytes} bytes; the request was not applied: ` +
+      "send less at once, or raise --max-value-bytes and --max-batch-bytes",
+    reason: "REQUEST_TOO_LARGE",
+    metadata: { limit: String(limitBytes), outcome: "not-applied" },
+    retryMs: undefined,
+  });
+}
+
+export function statusCodeOf({ status, reason, metadata }: HttpFailure): number {
+  // Unlike a full keyspace, this passes by itself.
+  if (metadata["snapshot"] === "limit") return BY_STATUS[status];
+  if (reason === "FIELD_INVALID" && metadata["field"] === "write_id") return 422;
+  return BY_REASON[reason] ?? BY_STATUS[status];
+}
+
+/** A failure without an outcome is that of a read, or of a request that reached no handler. */
+export function errorBodyOf({ status, reason, message, metadata, retryMs }: HttpFailure) {
+  const { outcome = "not-applied", ...details } = metadata;
+  // The name of an unknown parameter is the client's own.
+  const shown = message.replace(
+    /^[\w.]+(?=: (?!is not a parameter))/,
+    (field) => HTTP_NAMES.get(field) ?? field,
+  );
+  const error = { status, reason, message: shown, outcome: outcome as Outcome };
+  return { error: { ...error, metadata: details, retryAfterMs: retryMs } };
+}

@@ -1,0 +1,30 @@
+/** Metrics of the cuts behind snapshots and continuous backups. */
+
+import type { Registry } from "prom-client";
+import type { CutStats } from "../recovery/cuts/cut-stats.js";
+import { metricsIn } from "./event-metrics.js";
+import type { WatchedParts } from "./probes.js";
+import { Sampler } from "./sampler.js";
+
+export function cutMetrics(registry: Registry) {
+  const sampler = new Sampler<WatchedParts>(registry);
+  sampler.by(
+    "result",
+    "titan_cuts_total",
+    "Cuts coordinated by this node: taken, abandoned during the hold, or refused before it.",
+    ({ cuts }) => Object.entries(cuts?.outcomes ?? {}),
+  );
+  sampler.one("titan_cut_views", "Views of cuts that this node's replicas keep.", ({ cluster }) =>
+    cluster?.replicas.replicas().reduce((sum, { cuts }) => sum + cuts.views, 0),
+  );
+  const hold = metricsIn(registry).histogram(
+    "titan_cut_hold_duration_seconds",
+    "Time from the first mark of a cut to its last release. No write is held for longer.",
+  );
+  return {
+    sample: (parts: WatchedParts): void => sampler.sample(parts),
+    follow: (stats: CutStats): void => {
+      stats.onHold = (heldMs) => hold.observe(heldMs / 1000);
+    },
+  };
+}

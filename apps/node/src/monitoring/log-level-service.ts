@@ -1,0 +1,75 @@
+/** MonitoringService: reads and changes the log levels of this node and of its peers. */
+
+import { reasonOf } from "@titan/platform";
+import type { NodeLogLevels } from "@titan/proto";
+import { z } from "zod";
+import { timeoutWithin } from "../calls/rpc/call-deadline.js";
+import type { Calls, ServiceHandlers, UnaryContext } from "../calls/rpc/calls.js";
+import type { ClusterParts } from "../cluster/admin/cluster.js";
+import { decodeJson, encodeJson } from "../model/json.js";
+import { invalidField, KvError } from "../model/kv/kv-error.js";
+import { COMPONENTS, LOG_LEVELS, type LogLevels } from "../model/logger.js";
+import type { PeerCalls } from "../peer/peer-calls.js";
+
+const PEER_TIMEOUT_MS = 3_000;
+const LEVELS = [...LOG_LEVELS, "default"] as const;
+/** No call may turn off the log that would record it. */
+const CHANGEABLE = COMPONENTS.filter((name) => name !== "audit");
+const pairSchema = z.object({ component: z.string(), level: z.string() });
+/** Between peers, in JSON: a request lists the levels to set, and its answer all levels. */
+const pairsSchema = z.array(pairSchema);
+type Pair = z.output<typeof pairSchema>;
+
+export function serveLogLevels(peers: PeerCalls, levels: LogLevels): void {
+  peers.serve("logLevels", async (_from, body) => {
+    for (const { components, level } of decodeJson(pairsSchema, body).map(toChange)) {
+      for (const component of components) levels.set(component, level);
+    }
+    return encodeJson(COMPONENTS.map((component) => ({ component, level: levels.get(component) })));
+  });
+}
+
+export function createMonitoringService(
+  cluster: () => Pick<ClusterParts, "map" | "calls">,
+  calls: Calls,
+): ServiceHandlers<"monitoring"> {
+  const ask = async (nodeId: string, changes: readonly Pair[], context: UnaryContext) => {
+    const { map, calls: peers } = cluster();
+    const nodes = map.current.nodes.filter(
+      ({ id, state }) => state !== "left" && (nodeId === "" || id === nodeId),
+    );
+    if (nodes.length === 0) {
+      throw new KvError({ code: "NODE_UNKNOWN", message: `the cluster has no node '${nodeId}'` });
+    }
+    const limits = { timeoutMs: timeoutWithin(context.timeLeftMs, PEER_TIMEOUT_MS) };
+    const answers = nodes.map(async ({ id, number }): Promise<NodeLogLevels> => {
+      try {
+        const answer = await peers.call(number, "logLevels", encodeJson(changes), limits);
+        return { nodeId: id, levels: decodeJson(pairsSchema, answer), failure: "" };
+      } catch (error) {
+        const isOld = error instanceof KvError && error.code === "NOT_IMPLEMENTED";
+        const failure = isOld ? "it runs an older release; upgrade it" : reasonOf(error);
+        return { nodeId: id, levels: [], failure };
+      }
+    });
+    return { nodes: await Promise.all(answers) };
+  };
+  return {
+    getLogLevels: calls.read(({ nodeId }, context) => ask(nodeId, [], context)),
+    setLogLevel: calls.write(({ nodeId, ...change }, context) => {
+      toChange(change);
+      return ask(nodeId, [change], context);
+    }),
+  };
+}
+
+/** @throws KvError `FIELD_INVALID` */
+function toChange(asked: Pair) {
+  const components = CHANGEABLE.filter((name) => [name, ""].includes(asked.component));
+  if (components.length === 0) {
+    throw invalidField("component", `expected one of ${CHANGEABLE.join(", ")}`);
+  }
+  const level = LEVELS.find((name) => name === asked.level);
+  if (level === undefined) throw invalidField("level", `expected one of ${LEVELS.join(", ")}`);
+  return { components, level };
+}

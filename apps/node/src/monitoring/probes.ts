@@ -1,0 +1,69 @@
+/** What the probes check. They answer from memory, without a peer or the disk. */
+import type { RaftWal } from "@titan/raft/wal";
+import type { Cluster } from "../cluster/admin/cluster.js";
+import type { RolloutGate } from "../cluster/admin/rollout-gate.js";
+import type { StoreFailure } from "../cluster/control/store-failure.js";
+import type { CutStats } from "../recovery/cuts/cut-stats.js";
+import type { SnapshotLeases } from "../recovery/snapshots/snapshot-leases.js";
+import type { NodeTls } from "../security/tls/node-tls.js";
+import type { Page } from "./http-port.js";
+
+/** The parts of a node that are open. The HTTP port answers before any of them is. */
+export interface WatchedParts {
+  readonly nodeId?: string;
+  readonly tls?: NodeTls | undefined;
+  readonly failure?: StoreFailure;
+  readonly health?: { readonly isServing: boolean };
+  readonly freeBytes?: () => Promise<number>;
+  readonly server?: { readonly connections: { readonly open: number; readonly accepted: number } };
+  readonly log?: RaftWal;
+  readonly cluster?: Cluster;
+  readonly leases?: SnapshotLeases;
+  readonly cuts?: CutStats;
+  /** The moment that a standby has reached, if it can be read within a second. */
+  readonly standbyMoment?: () => Promise<number | undefined>;
+  readonly gate?: RolloutGate | undefined;
+}
+
+export function probePages(parts: () => WatchedParts): ReadonlyMap<string, () => Page> {
+  return new Map([
+    ["/livez", () => liveness(parts())],
+    ["/readyz", () => readiness(parts())],
+    ["/rolloutz", () => rolloutReadiness(parts())],
+  ]);
+}
+
+/** Fails only where a restart helps, so neither while the node starts nor without a majority. */
+export function liveness({ failure }: WatchedParts): Page {
+  return pageOf([["disk", failure?.hasFailed !== true, "an I/O error; check the disk, restart"]]);
+}
+
+/** One shard without a leader must not take its nodes away from the clients of all others. */
+export function readiness({ health, cluster }: WatchedParts): Page {
+  const groups = cluster === undefined ? [] : [cluster.meta, ...cluster.replicas.replicas()];
+  const hasLeader = groups.some(({ leader }) => leader !== undefined);
+  // Quorum keyspaces need no leader, so a minority must stay in the load balancer.
+  const needsLeader = cluster?.quorum.isServing !== true;
+  return pageOf([
+    ["serving", health?.isServing === true, "the node is starting or stopping"],
+    [
+      "leader",
+      hasLeader || !needsLeader,
+      "the node knows no leader; check that it can reach most other nodes",
+    ],
+  ]);
+}
+
+function rolloutReadiness(parts: WatchedParts): Page {
+  const pending = parts.gate ? parts.gate.pending : "the node is not in a cluster; see its log";
+  const own = pageOf([["caught-up", pending === undefined, pending ?? ""]]);
+  const ready = readiness(parts);
+  return { status: Math.max(ready.status, own.status), body: ready.body + own.body };
+}
+
+function pageOf(checks: readonly [name: string, isOk: boolean, problem: string][]): Page {
+  const lines = checks.map(([name, isOk, problem]) =>
+    isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${problem}\n`,
+  );
+  return { status: checks.every(([, isOk]) => isOk) ? 200 : 503, body: lines.join("") };
+}

@@ -1,0 +1,139 @@
+/** Calls from node to node: the methods, and the bounds on them. */
+
+import type { Random } from "@titan/platform";
+import type { Transport } from "@titan/raft/transport";
+import type { Logger } from "../model/logger.js";
+import type { MemoryBudget, Reservation } from "../model/memory-budget.js";
+import type { RequestScope } from "../model/request-scope.js";
+import type { Timers } from "../model/waiting.js";
+
+/** What may be asked of a peer. The numbers are on the wire, and below `TRACED_FLAG`. */
+export const PEER_METHODS = {
+  propose: 1,
+  read: 2,
+  scan: 3,
+  changes: 4,
+  shardStatus: 5,
+  changeReplicas: 6,
+  transferLeader: 7,
+  meta: 8,
+  nodeStatus: 9,
+  checksum: 10,
+  audit: 11,
+  logLevels: 12,
+  gossip: 13,
+  inspect: 14,
+  validate: 15,
+  scanGroup: 21,
+  splitClone: 22,
+  activity: 19,
+  usage: 30,
+  syncMap: 20,
+  pinShard: 40,
+  renewPins: 41,
+  readPin: 42,
+  takeCut: 43,
+  probeShard: 44,
+  markShard: 45,
+  releaseShard: 46,
+  abandonCut: 47,
+  holdSnapshot: 50,
+  renewSnapshot: 51,
+  releaseSnapshot: 52,
+  readSnapshot: 53,
+  scanSnapshot: 54,
+  listChanges: 55,
+  surveyPin: 57,
+  settlePin: 58,
+  quorumMap: 60,
+  quorumRead: 61,
+  quorumStore: 62,
+  quorumWrite: 63,
+  quorumList: 64,
+  quorumRestore: 65,
+  quorumRepair: 69,
+} as const;
+
+export type PeerMethod = keyof typeof PEER_METHODS;
+
+/** These calls wait for an event and change nothing, so they may be made again elsewhere. */
+export const WAITING_METHODS: ReadonlySet<number> = new Set([PEER_METHODS.changes]);
+
+/** A handler that fails because its `memory` refused a value is run again when there is room. */
+export interface PeerScope extends RequestScope {
+  /** The same memory, for a handler that must reserve in advance. */
+  readonly reservation?: Reservation | undefined;
+}
+
+/**
+ * Answers a call. A `KvError` reaches the caller as it is; any other error is logged here and
+ * becomes `INTERNAL` with the outcome "unknown".
+ * @param from the caller's node number
+ */
+export type PeerHandler = (
+  from: number,
+  body: Uint8Array,
+  limits: PeerScope,
+) => Promise<Uint8Array>;
+
+/** The calls of one turn to one peer travel together. */
+export interface PeerCalls {
+  /** It must be called once per method, before the transport starts. */
+  serve(method: PeerMethod, handler: PeerHandler): void;
+  /**
+   * @throws KvError `PEER_UNREACHABLE` ("not-applied" if the call was never sent), `TIMED_OUT`, or
+   *   `OVERLOADED` when too much waits for this peer
+   */
+  call(to: number, method: PeerMethod, body: Uint8Array, limits: RequestScope): Promise<Uint8Array>;
+  /** Whether the peer is connected and answers probes. `call` needs only the connection. */
+  isReachable(to: number): boolean;
+}
+
+const MIB = 1024 * 1024;
+
+/** Each bound is for one peer. */
+export const DEFAULT_PEER_LIMITS = {
+  /** Calls to the peer that have no answer yet. */
+  calls: 65_536,
+  /** Bytes of calls and answers that wait to be sent. */
+  queuedBytes: 64 * MIB,
+  /** The peer's calls that are under way or whose answers are unsent, and their bytes. */
+  incomingCalls: 16_384,
+  incomingBytes: 64 * MIB,
+  /** Bytes of one call or answer. */
+  recordBytes: 64 * MIB,
+  /** The first and the longest pause after a stream could not be opened. */
+  backoffMs: 20,
+  maxBackoffMs: 1_000,
+};
+
+export type PeerLimits = Readonly<typeof DEFAULT_PEER_LIMITS>;
+
+/** Counts since the start, over all peers, for metrics. */
+export class PeerStats {
+  callsSent = 0;
+  callsServed = 0;
+  /** Calls of peers that were refused because too much of theirs was under way. */
+  callsRefused = 0;
+  streamsOpened = 0;
+  /** Streams that ended because of bytes that no correct node sends. */
+  malformedStreams = 0;
+  /** Answers that nobody waited for any more. */
+  strayAnswers = 0;
+}
+
+/** What the link to one peer and its parts share. */
+export interface LinkDeps {
+  readonly peer: number;
+  /** Tells this run of the process from earlier ones. */
+  readonly epoch: number;
+  readonly transport: Pick<Transport, "openStream">;
+  readonly clock: Timers;
+  readonly random: Random;
+  readonly limits: PeerLimits;
+  readonly stats: PeerStats;
+  readonly logger: Pick<Logger, "error" | "warn">;
+  /** For answers. Handlers hold none of it while they wait for another node's memory. */
+  readonly memory?: MemoryBudget | undefined;
+  readonly handlers: ReadonlyMap<number, PeerHandler>;
+}

@@ -1,0 +1,246 @@
+/**
+ * Calls between nodes, over streams of their Raft transport. A lost call is never repeated here:
+ * only the caller knows whether that is safe.
+ */
+
+import { type Random, within } from "@titan/platform";
+import type { Transport, TransportHandler } from "@titan/raft/transport";
+import { endWith, type PeerMonitor } from "../model/call-trace.js";
+import { KvError } from "../model/kv/kv-error.js";
+import type { Logger } from "../model/logger.js";
+import type { MemoryBudget } from "../model/memory-budget.js";
+import type { RequestScope } from "../model/request-scope.js";
+import type { Timers } from "../model/waiting.js";
+import {
+  DEFAULT_PEER_LIMITS,
+  PEER_METHODS,
+  type PeerCalls,
+  type PeerHandler,
+  type PeerLimits,
+  type PeerMethod,
+  PeerStats,
+} from "./peer-calls.js";
+import { PeerLink } from "./peer-link.js";
+import { PEER_STREAM_HEADER } from "./peer-record.js";
+
+interface PeerNetworkDeps {
+  /** The number of this node. */
+  readonly nodeNumber: number;
+  /** It must not have been started. */
+  readonly transport: Transport;
+  readonly clock: Timers;
+  readonly random: Random;
+  readonly logger: Pick<Logger, "error" | "warn">;
+  readonly monitor?: PeerMonitor | undefined;
+  /** Whether every node of the cluster understands traced calls. @default false */
+  readonly mayTrace?: () => boolean;
+}
+
+/** A call is given up at most so long after its deadline, which lets calls share a timer. */
+const SWEEP_MS = 25;
+
+export class PeerNetwork implements PeerCalls {
+  /** The RaftHost has to be given this one, and starts and closes it. */
+  readonly transport: Transport;
+  readonly stats = new PeerStats();
+  readonly #deps: PeerNetworkDeps;
+  #limits: PeerLimits;
+  #memory: MemoryBudget | undefined;
+  readonly #epoch: number;
+  readonly #handlers = new Map<number, PeerHandler>();
+  readonly #links = new Map<number, PeerLink>();
+  #cancelSweep: (() => void) | undefined;
+  #sweepAtMs = Infinity;
+  #isClosed = false;
+
+  constructor(deps: PeerNetworkDeps, limits: Partial<PeerLimits> = {}) {
+    this.#deps = deps;
+    this.#limits = { ...DEFAULT_PEER_LIMITS, ...limits };
+    this.#epoch = deps.random.nextInt(2 ** 32);
+    this.transport = this.#wrap(deps.transport);
+  }
+
+  /**
+   * It must be called before the transport starts.
+   * @param requestBytes for each peer, in each direction
+   */
+  limitMemory(answers: MemoryBudget, requestBytes: number): void {
+    this.#memory = answers;
+    const { incomingBytes, queuedBytes } = this.#limits;
+    this.#limits = {
+      ...this.#limits,
+      incomingBytes: Math.min(incomingBytes, requestBytes),
+      queuedBytes: Math.min(queuedBytes, requestBytes),
+    };
+  }
+
+  serve(method: PeerMethod, handler: PeerHandler): void {
+    const number = PEER_METHODS[method];
+    if (this.#handlers.has(number)) throw new Error(`${method} already has a handler`);
+    const { plain, traced } = handlersOf(method, handler, this.#deps.monitor);
+    this.#handlers.set(number, plain).set(number | TRACED_FLAG, traced);
+  }
+
+  call(
+    to: number,
+    method: PeerMethod,
+    body: Uint8Array,
+    limits: RequestScope,
+  ): Promise<Uint8Array> {
+    const number = PEER_METHODS[method];
+    if (to === this.#deps.nodeNumber) return this.#callHere(number, body, limits);
+    const link = this.#isClosed ? undefined : this.#links.get(to);
+    if (link === undefined) {
+      const message = `node ${to} cannot be reached`;
+      return Promise.reject(new KvError({ code: "PEER_UNREACHABLE", message }));
+    }
+    this.#sweepAfter(this.#deps.clock.monotonicMs() + limits.timeoutMs);
+    const step = limits.trace?.begin("peer.call", to);
+    const answer =
+      step?.traceparent !== undefined && this.#deps.mayTrace?.() === true
+        ? link.call(number | TRACED_FLAG, withTraceparent(step.traceparent, body), limits)
+        : link.call(number, body, limits);
+    if (step !== undefined) endWith(step, answer);
+    return answer;
+  }
+
+  /**
+   * Tells all peers that this node is stopping, and answers what they have asked. It must run
+   * before the transport is closed.
+   * @returns false when some peer had not heard all its answers in time
+   */
+  async drain(timeoutMs: number): Promise<boolean> {
+    const drained = Promise.all([...this.#links.values()].map((link) => link.drain()));
+    return (await within(this.#deps.clock, timeoutMs, drained)) !== undefined;
+  }
+
+  isReachable(to: number): boolean {
+    return to === this.#deps.nodeNumber || this.#links.get(to)?.isReachable === true;
+  }
+
+  /** When a peer last connected, called or responded, by the monotonic clock; or -Infinity. */
+  lastHeardMs(peer: number): number {
+    return this.#links.get(peer)?.lastHeardMs ?? -Infinity;
+  }
+
+  /** Whether a call of this node is waiting for the peer's answer. */
+  isAwaiting(peer: number): boolean {
+    return this.#links.get(peer)?.hasCalls === true;
+  }
+
+  /** Makes a peer count as unreachable until it is next heard from. */
+  markSilent(peer: number): void {
+    this.#links.get(peer)?.markSilent();
+  }
+
+  /** Takes the streams with our header out of a transport, and passes everything else through. */
+  #wrap(inner: Transport): Transport {
+    return {
+      start: (handler) => inner.start(this.#intercept(handler)),
+      send: (to, frame) => inner.send(to, frame),
+      openStream: (to, header) => inner.openStream(to, header),
+      setPeer: (id, address) => inner.setPeer(id, address),
+      removePeer: (id) => {
+        inner.removePeer(id);
+        this.#links.get(id)?.close();
+        this.#links.delete(id);
+      },
+      maxFrameBytes: inner.maxFrameBytes,
+      queuedBytes: (to) => inner.queuedBytes(to),
+      close: async () => {
+        this.#isClosed = true;
+        this.#cancelSweep?.();
+        for (const link of this.#links.values()) link.close();
+        this.#links.clear();
+        await inner.close();
+      },
+    };
+  }
+
+  #intercept(handler: TransportHandler): TransportHandler {
+    return {
+      onFrame: (from, frame) => handler.onFrame(from, frame),
+      onPeerState: (peer, state, reason) => {
+        if (state === "up" && !this.#isClosed) this.#link(peer);
+        this.#links.get(peer)?.onState(state);
+        handler.onPeerState(peer, state, reason);
+      },
+      onStream: (from, header, chunks) => {
+        const isOurs = Buffer.compare(header, PEER_STREAM_HEADER) === 0;
+        if (!isOurs) return handler.onStream(from, header, chunks);
+        if (this.#isClosed) return Promise.reject(new Error("the node is stopping"));
+        return this.#link(from).receive(chunks);
+      },
+    };
+  }
+
+  async #callHere(method: number, body: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+    const handler = this.#handlers.get(method);
+    if (handler !== undefined) return handler(this.#deps.nodeNumber, body, limits);
+    throw new KvError({ code: "NOT_IMPLEMENTED", message: `method ${method} is not served` });
+  }
+
+  #link(peer: number): PeerLink {
+    const known = this.#links.get(peer);
+    if (known !== undefined) return known;
+    const shared = { limits: this.#limits, stats: this.stats, handlers: this.#handlers };
+    const link = new PeerLink({
+      ...this.#deps,
+      ...shared,
+      memory: this.#memory,
+      peer,
+      epoch: this.#epoch,
+    });
+    // The transport lets only known peers in, which bounds this map.
+    this.#links.set(peer, link);
+    return link;
+  }
+
+  #sweepAfter(deadlineMs: number): void {
+    if (this.#sweepAtMs <= deadlineMs + SWEEP_MS) return;
+    const { clock } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    this.#cancelSweep?.();
+    this.#sweepAtMs = Math.max(deadlineMs, nowMs + SWEEP_MS);
+    this.#cancelSweep = clock.schedule(this.#sweepAtMs - nowMs, () => {
+      this.#sweepAtMs = Infinity;
+      for (const link of this.#links.values()) this.#sweepAfter(link.sweep(clock.monotonicMs()));
+    });
+  }
+}
+
+/** Marks a method whose body begins with a W3C traceparent. */
+const TRACED_FLAG = 0x80;
+const TRACEPARENT_BYTES = 55;
+/** The calls that do a client's work. */
+const MONITORED: ReadonlySet<PeerMethod> = new Set<PeerMethod>(["propose", "read", "scan"]);
+
+function withTraceparent(traceparent: string, body: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.alloc(TRACEPARENT_BYTES, traceparent, "latin1"), body]);
+}
+
+/** The handlers of both forms of a method. A node that does not trace still serves both. */
+function handlersOf(
+  method: PeerMethod,
+  handler: PeerHandler,
+  monitor: PeerMonitor | undefined,
+): { readonly plain: PeerHandler; readonly traced: PeerHandler } {
+  const name = `peer.${method}`;
+  const within = (traceparent: string | undefined): PeerHandler => {
+    if (monitor === undefined || !MONITORED.has(method)) return handler;
+    return (from, body, limits) => {
+      const call = monitor.begin(name, "peer", traceparent);
+      // These limits belong to this call alone, and a copy would lose their lazy signal.
+      const answer = handler(from, body, Object.assign(limits, { trace: call.trace }));
+      endWith(call, answer);
+      return answer;
+    };
+  };
+  return {
+    plain: within(undefined),
+    traced: (from, body, limits) => {
+      const traceparent = Buffer.from(body.subarray(0, TRACEPARENT_BYTES)).toString("latin1");
+      return within(traceparent)(from, body.subarray(TRACEPARENT_BYTES), limits);
+    },
+  };
+}

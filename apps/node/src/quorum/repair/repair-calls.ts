@@ -1,0 +1,104 @@
+/** The peer calls of repair. A request is a JSON header followed by the records that it carries. */
+
+import { z } from "zod";
+import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
+import { decodeStart, encode, list, sizedBytes, struct } from "../../model/layout.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { Quorum } from "../replication/quorum.js";
+
+const count = z.int().min(0);
+const hex = z.string().regex(/^[0-9a-f]*$/);
+
+const taskSchema = z.object({
+  kind: z.enum(["copy", "flush", "keep", "leave", "mark", "refill", "sweep"]),
+  /** Requests with the same kind and id share one execution. */
+  id: z.string(),
+  /** The shard to copy, keep or refill. Older nodes ignore it and copy all moving shards. */
+  shard: count.optional(),
+  /** The node to refill. */
+  node: count.optional(),
+});
+export type Task = z.output<typeof taskSchema>;
+
+const requestSchema = z.discriminatedUnion("type", [
+  // Shard and branch.
+  z.object({ type: z.literal("hashes"), branches: z.array(z.tuple([count, hex])) }),
+  // First key, number of consecutive records, and their digest.
+  z.object({ type: z.literal("match"), runs: z.array(z.tuple([hex, count, hex])) }),
+  z.object({ type: z.literal("merge"), keys: z.array(hex) }),
+  // Key and digest.
+  z.object({ type: z.literal("collect"), tombstones: z.array(z.tuple([hex, hex])) }),
+  z.object({ type: z.literal("adopt") }),
+  z.object({ type: z.literal("salvaged") }),
+  z.object({ type: z.literal("task"), task: taskSchema }),
+]);
+export type RepairRequest = z.output<typeof requestSchema>;
+
+const ANSWERS = {
+  /** Null for a shard whose tree is not built yet. */
+  hashes: z.array(count.nullable()),
+  match: z.array(z.boolean()),
+  merge: z.null(),
+  collect: z.null(),
+  /** The number of tombstones on the node. */
+  adopt: count,
+  /** The shards that await a refill after a salvage. */
+  salvaged: z.array(count),
+  /** Whether the task has completed. */
+  task: z.boolean(),
+};
+export type RepairAnswer<Type extends keyof typeof ANSWERS = keyof typeof ANSWERS> = z.output<
+  (typeof ANSWERS)[Type]
+>;
+
+export interface RepairMessage {
+  readonly scope: RequestScope;
+  /** The epoch of the sender's map before it read anything that the message contains. */
+  readonly epoch: number;
+  readonly request: RepairRequest;
+  readonly records: readonly Uint8Array[];
+}
+
+interface RepairCallsDeps {
+  readonly self: number;
+  readonly epochs: Quorum["epochs"];
+  readonly signal: AbortSignal;
+  readonly counters: { bytesSent: number };
+  readonly handle: (message: RepairMessage) => Promise<RepairAnswer>;
+}
+
+const TIMEOUT_MS = 5_000;
+const BODY = struct({ header: sizedBytes, records: list(sizedBytes, 1) });
+
+export class RepairCalls {
+  readonly #deps: RepairCallsDeps;
+
+  constructor(deps: RepairCallsDeps) {
+    this.#deps = deps;
+    deps.epochs.serve("quorumRepair", async (_from, body, scope, epoch) => {
+      const { header, records } = decodeStart(BODY, body);
+      const request = decodeCall(requestSchema, header, "malformed repair request");
+      const answer = encodeJson(await deps.handle({ scope, epoch, request, records }));
+      deps.counters.bytesSent += answer.length;
+      return answer;
+    });
+  }
+
+  /** @param to may be this node */
+  async call<Request extends RepairRequest>(
+    to: number,
+    epoch: number,
+    request: Request,
+    records: readonly Uint8Array[] = [],
+  ): Promise<RepairAnswer<Request["type"]>> {
+    type Answer = RepairAnswer<Request["type"]>;
+    const { self, epochs, signal, counters, handle } = this.#deps;
+    signal.throwIfAborted();
+    const scope: RequestScope = { timeoutMs: TIMEOUT_MS, signal };
+    if (to === self) return (await handle({ scope, epoch, request, records })) as Answer;
+    const body = encode(BODY, { header: encodeJson(request), records });
+    counters.bytesSent += body.length;
+    const answer = await epochs.call(to, "quorumRepair", epoch, body, scope);
+    return decodeJson<RepairAnswer>(ANSWERS[request.type], answer) as Answer;
+  }
+}

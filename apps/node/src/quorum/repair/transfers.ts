@@ -1,0 +1,59 @@
+/** Drives, for the balancer, the transfers that must precede the end of a move or a departure. */
+
+import { reasonOf } from "@titan/platform";
+import type { QuorumTransfers } from "../../cluster/balancer/quorum-gates.js";
+import {
+  type ClusterMap,
+  holdsReplicas,
+  type MapShard,
+  nodeOf,
+} from "../../model/map/cluster-map.js";
+import { isStaleEpoch } from "../replication/epochs.js";
+import type { RepairCalls, Task } from "./repair-calls.js";
+
+/** Starts or polls each transfer that `map` needs. */
+export async function pollTransfers(
+  peers: RepairCalls,
+  map: ClusterMap,
+  reachable: ReadonlySet<number>,
+): Promise<QuorumTransfers> {
+  const failing = new Set<number>();
+  /** @returns undefined when the task has completed, otherwise what it is doing */
+  const poll = async (node: number, task: Task, verb: string): Promise<string | undefined> => {
+    const { id, isForced } = nodeOf(map, node) ?? {};
+    const pending = `node ${id} has yet to ${verb} its quorum data`;
+    if (!reachable.has(node)) {
+      return `${pending}; if it is lost for good, run titan leave ${id} --force`;
+    }
+    try {
+      return (await peers.call(node, map.epoch, { type: "task", task })) ? undefined : pending;
+    } catch (error) {
+      // Another move has set a fence, which only restarts this task.
+      if (isStaleEpoch(error)) return pending;
+      if (isForced === true) return undefined;
+      if (task.shard !== undefined) failing.add(task.shard);
+      return `${pending}: ${reasonOf(error)}`;
+    }
+  };
+  const copy = async ({ shard, replicas }: MapShard): Promise<string | undefined> => {
+    const sources = replicas.filter((node) => reachable.has(node));
+    // The others could have a write that a majority acknowledged, or still accept one.
+    if (sources.length * 2 <= replicas.length) return "too few replicas are responding";
+    let pending: string | undefined;
+    // One source at a time, so that the later ones send only what is still missing.
+    for (const source of sources) {
+      pending ??= await poll(source, { kind: "copy", id: `${map.quorumFence}`, shard }, "copy");
+    }
+    return pending;
+  };
+  const moving = map.shards.filter(({ move }) => move !== undefined);
+  const copies = Promise.all(
+    moving.map(async (place) => [place.shard, await copy(place)] as const),
+  );
+  const departures = new Map<number, string | undefined>();
+  for (const { number, state, isForced } of map.nodes) {
+    if (state !== "draining" || isForced === true || holdsReplicas(map, number)) continue;
+    departures.set(number, await poll(number, { kind: "leave", id: `${map.epoch}` }, "hand over"));
+  }
+  return { epoch: map.epoch, copies: new Map(await copies), failing, departures };
+}

@@ -1,0 +1,266 @@
+/** Runs a write on a holder: assigns its dot, then syncs it here and on the others in parallel. */
+
+import {
+  EMPTY,
+  EMPTY_CONTEXT,
+  merge,
+  mergeContexts,
+  remove,
+  type VersionVector,
+  write,
+} from "@titan/versions";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { QuorumSettings } from "../../model/map/cluster-map.js";
+import { takeMemory } from "../../model/memory-budget.js";
+import type { Deadline } from "../../model/request-scope.js";
+import { withUnknownOutcome } from "../../routing/attempts.js";
+import { isStaleEpoch } from "./epochs.js";
+import type { QuorumParts } from "./quorum-parts.js";
+import { readVersions } from "./quorum-reads.js";
+import { type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
+import type { CopyListener } from "./replica-calls.js";
+import { checkSiblings, expiryTime, isLive, isSameWrite } from "./siblings.js";
+import { RECORD_KEY_HEADER_BYTES } from "./store-keys.js";
+import {
+  acrossEpochs,
+  quorumFailure,
+  type Requirement,
+  requirementsOf,
+  Tally,
+  unmet,
+} from "./tally.js";
+import { growthOfWrite } from "./write-quota.js";
+
+export interface QuorumWrite {
+  readonly storeKey: Uint8Array;
+  /** What the writer has read. Without it, the write replaces what R holders have. */
+  readonly seen: VersionVector | undefined;
+  /** None for a delete, and several for a restore. */
+  readonly values: readonly QuorumValue[];
+  readonly levels: QuorumSettings;
+  /** For a restore, the epoch at which its step was checked. A later fence refuses the write. */
+  readonly admittedAt?: number | undefined;
+  /** Collects the attempts to store the write on its holders. */
+  readonly copies?: Promise<void>[];
+}
+
+export interface WriteResult {
+  readonly record: QuorumRecord;
+  readonly existed: boolean;
+}
+
+/** One attempt to store a record on W nodes, under one epoch. */
+class WriteRound implements CopyListener {
+  readonly #parts: QuorumParts;
+  readonly #storeKey: Uint8Array;
+  readonly #epoch: number;
+  readonly #copies: Promise<void>[] | undefined;
+  readonly #holders: readonly number[];
+  readonly #requirements: readonly Requirement[];
+  /** The holders that are reachable or have a fallback. */
+  readonly #covered: number[] = [];
+  /** Each is used once, so that acknowledgements come from distinct nodes. */
+  readonly #fallbacks: number[];
+  #record: QuorumRecord = EMPTY;
+  #tally: Tally | undefined;
+  #unanswered = 0;
+  #onAllAnswered: (() => void) | undefined;
+
+  /** @throws KvError if too few nodes are reachable */
+  constructor(parts: QuorumParts, { storeKey, levels, copies }: QuorumWrite) {
+    const { calls, placement } = parts;
+    const place = placement.of(storeKey);
+    this.#parts = parts;
+    this.#storeKey = storeKey;
+    this.#copies = copies;
+    this.#epoch = parts.epochs.current;
+    this.#holders = place.holders;
+    this.#requirements = requirementsOf(place, levels.w, levels.r);
+    const isSloppy = levels.sloppy && levels.w !== "all";
+    this.#fallbacks = isSloppy
+      ? placement.fallbacks(place).filter((node) => calls.isReachable(node))
+      : [];
+    let spare = this.#fallbacks.length;
+    for (const node of place.holders)
+      if (calls.isReachable(node) || spare-- > 0) this.#covered.push(node);
+    const missing = unmet(this.#requirements, this.#covered);
+    if (missing !== undefined) throw quorumFailure(missing, this.#covered);
+  }
+
+  /** @param synced resolves when `record` is durable on this node */
+  run(record: QuorumRecord, synced: Promise<void>, timeoutMs: number): Promise<void> {
+    const { calls, clock, peers, self } = this.#parts;
+    const tally = new Tally(this.#requirements, this.#covered, clock, timeoutMs, peers.pacer.end);
+    const deferred = peers.pacer.begin(this.#requirements, this.#covered);
+    this.#tally = tally;
+    this.#record = record;
+    this.#unanswered = this.#holders.length;
+    this.#copies?.push(new Promise((resolve) => (this.#onAllAnswered = resolve)));
+    const request = { hintFor: 0, storeKey: this.#storeKey, record };
+    for (const holder of this.#holders) {
+      if (!calls.isReachable(holder)) this.onFailed(undefined, holder);
+      else if (holder !== self)
+        peers.send(holder, this.#epoch, request, this, deferred.includes(holder));
+      else
+        synced.then(
+          () => this.onStored(self),
+          (error: unknown) => this.onFailed(error, self),
+        );
+    }
+    return tally.done;
+  }
+
+  onStored(holder: number): void {
+    const { peers, self } = this.#parts;
+    const tally = this.#tally as Tally;
+    if (holder !== self) peers.pacer.acknowledged(holder, !tally.isSettled);
+    tally.succeed(holder);
+    this.#countAnswer();
+  }
+
+  onFailed(error: unknown, holder: number): void {
+    this.#handOff(this.#tally as Tally, holder, this.#record, error);
+    this.#countAnswer();
+  }
+
+  #countAnswer(): void {
+    this.#unanswered -= 1;
+    if (this.#unanswered === 0) this.#onAllAnswered?.();
+  }
+
+  /** Leaves a hint on a fallback, where it counts toward W, or else here, where it does not. */
+  #handOff(tally: Tally, holder: number, record: QuorumRecord, error: unknown): void {
+    const fallback = isStaleEpoch(error) ? undefined : this.#fallbacks.shift();
+    if (fallback === undefined) {
+      tally.fail(holder, error);
+      // Anti-entropy covers a hint that is refused.
+      this.#hintHere(holder).catch(() => undefined);
+      return;
+    }
+    this.#parts.peers
+      .replicate(fallback, this.#epoch, this.#storeKey, record, { hintFor: holder })
+      .then(
+        () => tally.succeed(holder),
+        (next: unknown) => this.#handOff(tally, holder, record, next),
+      );
+  }
+
+  /** The record is read again, because a fence may have passed since the round began. */
+  async #hintHere(holder: number): Promise<void> {
+    const { local, placement, self, store } = this.#parts;
+    if (holder === self || !placement.of(this.#storeKey).holders.includes(holder)) return;
+    local.assertHolder(this.#storeKey);
+    await local.hint(holder, this.#storeKey, store.latest(this.#storeKey) ?? EMPTY);
+  }
+}
+
+export function writeQuorum(
+  parts: QuorumParts,
+  request: QuorumWrite,
+  deadline: Deadline,
+): Promise<WriteResult> {
+  const growth = () => growthOfWrite(parts.store, request);
+  const isPut = request.values.length > 0;
+  const room = isPut
+    ? parts.reserveQuota?.(request.storeKey, growth, deadline.limits())
+    : undefined;
+  if (room === undefined) return runWrite(parts, request, deadline);
+  return room.then((release) => {
+    const copies: Promise<void>[] = [];
+    // A holder counts its own copies, so the room stays reserved until all have the write.
+    return runWrite(parts, { ...request, copies }, deadline).finally(() => {
+      void Promise.allSettled(copies).then(release);
+    });
+  });
+}
+
+async function runWrite(
+  parts: QuorumParts,
+  request: QuorumWrite,
+  deadline: Deadline,
+): Promise<WriteResult> {
+  const { storeKey, levels } = request;
+  const found =
+    request.seen === undefined ? await readVersions(parts, storeKey, levels, deadline) : EMPTY;
+  const { leftMs } = deadline;
+  if (leftMs <= 0) throw deadline.timedOut("the write did not start");
+  if (request.admittedAt !== undefined) parts.epochs.check(request.admittedAt);
+  parts.local.assertHolder(storeKey);
+  const round = new WriteRound(parts, request);
+  let existed = false;
+  const { record, synced } = parts.store.originate(
+    storeKey,
+    request.seen ?? found.context,
+    (before, actor) => {
+      const nowMs = expiryTime(parts.clusterClock);
+      const known = found === EMPTY ? before : merge(before, found);
+      existed = known.siblings.some(({ value }) => isLive(value, nowMs));
+      const seen = request.seen ?? mergeContexts(before.context, found.context);
+      let after = remove(before, seen);
+      for (const value of request.values) {
+        const isRetry = after.siblings.some((sibling) => isSameWrite(sibling.value, value));
+        if (!isRetry) after = write(after, EMPTY_CONTEXT, actor, value);
+      }
+      // The write holds the stored values until they are replaced on disk and sent on.
+      takeMemory(deadline.memory, valueBytesOf(before));
+      if (request.values.length > 0 && after !== before) admit(parts, request, before, after);
+      return after;
+    },
+  );
+  try {
+    await round.run(record, synced, leftMs);
+  } catch (error) {
+    if (!isStaleEpoch(error)) throw toUnknown(error);
+    await acrossEpochs(deadline, () => resend(parts, request, record, deadline)).catch(
+      (again: unknown) => {
+        throw toUnknown(again);
+      },
+    );
+  }
+  return { record, existed };
+}
+
+/** The result no longer looks like a refused epoch, so the write is not started a second time. */
+function toUnknown(error: unknown): unknown {
+  if (!(error instanceof KvError)) return error;
+  return withUnknownOutcome(
+    isStaleEpoch(error) ? new KvError({ code: error.code, message: error.message }) : error,
+  );
+}
+
+/** After a fence, the old copy could revive a collected value, so the stored record is sent. */
+async function resend(
+  parts: QuorumParts,
+  request: QuorumWrite,
+  written: QuorumRecord,
+  deadline: Deadline,
+): Promise<void> {
+  const { store } = parts;
+  const record = store.latest(request.storeKey) ?? EMPTY;
+  if (merge(record, written) !== record) {
+    throw new KvError({
+      code: "QUORUM_UNAVAILABLE",
+      message: "the key's replicas changed during the write",
+    });
+  }
+  const round = new WriteRound(parts, request);
+  const synced = store.update(request.storeKey, (same) => same);
+  // The round ignores this node if it is no longer a holder.
+  synced.catch(() => undefined);
+  await round.run(record, synced, deadline.leftMs);
+}
+
+function admit(
+  parts: QuorumParts,
+  { storeKey, seen }: QuorumWrite,
+  before: QuorumRecord,
+  after: QuorumRecord,
+): void {
+  if (seen !== undefined)
+    checkSiblings(before, after, parts.settings, expiryTime(parts.clusterClock));
+  parts.local.assertRoom(after);
+  const keys = before.siblings.length === 0 ? 1 : 0;
+  const bytes =
+    valueBytesOf(after) - valueBytesOf(before) + keys * (storeKey.length - RECORD_KEY_HEADER_BYTES);
+  parts.admit?.(storeKey, { keys, bytes });
+}

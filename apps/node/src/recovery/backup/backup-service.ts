@@ -1,0 +1,175 @@
+/** BackupService. The format and the files are the client's business: `@titan/client/backup`. */
+
+import type {
+  KeyValue,
+  PinnedKeyspace,
+  PinShardsRequest,
+  ReadPinRequest,
+  ReconcilePinsRequest,
+  RenewPinsRequest,
+  RestoreEntriesRequest,
+} from "@titan/proto";
+import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
+import { toKeyspaceMessage } from "../../calls/rpc/quorum-codec.js";
+import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
+import type { ClusterPins } from "./cluster-pins.js";
+import { PAGE_BYTES } from "./local-pins.js";
+import { areDisksFull, nodeCapacities } from "./node-capacities.js";
+import { checkReader, restoreSiblings } from "./quorum-entries.js";
+import type { RescuePins } from "./rescue/rescue-pins.js";
+import { createRestoreService, type RestoreParts } from "./restore-service.js";
+
+/** What a request with one key may take beside the key and its values. */
+const ENCODING_BYTES = 64 * 1024;
+
+type Parts = RestoreParts & {
+  pins: ClusterPins;
+  rescue: RescuePins;
+};
+
+/** @param parts throws `NOT_SERVING` until the node is part of a cluster */
+export function createBackupService(
+  parts: () => Parts,
+  calls: Calls,
+  settings: Settings,
+): ServiceHandlers<"backup"> & ServiceHandlers<"rescue"> & ServiceHandlers<"restore"> {
+  const requestTimeoutMs = settings.requestTimeout;
+  const maxSiblingBytes = maxMessageBytes(settings) - ENCODING_BYTES;
+  const read = <Request extends { readonly backupId: string }, Response>(
+    bytes: number,
+    answer: (request: Request, limits: RequestScope) => Promise<Response>,
+  ) => {
+    const serve = async (request: Request, limits: RequestScope) => {
+      if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, limits);
+      throw invalidField("backup_id", "must be 32 hex digits");
+    };
+    return calls.unary({ kind: "read", weigh: () => bytes, serve }, requestTimeoutMs);
+  };
+  const restore = async (request: RestoreEntriesRequest, limits: RequestScope) => ({
+    ...(await restoreEntries(parts(), request, limits)),
+    maxSiblingBytes,
+    capacity: request.withCapacity ? await capacityOf(parts(), settings, limits) : undefined,
+    current: request.withKeyspaces ? await currentKeyspaces(parts(), limits) : undefined,
+  });
+  return {
+    ...createRestoreService(parts, calls, requestTimeoutMs),
+    pinShards: read(0, async (request: PinShardsRequest, limits) => {
+      const { pins, map, meta, router } = parts();
+      const { timeoutMs } = limits;
+      const { shards, shardCount } = request;
+      if (shardCount === 0) throw invalidField("shard_count", "must be at least 1");
+      const last = shardCount === undefined ? [] : [shardCount - 1];
+      await router.awaitShards([...shards, ...last.map((shard) => ({ shard }))], limits);
+      router.checkShards(
+        "shards",
+        shards.map(({ shard }) => shard),
+      );
+      router.checkShards("shard_count", last);
+      // An outdated map may not show that the cluster has cross-shard transactions.
+      if (!request.stale) await meta.refresh({ timeoutMs });
+      const taken = await pins.pin(request, limits, () =>
+        areDisksFull(parts(), settings.minFreeBytes),
+      );
+      // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
+      if (!request.stale) await meta.refresh({ timeoutMs });
+      return { pins: taken, keyspaces: pinnedKeyspaces(mapOfData(map)) };
+    }),
+    reconcilePins: read(PAGE_BYTES, (request: ReconcilePinsRequest, limits) =>
+      parts().rescue.reconcile(request, limits),
+    ),
+    renewPins: read(0, async (request: RenewPinsRequest, { timeoutMs }) => ({
+      pins: await parts().pins.renew(request, timeoutMs),
+    })),
+    readPin: read(PAGE_BYTES, async (request: ReadPinRequest, { timeoutMs }) => {
+      const { keyspaceId } = request;
+      if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
+        throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
+      }
+      const { map, meta } = parts();
+      if (keyspaceId >= mapOfData(map).nextKeyspaceNumber) await meta.refresh({ timeoutMs });
+      checkReader(mapOfData(map), request);
+      return parts().pins.read(request, timeoutMs);
+    }),
+    restoreEntries: calls.unary(
+      { kind: "write", weigh: bytesOf, serve: restore },
+      requestTimeoutMs,
+    ),
+  };
+}
+
+/** Before its fork was found, a node may have adopted a map that lacks some of its keyspaces. */
+function mapOfData({ isForked, current, applied = current }: Parts["map"]): ClusterMap {
+  return isForked === true ? applied : current;
+}
+
+export function pinnedKeyspaces({ keyspaces, replicationFactor }: ClusterMap): PinnedKeyspace[] {
+  return keyspaces.map((keyspace) => ({
+    ...toKeyspaceMessage(keyspace, replicationFactor),
+    id: keyspace.number,
+  }));
+}
+
+async function currentKeyspaces({ map, meta }: Parts, { timeoutMs }: RequestScope) {
+  await meta.refresh({ timeoutMs });
+  return { keyspaces: pinnedKeyspaces(map.current) };
+}
+
+async function capacityOf(parts: Parts, settings: Settings, { timeoutMs }: RequestScope) {
+  return {
+    nodes: await nodeCapacities(parts, settings.minFreeBytes, timeoutMs),
+    wallMs: Math.floor(parts.clock.wallMs()),
+    exemptsProgress: featureLevelOf(parts.map.current) >= FEATURE_LEVELS.corrections,
+  };
+}
+
+/** Takes the time that a request has spent in queues and retries off its times to live. */
+function unexpired({ entries, asOfMs }: RestoreEntriesRequest, nowMs: number): KeyValue[] {
+  if (asOfMs === undefined || nowMs <= asOfMs) return entries;
+  const lateMs = Math.ceil(nowMs - asOfMs);
+  const age = <Item extends { readonly ttlMs?: number | undefined }>(item: Item): Item[] => {
+    if (item.ttlMs === undefined) return [item];
+    return item.ttlMs > lateMs ? [{ ...item, ttlMs: item.ttlMs - lateMs }] : [];
+  };
+  return entries.flatMap((entry) => {
+    if (entry.versions === undefined) return age(entry);
+    const siblings = entry.versions.siblings.flatMap(age);
+    const count = siblings.length;
+    return count === 0 ? [] : { ...entry, versions: { count, siblings } };
+  });
+}
+
+async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limits: RequestScope) {
+  const { router } = parts;
+  const { revisionFloor } = request;
+  const keyspace = { ...router.keyspace(request.keyspace), defaultTtlMs: 0 };
+  const isQuorum = keyspace.quorum !== undefined;
+  if (request.entries.some(({ versions }) => (versions?.siblings[0] !== undefined) !== isQuorum)) {
+    const kind = isQuorum ? "quorum" : "Raft";
+    throw invalidField("entries", `are not from a ${kind} keyspace, but "${keyspace.name}" is one`);
+  }
+  const revisionsRaised =
+    revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, limits);
+  const entries = unexpired(request, parts.clock.wallMs());
+  if (isQuorum) await restoreSiblings(parts, keyspace, entries, limits);
+  else {
+    const puts = entries.map(({ key, value, ttlMs = 0 }) => {
+      return { type: "put", key, value, ttlMs } as const;
+    });
+    await router.batch(puts, true, { keyspace, writeId: undefined, limits });
+  }
+  return { revisionsRaised, expired: request.entries.length - entries.length };
+}
+
+function bytesOf({ entries }: RestoreEntriesRequest): number {
+  let bytes = 0;
+  for (const entry of entries) {
+    bytes += entry.key.length;
+    for (const { value } of entry.versions?.siblings ?? [entry]) bytes += value.length;
+  }
+  return bytes;
+}

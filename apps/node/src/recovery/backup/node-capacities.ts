@@ -1,0 +1,57 @@
+/** Collects the limits and free space of every node, for backups and restores. */
+
+import { GetStatusResponse, type NodeCapacity } from "@titan/proto";
+import { z } from "zod";
+import type { Cluster } from "../../cluster/admin/cluster.js";
+import { decodeJson } from "../../model/json.js";
+import { presentNodes } from "../../model/map/cluster-map.js";
+
+type Parts = Pick<Cluster, "map" | "calls">;
+
+const MAX_WAIT_MS = 5_000;
+/** Every backup waits for this check, half of this at most. */
+const DISK_CHECK_MS = 2_000;
+const activitySchema = z.object({
+  status: z.string(),
+  minFreeBytes: z.number().optional(),
+  compresses: z.boolean().optional(),
+});
+
+/**
+ * Leaves out the nodes that do not answer.
+ * @param ownMinFreeBytes is assumed for a node whose release does not report its setting
+ */
+export async function nodeCapacities(
+  { map, calls }: Parts,
+  ownMinFreeBytes: number,
+  timeoutMs: number,
+): Promise<NodeCapacity[]> {
+  const limits = { timeoutMs: Math.min(MAX_WAIT_MS, timeoutMs / 2) };
+  const answers = await Promise.allSettled(
+    presentNodes(map.current).map(async ({ number }): Promise<NodeCapacity> => {
+      const body = await calls.call(number, "activity", new Uint8Array(0), limits);
+      const {
+        status,
+        minFreeBytes = ownMinFreeBytes,
+        compresses,
+      } = decodeJson(activitySchema, body);
+      return {
+        node: number,
+        status: GetStatusResponse.decode(Buffer.from(status, "base64")),
+        minFreeBytes,
+        compresses,
+      };
+    }),
+  );
+  return answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
+}
+
+/** Whether so many nodes are below `--min-free-bytes` that a shard may have no majority with room. */
+export async function areDisksFull(parts: Parts, ownMinFreeBytes: number): Promise<boolean> {
+  const nodes = await nodeCapacities(parts, ownMinFreeBytes, DISK_CHECK_MS);
+  const full = nodes.filter(
+    ({ status, minFreeBytes }) => (status?.store?.diskFreeBytes ?? Infinity) < minFreeBytes,
+  );
+  const replicas = Math.min(parts.map.current.replicationFactor, nodes.length);
+  return full.length > 0 && 2 * full.length >= replicas;
+}

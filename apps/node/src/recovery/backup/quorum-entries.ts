@@ -1,0 +1,156 @@
+/** Reads and restores the entries of quorum keyspaces, which are not in a shard's snapshot. */
+
+import type { KeyValue, ReadPinRequest, ReadPinResponse } from "@titan/proto";
+import type { Cluster } from "../../cluster/admin/cluster.js";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { type ClusterMap, holdersOf, type MapKeyspace } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { acrossEpochs } from "../../quorum/replication/tally.js";
+import { withUnknownOutcome } from "../../routing/attempts.js";
+import type { Router } from "../../routing/router.js";
+import { behind, toShardRange } from "../../routing/scan-range.js";
+import type { ClusterView } from "../../routing/shard-routes.js";
+import { type LocalPins, lostPin, NOT_HELD, PAGE_BYTES } from "./local-pins.js";
+
+const PAGE = { maxKeys: 1024, maxBytes: PAGE_BYTES, keysOnly: false };
+const CONCURRENT_WRITES = 256;
+const NOTHING = new Uint8Array(0);
+const FORWARD = { start: NOTHING, end: NOTHING, cursor: NOTHING, reverse: false };
+
+interface ReaderDeps {
+  readonly view: Pick<ClusterView, "map" | "peers">;
+  readonly router: Pick<Router, "quorum">;
+  readonly clock: Pick<Cluster["clock"], "wallMs">;
+  readonly localPins: Pick<LocalPins, "shardCountOf">;
+}
+
+/** A client that does not know quorum keyspaces would save them as empty. @throws KvError */
+export function checkReader(map: ClusterMap, { keyspaceId, quorum }: ReadPinRequest): void {
+  const keyspace = map.keyspaces.find(({ number }) => number === keyspaceId);
+  if (keyspace?.quorum === undefined || quorum !== undefined) return;
+  const message =
+    `"${keyspace.name}" is a quorum keyspace, and this backup was started by a release that cannot ` +
+    "save it: start a new one with an upgraded client, or choose other keyspaces with --keyspace";
+  throw new KvError({ code: "CLUSTER_STATE", message });
+}
+
+/**
+ * Merges all reachable replicas, because any call may have written to a single one. It must run on
+ * the node that holds the pin, by whose clock the times to live count.
+ */
+export async function readQuorumPage(
+  { view: { map, peers }, router, clock, localPins }: ReaderDeps,
+  request: ReadPinRequest,
+  scope: RequestScope,
+): Promise<ReadPinResponse> {
+  const { keyspaceId, pin, prefix, after, quorum } = request;
+  const keyspace = keyspaceOf(map, keyspaceId);
+  const pinned = localPins.shardCountOf(request);
+  const shardCount = pinned ?? map.shards.length;
+  if (shardCount > map.shards.length) {
+    throw new KvError({ code: "NOT_SERVING", message: "the node does not know all shards yet" });
+  }
+  if (pin === undefined || pin.shard >= shardCount)
+    throw invalidField("pin", "does not name a shard");
+  const { shard } = pin;
+  const layout = layoutOf(map);
+  if (pinned === undefined && layout.generationOf(shard) > 0) return lostPin(NOT_HELD);
+  const whole = toShardRange({ ...FORWARD, keyspace: keyspaceId, prefix });
+  const range = whole && after.length > 0 ? behind(whole, after) : whole;
+  if (range === undefined) return { entries: [], more: false, lost: "" };
+  // The shards that were split off since the pin hold a part of its range.
+  const owners = new Set([shard, ...layout.descendantsOf(shard, shardCount - 1)]);
+  const places = map.shards
+    .filter((place) => owners.has(place.shard))
+    .map((place) => {
+      const unread = holdersOf(place).filter((node) => !peers.isReachable(node)).length;
+      return { unread, reachable: place.replicas.length - unread };
+    });
+  const unreadReplicas = Math.max(...places.map(({ unread }) => unread));
+  const reachable = Math.min(...places.map((place) => place.reachable));
+  const isEnough = quorum?.stale === true || places.every((one) => one.reachable > one.unread);
+  const r = unreadReplicas === 0 ? "all" : isEnough ? Math.max(1, reachable) : "quorum";
+  const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
+  const page = await router.quorum.list(strict, { range, page: PAGE, shard, shardCount }, scope);
+  const pinAgeMs = Math.floor(clock.wallMs()) - pin.pinnedAtMs;
+  const entries = page.entries.map(({ key, siblings: values, nowMs }): KeyValue => {
+    const siblings = values.map(({ value, writtenAtMs, expiresAtMs }) => ({
+      value,
+      writtenAtMs,
+      ttlMs: expiresAtMs === undefined ? undefined : Math.max(1, expiresAtMs - nowMs + pinAgeMs),
+    }));
+    return { key, value: NOTHING, revision: 0, versions: { count: siblings.length, siblings } };
+  });
+  return { entries, more: page.isMore, lost: "", unreadReplicas };
+}
+
+function keyspaceOf(map: ClusterMap, id: number): MapKeyspace {
+  const keyspace = map.keyspaces.find(({ number }) => number === id);
+  if (keyspace !== undefined) return keyspace;
+  if (id >= map.nextKeyspaceNumber) {
+    throw new KvError({ code: "NOT_SERVING", message: "the node does not know the keyspace yet" });
+  }
+  const message = "a quorum keyspace was dropped before it was copied: start a new backup";
+  throw new KvError({ code: "CLUSTER_STATE", message });
+}
+
+interface Restoring {
+  /** Keeps keys that exist; a concurrent write becomes a sibling. */
+  readonly onlyAbsent?: boolean;
+  /** How many replicas' values a write replaces. @default "quorum" */
+  readonly r?: "quorum" | "all";
+  /** Gives the epoch at which the write's step was checked. */
+  readonly admit?: () => Promise<number>;
+}
+
+/**
+ * Uses at least a majority for R and W, so that a repeated call replaces the earlier one.
+ * @returns how many keys were kept
+ */
+export async function restoreSiblings(
+  {
+    router,
+    map,
+    clock,
+    clusterClock,
+  }: Pick<Cluster, "map" | "clock" | "clusterClock"> & { router: Router },
+  keyspace: MapKeyspace,
+  entries: readonly KeyValue[],
+  scope: RequestScope,
+  { onlyAbsent = false, r = "quorum", admit }: Restoring = {},
+): Promise<number> {
+  const { w: usual = 1 } = keyspace.quorum ?? {};
+  // While the replication factor is falling, shards have more replicas than it says.
+  const { replicationFactor, shards } = map.current;
+  const most = Math.max(replicationFactor, ...shards.map(({ replicas }) => replicas.length));
+  const w = typeof usual === "number" && 2 * usual <= most ? "quorum" : usual;
+  const strict = { ...keyspace, quorum: { r, w, sloppy: false } } as const;
+  const nowMs = clusterClock.nowMs();
+  const deadline = new Deadline(clock, scope);
+  let kept = 0;
+  const restore = async ({ key, versions }: KeyValue): Promise<void> => {
+    const values = (versions?.siblings ?? []).map(({ value, writtenAtMs, ttlMs }) => {
+      return { value, writtenAtMs, expiresAtMs: ttlMs === undefined ? undefined : nowMs + ttlMs };
+    });
+    const admittedAt = await admit?.();
+    const current = onlyAbsent ? await router.quorum.get(strict, key, {}, scope) : undefined;
+    if (current?.siblings.length) kept += 1;
+    else
+      await router.quorum.restore(strict, key, values, scope, {
+        context: current?.context,
+        admittedAt,
+      });
+  };
+  for (let at = 0; at < entries.length; at += CONCURRENT_WRITES) {
+    const results = await Promise.allSettled(
+      entries
+        .slice(at, at + CONCURRENT_WRITES)
+        .map((entry) => acrossEpochs(deadline, () => restore(entry))),
+    );
+    const error: unknown = results.find((result) => result.status === "rejected")?.reason;
+    if (error instanceof KvError) throw withUnknownOutcome(error);
+    if (error instanceof Error) throw error;
+  }
+  return kept;
+}

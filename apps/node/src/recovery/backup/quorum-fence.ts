@@ -1,0 +1,62 @@
+/**
+ * Orders a restore's writes to quorum keyspaces, which pass through no log. Each carries the epoch at
+ * which its step was checked, and a takeover sets the quorum fence above that epoch.
+ */
+
+import type { ClusterParts } from "../../cluster/admin/cluster.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { presentNodes } from "../../model/map/cluster-map.js";
+import type { MapView } from "../../model/map/map-source.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { waitFor } from "../../model/waiting.js";
+
+/**
+ * @param check fails if the step is superseded
+ * @returns a function that gives an epoch at which the step was current, and checks again after a fence
+ */
+export function admission(map: MapView, check: () => Promise<void>): () => Promise<number> {
+  let last: { readonly epoch: number; readonly checked: Promise<void> } | undefined;
+  return async () => {
+    const { epoch, quorumFence = 0 } = map.current;
+    if (last === undefined || last.epoch < quorumFence) last = { epoch, checked: check() };
+    const own = last;
+    await own.checked;
+    return own.epoch;
+  };
+}
+
+/**
+ * Makes the nodes refuse all restored writes that were admitted so far. A node that does not answer
+ * may still start one, but the others no longer tell it their versions, so it replaces no later write.
+ * @throws KvError
+ */
+export async function fenceQuorumWrites(
+  {
+    map,
+    meta,
+    calls,
+    clock,
+    repair,
+    self,
+  }: Pick<ClusterParts, "map" | "meta" | "calls" | "clock" | "repair" | "self">,
+  scope: RequestScope,
+): Promise<void> {
+  const deadline = new Deadline(clock, scope);
+  await meta.refresh(deadline.limits());
+  if (map.current.keyspaces.every(({ quorum }) => quorum === undefined)) return;
+  const { epoch } = await meta.change({ type: "fence-quorum" }, deadline.limits());
+  const fenced = new Set<number>();
+  const adoptions = presentNodes(map.current)
+    .filter(({ number }) => number === self || calls.isReachable(number))
+    .map(({ number }) => repair.adopt(number, epoch).then(() => fenced.add(number)));
+  const settled = Promise.allSettled(adoptions);
+  await waitFor(clock, Math.max(0, deadline.leftMs / 2), scope.signal, (wake) => {
+    void settled.then(wake);
+  });
+  const unfenced = map.current.shards.find(
+    ({ replicas }) => 2 * replicas.filter((node) => fenced.has(node)).length <= replicas.length,
+  );
+  if (unfenced === undefined) return;
+  const message = `too few replicas of shard ${unfenced.shard} have confirmed that they refuse the writes of earlier restores`;
+  throw new KvError({ code: "QUORUM_UNAVAILABLE", message });
+}

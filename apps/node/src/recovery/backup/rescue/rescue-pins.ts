@@ -1,0 +1,171 @@
+/** Runs the steps of a rescue on whichever nodes hold the pins of a stale backup. */
+
+import { type ReconcilePinsRequest, type ReconcilePinsResponse, ShardPin } from "@titan/proto";
+import { toKvError } from "../../../model/kv/engine-failure.js";
+import { invalidField, KvError } from "../../../model/kv/kv-error.js";
+import {
+  converted,
+  decode,
+  encode,
+  sizedBytes,
+  struct,
+  text,
+  type ValueOf,
+  varint,
+} from "../../../model/layout.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../../model/map/feature-level.js";
+import { Deadline, type RequestScope } from "../../../model/request-scope.js";
+import type { Timers } from "../../../model/waiting.js";
+import type { PeerCalls } from "../../../peer/peer-calls.js";
+import type { ClusterView } from "../../../routing/shard-routes.js";
+import type { OpenShardReplica } from "../../../shard/open-shard-replica.js";
+import {
+  FINDINGS,
+  SETTLE_REQUEST,
+  SURVEY,
+  SURVEY_REQUEST,
+} from "../../../shard/rescue/rescue-types.js";
+import { type Survivor, settle, survey } from "../../../shard/rescue/survivor.js";
+import { lastCommitOf } from "../../../shard/state/transaction-records.js";
+import { type LocalPins, NOT_HELD } from "../local-pins.js";
+import { reconcile } from "./reconcile.js";
+
+interface RescuePinsDeps {
+  readonly view: Omit<ClusterView, "replica"> & {
+    replica(shard: number): OpenShardReplica | undefined;
+  };
+  readonly local: LocalPins;
+  readonly clock: Timers;
+}
+
+const PIN = converted(
+  sizedBytes,
+  (bytes) => ShardPin.decode(bytes),
+  (pin) => ShardPin.encode(pin).finish(),
+);
+const SURVEY_CALL = struct({ backupId: text, pin: PIN, request: SURVEY_REQUEST, waitMs: varint });
+const SETTLE_CALL = struct({ backupId: text, pin: PIN, request: SETTLE_REQUEST });
+const SETTLED = struct({ pin: PIN, findings: FINDINGS });
+/** How long a whole rescue may wait for replicas that lag behind their leaders. */
+const MAX_CATCH_UP_MS = 5_000;
+const NO_REPORT = { transactions: [], ranges: [], completedParts: 0, unconfirmedEntries: 0 };
+
+export class RescuePins {
+  readonly #deps: RescuePinsDeps;
+  readonly #steps = {
+    surveyPin: async (body: Uint8Array) => {
+      const { backupId, pin, request, waitMs } = decode(SURVEY_CALL, body);
+      return encode(SURVEY, await survey(this.#survivor(backupId, pin, waitMs), request));
+    },
+    settlePin: async (body: Uint8Array) =>
+      encode(SETTLED, await this.#settle(decode(SETTLE_CALL, body))),
+  };
+
+  /** It registers the peers' calls, so it must be made before the transport starts. */
+  constructor(deps: RescuePinsDeps, peers: Pick<PeerCalls, "serve">) {
+    this.#deps = deps;
+    for (const step of ["surveyPin", "settlePin"] as const) {
+      peers.serve(step, (_from, body) => this.#run(step, body));
+    }
+  }
+
+  async reconcile(
+    { backupId, pins }: ReconcilePinsRequest,
+    limits: RequestScope,
+  ): Promise<ReconcilePinsResponse> {
+    const { view, clock } = this.#deps;
+    if (featureLevelOf(view.map) < FEATURE_LEVELS.corrections) {
+      const unproved = "the cluster is below feature level 7";
+      return { pins, report: { ...NO_REPORT, unproved } };
+    }
+    const shardCount = this.#shardCountOf(pins);
+    const deadline = new Deadline(clock, limits);
+    const reservedMs = Math.max(limits.timeoutMs / 2, limits.timeoutMs - MAX_CATCH_UP_MS);
+    const byShard = new Map(pins.map((pin) => [pin.shard, pin]));
+    const pinOf = (shard: number) => byShard.get(shard) as ShardPin;
+    const call = (shard: number, step: "surveyPin" | "settlePin", body: Uint8Array) => {
+      const { node } = pinOf(shard);
+      if (node === view.nodeNumber) return this.#run(step, body);
+      return view.peers.call(node, step, body, deadline.limits());
+    };
+    const report = await reconcile({
+      map: view.map,
+      shardCount,
+      shards: [...byShard.keys()],
+      async survey(shard, request) {
+        const waitMs = Math.max(0, Math.floor(deadline.leftMs - reservedMs));
+        const body = encode(SURVEY_CALL, { backupId, pin: pinOf(shard), request, waitMs });
+        return decode(SURVEY, await call(shard, "surveyPin", body));
+      },
+      async settle(shard, request) {
+        const body = encode(SETTLE_CALL, { backupId, pin: pinOf(shard), request });
+        const { pin, findings } = decode(SETTLED, await call(shard, "settlePin", body));
+        byShard.set(shard, pin);
+        return findings;
+      },
+    });
+    return { pins: [...byShard.values()], report };
+  }
+
+  #shardCountOf(pins: readonly ShardPin[]): number {
+    const { shards, nodes } = this.#deps.view.map;
+    const count = pins[0]?.shardCount ?? shards.length;
+    const fits = ({ shard, node, stale, shardCount }: ShardPin): boolean =>
+      stale === true &&
+      shardCount === count &&
+      shard < count &&
+      nodes.some(({ number }) => number === node);
+    if (!pins.every(fits) || new Set(pins.map(({ shard }) => shard)).size < pins.length) {
+      throw invalidField("pins", "must be the pins of one stale backup");
+    }
+    if (count <= shards.length) return count;
+    // The client may then ask the node that took the pins.
+    throw new KvError({ code: "NOT_SERVING", message: "this node does not know all shards yet" });
+  }
+
+  async #run(step: "surveyPin" | "settlePin", body: Uint8Array): Promise<Uint8Array> {
+    try {
+      return await this.#steps[step](body);
+    } catch (error) {
+      throw toKvError(error) ?? error;
+    }
+  }
+
+  async #settle({ backupId, pin, request }: ValueOf<typeof SETTLE_CALL>) {
+    const { view, logMs, ...findings } = await settle(this.#survivor(backupId, pin), request);
+    const { revision, committed } = request;
+    if (revision === pin.revision && committed.length === 0) return { pin, findings };
+    const lastCommit = committed.length > 0 ? revision : lastCommitOf(view);
+    const derived = this.#deps.local.derive(backupId, pin, { view, revision, lastCommit, logMs });
+    if (derived === undefined) throw notHeld(pin);
+    return { pin: derived, findings };
+  }
+
+  #survivor(backupId: string, pin: ShardPin, waitMs = 0): Survivor {
+    const store = this.#deps.local.storeOf(backupId, pin);
+    const replica = this.#deps.view.replica(pin.shard);
+    if (store === undefined || replica === undefined) throw notHeld(pin);
+    const log = {
+      commands: (through: number) => replica.loggedCommands(through),
+      termAt: (index: number) => replica.group.termAt(index),
+      get commitIndex() {
+        return replica.group.status().commitIndex;
+      },
+      async catchUp(atLeast: number) {
+        if (waitMs === 0 || replica.leader === undefined) return;
+        const freshness = { type: "stale", maxStalenessMs: 0, atLeast } as const;
+        try {
+          (await replica.pin(freshness, { timeoutMs: waitMs })).view.release();
+        } catch (error) {
+          // What is still missing is reported as in doubt.
+          if (!(error instanceof KvError)) throw error;
+        }
+      },
+    };
+    return { shard: pin.shard, shardCount: pin.shardCount ?? 0, ...store, log };
+  }
+}
+
+function notHeld({ shard }: ShardPin): KvError {
+  return new KvError({ code: "CLUSTER_STATE", message: `shard ${shard}: ${NOT_HELD}` });
+}

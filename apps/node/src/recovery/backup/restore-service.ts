@@ -1,0 +1,96 @@
+/** RestoreService: the stepped writes of a standby and of a restore into a live cluster. */
+
+import type { FenceStepsRequest, KeyValue, RestoredKey, WriteStepRequest } from "@titan/proto";
+import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
+import type { Cluster } from "../../cluster/admin/cluster.js";
+import { admitStep, STANDBY_RESTORE } from "../../cluster/admin/standby-term.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import { checkTtl } from "../../model/kv/limits.js";
+import { presentNodes } from "../../model/map/cluster-map.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import type { Router } from "../../routing/router.js";
+import type { RestoreStep } from "../../shard/state/restore-steps.js";
+import { restoreSiblings } from "./quorum-entries.js";
+import { admission, fenceQuorumWrites } from "./quorum-fence.js";
+
+export type RestoreParts = Pick<
+  Cluster,
+  "self" | "map" | "meta" | "calls" | "clock" | "clusterClock" | "repair"
+> & { router: Router };
+
+export function createRestoreService(
+  parts: () => RestoreParts,
+  calls: Calls,
+  timeoutMs: number,
+): ServiceHandlers<"restore"> {
+  const write = async (request: WriteStepRequest, scope: RequestScope) => ({
+    kept: await writeStep(parts(), request, scope),
+  });
+  const fence = async (request: FenceStepsRequest, scope: RequestScope) => {
+    await admitStep(parts(), stepOf(request), false, scope);
+    const deadline = new Deadline(parts().clock, scope);
+    const highestRun = await parts().router.restores.fence(stepOf(request), scope);
+    if (request.quorum === true) await fenceQuorumWrites(parts(), deadline.limits());
+    return { highestRun };
+  };
+  return {
+    writeStep: calls.unary({ kind: "write", weigh: bytesOf, serve: write }, timeoutMs),
+    fenceSteps: calls.unary({ kind: "write", weigh: () => 0, serve: fence }, timeoutMs),
+  };
+}
+
+function stepOf({ at }: FenceStepsRequest): RestoreStep {
+  if (at === undefined) throw invalidField("at", "is required");
+  return { restoreId: at.restoreId, run: at.run, step: at.step };
+}
+
+async function writeStep(parts: RestoreParts, request: WriteStepRequest, scope: RequestScope) {
+  const { router, map, calls, self, clusterClock } = parts;
+  const { keys, onlyAbsent } = request;
+  const at = stepOf(request);
+  const keyspace = router.keyspace(request.keyspace);
+  if (keyspace.quorum !== undefined) {
+    const limits = await router.restores.requireLevel(scope);
+    const isLive = at.restoreId !== STANDBY_RESTORE;
+    const admit = admission(map, async () => {
+      await admitStep(parts, at, true, limits);
+      if (isLive) await router.restores.admit(at, keyspace.number, limits);
+    });
+    await admit();
+    // A value that only one replica has would otherwise outlive a replace.
+    const areAllUp = presentNodes(map.current).every(
+      ({ number }) => number === self || calls.isReachable(number),
+    );
+    const r = isLive && !onlyAbsent && areAllUp ? "all" : "quorum";
+    const entries = keys.map((one) => toSiblings(one, clusterClock.nowMs()));
+    return restoreSiblings(parts, keyspace, entries, limits, { onlyAbsent, r, admit });
+  }
+  await admitStep(parts, at, false, scope);
+  const operations = keys.map(({ key, values: [one, ...others] }) => {
+    if (others.length > 0) throw invalidField("keys.values", "only a quorum keyspace has siblings");
+    if (one === undefined) return { type: "delete", key } as const;
+    return { type: "put", key, value: one.value, expiresAtMs: one.expiresAtMs } as const;
+  });
+  const body = { at, keyspace: keyspace.number, onlyAbsent, operations };
+  return router.restores.write({ type: "restore-write", ...body }, scope);
+}
+
+function toSiblings({ key, values }: RestoredKey, nowMs: number): KeyValue {
+  const siblings = values
+    .filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > nowMs)
+    .map(({ value, writtenAtMs, expiresAtMs }) => {
+      checkTtl(expiresAtMs - nowMs, "expires_at_ms");
+      return { value, writtenAtMs, ttlMs: expiresAtMs === 0 ? undefined : expiresAtMs - nowMs };
+    });
+  const versions = { count: siblings.length, siblings };
+  return { key, value: new Uint8Array(0), revision: 0, versions };
+}
+
+function bytesOf({ keys }: WriteStepRequest): number {
+  let bytes = 0;
+  for (const { key, values } of keys) {
+    bytes += key.length;
+    for (const { value } of values) bytes += value.length;
+  }
+  return bytes;
+}

@@ -1,0 +1,186 @@
+/** Consistent cuts of all shards, for callers on any node (docs/internals/snapshots.md). */
+
+import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
+import {
+  decode,
+  encode,
+  flag,
+  struct,
+  text,
+  trailing,
+  union,
+  type ValueOf,
+  varint,
+} from "../../model/layout.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import { layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import type { PeerCalls } from "../../peer/peer-calls.js";
+import { asNotApplied, runAttempts } from "../../routing/attempts.js";
+import { FeatureGate } from "../../routing/feature-gate.js";
+import { awaitShardCount } from "../../routing/replan.js";
+import { type ShardCut, viewLost } from "../../shard/cut/cut-types.js";
+import type { CutView } from "../../shard/cut/cut-view.js";
+import { isWrongShard } from "../../shard/replica-errors.js";
+import { TAKEN_CUT, type TakenCut } from "./cut-attempt.js";
+import { type CutDeps, probeShard, serveSteps } from "./cut-calls.js";
+import {
+  COORDINATING_SHARD,
+  CutCoordinator,
+  type CutRequest,
+  ID_DIGITS,
+} from "./cut-coordinator.js";
+import { CutStats } from "./cut-stats.js";
+
+/** The state of all shards at one instant between a call of {@link Cuts.take} and its answer. */
+export interface Cut {
+  readonly id: string;
+  /** The cluster's time. Every write in the cut had been applied by then. */
+  readonly atMs: number;
+  /** The shards at that instant. This node's map has them all. */
+  readonly layout: ShardLayout;
+  /** By shard number. */
+  readonly shards: readonly ShardCut[];
+}
+
+const OUTCOME = union(
+  [
+    [0, { type: "pending", id: varint }],
+    [1, { type: "taken", cut: TAKEN_CUT }],
+    [2, { type: "failed", error: struct({ code: text, message: text }) }],
+  ],
+  (tag) => `${tag} is no outcome of a cut`,
+);
+type Outcome = ValueOf<typeof OUTCOME>;
+
+const REQUEST = struct({ forBackup: flag, awaited: trailing(varint) });
+/** A wait at the coordinator ends early, so that its answer arrives in time. */
+const WAIT_SHARE = 0.9;
+/** With less time left, another call could only replace the reason by a timeout. */
+const MIN_CALL_MS = 50;
+/** Waiting does not cure these. */
+const FINAL: ReadonlySet<string> = new Set<KvErrorCode>(["DISK_FULL", "INTERNAL"]);
+
+export class Cuts {
+  readonly stats = new CutStats();
+  readonly #deps: CutDeps;
+  readonly #features: FeatureGate;
+  readonly #coordinator: CutCoordinator;
+
+  constructor(deps: CutDeps) {
+    this.#deps = deps;
+    this.#features = new FeatureGate(deps.view, deps.clock);
+    this.#coordinator = new CutCoordinator(deps, this.stats);
+  }
+
+  /** It must be called once, before the transport starts. */
+  serve(peers: Pick<PeerCalls, "serve">): void {
+    serveSteps(peers, this.#deps);
+    peers.serve("takeCut", async (_from, body, limits) =>
+      encode(OUTCOME, await this.#coordinate(decode(REQUEST, body), limits)),
+    );
+  }
+
+  /**
+   * Takes a cut with every write that was acknowledged before the call. Its views must be claimed
+   * within five seconds.
+   * @throws KvError `CLUSTER_STATE` below feature level 7, or why the last attempt failed
+   */
+  async take(limits: RequestScope, forBackup = false): Promise<Cut> {
+    const deadline = new Deadline(this.#deps.clock, await this.#requireLevel(limits));
+    let failure: { readonly code: string; readonly message: string } | undefined;
+    let awaited: number | undefined;
+    do {
+      const outcome = await this.#ask({ forBackup, awaited }, deadline.limits()).catch(
+        (error: unknown) => {
+          if (!(error instanceof KvError)) throw error;
+          throw noCut(error.code === "TIMED_OUT" ? (failure ?? error) : error);
+        },
+      );
+      if (outcome.type === "taken") return this.#withLayout(outcome.cut, deadline);
+      if (outcome.type === "failed") failure = outcome.error;
+      awaited = outcome.type === "pending" ? outcome.id : undefined;
+    } while (deadline.leftMs > MIN_CALL_MS && !FINAL.has(failure?.code ?? ""));
+    throw noCut(failure ?? deadline.timedOut("not every shard answered"));
+  }
+
+  /**
+   * Claims the view of this node's replica, once that has applied the mark. The caller releases it.
+   * @param awaitsFinishes also waits for the final revisions of committed transactions
+   * @throws KvError `TOO_STALE`, `TIMED_OUT`, `OVERLOADED`, or one for which `isViewLost` holds
+   */
+  async claim(cut: ShardCut, limits: RequestScope, awaitsFinishes = false): Promise<CutView> {
+    const replica = this.#deps.replica(cut.shard);
+    if (replica === undefined) throw viewLost();
+    return replica.cuts.claim(cut, limits, awaitsFinishes);
+  }
+
+  /**
+   * Checks whether an earlier cut for a backup is still current. It holds and writes nothing.
+   * @param revisions the cut's, by shard number
+   * @returns a cluster time during the call at which it was; undefined if something may have changed
+   * @throws KvError those of a linearizable read
+   */
+  async unchangedAt(
+    revisions: readonly number[],
+    limits: RequestScope,
+  ): Promise<number | undefined> {
+    const left = await this.#requireLevel(limits);
+    const layout = layoutOf(this.#deps.view.map);
+    if (layout.count !== revisions.length) return undefined;
+    const check = async (revision: number, shard: number): Promise<number> => {
+      const probed = await probeShard(this.#deps, shard, layout.generationOf(shard), left);
+      const mayBeRolledBack = probed.isNewTerm || probed.lastMark < revision;
+      return probed.latestChange > revision || probed.hasDueKeys || mayBeRolledBack
+        ? -1
+        : probed.atMs;
+    };
+    try {
+      const atMs = Math.min(...(await Promise.all(revisions.map(check))));
+      return atMs < 0 ? undefined : atMs;
+    } catch (error) {
+      if (isWrongShard(error)) return undefined;
+      throw error;
+    }
+  }
+
+  #requireLevel(limits: RequestScope): Promise<RequestScope> {
+    return this.#features.require(FEATURE_LEVELS.corrections, "a snapshot", limits);
+  }
+
+  #ask(request: CutRequest, limits: RequestScope): Promise<Outcome> {
+    const { view } = this.#deps;
+    const attempt = async (node: number, left: RequestScope): Promise<Outcome> =>
+      node === view.nodeNumber
+        ? this.#coordinate(request, left)
+        : decode(OUTCOME, await view.peers.call(node, "takeCut", encode(REQUEST, request), left));
+    const shard = COORDINATING_SHARD;
+    return runAttempts(this.#deps, { shard, kind: "write", isRepeatable: true, attempt }, limits);
+  }
+
+  async #coordinate(request: CutRequest, limits: RequestScope): Promise<Outcome> {
+    const wait = { timeoutMs: limits.timeoutMs * WAIT_SHARE, signal: limits.signal };
+    const result = await this.#coordinator.next(request, wait);
+    if (typeof result === "number") return { type: "pending", id: result };
+    if (result instanceof KvError) return { type: "failed", error: result };
+    return { type: "taken", cut: result };
+  }
+
+  async #withLayout({ id, atMs, shards }: TakenCut, deadline: Deadline): Promise<Cut> {
+    const { view } = this.#deps;
+    await awaitShardCount(view, shards.length, deadline).catch((error: unknown) => {
+      throw asNotApplied(error);
+    });
+    const layout = layoutAt(view.map, shards.length);
+    return { id: id.toString(16).padStart(ID_DIGITS, "0"), atMs, layout, shards };
+  }
+}
+
+/** Some codes speak of one replica, and clients would take them for this node's. */
+function noCut({ code, message }: { readonly code: string; readonly message: string }): KvError {
+  const isGeneral = FINAL.has(code) || code === "TIMED_OUT" || code === "OVERLOADED";
+  return new KvError({
+    code: isGeneral ? (code as KvErrorCode) : "NO_LEADER",
+    message: `no snapshot could be taken: ${message}`,
+  });
+}

@@ -1,0 +1,93 @@
+/** Reads a page of changes on a node that holds the snapshot of its shard. */
+
+import { ListChangesRequest, ListChangesResponse } from "@titan/proto";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import type { PeerCalls } from "../../peer/peer-calls.js";
+import type { RoutingDeps } from "../../routing/attempts.js";
+import { HistoryReader } from "../../routing/watch/history-reader.js";
+import type { ShardHistory } from "../../shard/shard-replica.js";
+import { hasMark, lastMarkMsOf } from "../../shard/state/transaction-records.js";
+import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
+import { scopeOf } from "../snapshots/snapshot-id.js";
+import type { SnapshotLeases } from "../snapshots/snapshot-leases.js";
+import { readChangePage } from "./change-pages.js";
+
+interface ClusterChangesDeps {
+  readonly routing: RoutingDeps;
+  readonly snapshots: Pick<ClusterSnapshots, "atHolder">;
+  readonly leases: Pick<SnapshotLeases, "view">;
+}
+
+const LAG_PAUSE_MS = 20;
+
+export class ClusterChanges {
+  readonly #deps: ClusterChangesDeps;
+  readonly #history: HistoryReader;
+
+  constructor(routing: RoutingDeps, { snapshots, leases }: Omit<ClusterChangesDeps, "routing">) {
+    this.#deps = { routing, snapshots, leases };
+    this.#history = new HistoryReader(routing);
+  }
+
+  /** Registers the peers' call. It must be called once, before the transport starts. */
+  serve(peers: Pick<PeerCalls, "serve">): void {
+    peers.serve("listChanges", async (_from, body, limits) => {
+      const page = await this.#listHere(ListChangesRequest.decode(body), limits);
+      return ListChangesResponse.encode(page).finish();
+    });
+  }
+
+  list(request: ListChangesRequest, limits: RequestScope): Promise<ListChangesResponse> {
+    const { nodeNumber, peers } = this.#deps.routing.view;
+    const { snapshotId, shard } = request;
+    return this.#deps.snapshots.atHolder(snapshotId, shard, limits, async (node, left) => {
+      if (node === nodeNumber) return this.#listHere(request, left);
+      const body = ListChangesRequest.encode(request).finish();
+      return ListChangesResponse.decode(await peers.call(node, "listChanges", body, left));
+    });
+  }
+
+  async #listHere(request: ListChangesRequest, limits: RequestScope) {
+    const { routing, leases } = this.#deps;
+    const { clock } = routing;
+    const deadline = new Deadline(clock, limits);
+    const { shardCount } = scopeOf(request.snapshotId);
+    const hasShards = () => routing.view.map.shards.length >= shardCount;
+    if (!hasShards()) await routing.view.syncMap?.(limits);
+    if (!hasShards()) throw deadline.timedOut("this node has not learned of a split");
+    const held = () => leases.view(request.snapshotId, request.shard);
+    const view = held();
+    const expiry = new AbortController();
+    const cancel = clock.schedule(deadline.leftMs, () => expiry.abort());
+    const history = (shard: number, from: number) =>
+      this.#readHistory(shard, from, deadline, expiry.signal);
+    try {
+      const source = { view, map: routing.view.map, shardCount, clock, history };
+      const { era, position } = request;
+      const diverged = era !== undefined && !hasMark(view.store, era, position?.after ?? 0);
+      const identity = { era: lastMarkMsOf(view.store), diverged };
+      return { ...(await readChangePage(source, request)), ...identity };
+    } catch (error) {
+      // This throws the loss in the form that makes the caller try another replica.
+      if (!view.isOpen) held();
+      throw error;
+    } finally {
+      cancel();
+    }
+  }
+
+  async #readHistory(
+    shard: number,
+    from: number,
+    deadline: Deadline,
+    signal: AbortSignal,
+  ): Promise<ShardHistory> {
+    for (;;) {
+      const history = await this.#history.read(shard, from, 0, signal);
+      if (history?.type === "compacted" || (history && history.progress > from)) return history;
+      if (!(await deadline.pause(LAG_PAUSE_MS))) {
+        throw deadline.timedOut(`no replica of shard ${shard} has given its history`);
+      }
+    }
+  }
+}

@@ -1,0 +1,150 @@
+/** Reads of the snapshots that this node holds, for itself and for its peers. */
+
+import { decode, encode } from "../../model/layout.js";
+import { takeMemory } from "../../model/memory-budget.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { PeerCalls } from "../../peer/peer-calls.js";
+import { encodeGroupAnswer } from "../../routing/group-bodies.js";
+import { GroupReader } from "../../routing/group-reader.js";
+import { type FetchPage, type MergedPage, mergeScan } from "../../routing/merged-scan.js";
+import { encodeReadEntries } from "../../routing/peer-bodies.js";
+import { encodeCursor } from "../../routing/scan-range.js";
+import { isViewLost } from "../../shard/cut/cut-types.js";
+import type { CutView } from "../../shard/cut/cut-view.js";
+import type { PageSize, ReadEntry, ShardPage, ShardRange } from "../../shard/shard-replica.js";
+import {
+  HOLD_ANSWER,
+  HOLD_CALL,
+  KEYS_CALL,
+  type KeysCall,
+  PAGE_CALL,
+  type PageCall,
+} from "./snapshot-bodies.js";
+import type { SnapshotLeases } from "./snapshot-leases.js";
+
+const NOTHING = new Uint8Array(0);
+const MIN_PAGE_BYTES = 2 * 1024;
+/** Keys spread evenly over shards, so a little more than a share avoids most second fetches. */
+const SPARE = { factor: 1.25, keys: 4 };
+const FIRST_KEY: PageSize = { maxKeys: 1, maxBytes: MIN_PAGE_BYTES, keysOnly: true };
+
+/** Registers the peers' calls. It must be called once, before the transport starts. */
+export function serveSnapshots(peers: Pick<PeerCalls, "serve">, leases: SnapshotLeases): void {
+  peers.serve("holdSnapshot", async (_from, body) =>
+    encode(HOLD_ANSWER, await leases.hold(decode(HOLD_CALL, body))),
+  );
+  peers.serve("renewSnapshot", async (_from, id) => {
+    leases.renew(id);
+    return NOTHING;
+  });
+  peers.serve("releaseSnapshot", async (_from, id) => {
+    leases.release(id);
+    return NOTHING;
+  });
+  peers.serve("readSnapshot", async (_from, body, limits) =>
+    encodeReadEntries(readKeys(leases, decode(KEYS_CALL, body), limits)),
+  );
+  peers.serve("scanSnapshot", async (_from, body, { timeoutMs, reservation: stream }) => {
+    const { entries, cursor } = await readPage(leases, decode(PAGE_CALL, body), {
+      timeoutMs,
+      stream,
+    });
+    return encodeGroupAnswer({ type: "page", revisions: [], isMore: cursor.length > 0, entries });
+  });
+}
+
+/** Reads at least one key, and stops on reaching `maxBytes`. */
+export function readKeys(
+  leases: SnapshotLeases,
+  { id, keyspace, keys, maxBytes, keysOnly }: KeysCall,
+  { memory }: RequestScope,
+): ReadEntry[] {
+  const shards = [...new Set(keys.map(({ shard }) => shard))];
+  const views = new Map(leases.views(id, shards).map((view) => [view.shard, view]));
+  const reads: ReadEntry[] = [];
+  let bytes = 0;
+  for (const { shard, key } of keys) {
+    const read = (views.get(shard) as CutView).read(keyspace, [key])[0] as ReadEntry;
+    const { entry } = read;
+    if (entry !== undefined && !keysOnly) takeMemory(memory, entry.value.length);
+    reads.push(entry && keysOnly ? { ...read, entry: { ...entry, value: NOTHING } } : read);
+    bytes += entry?.value.length ?? 0;
+    if (bytes >= maxBytes) break;
+  }
+  return reads;
+}
+
+/** @param page is divided among the shards */
+export function localFetchers(
+  leases: SnapshotLeases,
+  { id, shards, page }: Omit<PageCall, "range">,
+  { timeoutMs, signal, trace }: RequestScope,
+): FetchPage[] {
+  const share = shareOf(page, 1 / shards.length);
+  return leases.views(id, shards).map((view) =>
+    fetcherOf(share, async (range, size, memory) => {
+      try {
+        return await view.scan(range, size, { timeoutMs, signal, trace, memory });
+      } catch (error) {
+        // This throws the loss with its reason.
+        if (isViewLost(error)) leases.views(id, [view.shard]);
+        throw error;
+      }
+    }),
+  );
+}
+
+export function fetcherOf(
+  page: PageSize,
+  fetch: (range: ShardRange, size: PageSize, memory: RequestScope["memory"]) => Promise<ShardPage>,
+): FetchPage {
+  return (range, { memory, isPeek = false }) => fetch(range, isPeek ? FIRST_KEY : page, memory);
+}
+
+/** The size of one fetch from a `part` of a scan's shards. */
+export function shareOf({ maxKeys, maxBytes, keysOnly }: PageSize, part: number): PageSize {
+  return {
+    maxKeys: Math.min(maxKeys, Math.ceil(maxKeys * part * SPARE.factor) + SPARE.keys),
+    maxBytes: Math.max(MIN_PAGE_BYTES, Math.ceil(maxBytes * part)),
+    keysOnly,
+  };
+}
+
+/** Large values are reserved as parts of `limits.stream`. */
+export async function mergePage(
+  range: ShardRange | undefined,
+  fetchers: readonly FetchPage[],
+  { maxKeys: pageKeys, maxBytes: pageBytes }: PageSize,
+  limits: RequestScope,
+): Promise<MergedPage> {
+  const scope = { ...limits, isOnePage: true };
+  const first = await mergeScan(range, fetchers, { limit: 0, pageKeys, pageBytes }, scope).next();
+  return first.value as MergedPage;
+}
+
+/** One page of shards that this node holds. Large values are reserved as parts of `limits.stream`. */
+export async function readPage(
+  leases: SnapshotLeases,
+  call: PageCall,
+  limits: RequestScope,
+): Promise<MergedPage> {
+  const { id, shards, range, page } = call;
+  const views = new Map(leases.views(id, shards).map((view) => [view.shard, view]));
+  const group = {
+    ...page,
+    range,
+    shards: shards.map((shard) => ({ shard, generation: 0, atLeast: 0 })),
+    maxValueBytes: shareOf(page, 1 / shards.length).maxBytes,
+    isStale: false,
+    maxStalenessMs: 0,
+    isConfirmed: true,
+  };
+  const reader = new GroupReader({ replica: (shard) => views.get(shard) });
+  const rows = await reader.read(group, limits, limits.stream?.budget);
+  // Large values, long runs of expired keys and errors need a page from each shard.
+  if (rows.type === "declined") {
+    return mergePage(range, localFetchers(leases, call, limits), page, limits);
+  }
+  const last = rows.isMore ? rows.entries.at(-1) : undefined;
+  return { entries: rows.entries, cursor: last ? encodeCursor(last.key, range.reverse) : NOTHING };
+}

@@ -1,0 +1,167 @@
+/** SnapshotService. */
+
+import { fromEntry, fromRead } from "@titan/kv-common";
+import type {
+  OpenSnapshotRequest,
+  ReadSnapshotRequest,
+  RenewSnapshotRequest,
+  ScanSnapshotRequest,
+} from "@titan/proto";
+import { clientOf } from "../../calls/rpc/admission.js";
+import type { CallScope, Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
+import { toBounds } from "../../calls/rpc/kv-codec.js";
+import { needsRaft } from "../../calls/rpc/quorum-codec.js";
+import type { Cluster } from "../../cluster/admin/cluster.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { checkKey, type KvLimits } from "../../model/kv/limits.js";
+import type { MapKeyspace } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { Reservation } from "../../model/memory-budget.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { Settings } from "../../model/settings/settings.js";
+import type { Router } from "../../routing/router.js";
+import { toShardRange } from "../../routing/scan-range.js";
+import type { ClusterSnapshots } from "./cluster-snapshots.js";
+import { scopeOf } from "./snapshot-id.js";
+import { LEASE_MS } from "./snapshot-leases.js";
+
+type Parts = Pick<Cluster, "map"> & {
+  readonly router: Router;
+  readonly snapshots: ClusterSnapshots;
+};
+
+const NOTHING = new Uint8Array(0);
+
+/** @param parts throws `NOT_SERVING` until the node is part of a cluster */
+export function createSnapshotService(
+  parts: () => Parts,
+  calls: Calls,
+  { requestTimeout, maxSnapshotAge }: Settings,
+  sizes: KvLimits,
+): ServiceHandlers<"snapshot"> {
+  const handler = <Request, Response>(
+    serve: (request: Request, limits: CallScope) => Promise<Response>,
+    weigh: (request: Request) => number = () => 0,
+  ) => calls.unary({ kind: "read", weigh, serve }, requestTimeout);
+  return {
+    openSnapshot: handler((request: OpenSnapshotRequest, limits) =>
+      open(parts(), request, maxSnapshotAge, limits),
+    ),
+    renewSnapshot: handler(async ({ snapshotId }: RenewSnapshotRequest) => {
+      await supported(parts()).snapshots.renew(snapshotId);
+      return {};
+    }),
+    releaseSnapshot: handler(async ({ snapshotId }: RenewSnapshotRequest) => {
+      await supported(parts()).snapshots.release(snapshotId);
+      return {};
+    }),
+    readSnapshot: handler(
+      (request: ReadSnapshotRequest, limits) => read(supported(parts()), request, sizes, limits),
+      ({ keys }) => keys.reduce((bytes, { length }) => bytes + length, 0),
+    ),
+    scanSnapshot: handler((request: ScanSnapshotRequest, limits) =>
+      scan(supported(parts()), request, sizes, limits),
+    ),
+  };
+}
+
+async function open(
+  parts: Parts,
+  request: OpenSnapshotRequest,
+  maxAgeMs: number,
+  limits: CallScope,
+) {
+  const { forBackup, keyspace } = request;
+  if (keyspace !== undefined) raftKeyspace(parts, keyspace);
+  const owner = limits.caller === undefined ? "" : clientOf(limits.caller);
+  const opened = await parts.snapshots
+    .open({ owner, forBackup }, limits)
+    .catch((error: unknown) => {
+      supported(parts);
+      throw error;
+    });
+  // Nobody else knows the id.
+  if (limits.client?.isGone === true) await parts.snapshots.release(opened.id);
+  return {
+    snapshotId: opened.id,
+    leaseMs: LEASE_MS,
+    maxAgeMs: forBackup ? 0 : maxAgeMs,
+    takenAtMs: opened.takenAtMs,
+    revisions: opened.revisions.map((revision, shard) => ({ shard, revision })),
+  };
+}
+
+async function read(
+  parts: Parts,
+  request: ReadSnapshotRequest,
+  sizes: KvLimits,
+  limits: RequestScope,
+) {
+  const { snapshotId: id, keysOnly } = request;
+  const keyspace = keyspaceIn(parts, request);
+  const keys = request.keys.slice(0, sizes.scanPageKeys);
+  for (const key of keys) checkKey(key, sizes);
+  const call = { id, keyspace, keys, keysOnly, maxBytes: sizes.scanPageBytes };
+  const timeOf = timeIn(id);
+  const reads = await parts.snapshots.read(call, limits);
+  // Each node adds a large value of its own, and together they might not fit a response.
+  let bytes = 0;
+  const fitting = reads.filter(({ entry }, at) => {
+    const fits = at === 0 || bytes < sizes.scanPageBytes;
+    bytes += entry?.value.length ?? 0;
+    return fits;
+  });
+  return { results: fitting.map((one) => fromRead(one.entry, { ...one, nowMs: timeOf(one) })) };
+}
+
+async function scan(
+  parts: Parts,
+  request: ScanSnapshotRequest,
+  { scanPageKeys, scanPageBytes: maxBytes }: KvLimits,
+  { timeoutMs, trace, memory }: RequestScope,
+) {
+  const { snapshotId: id, reverse, cursor, pageSize, keysOnly } = request;
+  const keyspace = keyspaceIn(parts, request);
+  const range = toShardRange({ ...toBounds(request.range), keyspace, reverse, cursor });
+  if (range === undefined) return { entries: [], cursor: NOTHING };
+  const maxKeys = Math.min(pageSize || scanPageKeys, scanPageKeys);
+  const limits = { timeoutMs, trace, stream: memory instanceof Reservation ? memory : undefined };
+  const page = await parts.snapshots.scan(id, range, { maxKeys, maxBytes, keysOnly }, limits);
+  const timeOf = timeIn(id);
+  const entries = page.entries.map((entry) => fromEntry(entry.key, entry, timeOf(entry)));
+  return { entries, cursor: page.cursor };
+}
+
+/** Times to live count from this. A shard's clock may be ahead, and on a standby it is far behind. */
+function timeIn(id: Uint8Array): (read: { readonly nowMs: number }) => number {
+  const { takenAtMs } = scopeOf(id);
+  return ({ nowMs }) => Math.max(nowMs, takenAtMs);
+}
+
+/** Clients fall back on this code, which is also what older nodes answer. */
+function supported(parts: Parts): Parts {
+  const level = featureLevelOf(parts.map.current);
+  if (level >= FEATURE_LEVELS.corrections) return parts;
+  throw new KvError({
+    code: "NOT_IMPLEMENTED",
+    message: `the cluster is at feature level ${level}, which has no snapshots`,
+  });
+}
+
+function raftKeyspace({ router }: Parts, name: string): MapKeyspace {
+  const keyspace = router.keyspace(name);
+  if (keyspace.quorum) throw needsRaft("a snapshot", keyspace, "use a Raft keyspace");
+  return keyspace;
+}
+
+/** A keyspace that was dropped and created again must not pass for one that was empty. */
+function keyspaceIn(parts: Parts, request: Pick<ReadSnapshotRequest, "snapshotId" | "keyspace">) {
+  const { nextKeyspace } = scopeOf(request.snapshotId);
+  const { name, number } = raftKeyspace(parts, request.keyspace);
+  if (number < nextKeyspace) return number;
+  throw new KvError({
+    code: "KEYSPACE_UNKNOWN",
+    message: `keyspace "${name}" was created after the snapshot was taken`,
+    metadata: { keyspace: name },
+  });
+}

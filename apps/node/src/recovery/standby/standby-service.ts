@@ -1,0 +1,147 @@
+/** StandbyService. Reading the continuous backup is the client's business: `@titan/client/backup`. */
+
+import type {
+  ClaimStandbyRequest,
+  GetStandbyRequest,
+  ListStandbyKeysRequest,
+  PromoteStandbyRequest,
+  UpdateStandbyRequest,
+} from "@titan/proto";
+import type { AccessControl } from "../../calls/access/access-control.js";
+import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
+import type { ClusterParts } from "../../cluster/admin/cluster.js";
+import { ADMIN_CHANGE, changeEverywhere } from "../../cluster/admin/cluster-admin.js";
+import { requireTerm, STANDBY_RESTORE } from "../../cluster/admin/standby-term.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import { standbyRefusal } from "../../model/kv/standby-refusal.js";
+import type { AccessState } from "../../model/map/access-state.js";
+import type { Router } from "../../routing/router.js";
+import { PROMOTED_REVISION } from "../../shard/shard-clock.js";
+import { nodeCapacities } from "../backup/node-capacities.js";
+import { fenceQuorumWrites } from "../backup/quorum-fence.js";
+import { toCatalog } from "./standby-catalog.js";
+import {
+  PROGRESS_RESTORE,
+  readProgress,
+  requireConfirmed,
+  toPromotion,
+  toStatus,
+  writeProgress,
+} from "./standby-progress.js";
+
+type Parts = ClusterParts & { readonly router: Router };
+
+const NOTHING = new Uint8Array(0);
+const ALL_KEYS = {
+  prefix: NOTHING,
+  start: NOTHING,
+  end: NOTHING,
+  reverse: false,
+  limit: 0,
+  keysOnly: true,
+  pageSize: 0,
+};
+const MAX_HOLDER_LENGTH = 64;
+const MAX_POSITION_BYTES = 4096;
+const MAX_REVISION_FLOOR = 8e15;
+
+export function createStandbyService(
+  parts: () => Parts,
+  access: Pick<AccessControl, "adminIn">,
+  calls: Calls,
+): ServiceHandlers<"standby"> {
+  return {
+    listStandbyKeys: calls.read((request) => listKeys(parts(), request)),
+    getStandby: calls.read((request) => describe(parts(), request)),
+    claimStandby: calls.write((request) => claim(parts(), request)),
+    updateStandby: calls.write((request, context) =>
+      update(parts(), request, (rules) => access.adminIn(rules, context)),
+    ),
+    promoteStandby: calls.write((request) => promote(parts(), request)),
+    probeCluster: calls.read(async ({ clusterId }) => ({
+      isMember: parts().map.current.clusterId === clusterId,
+    })),
+  };
+}
+
+async function listKeys({ router }: Parts, { keyspace, cursor }: ListStandbyKeysRequest) {
+  const { number } = router.keyspace(keyspace);
+  const request = { ...ALL_KEYS, keyspace: number, cursor };
+  const level = { consistency: "linearizable", maxStalenessMs: 0, atLeast: new Map() } as const;
+  for await (const page of router.scan(request, level, { ...ADMIN_CHANGE, isOnePage: true }))
+    return { keys: page.entries.map(({ key }) => key), cursor: page.cursor };
+  return {};
+}
+
+async function describe(parts: Parts, { withNodes }: GetStandbyRequest) {
+  const { map, meta, router, clock, clusterClock } = parts;
+  await meta.refresh(ADMIN_CHANGE);
+  const { standby } = map.current;
+  if (standby === undefined) return { promotion: toPromotion(map.current) };
+  const progress = await readProgress(router, ADMIN_CHANGE);
+  const { term, holder } = standby;
+  const status = toStatus(standby, progress, clusterClock.nowMs());
+  const nodes = withNodes === true ? await nodeCapacities(parts, 0, ADMIN_CHANGE.timeoutMs) : [];
+  return { standby: status, term, holder, progress, nodes, wallMs: Math.floor(clock.wallMs()) };
+}
+
+async function claim(parts: Parts, { term, holder, promoting }: ClaimStandbyRequest) {
+  if (term < 1) throw invalidField("term", "must be at least 1");
+  if (holder.length > MAX_HOLDER_LENGTH)
+    throw invalidField("holder", `has at most ${MAX_HOLDER_LENGTH} characters`);
+  // The older releases in another cluster may not know the command.
+  if (parts.map.current.standby === undefined) await requireTerm(parts, term, ADMIN_CHANGE);
+  await changeEverywhere(parts, { type: "claim-standby", term, holder, isPromoting: promoting });
+  await fence(parts, term, 0);
+  return { progress: await readProgress(parts.router, ADMIN_CHANGE) };
+}
+
+async function fence(parts: Parts, run: number, step: number): Promise<void> {
+  for (const restoreId of [STANDBY_RESTORE, PROGRESS_RESTORE])
+    await parts.router.restores.fence({ restoreId, run, step }, ADMIN_CHANGE);
+  await fenceQuorumWrites(parts, ADMIN_CHANGE);
+}
+
+/** The progress comes first: it announces a change of keyspaces, and completes a load. */
+async function update(
+  parts: Parts,
+  request: UpdateStandbyRequest,
+  adminIn: (rules: AccessState) => string | undefined,
+) {
+  const { term, sequence, progress } = request;
+  if (sequence < 1) throw invalidField("sequence", "must be at least 1");
+  if (progress === undefined || Buffer.byteLength(progress.position) > MAX_POSITION_BYTES)
+    throw invalidField("progress", `needs a position of at most ${MAX_POSITION_BYTES} bytes`);
+  const isLoading = progress.partial && progress.momentMs === 0;
+  // This node may have missed a change of `isLoading`, or of the users.
+  await parts.meta.refresh(ADMIN_CHANGE);
+  const standby = await requireTerm(parts, term, ADMIN_CHANGE);
+  await requireConfirmed(parts.router, request, ADMIN_CHANGE);
+  const context = { map: parts.map.current, standby, adminIn };
+  const { catalog, warnings = [] } = request.catalog
+    ? toCatalog(request.catalog, { ...context, secret: parts.quorum.newSecret() })
+    : {};
+  await writeProgress(parts.router, request, progress, ADMIN_CHANGE);
+  if (catalog !== undefined || isLoading !== standby.isLoading)
+    await changeEverywhere(parts, { type: "update-standby", term, sequence, isLoading, catalog });
+  return { warnings };
+}
+
+async function promote(parts: Parts, request: PromoteStandbyRequest) {
+  const { map, meta, router, clusterClock } = parts;
+  const { term, acceptPartial, revisionFloor } = request;
+  if (revisionFloor > MAX_REVISION_FLOOR)
+    throw invalidField("revision_floor", `must be at most ${MAX_REVISION_FLOOR}`);
+  await meta.refresh(ADMIN_CHANGE);
+  if (map.current.promotion !== undefined) return { promotion: toPromotion(map.current) };
+  const { isPromoting } = await requireTerm(parts, term, ADMIN_CHANGE);
+  if (!isPromoting) throw invalidField("term", "was not claimed for a promotion");
+  await fence(parts, term, Number.MAX_SAFE_INTEGER);
+  const { momentMs = 0, partial = true } = (await readProgress(router, ADMIN_CHANGE)) ?? {};
+  if (partial && !acceptPartial) throw standbyRefusal(momentMs === 0 ? "loading" : "applying");
+  await router.raiseRevisions(Math.max(revisionFloor, PROMOTED_REVISION), ADMIN_CHANGE);
+  const atMs = clusterClock.nowMs();
+  const promotion = { atMs, isPartial: partial, ...(momentMs > 0 && { momentMs }) };
+  await changeEverywhere(parts, { type: "promote-standby", term, promotion });
+  return { promotion: toPromotion(map.current) };
+}
