@@ -15,6 +15,8 @@ test("says that a cluster is a standby", ({ tab }) =>
       await tab.sees("The standby is empty.");
       await tab.screenshot("standby");
     } finally {
+      // The page polls its node until it is left, which would count as a request to another origin.
+      await tab.page.goto("about:blank");
       tab.url = url;
       await tab.page.goto(`${url}icon.svg`);
       await cluster.close();
