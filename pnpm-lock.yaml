@@ -549,6 +549,30 @@ importers:
         specifier: 'catalog:'
         version: 4.6.7
 
+  packages/backup:
+    devDependencies:
+      '@titan/kv-common':
+        specifier: workspace:^
+        version: link:../kv-common
+      '@titan/platform':
+        specifier: workspace:^
+        version: link:../platform
+      '@titan/proto':
+        specifier: workspace:^
+        version: link:../proto
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      aws4fetch:
+        specifier: ^1.0.20
+        version: 1.0.20
+      typescript:
+        specifier: 'catalog:'
+        version: 5.9.3
+      vitest:
+        specifier: 'catalog:'
+        version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
+
   packages/bitcask:
     devDependencies:
       '@keyv/test-suite':
@@ -618,6 +642,9 @@ importers:
       '@opentelemetry/api':
         specifier: 'catalog:'
         version: 1.10.0
+      '@titan/backup':
+        specifier: workspace:^
+        version: link:../backup
       '@titan/kv-common':
         specifier: workspace:^
         version: link:../kv-common
