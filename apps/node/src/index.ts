@@ -2,6 +2,6 @@
 
 export type { Logger } from "./model/logger.js";
 export { NodeError, type NodeErrorCode } from "./model/node-error.js";
+export type { StorePorts } from "./model/store-ports.js";
 export { type NodeOptions, startNode } from "./wiring/node.js";
 export type { RunningNode } from "./wiring/running-node.js";
-export type { StorePorts } from "./wiring/store-ports.js";

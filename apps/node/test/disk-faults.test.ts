@@ -7,9 +7,9 @@ import { HealthDefinition } from "nice-grpc-server-health";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MetaMachine } from "../src/cluster/control/meta-group.js";
 import { startNode } from "../src/index.js";
+import { nodePorts } from "../src/model/store-ports.js";
 import { type ProcessIo, runCommand } from "../src/wiring/command.js";
 import { partsOf } from "../src/wiring/running-node.js";
-import { nodePorts } from "../src/wiring/store-ports.js";
 import { failureOf, refusalOf } from "./support/rich-error.js";
 import { bytes, connect, type TestClient } from "./support/test-node.js";
 

@@ -1,8 +1,8 @@
 import { EventEmitter } from "node:events";
 import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
+import { nodePorts } from "../src/model/store-ports.js";
 import { type ProcessIo, processIo, runCommand } from "../src/wiring/command.js";
-import { nodePorts } from "../src/wiring/store-ports.js";
 
 /** A node of the command, whose signals and clock the test gives. */
 async function servingCommand() {

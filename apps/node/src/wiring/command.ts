@@ -2,6 +2,7 @@
 
 import type { Clock } from "@titan/platform";
 import { logGrpcTo } from "../frontends/grpc/grpc-server.js";
+import type { NodeExtension } from "../frontends/node-extension.js";
 import {
   EXIT_ADDRESS,
   EXIT_CLUSTER_REFUSED,
@@ -17,6 +18,7 @@ import {
 } from "../model/exit-code.js";
 import { createLogger, type Logger, type LogSink, withLevels } from "../model/logger.js";
 import { NodeError, type NodeErrorCode } from "../model/node-error.js";
+import { nodePorts, type StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
 import type { OpenMode } from "./compat/open-mode.js";
@@ -38,9 +40,7 @@ import { ConfigError, type Environment } from "./config/sources.js";
 import { waitInContainer } from "./container-start.js";
 import { idleAfterLeaving } from "./departed-node.js";
 import { runNode } from "./node.js";
-import type { NodeExtension } from "./node-extension.js";
 import { partsOf, type RunningNode } from "./running-node.js";
-import { nodePorts, type StorePorts } from "./store-ports.js";
 
 /** SIGHUP stops only a process with a terminal, where it means that the terminal was closed. */
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;

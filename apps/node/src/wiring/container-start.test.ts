@@ -2,9 +2,9 @@ import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { freeAddress, replaceFile } from "@titan/platform";
 import { expect, onTestFinished, test } from "vitest";
 import { reservePort } from "../cluster/join/reserved-port.js";
+import { nodePorts } from "../model/store-ports.js";
 import type { Environment } from "./config/sources.js";
 import { waitInContainer } from "./container-start.js";
-import { nodePorts } from "./store-ports.js";
 
 /** @param options `stops` asks to stop after the first message */
 async function wait(environment: Environment, { file = "other", stops = false } = {}) {

@@ -7,10 +7,10 @@ import type { LogSink } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import { quote } from "../model/settings/quote.js";
 import { addressList } from "../model/settings/value-types.js";
+import type { StorePorts } from "../model/store-ports.js";
 import { sleep } from "../model/waiting.js";
 import { readVariable } from "./config/environment.js";
 import type { Environment } from "./config/sources.js";
-import type { StorePorts } from "./store-ports.js";
 
 const CONNECT_MS = 1_000;
 const PAUSE_MS = 250;

@@ -6,11 +6,11 @@ import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import type { Settings } from "../model/settings/settings.js";
+import type { StorePorts } from "../model/store-ports.js";
 import { holdProcess, waitFor } from "../model/waiting.js";
 import { probePages } from "../monitoring/probes.js";
 import { removeTree } from "../shard/store/shard-directory.js";
 import { lockDataDirectory } from "./reencrypt.js";
-import type { StorePorts } from "./store-ports.js";
 
 interface DepartedDeps {
   readonly ports: StorePorts;

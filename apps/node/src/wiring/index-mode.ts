@@ -7,10 +7,10 @@ import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import type { MemoryPlan } from "../model/settings/memory-settings.js";
 import { MiB } from "../model/settings/value-types.js";
+import type { StorePorts } from "../model/store-ports.js";
 import { resolveShardOptions, type ShardOptions, storeOptions } from "../shard/shard-options.js";
 import { ShardDirectory } from "../shard/store/shard-directory.js";
 import { pathsIn } from "./reencrypt.js";
-import type { StorePorts } from "./store-ports.js";
 
 interface IndexModeDeps {
   readonly directory: NodeDirectory;

@@ -10,6 +10,8 @@ import { createDialer } from "../cluster/join/cluster-dialer.js";
 import { callerFromFormerCluster, enterCluster, knowSelf } from "../cluster/join/enter-cluster.js";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import { reservePort } from "../cluster/join/reserved-port.js";
+import { openCluster } from "../cluster/open/open-cluster.js";
+import type { NodeExtension } from "../frontends/node-extension.js";
 import {
   type ComponentLogger,
   type Logger,
@@ -21,21 +23,19 @@ import { presentNodes } from "../model/map/cluster-map.js";
 import { NodeError, toNodeError } from "../model/node-error.js";
 import { raftListenAddress, withReachableAddress } from "../model/settings/addresses.js";
 import { type Settings, settingsConflict, settingsSchema } from "../model/settings/settings.js";
+import { nodePorts, type StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
 import { holdProcess, sharedController, sleep } from "../model/waiting.js";
 import { serveLogLevels } from "../monitoring/log-level-service.js";
 import { openMonitoring } from "../monitoring/monitoring.js";
 import { standbyStatus } from "../recovery/standby/standby-progress.js";
 import { openTls } from "../security/tls/node-tls.js";
+import { GrpcFrontEnd } from "./client-side.js";
 import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
-import { GrpcFrontEnd } from "./grpc-front-end.js";
 import { IdentityGuard } from "./identity-guard.js";
-import type { NodeExtension } from "./node-extension.js";
-import { openCluster } from "./open-cluster.js";
 import { openData } from "./open-data.js";
 import { withLogSync } from "./open-log.js";
 import { partsOf, RunningNode } from "./running-node.js";
-import { nodePorts, type StorePorts } from "./store-ports.js";
 
 /**
  * The settings of `titan-node --help`, in camelCase; sizes in bytes or as `"64KiB"`, times in

@@ -7,6 +7,7 @@ import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Logger } from "../model/logger.js";
 import { historyPlanOf, type MemoryPlan, memoryPlanOf } from "../model/settings/memory-settings.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
+import type { StorePorts } from "../model/store-ports.js";
 import { sleep } from "../model/waiting.js";
 import type { DataKeys } from "../security/encryption/data-keys.js";
 import { checkKeysInUse, readKeyFile } from "../security/encryption/key-file.js";
@@ -20,7 +21,6 @@ import { adoptIndexMode } from "./index-mode.js";
 import { openLog } from "./open-log.js";
 import { reencrypt } from "./reencrypt.js";
 import { nodeDirectory } from "./sealed-directory.js";
-import type { StorePorts } from "./store-ports.js";
 
 export interface NodeData {
   readonly path: string;

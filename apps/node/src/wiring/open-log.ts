@@ -4,9 +4,9 @@ import type { GroupLogs } from "@titan/raft";
 import { type Clock, RaftWal } from "@titan/raft/wal";
 import type { Logger } from "../model/logger.js";
 import type { Settings } from "../model/settings/settings.js";
+import type { StorePorts } from "../model/store-ports.js";
 import type { DataKeys } from "../security/encryption/data-keys.js";
 import { SEALED_GROWTH, type SyncableLog, sealedLog } from "../security/encryption/sealed-log.js";
-import type { StorePorts } from "./store-ports.js";
 
 const MIB = 1024 * 1024;
 /** A segment takes four batches, and a batch the largest entry with room to spare. */

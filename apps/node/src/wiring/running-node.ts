@@ -11,7 +11,7 @@ import type { Settings } from "../model/settings/settings.js";
 import { holdProcess } from "../model/waiting.js";
 import type { Monitoring } from "../monitoring/monitoring.js";
 import type { Router } from "../routing/router.js";
-import type { GrpcFrontEnd } from "./grpc-front-end.js";
+import type { GrpcFrontEnd } from "./client-side.js";
 
 export interface RunningNodeParts {
   readonly settings: Settings;

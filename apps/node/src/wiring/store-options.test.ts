@@ -2,9 +2,9 @@ import { Bitcask, resizeCacheGroup } from "@titan/bitcask";
 import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { settingsSchema } from "../model/settings/settings.js";
+import { nodePorts } from "../model/store-ports.js";
 import { resolveShardOptions, storeOptions } from "../shard/shard-options.js";
 import { shardOptionsOf } from "./open-data.js";
-import { nodePorts } from "./store-ports.js";
 
 test("the stores of a node share one cache of --cache-bytes", async () => {
   const processes = new FakeMachine().start(1);

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { TitanClient } from "@titan/client";
 import { expect, test } from "vitest";
+import { nodePorts } from "../../src/model/store-ports.js";
 import type { NodeOptions } from "../../src/wiring/node.js";
 import { partsOf } from "../../src/wiring/running-node.js";
-import { nodePorts } from "../../src/wiring/store-ports.js";
 import { type TestNodes, withNodes } from "../cluster/support/nodes.js";
 import { unpackRelease } from "../support/released-data.js";
 

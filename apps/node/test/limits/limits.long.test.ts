@@ -1,9 +1,9 @@
 import { TitanClient } from "@titan/client";
 import { TcpProxy } from "@titan/testkit";
 import { expect, test } from "vitest";
+import { nodePorts } from "../../src/model/store-ports.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
-import { nodePorts } from "../../src/wiring/store-ports.js";
 import { withNodes } from "../cluster/support/nodes.js";
 import { unpackRelease } from "../support/released-data.js";
 import { withNode } from "../support/test-node.js";

@@ -3,8 +3,8 @@
 import { describe, expect, it } from "vitest";
 import type { UnaryContext } from "../../src/calls/rpc/calls.js";
 import { type KvCall, KvCalls } from "../../src/calls/rpc/kv-calls.js";
+import type { CallPath } from "../../src/frontends/node-extension.js";
 import { Gateway } from "../../src/wiring/compat/gateway.js";
-import type { CallPath } from "../../src/wiring/node-extension.js";
 import { keyOf, PASS_MS, Rig, VALUE } from "../repair/rig.js";
 import { QuorumNodes, SCOPE } from "../support/quorum-nodes.js";
 

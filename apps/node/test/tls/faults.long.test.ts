@@ -16,11 +16,11 @@ import { HealthDefinition } from "nice-grpc-server-health";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createDialer } from "../../src/cluster/join/cluster-dialer.js";
 import { settingsSchema } from "../../src/model/settings/settings.js";
+import { nodePorts } from "../../src/model/store-ports.js";
 import { MAX_NEW_CONNECTIONS, NEW_CONNECTION_MS } from "../../src/security/tls/connections.js";
 import { DRAIN_MS, type NodeTlsDeps, openTls } from "../../src/security/tls/node-tls.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf, type RunningNode } from "../../src/wiring/running-node.js";
-import { nodePorts } from "../../src/wiring/store-ports.js";
 import { loggerInto, PATIENCE_MS, TlsRig, until } from "./rig.js";
 
 vi.setConfig({ testTimeout: PATIENCE_MS });

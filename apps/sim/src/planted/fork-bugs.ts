@@ -37,7 +37,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   },
   {
     name: "fork-is-forgotten-at-a-restart",
-    file: `${NODE}/wiring/open-cluster.ts`,
+    file: `${NODE}/cluster/open/open-cluster.ts`,
     before: "await forks.load();",
     after: "",
     suits: forks,
@@ -51,7 +51,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   },
   {
     name: "forked-map-is-used",
-    file: `${NODE}/wiring/open-cluster.ts`,
+    file: `${NODE}/cluster/open/open-cluster.ts`,
     before: "failure.quarantine(forkedMap());",
     after: "",
     suits: forksMap,

@@ -2,7 +2,7 @@ import { TcpTransport } from "@titan/raft/transport";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../model/logger.js";
 import { splitAddress } from "../../model/settings/host-port.js";
-import { nodePorts } from "../../wiring/store-ports.js";
+import { nodePorts } from "../../model/store-ports.js";
 import { callerFromFormerCluster } from "./enter-cluster.js";
 import { reservePort } from "./reserved-port.js";
 

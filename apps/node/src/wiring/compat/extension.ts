@@ -7,12 +7,12 @@ import type { ExtraMethod, ExtraSchema } from "../../calls/rpc/extra-services.js
 import { CallError } from "../../calls/rpc/rpc-error.js";
 import type { Cluster } from "../../cluster/admin/cluster.js";
 import { createQuorumKeyspace } from "../../cluster/admin/quorum-keyspaces.js";
+import type { CallPath, NodeExtension } from "../../frontends/node-extension.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
 import { type Timers, waitFor } from "../../model/waiting.js";
 import { COMPAT_MODES } from "../config/foreign-settings.js";
-import type { CallPath, NodeExtension } from "../node-extension.js";
 import { Gateway, type Quorums } from "./gateway.js";
 import { errorText, isUnavailable, type Method, type Mode } from "./mode.js";
 import { compile } from "./schema.js";

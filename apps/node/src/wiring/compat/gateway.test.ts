@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { UnaryContext } from "../../calls/rpc/calls.js";
 import type { KvCall } from "../../calls/rpc/kv-calls.js";
-import type { CallPath } from "../node-extension.js";
+import type { CallPath } from "../../frontends/node-extension.js";
 import { Gateway } from "./gateway.js";
 
 test("a write's clock counts toward the bytes in flight", async () => {

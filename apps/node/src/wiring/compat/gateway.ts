@@ -18,12 +18,12 @@ import {
 import { EMPTY_CONTEXT, type VersionVector } from "@titan/versions";
 import type { Unary, UnaryContext } from "../../calls/rpc/calls.js";
 import type { KvCall } from "../../calls/rpc/kv-calls.js";
+import type { CallPath } from "../../frontends/node-extension.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type MapNode, presentNodes } from "../../model/map/cluster-map.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { Contexts } from "../../quorum/replication/contexts.js";
 import { recordKey } from "../../quorum/replication/store-keys.js";
-import type { CallPath } from "../node-extension.js";
 
 /** The values of the mode's flags for R and W. Without them, the keyspace's apply. */
 export interface Quorums {

@@ -1,7 +1,7 @@
 /** The entry point of this folder, which is loaded only for `--compat`. */
 
+import type { NodeExtension } from "../../frontends/node-extension.js";
 import type { ConfigInput } from "../config/load-config.js";
-import type { NodeExtension } from "../node-extension.js";
 import { modeHelp, translate } from "./command-line.js";
 import { distkv } from "./distkv.js";
 import { CompatExtension } from "./extension.js";

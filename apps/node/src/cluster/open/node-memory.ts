@@ -2,15 +2,19 @@
 
 import { MIN_INDEX_MEMORY_BYTES, resizeCacheGroup } from "@titan/bitcask";
 import type { RaftGroup } from "@titan/raft";
-import type { NodeReports } from "../cluster/control/node-reports.js";
-import { MemoryGovernor } from "../cluster/limits/memory-governor.js";
-import { type Logger, loggerOf } from "../model/logger.js";
-import { type ClusterMap, presentNodes } from "../model/map/cluster-map.js";
-import type { MapView } from "../model/map/map-source.js";
-import { MemoryBudget } from "../model/memory-budget.js";
-import { callPlanOf, type MemoryPlan, replicaPlanOf } from "../model/settings/memory-settings.js";
-import type { Timers } from "../model/waiting.js";
-import type { NodeData } from "./open-data.js";
+import { type Logger, loggerOf } from "../../model/logger.js";
+import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import type { MapView } from "../../model/map/map-source.js";
+import { MemoryBudget } from "../../model/memory-budget.js";
+import {
+  callPlanOf,
+  type MemoryPlan,
+  replicaPlanOf,
+} from "../../model/settings/memory-settings.js";
+import type { Timers } from "../../model/waiting.js";
+import type { NodeData } from "../../wiring/open-data.js";
+import type { NodeReports } from "../control/node-reports.js";
+import { MemoryGovernor } from "../limits/memory-governor.js";
 
 /** Below `--max-request-bytes`, so that large requests queue before admission would refuse them. */
 const UPLOAD_SHARE = 0.75;

@@ -1,13 +1,13 @@
 /** Puts the lease table and the routing of snapshots together. */
 
 import type { Settings } from "../model/settings/settings.js";
+import type { StorePorts } from "../model/store-ports.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
-import type { Cuts } from "../recovery/cuts/cuts.js";
-import { ClusterSnapshots } from "../recovery/snapshots/cluster-snapshots.js";
-import { serveSnapshots } from "../recovery/snapshots/local-reads.js";
-import { SnapshotLeases } from "../recovery/snapshots/snapshot-leases.js";
 import type { ClusterView } from "../routing/shard-routes.js";
-import type { StorePorts } from "./store-ports.js";
+import type { Cuts } from "./cuts/cuts.js";
+import { ClusterSnapshots } from "./snapshots/cluster-snapshots.js";
+import { serveSnapshots } from "./snapshots/local-reads.js";
+import { SnapshotLeases } from "./snapshots/snapshot-leases.js";
 
 interface SnapshotDeps {
   readonly view: ClusterView;

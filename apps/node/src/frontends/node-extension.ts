@@ -6,7 +6,7 @@ import type { KvCalls, Shards } from "../calls/rpc/kv-calls.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { Logger } from "../model/logger.js";
 import type { Settings } from "../model/settings/settings.js";
-import type { StorePorts } from "./store-ports.js";
+import type { StorePorts } from "../model/store-ports.js";
 
 /** The path that every call takes. */
 export interface CallPath {

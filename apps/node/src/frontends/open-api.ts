@@ -1,14 +1,14 @@
 /** The port at `--api-addr` and its protocols. This module is loaded only with that flag. */
 
-import type { HealthState } from "../frontends/grpc/health-service.js";
-import { GrpcWeb } from "../frontends/grpc-web/grpc-web.js";
-import { ApiPort, type ApiProtocol } from "../frontends/http/api-port.js";
-import { RestApi } from "../frontends/http/rest-api.js";
 import type { Logger } from "../model/logger.js";
 import type { MemoryBudget } from "../model/memory-budget.js";
 import { hostOf } from "../model/settings/host-port.js";
 import { maxMessageBytes } from "../model/settings/settings.js";
 import type { NodeTls } from "../security/tls/node-tls.js";
+import type { HealthState } from "./grpc/health-service.js";
+import { GrpcWeb } from "./grpc-web/grpc-web.js";
+import { ApiPort, type ApiProtocol } from "./http/api-port.js";
+import { RestApi } from "./http/rest-api.js";
 import type { CallPath } from "./node-extension.js";
 
 interface ApiParts {

@@ -7,12 +7,12 @@ import { KvError } from "../model/kv/kv-error.js";
 import { type Logger, loggerOf } from "../model/logger.js";
 import type { Settings } from "../model/settings/settings.js";
 import { sleep } from "../model/waiting.js";
-import type { QuorumRepair } from "../quorum/repair/quorum-repair.js";
-import { Quorum } from "../quorum/replication/quorum.js";
-import type { QuorumDeps } from "../quorum/replication/quorum-parts.js";
-import { openQuorumEngine } from "../quorum/replication/synced-store.js";
-import { progressLogger } from "./index-mode.js";
-import type { NodeData } from "./open-data.js";
+import { progressLogger } from "../wiring/index-mode.js";
+import type { NodeData } from "../wiring/open-data.js";
+import type { QuorumRepair } from "./repair/quorum-repair.js";
+import { Quorum } from "./replication/quorum.js";
+import type { QuorumDeps } from "./replication/quorum-parts.js";
+import { openQuorumEngine } from "./replication/synced-store.js";
 
 interface QuorumSetup {
   readonly settings: Settings;

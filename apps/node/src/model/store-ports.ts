@@ -6,8 +6,8 @@ import {
   SystemClock,
   SystemRandom,
 } from "@titan/bitcask";
-import { type CpuUsage, systemCpuUsage } from "../model/cpu-usage.js";
-import { type MachineTime, systemMachineTime } from "../model/time/cluster-clock.js";
+import { type CpuUsage, systemCpuUsage } from "./cpu-usage.js";
+import { type MachineTime, systemMachineTime } from "./time/cluster-clock.js";
 
 export interface StorePorts extends BitcaskPorts {
   /** It must be of the same machine as `clock`. */

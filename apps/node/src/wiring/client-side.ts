@@ -27,6 +27,8 @@ import { answerHello, type ClusterDialer } from "../cluster/join/cluster-dialer.
 import type { NodeIdentity } from "../cluster/join/node-identity.js";
 import type { ReservedPort } from "../cluster/join/reserved-port.js";
 import { ClientRates } from "../cluster/limits/rates.js";
+import { type CallBudgets, createBudgets } from "../cluster/open/node-memory.js";
+import type { ClusterFoundation } from "../cluster/open/open-cluster.js";
 import type { WebConsole } from "../frontends/console/web-console.js";
 import { type GrpcServer, listenGrpc } from "../frontends/grpc/grpc-server.js";
 import { HealthState } from "../frontends/grpc/health-service.js";
@@ -34,6 +36,7 @@ import { createPipelineService, type PipelinedShards } from "../frontends/grpc/p
 import { SERVED_NAMES } from "../frontends/grpc/reflection-service.js";
 import { createWatchService } from "../frontends/grpc/watch-service.js";
 import type { ApiPort } from "../frontends/http/api-port.js";
+import type { CallPath, NodeExtension } from "../frontends/node-extension.js";
 import { encodeJson } from "../model/json.js";
 import { KvError, started } from "../model/kv/kv-error.js";
 import type { KvLimits } from "../model/kv/limits.js";
@@ -43,6 +46,7 @@ import type { RequestScope } from "../model/request-scope.js";
 import { advertisedAddress } from "../model/settings/addresses.js";
 import { callPlanOf, memoryPlanOf } from "../model/settings/memory-settings.js";
 import type { PlacedSettings, Settings } from "../model/settings/settings.js";
+import type { StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
 import { createMonitoringService } from "../monitoring/log-level-service.js";
@@ -55,6 +59,7 @@ import { RescuePins } from "../recovery/backup/rescue/rescue-pins.js";
 import { Cuts } from "../recovery/cuts/cuts.js";
 import { ClusterChanges } from "../recovery/feed/cluster-changes.js";
 import { createFeedService } from "../recovery/feed/feed-service.js";
+import { openSnapshots, type SnapshotParts } from "../recovery/open-recovery.js";
 import { createSnapshotService } from "../recovery/snapshots/snapshot-service.js";
 import { guardingStandby } from "../recovery/standby/standby-caller.js";
 import { standbyStatus } from "../recovery/standby/standby-progress.js";
@@ -63,11 +68,6 @@ import { Router } from "../routing/router.js";
 import { ShardAccess, servePeers } from "../routing/shard-access.js";
 import { ShardRoutes } from "../routing/shard-routes.js";
 import type { NodeTls } from "../security/tls/node-tls.js";
-import type { CallPath, NodeExtension } from "./node-extension.js";
-import { type CallBudgets, createBudgets } from "./node-memory.js";
-import type { ClusterFoundation } from "./open-cluster.js";
-import { openSnapshots, type SnapshotParts } from "./open-snapshots.js";
-import type { StorePorts } from "./store-ports.js";
 
 interface GrpcFrontEndDeps {
   readonly access: AccessControl;
@@ -198,7 +198,7 @@ export class GrpcFrontEnd {
     const { apiAddr } = this.#settings;
     if (apiAddr === undefined) return;
     const { self, path } = started(this.#listening);
-    const { openApi } = await import("./open-api.js");
+    const { openApi } = await import("../frontends/open-api.js");
     const { tls, logger } = this.#deps;
     const parts = { tls, logger, uploads: this.#budgets.uploads, health: this.health };
     this.api = await openApi(apiAddr, path, { ...parts, grpcAddr: self.grpcAddr });

@@ -1,26 +1,26 @@
 /** Wires up a node's replicas: their settings, their reconciler and the clones for splits. */
 
 import { type GroupLogs, latestCommands, type RaftGroup, type RaftHost } from "@titan/raft";
-import type { Cluster } from "../cluster/admin/cluster.js";
-import { leadWhenPreferred } from "../cluster/control/first-leader.js";
-import type { NodeReports } from "../cluster/control/node-reports.js";
-import { ReplicaReconciler } from "../cluster/control/replica-reconciler.js";
-import type { StoreFailure } from "../cluster/control/store-failure.js";
-import type { Forks } from "../cluster/integrity/forks.js";
-import type { Quotas } from "../cluster/limits/quotas.js";
-import { ShardClones } from "../cluster/split/shard-clones.js";
-import { type Logger, loggerOf } from "../model/logger.js";
-import { type ClusterMap, groupOfShard } from "../model/map/cluster-map.js";
-import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
-import { campaignOrder } from "../model/map/leader-order.js";
-import type { MapView } from "../model/map/map-source.js";
-import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
-import { openShardReplica } from "../shard/open-shard-replica.js";
-import type { KeepClone } from "../shard/split/store-cloner.js";
-import { ShardDirectory } from "../shard/store/shard-directory.js";
-import { progressLogger } from "./index-mode.js";
+import { type Logger, loggerOf } from "../../model/logger.js";
+import { type ClusterMap, groupOfShard } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { campaignOrder } from "../../model/map/leader-order.js";
+import type { MapView } from "../../model/map/map-source.js";
+import { maxEntryBytes, type Settings } from "../../model/settings/settings.js";
+import { openShardReplica } from "../../shard/open-shard-replica.js";
+import type { KeepClone } from "../../shard/split/store-cloner.js";
+import { ShardDirectory } from "../../shard/store/shard-directory.js";
+import { progressLogger } from "../../wiring/index-mode.js";
+import type { NodeData } from "../../wiring/open-data.js";
+import type { Cluster } from "../admin/cluster.js";
+import { leadWhenPreferred } from "../control/first-leader.js";
+import type { NodeReports } from "../control/node-reports.js";
+import { ReplicaReconciler } from "../control/replica-reconciler.js";
+import type { StoreFailure } from "../control/store-failure.js";
+import type { Forks } from "../integrity/forks.js";
+import type { Quotas } from "../limits/quotas.js";
+import { ShardClones } from "../split/shard-clones.js";
 import { followReplicaPlan, windowsOf } from "./node-memory.js";
-import type { NodeData } from "./open-data.js";
 
 interface ReplicaSetup {
   readonly settings: Settings;

@@ -3,8 +3,8 @@
 import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
 import type { TcpFault, TcpTransportObserver } from "@titan/raft/transport";
-import type { Logger } from "../model/logger.js";
-import { META_GROUP, shardOfGroup } from "../model/map/cluster-map.js";
+import type { Logger } from "../../model/logger.js";
+import { META_GROUP, shardOfGroup } from "../../model/map/cluster-map.js";
 
 const QUIET_MS = 10_000;
 /** Peers cause these faults just by coming and going. */

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import type { ClusterMap } from "../model/map/cluster-map.js";
-import { MapSource } from "../model/map/map-source.js";
-import { memoryPlanOf } from "../model/settings/memory-settings.js";
-import type { Settings } from "../model/settings/settings.js";
-import { resolveShardOptions } from "../shard/shard-options.js";
-import { ChangeHistory } from "../shard/state/change-history.js";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { MapSource } from "../../model/map/map-source.js";
+import { memoryPlanOf } from "../../model/settings/memory-settings.js";
+import type { Settings } from "../../model/settings/settings.js";
+import { resolveShardOptions } from "../../shard/shard-options.js";
+import { ChangeHistory } from "../../shard/state/change-history.js";
+import { shardOptionsOf } from "../../wiring/open-data.js";
 import { followReplicaPlan } from "./node-memory.js";
-import { shardOptionsOf } from "./open-data.js";
 
 const MiB = 1024 * 1024;
 const SETTINGS = { maxMemory: 384 * MiB, compression: "none" } as Settings;
