@@ -8,7 +8,7 @@ const SERVER_LAYERS = {
   peer: [],
   routing: [],
   quorum: ["replication", "repair"],
-  cluster: ["control", "split", "join", "balancer", "integrity", "limits", "admin"],
+  cluster: ["control", "split", "join", "balancer", "integrity", "limits", "admin", "open"],
   calls: ["rpc", "access"],
   recovery: ["backup", "cuts", "snapshots", "feed", "standby"],
   monitoring: [],

@@ -1,35 +1,56 @@
-/** Connects the quorum data plane to the node's disk and log. */
+/** Opens the quorum store, its replication and its repair. */
 
-import type { NodeReport } from "../cluster/control/node-report.js";
-import type { StoreFailure } from "../cluster/control/store-failure.js";
 import { toKvError } from "../model/kv/engine-failure.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { type Logger, loggerOf } from "../model/logger.js";
+import type { MapView } from "../model/map/map-source.js";
+import type { MemoryPlan } from "../model/settings/memory-settings.js";
 import type { Settings } from "../model/settings/settings.js";
+import type { StorePorts } from "../model/store-ports.js";
 import { sleep } from "../model/waiting.js";
-import { progressLogger } from "../wiring/index-mode.js";
-import type { NodeData } from "../wiring/open-data.js";
-import type { QuorumRepair } from "./repair/quorum-repair.js";
+import { toKvLimits } from "../routing/open-routing.js";
+import type { QuorumKeyspaces } from "../routing/quorum-keyspaces.js";
+import type { ShardOptions } from "../shard/shard-options.js";
+import { progressLogger } from "../shard/store/open-progress.js";
+import type { RepairMeta } from "./repair/collector.js";
+import { QuorumRepair } from "./repair/quorum-repair.js";
 import { Quorum } from "./replication/quorum.js";
 import type { QuorumDeps } from "./replication/quorum-parts.js";
+import { QuorumReplication } from "./replication/quorum-replication.js";
 import { openQuorumEngine } from "./replication/synced-store.js";
+import { VersionedCalls } from "./replication/versioned-calls.js";
 
 interface QuorumSetup {
   readonly settings: Settings;
-  readonly data: NodeData;
+  readonly data: {
+    readonly directory: { readonly quorumPath: string; writeMap: QuorumDeps["saveMap"] };
+    readonly ports: StorePorts;
+    readonly shard: ShardOptions;
+    readonly memory: MemoryPlan;
+  };
   readonly logger: Logger;
-  readonly failure: StoreFailure;
+  readonly failure: {
+    readonly hasFailed: boolean;
+    fail(cause: unknown, what: string, outlook: string): void;
+    failBy(error: unknown): void;
+  };
 }
 
 type Shared = Pick<
   QuorumDeps,
   "self" | "map" | "calls" | "clock" | "clusterClock" | "admit" | "refusal" | "onRequest"
->;
+> & { readonly map: MapView; readonly meta: () => RepairMeta };
+
+export interface OpenQuorum {
+  readonly quorum: Quorum;
+  readonly repair: QuorumRepair;
+  readonly quorumKeyspaces: QuorumKeyspaces;
+}
 
 const REOPEN_PAUSE_MS = 2_000;
 const LOG_INTERVAL_MS = 30_000;
 
-export function openQuorum(setup: QuorumSetup, shared: Shared): Quorum {
+export function openQuorum(setup: QuorumSetup, shared: Shared): OpenQuorum {
   const { settings, data, failure } = setup;
   const { directory, ports } = data;
   const { clock } = shared;
@@ -56,7 +77,20 @@ export function openQuorum(setup: QuorumSetup, shared: Shared): Quorum {
   quorum.store.onDamage(() =>
     report("a damaged quorum record was removed; the other replicas will restore it"),
   );
-  return quorum;
+  const repair = new QuorumRepair({
+    ...shared,
+    quorum,
+    isReachable: (node) => shared.calls.isReachable(node),
+    random: ports.random,
+    logger: loggerOf(setup.logger, "integrity"),
+    intervalMs: settings.repairInterval,
+    maxMarkedBytes: data.memory.bufferBytes,
+  });
+  const limits = toKvLimits(settings);
+  const versioned = new VersionedCalls(quorum.parts, limits);
+  const replication = new QuorumReplication(quorum.parts, versioned, limits);
+  const has = (keyspace: number): boolean => quorum.placement.keyspace(keyspace) !== undefined;
+  return { quorum, repair, quorumKeyspaces: { has, replication, versioned } };
 }
 
 function engineOpener(
@@ -117,24 +151,5 @@ function engineOpener(
       };
       throw error;
     }
-  };
-}
-
-export function quorumReportOf(
-  { parts, store, hints, stats }: Quorum,
-  repair: QuorumRepair,
-): NodeReport["quorum"] {
-  if (parts.map.current.quorumFence === undefined) return undefined;
-  const { records, tombstones, sinceComparedMs, intervalMs } = repair.stats;
-  return {
-    storeOpen: store.isOpen,
-    keys: Math.max(0, records - tombstones),
-    tombstones: Math.max(0, tombstones),
-    hints: Math.max(0, hints.count),
-    hintBytes: Math.max(0, hints.bytes),
-    maxHintBytes: hints.maxBytes,
-    damagedRecords: stats.damagedRecords,
-    comparisonOverdueMs: Math.max(0, Math.floor(sinceComparedMs - intervalMs)),
-    collectionStalledMs: Math.floor(repair.stall?.ms ?? 0),
   };
 }

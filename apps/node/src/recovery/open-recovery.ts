@@ -1,31 +1,60 @@
-/** Puts the lease table and the routing of snapshots together. */
+/** Opens backups, cuts, snapshots and the change feed. */
 
+import type { Cluster } from "../cluster/admin/cluster.js";
 import type { Settings } from "../model/settings/settings.js";
 import type { StorePorts } from "../model/store-ports.js";
-import type { PeerCalls } from "../peer/peer-calls.js";
-import type { ClusterView } from "../routing/shard-routes.js";
-import type { Cuts } from "./cuts/cuts.js";
+import type { PeerNetwork } from "../peer/peer-network.js";
+import type { Router } from "../routing/router.js";
+import { ShardAccess } from "../routing/shard-access.js";
+import { type ClusterView, ShardRoutes } from "../routing/shard-routes.js";
+import { BackupCuts } from "./backup/backup-cuts.js";
+import { ClusterPins, type PageReader, servePins } from "./backup/cluster-pins.js";
+import { LocalPins } from "./backup/local-pins.js";
+import { readQuorumPage } from "./backup/quorum-entries.js";
+import { RescuePins } from "./backup/rescue/rescue-pins.js";
+import { Cuts } from "./cuts/cuts.js";
+import { ClusterChanges } from "./feed/cluster-changes.js";
 import { ClusterSnapshots } from "./snapshots/cluster-snapshots.js";
 import { serveSnapshots } from "./snapshots/local-reads.js";
 import { SnapshotLeases } from "./snapshots/snapshot-leases.js";
 
-interface SnapshotDeps {
-  readonly view: ClusterView;
-  readonly cuts: Cuts;
-  readonly peers: Pick<PeerCalls, "serve">;
+interface RecoverySetup {
+  readonly settings: Settings;
   readonly ports: StorePorts;
+  readonly view: { readonly replica: Cluster["replicas"]["replica"] } & ClusterView;
+  readonly router: Router;
+  readonly peers: PeerNetwork;
   readonly stopping: AbortSignal;
 }
 
-export interface SnapshotParts {
+export interface Recovery {
+  readonly localPins: LocalPins;
+  readonly pins: ClusterPins;
+  readonly rescue: RescuePins;
+  readonly cuts: Cuts;
   readonly snapshots: ClusterSnapshots;
   readonly leases: SnapshotLeases;
+  readonly changes: ClusterChanges;
 }
 
 /** It must be called once, before the transport starts. */
-export function openSnapshots(settings: Settings, deps: SnapshotDeps): SnapshotParts {
-  const { view, cuts } = deps;
-  const { clock, random, fileSystem } = deps.ports;
+export function openRecovery(setup: RecoverySetup): Recovery {
+  const { settings, view, router, peers, stopping } = setup;
+  const { clock, random, fileSystem } = setup.ports;
+  const { nodeNumber: self, replica } = view;
+  const localPins = new LocalPins({ self, clock, replica, map: () => view.map });
+  stopping.addEventListener("abort", () => localPins.releaseAll(), { once: true });
+  const read: PageReader = (request, scope) =>
+    request.quorum === undefined
+      ? localPins.read(request)
+      : readQuorumPage({ view, router, clock, localPins }, request, scope);
+  servePins(peers, localPins, read);
+  const routing = { routes: new ShardRoutes(view), access: new ShardAccess(view) };
+  const backupCuts = new BackupCuts({ view, clock, random, ...routing });
+  const pins = new ClusterPins({ view, local: localPins, read, cuts: backupCuts, clock });
+  const rescue = new RescuePins({ view, clock, local: localPins }, peers);
+  const cuts = new Cuts({ view, clock, random, ...routing, replica });
+  cuts.serve(peers);
   const leases = new SnapshotLeases({
     clock,
     limits: {
@@ -40,7 +69,10 @@ export function openSnapshots(settings: Settings, deps: SnapshotDeps): SnapshotP
         () => false,
       ),
   });
-  deps.stopping.addEventListener("abort", () => leases.stop(), { once: true });
-  serveSnapshots(deps.peers, leases);
-  return { leases, snapshots: new ClusterSnapshots({ view, clock, random, cuts, leases }) };
+  stopping.addEventListener("abort", () => leases.stop(), { once: true });
+  serveSnapshots(peers, leases);
+  const snapshots = new ClusterSnapshots({ view, clock, random, cuts, leases });
+  const changes = new ClusterChanges({ view, clock, random, ...routing }, { snapshots, leases });
+  changes.serve(peers);
+  return { localPins, pins, rescue, cuts, snapshots, leases, changes };
 }

@@ -28,15 +28,13 @@ import type {
 import { MAX_SHARDS, type MapKeyspace } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
 import type { RequestScope } from "../model/request-scope.js";
-import type { QuorumParts } from "../quorum/replication/quorum-parts.js";
-import { QuorumReplication } from "../quorum/replication/quorum-replication.js";
-import { VersionedCalls } from "../quorum/replication/versioned-calls.js";
 import type { CommandBody } from "../shard/commands/command-codec.js";
 import { keyWriteOf, levelOf } from "../shard/commands/key-writes.js";
 import type { ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
 import { FeatureGate } from "./feature-gate.js";
 import type { MergedEntry } from "./merged-scan.js";
+import type { QuorumKeyspaces, VersionedKeys } from "./quorum-keyspaces.js";
 import { raftReplication } from "./raft-replication.js";
 import { onShards, type ReplanDeps } from "./replan.js";
 import type {
@@ -77,13 +75,13 @@ export class Router {
   readonly #table: ShardTable;
   readonly #routes: ShardRoutes;
   readonly #requests: ShardRequests;
-  readonly #versioned: VersionedCalls | undefined;
+  readonly #versioned: VersionedKeys | undefined;
   readonly #replicationOf: (keyspace: number) => Replication;
 
   constructor(
     { view, clock, random }: Pick<RoutingDeps, "view" | "random"> & { readonly clock: BasicClock },
     limits: KvLimits,
-    quorum?: QuorumParts,
+    quorum?: QuorumKeyspaces,
   ) {
     this.limits = limits;
     this.#table = new ShardTable(view);
@@ -106,16 +104,12 @@ export class Router {
     this.recovery = new TransactionRecovery(shared);
     this.restores = new RestoreRoutes(shared, limits);
     const raft = raftReplication(shared, limits);
-    this.#replicationOf = () => raft;
-    if (quorum === undefined) return;
-    this.#versioned = new VersionedCalls(quorum, limits);
-    const byQuorum = new QuorumReplication(quorum, this.#versioned, limits);
-    this.#replicationOf = (keyspace) =>
-      quorum.placement.keyspace(keyspace) === undefined ? raft : byQuorum;
+    this.#versioned = quorum?.versioned;
+    this.#replicationOf = (keyspace) => (quorum?.has(keyspace) ? quorum.replication : raft);
   }
 
   /** The calls that expose the siblings and contexts of quorum keyspaces. */
-  get quorum(): VersionedCalls {
+  get quorum(): VersionedKeys {
     return started(this.#versioned);
   }
 

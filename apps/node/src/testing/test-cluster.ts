@@ -208,7 +208,7 @@ export class TestCluster implements AsyncDisposable {
   async leaderOf(shard: number | string | Uint8Array): Promise<string> {
     const number = typeof shard === "number" ? shard : this.shardOf(shard);
     await this.until(`shard ${number} has a leader`, () => leaderOf(this.#parts(), number));
-    const leader = leaderOf(this.#parts(), number)?.front.self.id;
+    const leader = leaderOf(this.#parts(), number)?.self.id;
     // The leader may have gone since the wait ended.
     return leader ?? this.leaderOf(shard);
   }

@@ -1,7 +1,7 @@
 /** Chooses the index mode of a node's stores. Each store converts itself when it is opened. */
 
 import { Bitcask, type IndexMode, isBitcaskError } from "@titan/bitcask";
-import { type Clock, reasonOf, replaceFile, syncNames } from "@titan/platform";
+import { reasonOf, replaceFile, syncNames } from "@titan/platform";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
@@ -25,7 +25,6 @@ const MARKER_FILE = "disk-index";
 const MIN_BYTES_PER_KEY = 64;
 /** The lowest limit that a store accepts. */
 const MIN_KEYDIR_BYTES = 4 * MiB;
-const PROGRESS_INTERVAL_MS = 5_000;
 
 /** The caller holds the lock of the data directory. @throws NodeError if the keys may not fit */
 export async function adoptIndexMode(
@@ -89,19 +88,4 @@ async function countKeys(path: string, { ports, shard, memory }: IndexModeDeps):
 
 function refusal(reason: string): NodeError {
   return new NodeError("NODE_CONFIG_INVALID", `--index memory: ${reason}; nothing was converted`);
-}
-
-/** Logs the progress of a store that is slow to open, as in a conversion. */
-export function progressLogger(
-  clock: Clock,
-  logger: Logger,
-  store: object,
-): (progress: { readonly loadedBytes: number; readonly totalBytes: number }) => void {
-  let loggedMs = clock.monotonicMs();
-  return ({ loadedBytes, totalBytes }) => {
-    if (clock.monotonicMs() - loggedMs < PROGRESS_INTERVAL_MS || loadedBytes >= totalBytes) return;
-    loggedMs = clock.monotonicMs();
-    const percent = Math.floor((100 * loadedBytes) / totalBytes);
-    logger.info({ ...store, percent }, "building a key index");
-  };
 }

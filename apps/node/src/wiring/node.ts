@@ -1,39 +1,25 @@
 /** The composition root: makes every part of a node, in order, and takes them down again. */
 
 import type { z } from "zod";
-import { AccessControl } from "../calls/access/access-control.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import { raiseFeatureLevel } from "../cluster/admin/raise-feature-level.js";
 import { RolloutGate } from "../cluster/admin/rollout-gate.js";
-import { StoreFailure } from "../cluster/control/store-failure.js";
-import { createDialer } from "../cluster/join/cluster-dialer.js";
-import { callerFromFormerCluster, enterCluster, knowSelf } from "../cluster/join/enter-cluster.js";
+import type { StoreFailure } from "../cluster/control/store-failure.js";
+import { callerFromFormerCluster, enterCluster } from "../cluster/join/enter-cluster.js";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
-import { reservePort } from "../cluster/join/reserved-port.js";
 import { openCluster } from "../cluster/open/open-cluster.js";
-import type { NodeExtension } from "../frontends/node-extension.js";
-import {
-  type ComponentLogger,
-  type Logger,
-  loggingAs,
-  silentLogger,
-  withLevels,
-} from "../model/logger.js";
+import { type Logger, silentLogger, withLevels } from "../model/logger.js";
 import { presentNodes } from "../model/map/cluster-map.js";
 import { NodeError, toNodeError } from "../model/node-error.js";
-import { raftListenAddress, withReachableAddress } from "../model/settings/addresses.js";
 import { type Settings, settingsConflict, settingsSchema } from "../model/settings/settings.js";
 import { nodePorts, type StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
 import { holdProcess, sharedController, sleep } from "../model/waiting.js";
 import { serveLogLevels } from "../monitoring/log-level-service.js";
-import { openMonitoring } from "../monitoring/monitoring.js";
 import { standbyStatus } from "../recovery/standby/standby-progress.js";
-import { openTls } from "../security/tls/node-tls.js";
-import { GrpcFrontEnd } from "./client-side.js";
 import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
 import { IdentityGuard } from "./identity-guard.js";
-import { openData } from "./open-data.js";
+import { type LocalParts, type NodeDeps, type Opened, openLocalParts } from "./local-parts.js";
 import { withLogSync } from "./open-log.js";
 import { partsOf, RunningNode } from "./running-node.js";
 
@@ -89,17 +75,6 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
   return node;
 }
 
-interface NodeDeps {
-  readonly ports: StorePorts;
-  readonly logger: ComponentLogger;
-  /** Ends a start that waits for other nodes. */
-  readonly signal: AbortSignal;
-  readonly extension?: NodeExtension | undefined;
-}
-
-/** What was opened so far, as the functions that close it. */
-type Opened = (() => Promise<unknown>)[];
-
 /**
  * Makes the node part of a cluster, and serves.
  * @throws NodeError
@@ -132,8 +107,8 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
     gate,
     standbyMoment,
     freeBytes,
-    cuts: front.cuts.stats,
-    leases: front.leases,
+    cuts: front.recovery.cuts.stats,
+    leases: front.recovery.leases,
   });
   const closeLog = async (): Promise<void> => {
     gate?.stop();
@@ -143,7 +118,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
       await guard.close();
       await data.close();
     } finally {
-      await Promise.all([monitoring?.close(), front.webConsole?.close()]);
+      await Promise.all([monitoring?.close(), local.webConsole?.close()]);
     }
   };
   const node = new RunningNode({ ...local, logger, cluster, gate, left, closeLog });
@@ -151,7 +126,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   opened.push(() => node.close());
   await whenReady(cluster, guard, local.failure, signal);
   await deps.extension?.prepare(cluster, logger, signal);
-  if (cluster.map.isForked !== true) front.health.set("serving");
+  if (cluster.map.isForked !== true) local.health.set("serving");
   const { address, raftAddress: raft, nodeId } = node;
   const { clusterId } = cluster.map.current;
   const fields = { address, raft, nodeId, dataDir, sync: settings.sync, clusterId };
@@ -159,50 +134,12 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   return node;
 }
 
-type LocalParts = Awaited<ReturnType<typeof openLocalParts>>;
-
-/** Opens what needs no other node: certificates, the data directory and the ports. */
-async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
-  const { logger } = deps;
-  const { clock, random } = deps.ports;
-  const tls = await openTls(given, { clock, logger: logger.of("tls") });
-  opened.push(async () => tls?.close());
-  const monitoring = await openMonitoring(given, { clock, logger, tls });
-  opened.push(async () => monitoring?.close());
-  const dialer = createDialer(tls);
-  const data = await openData(given, loggingAs("store", deps));
-  opened.push(() => data.close());
-  const { path: dataDir, directory, log, ports } = data;
-  // The identity is read again, since only now the lock keeps other writers out.
-  const found = await directory.read();
-  if (found?.member === undefined) directory.assertUnused(log.groupIds());
-  const identity = await knowSelf(directory, found, given.nodeId, random);
-  const others = await directory.addressesOfOthers(identity);
-  const settings = await withReachableAddress({ ...given, dataDir }, others);
-  const failure = new StoreFailure(logger);
-  const access = await AccessControl.load(settings, { clock, logger, tls, directory });
-  const raftPort = await reservePort(raftListenAddress(settings));
-  opened.push(() => raftPort.release());
-  const parts = { access, failure, identity, dialer, tls, raftPort, extension: deps.extension };
-  const front = new GrpcFrontEnd(settings, { ...parts, ports, logger, monitor: monitoring?.calls });
-  await front.listen();
-  opened.push(() => front.close(0));
-  await front.openApi();
-  await front.openConsole();
-  opened.push(async () => front.webConsole?.close());
-  const { self } = front;
-  const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
-  tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
-  monitoring?.watch({ nodeId: self.id, failure, health: front.health, server: front.server, log });
-  return { ...parts, settings, data, front, monitoring };
-}
-
 /** Founds, joins or rejoins the cluster, and starts the Raft groups. */
 async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, opened: Opened) {
   const { settings, data, identity, front, failure, access, dialer, tls, raftPort } = local;
   const { directory, ports } = data;
   const { clock, random } = ports;
-  const { self } = front;
+  const { self } = local;
   const outside = { dialer, tls, clock, random, logger: logger.of("cluster"), signal };
   const formerCaller = () => callerFromFormerCluster(raftPort, outside);
   const entryDeps = {
@@ -226,7 +163,6 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
   const cluster = await openCluster({
     ...local,
     ...entered,
-    self,
     log: sync.logs,
     logger: outside.logger,
     transactionStats: () => front.router.transactionStats,

@@ -2,17 +2,15 @@
 
 import { brotliCodec, deflateCodec, IndexMemory } from "@titan/bitcask";
 import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
-import type { RaftWal } from "@titan/raft/wal";
-import type { NodeDirectory } from "../cluster/join/node-identity.js";
+import type { NodeData } from "../cluster/open/setup.js";
 import type { Logger } from "../model/logger.js";
-import { historyPlanOf, type MemoryPlan, memoryPlanOf } from "../model/settings/memory-settings.js";
+import { historyPlanOf, memoryPlanOf } from "../model/settings/memory-settings.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
 import type { StorePorts } from "../model/store-ports.js";
 import { sleep } from "../model/waiting.js";
 import type { DataKeys } from "../security/encryption/data-keys.js";
 import { checkKeysInUse, readKeyFile } from "../security/encryption/key-file.js";
 import { withSealedFiles } from "../security/encryption/sealed-files.js";
-import type { SyncableLog } from "../security/encryption/sealed-log.js";
 import { HistoryBudget } from "../shard/history/history-budget.js";
 import type { ShardOptions } from "../shard/shard-options.js";
 import { RecentValues } from "../shard/state/change-history.js";
@@ -21,22 +19,6 @@ import { adoptIndexMode } from "./index-mode.js";
 import { openLog } from "./open-log.js";
 import { reencrypt } from "./reencrypt.js";
 import { nodeDirectory } from "./sealed-directory.js";
-
-export interface NodeData {
-  readonly path: string;
-  readonly directory: NodeDirectory;
-  /**
-   * Only for figures and syncs. Entries go through `logs`, which encrypts them if there are keys.
-   */
-  readonly log: RaftWal;
-  readonly logs: SyncableLog;
-  readonly keys: DataKeys | undefined;
-  readonly shard: ShardOptions;
-  readonly memory: MemoryPlan;
-  /** Their file system stays with this very directory, even if another one gets its path. */
-  readonly ports: StorePorts;
-  readonly close: () => Promise<void>;
-}
 
 /** @throws NodeError, RaftWalError */
 export async function openData(

@@ -5,19 +5,20 @@ import type { Cluster } from "../cluster/admin/cluster.js";
 import type { RolloutGate } from "../cluster/admin/rollout-gate.js";
 import type { StoreFailure } from "../cluster/control/store-failure.js";
 import type { ReservedPort } from "../cluster/join/reserved-port.js";
+import type { Frontends } from "../frontends/open-frontends.js";
 import type { Logger } from "../model/logger.js";
 import type { NodeError } from "../model/node-error.js";
 import type { Settings } from "../model/settings/settings.js";
 import { holdProcess } from "../model/waiting.js";
 import type { Monitoring } from "../monitoring/monitoring.js";
 import type { Router } from "../routing/router.js";
-import type { GrpcFrontEnd } from "./client-side.js";
+import type { ClientSide } from "./client-side.js";
 
-export interface RunningNodeParts {
+export interface RunningNodeParts extends Frontends {
   readonly settings: Settings;
   readonly logger: Logger;
   readonly cluster: Cluster;
-  readonly front: GrpcFrontEnd;
+  readonly front: ClientSide;
   readonly failure: StoreFailure;
   readonly raftPort: ReservedPort;
   readonly monitoring: Monitoring | undefined;
@@ -67,15 +68,14 @@ export class RunningNode {
   #closing: Promise<void> | undefined;
 
   constructor(parts: RunningNodeParts) {
-    const { front, failure } = parts;
     this.#parts = parts;
-    this.address = front.server.address;
+    this.address = parts.server.address;
     this.raftAddress = parts.raftPort.address;
     this.httpAddress = parts.monitoring?.httpAddress;
-    this.consoleAddress = front.webConsole?.address;
-    this.apiAddress = front.api?.address;
-    this.nodeId = front.self.id;
-    this.storeFailed = failure.happened;
+    this.consoleAddress = parts.webConsole?.address;
+    this.apiAddress = parts.api?.address;
+    this.nodeId = parts.self.id;
+    this.storeFailed = parts.failure.happened;
     this.left = parts.left;
   }
 
@@ -86,7 +86,7 @@ export class RunningNode {
 
   /** As ClusterService.GetStatus answers. */
   status(): Promise<GetStatusResponse> {
-    return this.#parts.front.status();
+    return this.#parts.front.status.read();
   }
 
   /**
@@ -101,9 +101,9 @@ export class RunningNode {
   }
 
   async #abandon(): Promise<void> {
-    const { cluster, front, closeLog } = this.#parts;
+    const { cluster, front, health, closeLog } = this.#parts;
     front.stop();
-    front.health.close();
+    health.close();
     // A crash ignores whatever the disk or the peers refuse.
     const ignore = (): undefined => undefined;
     await Promise.all([front.close(0).catch(ignore), cluster.close().catch(ignore)]);
@@ -111,15 +111,15 @@ export class RunningNode {
   }
 
   async #close(): Promise<void> {
-    const { cluster, front, settings, logger, closeLog } = this.#parts;
+    const { cluster, front, health, server, api, settings, logger, closeLog } = this.#parts;
     const { clock } = cluster;
     const { shutdownTimeout } = settings;
     const cutMs = clock.monotonicMs() + shutdownTimeout;
     logger.info({}, "stopping: waiting for requests in flight");
-    front.health.set("not-serving");
-    front.health.close();
+    health.set("not-serving");
+    health.close();
     // HTTP clients and proxies may not retry a refusal, so they leave while calls still succeed.
-    await front.api?.drain(shutdownTimeout / 4);
+    await api?.drain(shutdownTimeout / 4);
     const resignMs = Math.max(MAX_RESIGN_MS, settings.electionTimeout);
     await cluster.resign(Math.min(resignMs, shutdownTimeout));
     front.stop();
@@ -132,6 +132,7 @@ export class RunningNode {
     } finally {
       await closeLog();
     }
-    logger.info(front.totals(), "stopped; all data is on disk");
+    const totals = { ...front.status.totals(), connections: server.connections.accepted };
+    logger.info(totals, "stopped; all data is on disk");
   }
 }

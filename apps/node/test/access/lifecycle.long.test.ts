@@ -189,7 +189,7 @@ test("answers and logs hold no token, hash, join token or key", async () => {
     await rpc.getClusterMap({}),
     await rpc.getAccess({}),
   ]);
-  const joinTokens = cluster.nodes.map((id) => partsOf(cluster.node(id)).front.self.joinToken);
+  const joinTokens = cluster.nodes.map((id) => partsOf(cluster.node(id)).self.joinToken);
   const secrets = [adminToken, hashToken(adminToken), "secret-key", ...joinTokens];
   expect(secrets.filter((secret) => told.includes(secret))).toEqual([]);
   expect(logged()).toContainEqual(

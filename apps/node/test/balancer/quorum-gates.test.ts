@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { Plan } from "../../src/cluster/balancer/facts.js";
 import { planNext } from "../../src/cluster/balancer/plan.js";
-import type { QuorumTransfers } from "../../src/cluster/balancer/quorum-gates.js";
 import { applyMapCommand } from "../../src/model/map/apply-map-command.js";
 import type { MapCommand } from "../../src/model/map/map-command.js";
+import type { QuorumTransfers } from "../../src/quorum/repair/transfers.js";
 import { ToyCluster, toyNode } from "./support/toy-cluster.js";
 
 function quorumCluster(): ToyCluster {

@@ -18,7 +18,7 @@ interface Opened {
 
 test("cuts during splits have each key once, whole transactions and writes in order", async () => {
   const rig = await RoutingRig.start({ nodes: 3, shards: 1 });
-  const { cuts } = partsOf(rig.cluster.node("n2")).front;
+  const { cuts } = partsOf(rig.cluster.node("n2")).front.recovery;
   const together = [0, 3, 5, 7].map((eighth) => rig.keyIn(eighth, "together"));
   const inOrder = [7, 0, 4, 2].map((eighth) => rig.keyIn(eighth, "order"));
   await rig.write([...together, ...inOrder], "0");

@@ -45,7 +45,7 @@ it("serves on a lone node after a power failure, and hands its writes over", asy
   for (const id of cluster.nodes) await cluster.crash(id);
   await cluster.start("n2");
   expect(
-    readiness({ cluster: parts("n2"), health: partsOf(cluster.node("n2")).front.health }).status,
+    readiness({ cluster: parts("n2"), health: partsOf(cluster.node("n2")).health }).status,
   ).toBe(200);
   const edge = cluster.client("n2").keyspace("edge");
   await edge.put("alone", "2");

@@ -13,7 +13,7 @@ async function put(world: QuorumNodes, node: number, ttlMs: number, id: string) 
   const requestId = Buffer.from(id);
   const quorum = { level: 0, r: 0, w: 0, context: NOTHING, requestId, siblings: true } as const;
   const request: PutRequest = { key, value, keyspace: "carts", ttlMs, writeId: undefined, quorum };
-  const router = { quorum: world.node(node).calls } as Router;
+  const router = { quorum: world.node(node).calls } as unknown as Router;
   const call = { keyspace: world.keyspace, writeId: undefined, limits: SCOPE };
   return (await quorumPut(router, request, call)).versions;
 }

@@ -25,7 +25,7 @@ function connect(cluster: TestCluster, nodes = cluster.nodes): TitanClient {
 }
 
 function leaseCounts(cluster: TestCluster): number[] {
-  return cluster.running.map((id) => partsOf(cluster.node(id)).front.leases.size);
+  return cluster.running.map((id) => partsOf(cluster.node(id)).front.recovery.leases.size);
 }
 
 function fill(client: TitanClient, keys: readonly string[], value?: string): Promise<unknown> {

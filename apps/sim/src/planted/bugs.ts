@@ -53,7 +53,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "moved-nodes-look-only-at-old-addresses",
     part: "node",
-    file: "apps/node/src/cluster/open/open-cluster.ts",
+    file: "apps/node/src/cluster/open/open-network.ts",
     before: "number: self, seeds }",
     after: "number: self, seeds: [] }",
     needs: ["new address"],
@@ -116,7 +116,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "replica-stays-down-after-a-disk-error",
     part: "node",
-    file: "apps/node/src/cluster/open/open-cluster.ts",
+    file: "apps/node/src/cluster/open/start-host.ts",
     before: "else replicas.reopen(shardOfGroup(group));",
     after: "",
     needs: ["failed read"],

@@ -51,7 +51,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   },
   {
     name: "forked-map-is-used",
-    file: `${NODE}/cluster/open/open-cluster.ts`,
+    file: `${NODE}/cluster/open/start-host.ts`,
     before: "failure.quarantine(forkedMap());",
     after: "",
     suits: forksMap,

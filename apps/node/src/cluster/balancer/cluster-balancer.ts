@@ -6,13 +6,14 @@ import { encodeJson } from "../../model/json.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import type { QuorumTransfers } from "../../quorum/repair/transfers.js";
 import { notLeader } from "../../shard/replica-errors.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { NodeReport } from "../control/node-report.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 import type { BalancerPort, BalancerStatus } from "./balancer.js";
 import type { ClusterFacts, ShardFacts, Step, Transfer } from "./facts.js";
-import { hasQuorumKeyspaces, type QuorumTransfers } from "./quorum-gates.js";
+import { hasQuorumKeyspaces } from "./quorum-gates.js";
 import { changeReplicas, encodeTransfer, type ReplicaChange } from "./replica-change.js";
 
 const PASSING: ReadonlySet<KvErrorCode> = new Set(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"]);

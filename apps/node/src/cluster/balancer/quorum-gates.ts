@@ -1,18 +1,7 @@
 /** Holds back moves and departures until the data of quorum keyspaces has been transferred. */
 
 import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
-
-/** What each transfer is waiting for; undefined when it has completed. */
-export interface QuorumTransfers {
-  /** The epoch of the map that these results are for. */
-  readonly epoch: number;
-  /** The copies of the moving shards. */
-  readonly copies: ReadonlyMap<number, string | undefined>;
-  /** The shards whose copy has just failed. @default none */
-  readonly failing?: ReadonlySet<number>;
-  /** The handovers of the draining nodes that hold no replica. */
-  readonly departures: ReadonlyMap<number, string | undefined>;
-}
+import type { QuorumTransfers } from "../../quorum/repair/transfers.js";
 
 export interface TransferFacts {
   readonly map: ClusterMap;

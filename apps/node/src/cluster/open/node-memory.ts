@@ -5,31 +5,10 @@ import type { RaftGroup } from "@titan/raft";
 import { type Logger, loggerOf } from "../../model/logger.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { MapView } from "../../model/map/map-source.js";
-import { MemoryBudget } from "../../model/memory-budget.js";
-import {
-  callPlanOf,
-  type MemoryPlan,
-  replicaPlanOf,
-} from "../../model/settings/memory-settings.js";
-import type { Timers } from "../../model/waiting.js";
-import type { NodeData } from "../../wiring/open-data.js";
+import { type MemoryPlan, replicaPlanOf } from "../../model/settings/memory-settings.js";
 import type { NodeReports } from "../control/node-reports.js";
 import { MemoryGovernor } from "../limits/memory-governor.js";
-
-/** Below `--max-request-bytes`, so that large requests queue before admission would refuse them. */
-const UPLOAD_SHARE = 0.75;
-
-export type CallBudgets = Readonly<Record<"uploads" | "answers" | "peerAnswers", MemoryBudget>>;
-
-/** Peers have their own budget, so that nodes which forward to each other cannot deadlock. */
-export function createBudgets(plan: MemoryPlan, clock: Timers): CallBudgets {
-  const { answerBytes, peerAnswerBytes } = callPlanOf(plan);
-  return {
-    uploads: new MemoryBudget(UPLOAD_SHARE * plan.requestBytes, clock),
-    answers: new MemoryBudget(answerBytes, clock),
-    peerAnswers: new MemoryBudget(peerAnswerBytes, clock),
-  };
-}
+import type { NodeData } from "./setup.js";
 
 export function createGovernor(
   { memory, shard, ports }: NodeData,

@@ -1,40 +1,23 @@
 /** Wires up a node's replicas: their settings, their reconciler and the clones for splits. */
 
 import { type GroupLogs, latestCommands, type RaftGroup, type RaftHost } from "@titan/raft";
-import { type Logger, loggerOf } from "../../model/logger.js";
+import { loggerOf } from "../../model/logger.js";
 import { type ClusterMap, groupOfShard } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { campaignOrder } from "../../model/map/leader-order.js";
-import type { MapView } from "../../model/map/map-source.js";
-import { maxEntryBytes, type Settings } from "../../model/settings/settings.js";
+import { maxEntryBytes } from "../../model/settings/settings.js";
 import { openShardReplica } from "../../shard/open-shard-replica.js";
 import type { KeepClone } from "../../shard/split/store-cloner.js";
+import { progressLogger } from "../../shard/store/open-progress.js";
 import { ShardDirectory } from "../../shard/store/shard-directory.js";
-import { progressLogger } from "../../wiring/index-mode.js";
-import type { NodeData } from "../../wiring/open-data.js";
-import type { Cluster } from "../admin/cluster.js";
 import { leadWhenPreferred } from "../control/first-leader.js";
 import type { NodeReports } from "../control/node-reports.js";
 import { ReplicaReconciler } from "../control/replica-reconciler.js";
-import type { StoreFailure } from "../control/store-failure.js";
-import type { Forks } from "../integrity/forks.js";
 import type { Quotas } from "../limits/quotas.js";
 import { ShardClones } from "../split/shard-clones.js";
 import { followReplicaPlan, windowsOf } from "./node-memory.js";
-
-interface ReplicaSetup {
-  readonly settings: Settings;
-  readonly data: NodeData;
-  readonly log: GroupLogs;
-  readonly logger: Logger;
-  readonly failure: StoreFailure;
-}
-
-type Shared = Pick<Cluster, "self" | "calls" | "clock" | "clusterClock"> & {
-  readonly map: MapView;
-  readonly forks: Forks;
-  readonly placement: Settings["leaderPlacement"];
-};
+import type { Network } from "./open-network.js";
+import type { ClusterSetup } from "./setup.js";
 
 /** The parts that are made after the reconciler. */
 interface LaterParts {
@@ -56,9 +39,9 @@ const MESSAGE_DELAYS = {
 const CHILD_IMAGE_DELAY_MS = 1_000;
 const VERIFY = { timeoutMs: 2_000 };
 
-export function layReplicas(
-  setup: ReplicaSetup,
-  shared: Shared,
+export function openReplicas(
+  setup: ClusterSetup,
+  shared: Network,
   later: LaterParts,
 ): { readonly replicas: ReplicaReconciler; readonly clones: ShardClones } {
   const { data, log, failure: storeFailure } = setup;
@@ -109,7 +92,7 @@ export function layReplicas(
   return { replicas, clones };
 }
 
-export function divergenceMarker({ data }: ReplicaSetup): (shard: number) => Promise<void> {
+export function divergenceMarker({ data }: ClusterSetup): (shard: number) => Promise<void> {
   const { fileSystem } = data.ports;
   return (shard) => {
     const path = fileSystem.join(data.directory.shardsPath, String(shard));
@@ -118,8 +101,8 @@ export function divergenceMarker({ data }: ReplicaSetup): (shard: number) => Pro
 }
 
 function replicaInit(
-  { settings, data, log, logger, failure }: ReplicaSetup,
-  { self, map, clusterClock, forks }: Shared,
+  { settings, data, log, logger, failure }: ClusterSetup,
+  { self, map, clusterClock, forks }: Network,
   shard: number,
 ) {
   const { ports, directory } = data;

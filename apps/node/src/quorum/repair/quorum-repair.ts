@@ -1,7 +1,6 @@
 /** Schedules the background work on quorum keyspaces. It is idle until the first one is created. */
 
 import { type Random, randomHex } from "@titan/platform";
-import type { QuorumTransfers } from "../../cluster/balancer/quorum-gates.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
@@ -20,7 +19,7 @@ import { type RepairAnswer, RepairCalls, type RepairMessage } from "./repair-cal
 import { type RepairContext, ZERO_COUNTERS } from "./repair-context.js";
 import { repairService } from "./repair-service.js";
 import { Tasks } from "./tasks.js";
-import { pollTransfers } from "./transfers.js";
+import { pollTransfers, type QuorumTransfers } from "./transfers.js";
 
 interface QuorumRepairDeps {
   readonly self: number;

@@ -1,7 +1,6 @@
 /** Drives, for the balancer, the transfers that must precede the end of a move or a departure. */
 
 import { reasonOf } from "@titan/platform";
-import type { QuorumTransfers } from "../../cluster/balancer/quorum-gates.js";
 import {
   type ClusterMap,
   holdsReplicas,
@@ -10,6 +9,18 @@ import {
 } from "../../model/map/cluster-map.js";
 import { isStaleEpoch } from "../replication/epochs.js";
 import type { RepairCalls, Task } from "./repair-calls.js";
+
+/** What each transfer is waiting for; undefined when it has completed. */
+export interface QuorumTransfers {
+  /** The epoch of the map that these results are for. */
+  readonly epoch: number;
+  /** The copies of the moving shards. */
+  readonly copies: ReadonlyMap<number, string | undefined>;
+  /** The shards whose copy has just failed. @default none */
+  readonly failing?: ReadonlySet<number>;
+  /** The handovers of the draining nodes that hold no replica. */
+  readonly departures: ReadonlyMap<number, string | undefined>;
+}
 
 /** Starts or polls each transfer that `map` needs. */
 export async function pollTransfers(

@@ -9,14 +9,21 @@ import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { checkLimits, Deadline, type RequestScope } from "../../model/request-scope.js";
 import { UNCONFIRMED_TIME } from "../../model/time/expiry-clock.js";
 import { waitFor } from "../../model/waiting.js";
+import type {
+  DeleteRequest,
+  ListRequest,
+  PutRequest,
+  VersionedKeys,
+  WriteRequest,
+  WrittenVersions,
+} from "../../routing/quorum-keyspaces.js";
 import type { QuorumLevels } from "../../routing/replication.js";
 import { behind } from "../../routing/scan-range.js";
-import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
+import type { ShardRange } from "../../shard/shard-replica.js";
 import { Contexts } from "./contexts.js";
 import { listQuorum } from "./quorum-list.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import { readQuorum } from "./quorum-reads.js";
-import type { QuorumWrite } from "./quorum-writes.js";
 import { NO_BYTES, type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
 import {
   assertUnexpired,
@@ -36,41 +43,6 @@ const MAX_WRITE_ID_BYTES = 48;
 /** Reserved: a put with a restored value's id would reveal whether their values are equal. */
 const RESTORE_ID = Buffer.from("restore ");
 const OPEN_WAIT_MS = 100;
-
-interface DeleteRequest extends QuorumLevels {
-  readonly key: Uint8Array;
-  /** Without one, the write replaces what R holders have. An empty one replaces nothing. */
-  readonly context?: Uint8Array | undefined;
-}
-
-type WriteRequest = DeleteRequest & Pick<QuorumWrite, "admittedAt">;
-
-interface PutRequest extends DeleteRequest {
-  readonly value: Uint8Array;
-  readonly ttlMs: number;
-  /** The expiry of the value that this one updates, in cluster time. It overrides `ttlMs`. */
-  readonly expiresAtMs?: number | undefined;
-  readonly writeId?: Uint8Array | undefined;
-}
-
-interface ListRequest extends QuorumLevels {
-  readonly range: ShardRange;
-  readonly page: PageSize;
-  /** @default all shards */
-  readonly shard?: number | undefined;
-  /** Lists all that `shard` owned when there were this many shards. @default as many as now */
-  readonly shardCount?: number | undefined;
-  /** Also lists values that may have expired while this machine was off. */
-  readonly isForDeletion?: boolean;
-}
-
-type Written = Promise<
-  Versions & {
-    readonly existed: boolean;
-    /** Whether the key has a value from another write. */
-    readonly hasOthers: boolean;
-  }
->;
 
 /** A retry has the same id but a later expiry time. */
 function isCopyOf(stored: QuorumValue, written: QuorumValue): boolean {
@@ -118,7 +90,7 @@ class KeyVersions implements Versions {
   }
 }
 
-export class VersionedCalls {
+export class VersionedCalls implements VersionedKeys {
   readonly #parts: QuorumParts;
   readonly #limits: KvLimits;
   #cachedContexts: Contexts | undefined;
@@ -156,7 +128,7 @@ export class VersionedCalls {
     }
   }
 
-  async put(keyspace: MapKeyspace, request: PutRequest, scope: RequestScope): Written {
+  async put(keyspace: MapKeyspace, request: PutRequest, scope: RequestScope): WrittenVersions {
     const { clusterClock } = this.#parts;
     checkPut(request, this.#limits);
     const { value, writeId = NO_BYTES } = request;
@@ -179,11 +151,10 @@ export class VersionedCalls {
     );
   }
 
-  delete(keyspace: MapKeyspace, request: DeleteRequest, scope: RequestScope): Written {
+  delete(keyspace: MapKeyspace, request: DeleteRequest, scope: RequestScope): WrittenVersions {
     return this.#write(keyspace, request, [], scope);
   }
 
-  /** Replaces the key's values with these siblings, given newest first. A context limits what is replaced. */
   async restore(
     keyspace: MapKeyspace,
     key: Uint8Array,
@@ -201,7 +172,6 @@ export class VersionedCalls {
     await this.#write(keyspace, { key, ...how }, siblings, scope);
   }
 
-  /** One page of the keys that have a value. It is empty only at the end of the range. */
   async list(
     keyspace: MapKeyspace,
     request: ListRequest,
@@ -254,7 +224,7 @@ export class VersionedCalls {
     request: WriteRequest,
     values: readonly QuorumValue[],
     scope: RequestScope,
-  ): Written {
+  ): WrittenVersions {
     const parts = this.#parts;
     checkKey(request.key, this.#limits);
     const levels = this.#levels(keyspace, request);

@@ -1,0 +1,92 @@
+/** Opens the parts by which a node finds the others and shares their map and time. */
+
+import type { RaftHost } from "@titan/raft";
+import { loggerOf, loggingAs } from "../../model/logger.js";
+import { MapSource } from "../../model/map/map-source.js";
+import type { Settings } from "../../model/settings/settings.js";
+import { askTimeoutOf, probeTimingOf } from "../../model/settings/timing-settings.js";
+import { ClusterClock } from "../../model/time/cluster-clock.js";
+import { WallClocks } from "../../model/time/wall-clocks.js";
+import { openPeers } from "../../peer/open-peers.js";
+import type { PeerNetwork } from "../../peer/peer-network.js";
+import type { Cluster } from "../admin/cluster.js";
+import { FailureDetector } from "../control/gossip/failure-detector.js";
+import { restPolicy } from "../control/large-cluster.js";
+import { Forks } from "../integrity/forks.js";
+import { PeerAddresses } from "../join/peer-addresses.js";
+import { PeerFinder } from "../join/peer-finder.js";
+import type { ClusterSetup } from "./setup.js";
+
+export interface Network
+  extends Pick<
+    Cluster,
+    "self" | "calls" | "clock" | "clusterClock" | "wallClocks" | "detector" | "addresses"
+  > {
+  readonly map: MapSource;
+  readonly forks: Forks;
+  readonly finder: PeerFinder;
+  readonly placement: Settings["leaderPlacement"];
+}
+
+interface RaftState {
+  readonly groups: RaftHost["groups"];
+  /** Whether the meta group has a leader. */
+  readonly hasLeader: () => boolean;
+}
+
+export async function openNetwork(
+  setup: ClusterSetup,
+  { groups, hasLeader }: RaftState,
+): Promise<Network> {
+  const clusterClock = await openClock(setup);
+  const { settings, data, logger, dialer } = setup;
+  const { clock, random } = data.ports;
+  const self = setup.member.number;
+  const map = new MapSource(setup.map);
+  const calls: PeerNetwork = openPeers({
+    ...setup,
+    map,
+    ports: data.ports,
+    monitor: setup.monitoring?.calls,
+    restMs: restPolicy({ map, groups, isAwaiting: (peer) => calls.isAwaiting(peer) }),
+    onOtherCluster: (dialled) =>
+      dialled === undefined ? setup.onForeignCaller() : finder.contest(dialled),
+  });
+  const addresses = new PeerAddresses(self, calls.transport, logger);
+  addresses.take(map.current);
+  map.onChange((next) => addresses.take(next));
+  const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
+  const search = { self: setup.self, number: self, seeds };
+  const finder: PeerFinder = new PeerFinder({
+    ...search,
+    hasLeader,
+    map,
+    addresses,
+    dialer,
+    clock,
+    logger,
+  });
+  const wallClocks = new WallClocks(logger);
+  const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
+  const detector = new FailureDetector(probing, probeTimingOf(settings));
+  const placement = settings.leaderPlacement;
+  const forks = new Forks(data.directory, loggerOf(logger, "integrity"));
+  const shared = { self, placement, map, forks, calls, clock, clusterClock, wallClocks, detector };
+  return { ...shared, addresses, finder };
+}
+
+async function openClock({ settings, data, logger }: ClusterSetup): Promise<ClusterClock> {
+  const { directory, ports } = data;
+  return new ClusterClock({
+    clock: ports.clock,
+    machine: ports.machineTime,
+    kept: await directory.readClock(),
+    maxRoundTripMs: askTimeoutOf(settings.electionTimeout),
+    trustsWallClock: settings.trustClock,
+    keep: (reading) =>
+      directory.writeClock(reading).catch((error: unknown) => {
+        // The file only tells how long a stop of this machine took, which other nodes know too.
+        logger.warn({ error }, "the cluster's time could not be saved in the data directory");
+      }),
+  });
+}

@@ -1,0 +1,156 @@
+/** Opens the replicas, the quorum store, their limits, and the reports about them. */
+
+import type { RaftHost } from "@titan/raft";
+import { started } from "../../model/kv/kv-error.js";
+import type { MapView } from "../../model/map/map-source.js";
+import { askTimeoutOf } from "../../model/settings/timing-settings.js";
+import { type OpenQuorum, openQuorum } from "../../quorum/open-quorum.js";
+import type { QuorumRepair } from "../../quorum/repair/quorum-repair.js";
+import type { Quorum } from "../../quorum/replication/quorum.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { Cluster } from "../admin/cluster.js";
+import { KeyMemory } from "../control/key-memory.js";
+import { LeaderReporter } from "../control/leader-report.js";
+import type { MetaGroup } from "../control/meta-group.js";
+import { type NodeReport, roomOf, troublesOf } from "../control/node-report.js";
+import { NodeReports } from "../control/node-reports.js";
+import type { ReplicaReconciler } from "../control/replica-reconciler.js";
+import { TransactionReporter } from "../control/transaction-report.js";
+import { quorumLimits } from "../limits/quorum-limits.js";
+import { QuorumUsage } from "../limits/quorum-usage.js";
+import { Quotas } from "../limits/quotas.js";
+import type { ShardClones } from "../split/shard-clones.js";
+import { createGovernor } from "./node-memory.js";
+import type { Network } from "./open-network.js";
+import { openReplicas } from "./open-replicas.js";
+import type { ClusterSetup } from "./setup.js";
+
+export type Storage = OpenQuorum &
+  Pick<
+    Cluster,
+    "replicas" | "reports" | "leaders" | "keyMemory" | "memory" | "quotas" | "transactions"
+  > & { readonly clones: ShardClones };
+
+interface StorageDeps {
+  /** Undefined until the host has started. */
+  readonly host: () => RaftHost | undefined;
+  readonly meta: () => MetaGroup;
+  /** The host's latest measurement. */
+  readonly freeBytes: () => number | undefined;
+  readonly workerFindings: () => Pick<NodeReport, "balancer" | "divergent">;
+  readonly onSealed: () => void;
+}
+
+export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageDeps): Storage {
+  const { settings, data, logger, onLeft } = setup;
+  const { map, finder } = shared;
+  const { clock } = data.ports;
+  const isMemoryFull = (shard: number): boolean => keyMemory.isFull || reports.hasFullPeer(shard);
+  const isDiskLow = (): boolean => deps.host()?.status().isShortOfSpace ?? false;
+  const limits = quorumLimits({
+    clock,
+    quotas: () => quotas,
+    isMemoryFull: (storeKey) => isMemoryFull(quorum.placement.of(storeKey).shard),
+    isDiskLow,
+  });
+  const onRequest = (shard: number): void => countRequest(replicas.replica(shard));
+  const opened: OpenQuorum = openQuorum(setup, {
+    ...shared,
+    ...limits,
+    onRequest,
+    meta: deps.meta,
+  });
+  const { quorum } = opened;
+  const { replicas, clones } = openReplicas(setup, shared, {
+    host: () => started(deps.host()),
+    reports: () => reports,
+    quotas: () => quotas,
+    isMemoryFull,
+    onSealed: deps.onSealed,
+  });
+  const stores = () =>
+    data.shard.store?.index === "disk"
+      ? []
+      : [...replicas.replicas().map(({ split }) => split.memoryUse()), quorum.store.stats()];
+  const keyMemory: KeyMemory = new KeyMemory(clock, stores, data.memory.keyBytes);
+  const askMs = askTimeoutOf(settings.electionTimeout);
+  const quorumUsage = new QuorumUsage(quorum);
+  const quotas: Quotas = new Quotas({ ...shared, replicas, quorumUsage, askMs });
+  const leaders = new LeaderReporter({ ...shared, replicas, cpuUsage: data.ports.cpuUsage });
+  const transactions = new TransactionReporter({ clock, replicas, stats: setup.transactionStats });
+  const reports: NodeReports = new NodeReports({
+    ...shared,
+    leaders,
+    shards: () => replicas.replicas().map((replica) => replica.status()),
+    isMemoryFull: () => keyMemory.isFull,
+    isDiskLow,
+    writeRate: () => memory.writeRate,
+    keys: data.keys,
+    askMs,
+    findings: () => ({
+      ...findingsOf(deps, map, replicas, keyMemory),
+      quorum: quorumReportOf(quorum, opened.repair),
+      transactions: transactions.report(),
+      room: roomOf(
+        deps.freeBytes(),
+        settings,
+        data.shard.store?.index === "disk" ? undefined : keyMemory,
+      ),
+    }),
+    onLeft,
+    onSilence: () => finder.look(),
+  });
+  const memory: Cluster["memory"] = createGovernor(data, reports, logger);
+  return { ...opened, replicas, clones, reports, leaders, keyMemory, memory, quotas, transactions };
+}
+
+function countRequest(replica: OpenShardReplica | undefined): void {
+  if (replica !== undefined) replica.requests += 1;
+}
+
+/** What this node tells the others of its own state. */
+function findingsOf(
+  deps: StorageDeps,
+  map: MapView,
+  replicas: ReplicaReconciler,
+  keyMemory: KeyMemory,
+) {
+  const { balancer, divergent } = deps.workerFindings();
+  return {
+    balancer,
+    troubles: troublesOf(deps.host()?.status(), replicas, keyMemory, map.isForked),
+    isFit: (deps.host()?.status().isFit ?? true) && replicas.canAllLead,
+    divergent,
+    fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>
+      replicas.replicas().some((replica) => replica.isLeader && mayHold(replica, keyspace)),
+    ),
+  };
+}
+
+function quorumReportOf(
+  { parts, store, hints, stats }: Quorum,
+  repair: QuorumRepair,
+): NodeReport["quorum"] {
+  if (parts.map.current.quorumFence === undefined) return undefined;
+  const { records, tombstones, sinceComparedMs, intervalMs } = repair.stats;
+  return {
+    storeOpen: store.isOpen,
+    keys: Math.max(0, records - tombstones),
+    tombstones: Math.max(0, tombstones),
+    hints: Math.max(0, hints.count),
+    hintBytes: Math.max(0, hints.bytes),
+    maxHintBytes: hints.maxBytes,
+    damagedRecords: stats.damagedRecords,
+    comparisonOverdueMs: Math.max(0, Math.floor(sinceComparedMs - intervalMs)),
+    collectionStalledMs: Math.floor(repair.stall?.ms ?? 0),
+  };
+}
+
+/** A store that cannot be asked may hold keys. */
+function mayHold(replica: OpenShardReplica, keyspace: number): boolean {
+  try {
+    return replica.holdsKeyspace(keyspace);
+  } catch {
+    return true;
+  }
+}

@@ -1,0 +1,125 @@
+/** Starts the Raft host, and reacts to its failures. */
+
+import { type HostObserver, nodeHostPorts, RaftHost } from "@titan/raft";
+import { started } from "../../model/kv/kv-error.js";
+import { type Logger, loggerOf } from "../../model/logger.js";
+import { META_GROUP, shardOfGroup } from "../../model/map/cluster-map.js";
+import { forkedMap } from "../../model/map/map-source.js";
+import { isDiskError } from "../../model/node-error.js";
+import { raftTicksOf } from "../../model/settings/timing-settings.js";
+import type { Network } from "./open-network.js";
+import type { Storage } from "./open-storage.js";
+import type { ClusterSetup } from "./setup.js";
+
+const META_STOPPED = "a disk error stopped the group that stores the cluster map";
+/** How much later a follower outside the fastest majority may receive a write. */
+const MINORITY_APPEND_DELAY_MS = 20;
+const LATE_MS = 1_000;
+
+export async function startHost(
+  { settings, member, data, log, logger, monitoring, failure }: ClusterSetup,
+  { calls: { transport }, replicas, forks, map }: Network & Storage,
+  onFreeBytes: (bytes: number) => void,
+): Promise<RaftHost> {
+  const { directory } = data;
+  const { fileSystem } = data.ports;
+  let host: RaftHost | undefined;
+  /** With a forked map, the node could confuse keyspaces, shards and users with the cluster's. */
+  const quarantine = (running: RaftHost): void => {
+    map.isForked = true;
+    failure.quarantine(forkedMap());
+    void running.resign(0);
+  };
+  const freeBytes = async (): Promise<number> => {
+    const bytes = await fileSystem.freeBytes(directory.path);
+    onFreeBytes(bytes);
+    return bytes;
+  };
+  const told = {
+    onLogFailed: (error: unknown) => failure.fail(error),
+    onGroupFailed: (group: number, error: unknown) => {
+      const isNewFork = forks.noteFailure(group, error);
+      if (isNewFork && group === META_GROUP) quarantine(started(host));
+      failure.failBy(error);
+      if (failure.hasFailed || !isDiskError(error)) return;
+      // Everything holds on to the meta group, so only a new process can open it again.
+      if (group === META_GROUP) failure.fail(error, META_STOPPED);
+      else replicas.reopen(shardOfGroup(group));
+    },
+  };
+  try {
+    host = await RaftHost.start(
+      {
+        nodeId: member.number,
+        log,
+        transport,
+        ports: nodeHostPorts(),
+        freeBytes,
+        snapshots: { fileSystem, directory: directory.snapshotPath },
+      },
+      {
+        ...raftTicksOf(settings),
+        minorityAppendDelayMs: MINORITY_APPEND_DELAY_MS,
+        leaderLease: settings.leaderLease,
+        minFreeBytes: settings.minFreeBytes,
+        observer: hostObserver(loggerOf(logger, "raft"), told, monitoring?.raft),
+      },
+    );
+  } catch (error) {
+    await transport.close();
+    throw error;
+  }
+  if (forks.has(META_GROUP)) quarantine(host);
+  return host;
+}
+
+/** Logs the events of Raft. */
+function hostObserver(
+  logger: Logger,
+  told: Required<Pick<HostObserver, "onLogFailed" | "onGroupFailed">>,
+  metrics: HostObserver = {},
+): HostObserver {
+  return {
+    ...metrics,
+    onGroupEvent: (group, event) => {
+      metrics.onGroupEvent?.(group, event);
+      logger.debug({ ...nameOf(group), event }, "Raft event");
+    },
+    onCompacted: (group, index) => logger.debug({ ...nameOf(group), index }, "log compacted"),
+    onLogFailed: (error) => told.onLogFailed(error),
+    onGroupFailed: (group, error) => {
+      logger.error(
+        { ...nameOf(group), error },
+        "a replica has stopped on this node, and the others continue without it; see docs/raft/operations.md",
+      );
+      told.onGroupFailed(group, error);
+    },
+    onSpace: (isShort) => {
+      if (isShort)
+        logger.error(
+          {},
+          "the disk is nearly full: this node gives up leadership until space is freed",
+        );
+      else logger.info({}, "the disk has enough free space again");
+    },
+    onDiskStall: (isStalled) => {
+      if (isStalled)
+        logger.warn(
+          {},
+          "the disk is not responding: this node gives up leadership until it recovers",
+        );
+      else logger.info({}, "the disk is responding again");
+    },
+    onStall: (lateMs) => {
+      if (lateMs >= LATE_MS) logger.warn({ lateMs: Math.round(lateMs) }, "this process was paused");
+    },
+    onSnapshotFailed: (group, error) => {
+      metrics.onSnapshotFailed?.(group, error);
+      logger.warn({ ...nameOf(group), error }, "could not create or send a snapshot; retrying");
+    },
+  };
+}
+
+function nameOf(group: number): object {
+  return group === META_GROUP ? { group: "meta" } : { shard: shardOfGroup(group) };
+}

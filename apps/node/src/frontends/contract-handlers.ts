@@ -1,0 +1,60 @@
+/** Gathers the handlers of all services, which every front end calls. */
+
+import type { GetStatusResponse, HelloRequest, HelloResponse } from "@titan/proto";
+import type { AccessControl } from "../calls/access/access-control.js";
+import type { OpenCalls } from "../calls/open-calls.js";
+import type { ContractHandlers } from "../calls/rpc/calls.js";
+import { createClusterService } from "../calls/rpc/cluster-service.js";
+import { KvCalls, type Shards } from "../calls/rpc/kv-calls.js";
+import { kvHandlers } from "../calls/rpc/kv-service.js";
+import { createQuotaService } from "../calls/rpc/quota-service.js";
+import type { Cluster } from "../cluster/admin/cluster.js";
+import type { ClusterDialer } from "../cluster/join/cluster-dialer.js";
+import { started } from "../model/kv/kv-error.js";
+import type { PlacedSettings } from "../model/settings/settings.js";
+import type { StorePorts } from "../model/store-ports.js";
+import { createMonitoringService } from "../monitoring/log-level-service.js";
+import { createBackupService } from "../recovery/backup/backup-service.js";
+import { createFeedService } from "../recovery/feed/feed-service.js";
+import type { Recovery } from "../recovery/open-recovery.js";
+import { createSnapshotService } from "../recovery/snapshots/snapshot-service.js";
+import { createStandbyService } from "../recovery/standby/standby-service.js";
+import { toKvLimits } from "../routing/open-routing.js";
+import { createPipelineService, type PipelinedShards } from "./grpc/pipeline-service.js";
+import { createWatchService } from "./grpc/watch-service.js";
+import type { CallPath } from "./node-extension.js";
+
+export interface HandlerSetup extends OpenCalls {
+  readonly settings: PlacedSettings;
+  readonly ports: StorePorts;
+  readonly access: AccessControl;
+  readonly dialer: ClusterDialer;
+  readonly stopping: AbortSignal;
+  readonly hello: (request: HelloRequest) => HelloResponse;
+  readonly status: () => Promise<GetStatusResponse>;
+  /** Undefined until the node belongs to a cluster. */
+  readonly cluster: () => (Cluster & Shards & Recovery) | undefined;
+}
+
+export function createCallPath(setup: HandlerSetup): CallPath {
+  const { settings, ports, access, calls, adminCalls } = setup;
+  const { requestTimeout } = settings;
+  const opened = () => started(setup.cluster());
+  const kvCalls = new KvCalls(opened);
+  let pipelined: PipelinedShards | undefined;
+  const shards = () => (pipelined ??= setup.cluster() && { kvCalls, router: opened().router });
+  const handlers: ContractHandlers = {
+    ...kvHandlers(opened, kvCalls, calls, settings),
+    ...createPipelineService(shards, calls, requestTimeout),
+    ...createWatchService(opened, setup, settings.scanPageBytes),
+    ...createBackupService(opened, calls, settings),
+    ...createFeedService(opened, calls, requestTimeout),
+    ...createSnapshotService(opened, calls, settings, toKvLimits(settings)),
+    ...createClusterService({ ...setup, cluster: opened }, adminCalls),
+    ...createStandbyService(opened, access, adminCalls),
+    ...createQuotaService(opened, adminCalls),
+    ...createMonitoringService(opened, adminCalls),
+    ...access.service(adminCalls),
+  };
+  return { settings, ports, handlers, kvCalls, calls, adminCalls, cluster: opened };
+}

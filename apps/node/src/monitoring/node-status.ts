@@ -1,0 +1,110 @@
+/** What a node tells clients, consoles and its log about itself. */
+
+import { GetStatusResponse } from "@titan/proto";
+import type { AccessControl } from "../calls/access/access-control.js";
+import type { OpenCalls } from "../calls/open-calls.js";
+import {
+  toCacheActivity,
+  toClusterStatus,
+  toMemoryStatus,
+  toStoreStatus,
+} from "../calls/rpc/cluster-codec.js";
+import type { Shards } from "../calls/rpc/kv-calls.js";
+import type { Cluster } from "../cluster/admin/cluster.js";
+import type { NodeIdentity } from "../cluster/join/node-identity.js";
+import { encodeJson } from "../model/json.js";
+import { memoryPlanOf } from "../model/settings/memory-settings.js";
+import type { Settings } from "../model/settings/settings.js";
+import type { StorePorts } from "../model/store-ports.js";
+import { VERSION } from "../model/version.js";
+import { standbyStatus } from "../recovery/standby/standby-progress.js";
+import { toKvLimits } from "../routing/open-routing.js";
+import type { Router } from "../routing/router.js";
+
+interface StatusDeps extends Pick<OpenCalls, "admission" | "recent" | "monitor"> {
+  readonly ports: StorePorts;
+  readonly identity: NodeIdentity;
+  readonly access: AccessControl;
+  /** Undefined until the node belongs to a cluster. */
+  readonly cluster: () => (Cluster & Shards) | undefined;
+}
+
+/** The latencies in the console's charts cover the last 5 to 10 s. */
+const CHART_SLOTS = 2;
+
+export class NodeStatus {
+  readonly #settings: Settings;
+  readonly #deps: StatusDeps;
+  readonly #startedMs: number;
+
+  constructor(settings: Settings, deps: StatusDeps) {
+    this.#settings = settings;
+    this.#deps = deps;
+    this.#startedMs = deps.ports.clock.monotonicMs();
+  }
+
+  async read(): Promise<GetStatusResponse> {
+    const cluster = this.#deps.cluster();
+    const own = await this.#ownStatus();
+    if (cluster === undefined) return own;
+    const [status, standby] = await Promise.all([toClusterStatus(cluster), standbyStatus(cluster)]);
+    return { ...own, cluster: { ...status, ...standby } };
+  }
+
+  /** What the node has served since it started. */
+  totals(): Record<"uptimeMs" | "reads" | "writes", number> {
+    return {
+      uptimeMs: Math.floor(this.#deps.ports.clock.monotonicMs() - this.#startedMs),
+      reads: this.#deps.recent.read.summary().total,
+      writes: this.#deps.recent.write.summary().total,
+    };
+  }
+
+  /** What the console of any node shows about this one. */
+  async activity(router: Router): Promise<Uint8Array> {
+    const status = GetStatusResponse.encode(await this.#ownStatus()).finish();
+    return encodeJson({
+      status: Buffer.from(status).toString("base64"),
+      minFreeBytes: this.#settings.minFreeBytes,
+      compresses: this.#settings.compression !== "none",
+      reads: this.#deps.recent.read.summary(CHART_SLOTS),
+      writes: this.#deps.recent.write.summary(CHART_SLOTS),
+      transactions: router.transactionStats,
+      slowCalls: this.#deps.monitor?.deps.slowLog?.recent ?? [],
+    });
+  }
+
+  async #ownStatus(): Promise<GetStatusResponse> {
+    const { identity, access, ports } = this.#deps;
+    const settings = this.#settings;
+    const cluster = this.#deps.cluster();
+    const diskFree = await ports.fileSystem.freeBytes(settings.dataDir);
+    const { keyBytes, valueBytes, batchBytes, batchOperations } = toKvLimits(settings);
+    const concurrentRequests = settings.maxConcurrentRequests;
+    return {
+      nodeId: identity.nodeId,
+      ...access.status(),
+      encrypted: settings.encryptionKeyFile !== undefined,
+      requiresClientCertificates:
+        access.status().verifiesPeers && settings.tlsClientAuth === "RequireAndVerifyClientCert",
+      version: VERSION,
+      uptimeMs: Math.floor(ports.clock.monotonicMs() - this.#startedMs),
+      requestsInFlight: this.#deps.admission.requests,
+      limits: { keyBytes, valueBytes, batchBytes, batchOperations, concurrentRequests },
+      store: {
+        ...toStoreStatus(cluster),
+        // A disk in memory has infinite room, which the contract cannot carry.
+        diskFreeBytes: Math.min(diskFree, Number.MAX_SAFE_INTEGER),
+        maxKeyMemoryBytes: cluster?.keyMemory.maxBytes ?? memoryPlanOf(settings).keyBytes,
+      },
+      activity: {
+        reads: this.#deps.recent.read.summary(),
+        writes: this.#deps.recent.write.summary(),
+        ...toCacheActivity(cluster),
+        residentBytes: ports.residentBytes?.() ?? 0,
+        memory: cluster && toMemoryStatus(cluster),
+      },
+      cluster: undefined,
+    };
+  }
+}

@@ -1,0 +1,104 @@
+/** Opens the network between nodes, which carries Raft's messages and peer calls. */
+
+import type { Clock } from "@titan/platform";
+import {
+  type TcpFault,
+  TcpTransport,
+  type TcpTransportObserver,
+  type TcpTransportOptions,
+} from "@titan/raft/transport";
+import type { PeerMonitor } from "../model/call-trace.js";
+import { type Logger, loggerOf } from "../model/logger.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
+import type { MapView } from "../model/map/map-source.js";
+import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
+import { linkTimeoutsOf } from "../model/settings/timing-settings.js";
+import type { StorePorts } from "../model/store-ports.js";
+import type { NodeTls } from "../security/tls/node-tls.js";
+import { PeerNetwork } from "./peer-network.js";
+
+interface PeerSetup extends Required<Pick<TcpTransportOptions, "restMs">> {
+  readonly settings: Settings;
+  readonly member: { readonly clusterId: string; readonly number: number };
+  readonly map: MapView;
+  readonly raftPort: NonNullable<TcpTransportOptions["listener"]> & { readonly address: string };
+  readonly ports: StorePorts;
+  readonly logger: Logger;
+  readonly tls: NodeTls | undefined;
+  readonly monitor: PeerMonitor | undefined;
+  /** @param dialled undefined if the node of the other cluster dialled this one */
+  readonly onOtherCluster: (dialled: number | undefined) => void;
+}
+
+const MIB = 1024 * 1024;
+const MIN_FRAME_BYTES = 32 * MIB;
+/** What a frame may hold beside the largest entry. */
+const FRAME_ROOM_BYTES = MIB;
+const QUIET_MS = 10_000;
+/** Peers cause these faults just by coming and going. */
+const ORDINARY: ReadonlySet<TcpFault> = new Set([
+  "cut-short",
+  "displaced",
+  "handshake-timeout",
+  "peer-silent",
+  "stream-limit",
+  "queue-full",
+]);
+
+/** The Raft host starts the transport. */
+export function openPeers(setup: PeerSetup): PeerNetwork {
+  const { settings, map, raftPort, restMs, monitor } = setup;
+  const { clock, random } = setup.ports;
+  const logger = loggerOf(setup.logger, "peer");
+  const maxFrameBytes = Math.max(MIN_FRAME_BYTES, maxEntryBytes(settings) + FRAME_ROOM_BYTES);
+  const { clusterId: cluster, number: nodeId } = setup.member;
+  const transport = new TcpTransport(
+    { nodeId, cluster, listen: raftPort.address, ports: { clock, random } },
+    {
+      listener: raftPort,
+      restMs,
+      security: setup.tls?.raftSecurity(),
+      ...linkTimeoutsOf(settings.electionTimeout),
+      observer: transportObserver(logger, clock, setup.onOtherCluster),
+      maxFrameBytes,
+      maxQueuedBytes: 2 * maxFrameBytes,
+    },
+  );
+  const mayTrace = (): boolean => featureLevelOf(map.current) >= FEATURE_LEVELS.operations;
+  return new PeerNetwork({
+    nodeNumber: nodeId,
+    clock,
+    random,
+    logger,
+    monitor,
+    mayTrace,
+    transport,
+  });
+}
+
+/** Anybody who reaches the port can cause faults, so each kind is logged only now and then. */
+function transportObserver(
+  logger: Logger,
+  clock: Clock,
+  onOtherCluster: (dialled: number | undefined) => void,
+): TcpTransportObserver {
+  const toldMs = new Map<TcpFault, number>();
+  return {
+    onFault: (fault, detail) => {
+      if (fault === "wrong-cluster") onOtherCluster(detail.peer);
+      const nowMs = clock.monotonicMs();
+      if (nowMs - (toldMs.get(fault) ?? -Infinity) < QUIET_MS) return;
+      toldMs.set(fault, nowMs);
+      const fields = { fault, ...detail };
+      if (fault === "wrong-cluster") {
+        logger.error(
+          fields,
+          "a node of another cluster was refused: two clusters were created, or an address is wrong",
+        );
+      } else if (fault === "wrong-node") {
+        logger.error(fields, "the node at an address does not match the cluster map");
+      } else if (ORDINARY.has(fault)) logger.debug(fields, "a peer connection closed");
+      else logger.warn(fields, "refused a connection that is not from a node of this cluster");
+    },
+  };
+}

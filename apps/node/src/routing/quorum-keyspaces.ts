@@ -1,0 +1,74 @@
+/** What the router needs of the quorum layer, which is above it. */
+
+import type { QuorumValue, Versions } from "../model/kv/versions.js";
+import type { MapKeyspace } from "../model/map/cluster-map.js";
+import type { RequestScope } from "../model/request-scope.js";
+import type { PageSize, ShardRange } from "../shard/shard-replica.js";
+import type { QuorumLevels, Replication } from "./replication.js";
+
+export interface DeleteRequest extends QuorumLevels {
+  readonly key: Uint8Array;
+  /** Without one, the write replaces what R holders have. An empty one replaces nothing. */
+  readonly context?: Uint8Array | undefined;
+}
+
+export type WriteRequest = DeleteRequest & { readonly admittedAt?: number | undefined };
+
+export interface PutRequest extends DeleteRequest {
+  readonly value: Uint8Array;
+  readonly ttlMs: number;
+  /** The expiry of the value that this one updates, in cluster time. It overrides `ttlMs`. */
+  readonly expiresAtMs?: number | undefined;
+  readonly writeId?: Uint8Array | undefined;
+}
+
+export interface ListRequest extends QuorumLevels {
+  readonly range: ShardRange;
+  readonly page: PageSize;
+  /** @default all shards */
+  readonly shard?: number | undefined;
+  /** Lists all that `shard` owned when there were this many shards. @default as many as now */
+  readonly shardCount?: number | undefined;
+  /** Also lists values that may have expired while this machine was off. */
+  readonly isForDeletion?: boolean;
+}
+
+export type WrittenVersions = Promise<
+  Versions & {
+    readonly existed: boolean;
+    /** Whether the key has a value from another write. */
+    readonly hasOthers: boolean;
+  }
+>;
+
+/** The calls that expose siblings and contexts. */
+export interface VersionedKeys {
+  get(
+    keyspace: MapKeyspace,
+    key: Uint8Array,
+    given: QuorumLevels,
+    scope: RequestScope,
+  ): Promise<Versions>;
+  put(keyspace: MapKeyspace, request: PutRequest, scope: RequestScope): WrittenVersions;
+  delete(keyspace: MapKeyspace, request: DeleteRequest, scope: RequestScope): WrittenVersions;
+  /** Replaces the key's values with these siblings, given newest first. A context limits what is replaced. */
+  restore(
+    keyspace: MapKeyspace,
+    key: Uint8Array,
+    values: readonly Omit<QuorumValue, "writeId">[],
+    scope: RequestScope,
+    how?: Pick<WriteRequest, "context" | "admittedAt">,
+  ): Promise<void>;
+  /** One page of the keys that have a value. It is empty only at the end of the range. */
+  list(
+    keyspace: MapKeyspace,
+    request: ListRequest,
+    scope: RequestScope,
+  ): Promise<{ entries: Versions[]; isMore: boolean; nowMs: number }>;
+}
+
+export interface QuorumKeyspaces {
+  has(keyspace: number): boolean;
+  readonly replication: Replication;
+  readonly versioned: VersionedKeys;
+}
