@@ -31,7 +31,7 @@ const CONSTANTS: Readonly<Record<string, readonly [file: string, ...names: strin
   "index image": [`${STORE}/files/format/image-format.ts`, "IMAGE_VERSION", "ONLINE_IMAGE_VERSION"],
   "protocol of a shared store": [`${STORE}/shared/wire/protocol.ts`, "PROTOCOL_VERSION"],
   "backup of a store": [STORE_VERSIONS, "BACKUP_VERSIONS"],
-  "backup of a cluster": ["packages/client/src/backup/frames.ts", "FORMAT_VERSION"],
+  "backup of a cluster": ["packages/backup/src/format/frames.ts", "FORMAT_VERSION"],
 };
 
 function numbersOf([file, ...names]: readonly [string, ...string[]]): number[] {

@@ -19,7 +19,7 @@ const INTERNALS = `
   export { ReplicaCuts } from "../node/src/shard/cut/replica-cuts.js";
   export { ReadBarrier } from "../node/src/shard/read-barrier.js";
   export { verdictsIn } from "../node/src/shard/state/transaction-records.js";
-  export { openFeed } from "../../packages/client/src/backup/feed/feed.js";
+  export { openFeed } from "../../packages/backup/src/continuous/feed.js";
   export { TokenRanges, tokenOf } from "../../packages/ring/src/index.js";
   export { decodeCommand } from "../node/src/shard/commands/command-codec.js";
   export * as backups from "../../packages/client/src/backup/index.js";`;
@@ -27,12 +27,12 @@ const INTERNALS = `
 /** The SDK would copy the stream to a real file. */
 const STREAMS_IN_MEMORY = {
   name: "streams in memory",
-  file: "packages/client/src/backup/sources.ts",
+  file: "packages/backup/src/format/sources.ts",
   before: 'return openStream(source, "the input", willReread);',
   after: `{
     const chunks = [];
     for await (const chunk of source) chunks.push(chunk);
-    const storage = require("./storage/memory-storage.js").memoryStorage();
+    const storage = require("../storage/memory-storage.js").memoryStorage();
     await storage.write("stream", Buffer.concat(chunks));
     return openObject(storage, "stream");
   }`,
@@ -63,7 +63,7 @@ const SMALL_DELTAS = [
     "BATCH_BYTES = 400;",
   ],
   [
-    "packages/client/src/backup/feed/delta-writer.ts",
+    "packages/backup/src/continuous/delta-writer.ts",
     "PART_BYTES = 8 * 1024 * 1024;",
     "PART_BYTES = 200;",
   ],

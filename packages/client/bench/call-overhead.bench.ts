@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { KvServiceDefinition } from "@titan/proto";
 import { createChannel, createClient } from "nice-grpc";
 import { TitanClient } from "../src/index.js";
-import type { Connection, Transport } from "../src/ports.js";
+import type { Connection, Transport } from "../src/model/ports.js";
 
 const ROUNDS = 7;
 const ROUND_MS = 700;

@@ -16,6 +16,7 @@ export type {
   ValueCodec,
 } from "@titan/kv-common";
 export { bytesValues, jsonValues, REMOVE, stringValues } from "@titan/kv-common";
+export type { WatchPosition } from "./call/history-places.js";
 export type {
   AccessAdmin,
   AccessInfo,
@@ -29,15 +30,15 @@ export type {
   TokenOptions,
   UserInfo,
   UserOptions,
-} from "./admin/access-admin.js";
-export type { AlterAdmin, AlterOptions, KeyspaceChanges } from "./admin/alter-admin.js";
+} from "./features/admin/access-admin.js";
+export type { AlterAdmin, AlterOptions, KeyspaceChanges } from "./features/admin/alter-admin.js";
 export type {
   ClusterAdmin,
   CreateKeyspaceOptions,
   KeyspaceInfo,
   LeaveOptions,
   QuorumSettings,
-} from "./admin/cluster-admin.js";
+} from "./features/admin/cluster-admin.js";
 export type {
   CallActivity,
   ClusterNodeStatus,
@@ -47,37 +48,41 @@ export type {
   NodeStatus,
   ShardStatus,
   TransactionStatus,
-} from "./admin/cluster-status.js";
-export type { KeyLocation } from "./admin/key-location.js";
+} from "./features/admin/cluster-status.js";
+export type { KeyLocation } from "./features/admin/key-location.js";
 export type {
   LogAdmin,
   LogLevelsOptions,
   NodeLogLevel,
   NodeLogLevels,
   SetLogLevelOptions,
-} from "./admin/log-admin.js";
-export type { QuotaAdmin, QuotaInfo, QuotaLimits } from "./admin/quota-admin.js";
-export type * from "./api.js";
-export type { CallSummary, InterceptedCall, Interceptor } from "./call/interceptors.js";
-export type { ClientErrorCode, Outcome } from "./errors.js";
-export { CLIENT_ERROR_CODES, ClientError, isClientError } from "./errors.js";
-export type { UnaryCalls } from "./gen/unary-calls.js";
-export type { Key, RangeBounds } from "./keys.js";
+} from "./features/admin/log-admin.js";
+export type { QuotaAdmin, QuotaInfo, QuotaLimits } from "./features/admin/quota-admin.js";
+export type * from "./features/client/api.js";
 export type {
   CampaignOptions,
   Election,
   Leader,
   Leadership,
   ObserveOptions,
-} from "./locks/election.js";
-export type { Lease, LeaseOptions } from "./locks/lease.js";
-export type { Lock, LockOptions } from "./locks/lock.js";
-export type { RetryOptions } from "./options.js";
-export type { Clock, LogEntry, Logger, Random } from "./ports.js";
-export type * from "./quorum/api.js";
-export type { DeleteRangeOptions, RangeOptions, ScanOptions, TakeOptions } from "./range-calls.js";
-export type * from "./snapshot/api.js";
-export type { WatchPosition } from "./watch/history-places.js";
-export type { Mirror, MirrorOptions } from "./watch/mirror.js";
-export type { MirrorChange } from "./watch/mirror-contents.js";
-export type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch/watch.js";
+} from "./features/locks/election.js";
+export type { Lease, LeaseOptions } from "./features/locks/lease.js";
+export type { Lock, LockOptions } from "./features/locks/lock.js";
+export type {
+  DeleteRangeOptions,
+  RangeOptions,
+  ScanOptions,
+  TakeOptions,
+} from "./features/operations/range-calls.js";
+export type * from "./features/operations/snapshot-api.js";
+export type * from "./features/quorum/api.js";
+export type { Mirror, MirrorOptions } from "./features/watch/mirror.js";
+export type { MirrorChange } from "./features/watch/mirror-contents.js";
+export type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./features/watch/watch.js";
+export type { UnaryCalls } from "./gen/unary-calls.js";
+export type { ClientErrorCode, Outcome } from "./model/errors.js";
+export { CLIENT_ERROR_CODES, ClientError, isClientError } from "./model/errors.js";
+export type { CallSummary, InterceptedCall, Interceptor } from "./model/interceptors.js";
+export type { Key, RangeBounds } from "./model/keys.js";
+export type { RetryOptions } from "./model/options.js";
+export type { Clock, LogEntry, Logger, Random } from "./model/ports.js";

@@ -1,12 +1,12 @@
 /** Puts a client together from its options and ports. */
 
 import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/kv-common";
-import type { TitanClient as Api } from "./api.js";
-import type { Key, KeyOf, KeysOption } from "./keys.js";
-import { KvClient } from "./kv-client.js";
-import { type ClientOptions, resolveOptions } from "./options.js";
-import { type ClientPorts, systemClock, systemRandom } from "./ports.js";
-import { share } from "./share.js";
+import type { TitanClient as Api } from "./features/client/api.js";
+import { KvClient } from "./features/client/kv-client.js";
+import { share } from "./features/view/share.js";
+import type { Key, KeyOf, KeysOption } from "./model/keys.js";
+import { type ClientOptions, resolveOptions } from "./model/options.js";
+import { type ClientPorts, systemClock, systemRandom } from "./model/ports.js";
 import { createGrpcTransport } from "./transport/grpc-transport.js";
 
 /**

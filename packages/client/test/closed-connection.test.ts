@@ -1,8 +1,8 @@
 /** A connection may be replaced just while it learns that its server is an older one. */
 import { WatchRequest } from "@titan/proto";
 import { expect, test } from "vitest";
-import { systemClock } from "../src/ports.js";
-import { STATUS } from "../src/retry/failure-mapping.js";
+import { systemClock } from "../src/model/ports.js";
+import { STATUS } from "../src/transport/failure-mapping.js";
 import { createGrpcTransport } from "../src/transport/grpc-transport.js";
 import { FakeNode } from "./fakes/fake-node.js";
 import { afterTest } from "./fakes/harness.js";

@@ -1,7 +1,7 @@
 /** How the client finds the leaders of its keys, and goes on when what it knows is out of date. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { TitanClient } from "../src/index.js";
-import type { ClientOptions } from "../src/options.js";
+import type { ClientOptions } from "../src/model/options.js";
 import { clusterMap } from "./fakes/cluster-map.js";
 import { FakeTransport, failure, type Reply, zeroes } from "./fakes/fake-transport.js";
 import { failureOf } from "./fakes/harness.js";

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type Clock, TitanClient, type Transport } from "../src/index.js";
-import { connectionLost } from "../src/retry/failure-mapping.js";
 import { createTestServer } from "../src/testing/index.js";
+import { connectionLost } from "../src/transport/failure-mapping.js";
 import { clusterMap } from "./fakes/cluster-map.js";
 
 /** Nodes in front of one test server; n1 leads. The client has used n1 only. */

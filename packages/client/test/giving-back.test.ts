@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { onAbort } from "@titan/platform";
 import { WatchRequest } from "@titan/proto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { systemClock } from "../src/ports.js";
+import { systemClock } from "../src/model/ports.js";
 import { createGrpcTransport } from "../src/transport/grpc-transport.js";
 import { clientOf, gate, startNode } from "./fakes/harness.js";
 

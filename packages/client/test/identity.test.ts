@@ -1,7 +1,7 @@
 /** A client stays with the cluster that it has met. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { TitanClient } from "../src/index.js";
-import type { ClientOptions } from "../src/options.js";
+import type { ClientOptions } from "../src/model/options.js";
 import { clusterMap } from "./fakes/cluster-map.js";
 import { FakeTransport, failure, zeroes } from "./fakes/fake-transport.js";
 import { failureOf } from "./fakes/harness.js";

@@ -1,13 +1,13 @@
 /** Leases, against a store whose time is the test's and whose answers can be lost. */
 import { beforeEach, describe, expect, test } from "vitest";
-import { ClientError } from "../src/errors.js";
-import type { CasRequest } from "../src/index.js";
 import {
   type LeaseCalls,
   MAX_LEASE_KEYS,
   MAX_LEASE_PUTS,
   RenewedLease,
-} from "../src/locks/lease.js";
+} from "../src/features/locks/lease.js";
+import type { CasRequest } from "../src/index.js";
+import { ClientError } from "../src/model/errors.js";
 import { NodeLikeClock } from "./fakes/timers.js";
 
 const TTL_MS = 9_000;

@@ -1,10 +1,10 @@
 import { ChurnSet } from "@titan/platform";
 import { describe, expect, test } from "vitest";
 import type { Holding } from "../src/call/caller.js";
-import { ClientError } from "../src/errors.js";
+import { acquire, type Lock, type LockCalls, tryAcquire } from "../src/features/locks/lock.js";
 import type { CasRequest, CasResult, KeyWatchEvent } from "../src/index.js";
-import { acquire, type Lock, type LockCalls, tryAcquire } from "../src/locks/lock.js";
-import { CallScope } from "../src/retry/call-scope.js";
+import { CallScope } from "../src/model/call-scope.js";
+import { ClientError } from "../src/model/errors.js";
 import { seeded } from "./fakes/fake-transport.js";
 import { NodeLikeClock, settle } from "./fakes/timers.js";
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { TitanClient } from "../src/index.js";
-import type { Clock } from "../src/ports.js";
+import type { Clock } from "../src/model/ports.js";
 import { createTestServer, type TestServerOptions } from "../src/testing/index.js";
 
 function start(options: TestServerOptions = {}) {

@@ -5,7 +5,7 @@ import {
   type PipelineResponse,
 } from "@titan/proto";
 import { describe, expect, test, vi } from "vitest";
-import { RpcFailure } from "../src/ports.js";
+import { RpcFailure } from "../src/model/ports.js";
 import { Pipeline, UseUnaryCall } from "../src/transport/pipeline.js";
 import { FakeNode } from "./fakes/fake-node.js";
 import { afterTest, clientOf, failureOf, startNode } from "./fakes/harness.js";

@@ -1,7 +1,7 @@
 /** Nodes take turns as the coordinator of scans, unless they turn scans away. */
 import { ScanResponse } from "@titan/proto";
 import { expect, test } from "vitest";
-import { STATUS } from "../src/retry/failure-mapping.js";
+import { STATUS } from "../src/transport/failure-mapping.js";
 import { clusterMap } from "./fakes/cluster-map.js";
 import { FakeTransport, failure, zeroes } from "./fakes/fake-transport.js";
 import { clientOf } from "./fakes/harness.js";

@@ -3,7 +3,7 @@ import { ManualClock } from "@titan/platform/testing";
 import type { ReadSnapshotRequest } from "@titan/proto";
 import { expect, onTestFinished, test } from "vitest";
 import { TitanClient } from "../src/index.js";
-import type { Connection } from "../src/ports.js";
+import type { Connection } from "../src/model/ports.js";
 import { failure, zeroes } from "./fakes/fake-transport.js";
 
 async function rig() {

@@ -4,7 +4,7 @@ import { runInNewContext } from "node:vm";
 import { ManualClock } from "@titan/platform/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { TitanClient } from "../src/index.js";
-import { type Clock, type Connection, RpcFailure } from "../src/ports.js";
+import { type Clock, type Connection, RpcFailure } from "../src/model/ports.js";
 import { failure, zeroes } from "./fakes/fake-transport.js";
 
 const LOST = { code: "CLIENT_FAILED_PRECONDITION", metadata: { snapshot: "lost" } };

@@ -1,7 +1,7 @@
 /** What a call reports when a callback, or one of its steps, fails. */
 import { expect, test, vi } from "vitest";
+import { deleteEach } from "../src/call/many.js";
 import { ClientError, type Interceptor } from "../src/index.js";
-import { deleteEach } from "../src/many.js";
 import { openTelemetry } from "../src/opentelemetry/index.js";
 import { createTestServer } from "../src/testing/index.js";
 

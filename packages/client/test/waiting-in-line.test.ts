@@ -1,7 +1,7 @@
 /** Calls that stand in line for most of their time. Real sockets, virtual deadlines. */
 import { expect, test, vi } from "vitest";
 import { isClientError } from "../src/index.js";
-import type { Transport } from "../src/ports.js";
+import type { Transport } from "../src/model/ports.js";
 import { createGrpcTransport } from "../src/transport/grpc-transport.js";
 import { FakeTransport, zeroes } from "./fakes/fake-transport.js";
 import { clientOf, failureOf, hang, startNode } from "./fakes/harness.js";

@@ -1,9 +1,9 @@
 import { ChangeKind } from "@titan/proto";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { InitialPart } from "../src/features/watch/initial-changes.js";
 import type { TitanClient, Watch, WatchEvent } from "../src/index.js";
 import { createTestServer } from "../src/testing/index.js";
-import { InitialPart } from "../src/watch/initial-changes.js";
 
 type KeyEvent<V> = Exclude<WatchEvent<V>, { type: "progress" }>;
 

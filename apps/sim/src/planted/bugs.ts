@@ -107,7 +107,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "stream-repeats-the-pipelined-page",
     part: "client",
-    file: "packages/client/src/scanner.ts",
+    file: "packages/client/src/call/scanner.ts",
     before: "this.#cursor = page.cursor;",
     after: "",
     needs: ["ledger"],
@@ -269,7 +269,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "position-counts-only-whole-revisions",
     part: "watches",
-    file: "packages/client/src/watch/history-places.ts",
+    file: "packages/client/src/call/history-places.ts",
     before: "counted === keys ? changes : 0",
     after: "0",
     needs: ["watches"],
@@ -294,7 +294,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "broken-stream-resumes-where-it-began",
     part: "watches",
-    file: "packages/client/src/watch/watcher.ts",
+    file: "packages/client/src/call/watcher.ts",
     before: "const { revisions: from, keyspace: keyspaceNumber } = this.#places;",
     after:
       "const { revisions: from, keyspace: keyspaceNumber } = (this.first ??= this.#places.copy());",
@@ -345,7 +345,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "holder-trusts-its-lock-after-a-sleep",
     part: "leases",
-    file: "packages/client/src/locks/hold-timer.ts",
+    file: "packages/client/src/features/locks/hold-timer.ts",
     before: "wallMs: clock.wallMs?.() }",
     after: "wallMs: undefined }",
     needs: ["locks"],
@@ -355,7 +355,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "lease-drops-an-expired-key-silently",
     part: "leases",
-    file: "packages/client/src/locks/lease.ts",
+    file: "packages/client/src/features/locks/lease.ts",
     before: "asked !== undefined && hasPassedByWall(",
     after: "false && hasPassedByWall(",
     needs: ["leases"],
@@ -364,7 +364,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "renewed-lease-key-has-no-time-to-live",
     part: "leases",
-    file: "packages/client/src/locks/lease.ts",
+    file: "packages/client/src/features/locks/lease.ts",
     before: "{ revision }, value, ttlMs: this.ttlMs }",
     after: "{ revision }, value }",
     needs: ["leases", "all stop", "slow disk"],
@@ -390,7 +390,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "update-ignores-a-conflict",
     part: "client",
-    file: "packages/client/src/updater.ts",
+    file: "packages/client/src/call/updater.ts",
     before: "result?.applied !== false",
     after: "true",
     needs: ["ledger"],

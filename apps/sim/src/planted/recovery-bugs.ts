@@ -4,9 +4,9 @@ import type { Scenario } from "../scenario.js";
 import type { PlantedBug } from "./planted-bug.js";
 
 const NODE = "apps/node/src";
-const BACKUP = "packages/client/src/backup";
+const BACKUP = "packages/backup/src";
 const CHANGE_PAGES = `${NODE}/recovery/feed/change-pages.ts`;
-const DELTA_WRITER = `${BACKUP}/feed/delta-writer.ts`;
+const DELTA_WRITER = `${BACKUP}/continuous/delta-writer.ts`;
 const PROMOTE = `${BACKUP}/standby/promote.ts`;
 const HOLD = {
   file: `${NODE}/shard/cut/write-hold.ts`,

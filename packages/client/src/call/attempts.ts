@@ -7,19 +7,19 @@
  * - Once any try of a write had an unknown outcome, so has the error of the call.
  */
 import { equalJitterMs, fullJitterMs, reasonOf } from "@titan/platform";
+import type { CallScope } from "../model/call-scope.js";
 import {
   abortedError,
   ClientError,
   type ClientErrorInit,
   closedError,
   type Outcome,
-} from "../errors.js";
-import { type Clock, type Logger, type Random, RpcFailure } from "../ports.js";
-import type { RetryBudget } from "../retry/backoff.js";
-import type { CallScope } from "../retry/call-scope.js";
-import { type CallNature, judge, toClientError } from "../retry/failure-mapping.js";
+} from "../model/errors.js";
+import { type Clock, type Logger, type Random, RpcFailure } from "../model/ports.js";
 import { ConnectFailure, type EndpointPool, type Route } from "../routing/endpoint-pool.js";
 import type { LeaderRoutes } from "../routing/leader-routes.js";
+import { type CallNature, judge, toClientError } from "../transport/failure-mapping.js";
+import type { RetryBudget } from "./backoff.js";
 
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;

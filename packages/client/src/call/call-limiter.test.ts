@@ -1,6 +1,6 @@
 import { ChurnSet } from "@titan/platform";
 import { expect, test } from "vitest";
-import { CallScope, nothing } from "../retry/call-scope.js";
+import { CallScope, nothing } from "../model/call-scope.js";
 import { CallLimiter } from "./call-limiter.js";
 
 const never = new AbortController().signal;

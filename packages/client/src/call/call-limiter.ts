@@ -1,5 +1,5 @@
 /** Bounds how many calls are on the wire and how many wait for that, first come first served. */
-import { type CallEnd, listenTo, nothing } from "../retry/call-scope.js";
+import { type CallEnd, listenTo, nothing } from "../model/call-scope.js";
 
 /** A place in a ring. A `Set` would search past all removed items for its first, at each call. */
 class Place {

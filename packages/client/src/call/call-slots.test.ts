@@ -1,7 +1,7 @@
 import { ChurnSet } from "@titan/platform";
 import type { GetClusterMapResponse } from "@titan/proto";
 import { expect, test } from "vitest";
-import { CallScope, nothing } from "../retry/call-scope.js";
+import { CallScope, nothing } from "../model/call-scope.js";
 import { shardRangesOf } from "../routing/leader-routes.js";
 import { CallSlots, type Slot } from "./call-slots.js";
 

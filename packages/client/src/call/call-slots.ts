@@ -8,7 +8,7 @@
  */
 import type { GetClusterMapResponse } from "@titan/proto";
 import type { TokenRanges } from "@titan/ring";
-import type { CallScope } from "../retry/call-scope.js";
+import type { CallScope } from "../model/call-scope.js";
 import { shardRangesOf } from "../routing/leader-routes.js";
 import { CallLimiter } from "./call-limiter.js";
 

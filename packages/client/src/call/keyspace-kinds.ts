@@ -7,10 +7,10 @@
  */
 
 import type { GetClusterMapResponse, GetRequest } from "@titan/proto";
-import { ClientError, isClientError, notApplied, type Outcome } from "../errors.js";
-import type { Clock } from "../ports.js";
-import type { CallOptions } from "../requests.js";
-import { type CallScope, nothing, wholeMs } from "../retry/call-scope.js";
+import { type CallScope, nothing, wholeMs } from "../model/call-scope.js";
+import { ClientError, isClientError, notApplied, type Outcome } from "../model/errors.js";
+import type { Clock } from "../model/ports.js";
+import type { CallOptions } from "../model/requests.js";
 
 /** Twice the number of keyspaces that a cluster can have. */
 const MAX_KNOWN = 2048;

@@ -1,6 +1,6 @@
 /** The kinds of call, by whether one may be sent again or to two nodes at once. */
 import type { CALLS } from "@titan/proto";
-import type { CallNature } from "../retry/failure-mapping.js";
+import type { CallNature } from "../transport/failure-mapping.js";
 
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
 const WRITE: CallNature = { writes: true, retryUnknown: false };

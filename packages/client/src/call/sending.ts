@@ -1,10 +1,11 @@
 /** Sends one call: tries in sequence, and a parallel try when a server is slow. */
-import { isClientError, withOutcome } from "../errors.js";
+
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import type { Clock } from "../ports.js";
-import { type CallScope, takesScopes } from "../retry/call-scope.js";
+import { type CallScope, takesScopes } from "../model/call-scope.js";
+import { isClientError, withOutcome } from "../model/errors.js";
+import type { Answered } from "../model/interceptors.js";
+import type { Clock } from "../model/ports.js";
 import type { Attempts } from "./attempts.js";
-import type { Answered } from "./interceptors.js";
 
 export type Method = keyof UnaryCalls;
 export type Result<M extends Method> = Answered<UnaryCalls[M][1]>;

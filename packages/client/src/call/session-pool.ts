@@ -7,7 +7,7 @@
  */
 import type { OpenSessionResponse, SessionShard, WriteId } from "@titan/proto";
 import type { TokenRanges } from "@titan/ring";
-import type { CallScope } from "../retry/call-scope.js";
+import type { CallScope } from "../model/call-scope.js";
 import { shardRangesOf } from "../routing/leader-routes.js";
 import { keysOfWrite } from "./write-keys.js";
 

@@ -1,7 +1,7 @@
 /** Sends writes in sessions, so that the cluster applies each once. Opens and closes the sessions. */
 import type { OpenSessionResponse, SessionShard } from "@titan/proto";
-import { isClientError, withOutcome } from "../errors.js";
-import type { CallScope } from "../retry/call-scope.js";
+import type { CallScope } from "../model/call-scope.js";
+import { isClientError, withOutcome } from "../model/errors.js";
 import { Attempts, type CallContext } from "./attempts.js";
 import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "./natures.js";
 import { type Method, type Result, Sending } from "./sending.js";

@@ -2,7 +2,7 @@
 
 import type { KeyRange, TxnRequest } from "@titan/proto";
 import { hashTagOfRange } from "@titan/ring";
-import { NO_BYTES } from "../keys.js";
+import { NO_BYTES } from "../model/keys.js";
 
 type Keyed = { readonly key: Uint8Array };
 type Operation = TxnRequest["then"][number] & { readonly putKeepingTtl?: Keyed | undefined };

@@ -1,5 +1,5 @@
 /** Whether nodes that other machines can reach are protected. */
-import type { NodeStatus } from "../admin/cluster-status.js";
+import type { NodeStatus } from "../features/admin/cluster-status.js";
 import { type Finding, listed, ok, warning } from "./finding.js";
 
 export function checkAccess(nodes: readonly NodeStatus[]): readonly Finding[] {

@@ -1,7 +1,7 @@
 /** Checks what backups have reported. A cluster without reports gets no finding. */
 
 import { formatDuration } from "@titan/platform";
-import type { ClusterStatus, ContinuousBackupStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus, ContinuousBackupStatus } from "../features/admin/cluster-status.js";
 import { type Observation, ok, orFine, warning } from "./finding.js";
 
 /** These match the alerts. */

@@ -1,5 +1,5 @@
 /** Checks that the balancer runs, that splits make progress, and that leaders are placed as configured. */
-import type { ClusterStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import {
   listed,
   type Observation,

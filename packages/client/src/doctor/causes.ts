@@ -1,5 +1,5 @@
 /** Groups findings by cause, so that one node that is down is one item with one piece of advice. */
-import type { ClusterStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import {
   type Cause,
   type Finding,

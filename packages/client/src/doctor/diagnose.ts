@@ -7,7 +7,7 @@
  * speak for the rest.
  */
 
-import type { NodeStatus } from "../admin/cluster-status.js";
+import type { NodeStatus } from "../features/admin/cluster-status.js";
 import { checkAccess } from "./access-checks.js";
 import { checkBackups } from "./backup-checks.js";
 import { checkBalancer, checkEvenness } from "./balance-checks.js";

@@ -1,7 +1,7 @@
 /** Whether endpoints answer, and what those that do say of themselves. */
 
 import { formatCount, formatDuration, formatSize } from "@titan/platform";
-import type { ClusterStatus, NodeStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus, NodeStatus } from "../features/admin/cluster-status.js";
 import {
   diskCause,
   type Finding,

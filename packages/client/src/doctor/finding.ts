@@ -1,5 +1,5 @@
 /** What `titan doctor` finds, and the words for it. */
-import type { ClusterStatus, NodeStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus, NodeStatus } from "../features/admin/cluster-status.js";
 
 /** A problem means that something fails or is about to. A warning means that reserves are low. */
 export type Severity = "ok" | "warning" | "problem";

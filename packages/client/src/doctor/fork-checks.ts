@@ -1,5 +1,5 @@
 /** Reports the nodes whose history has forked from the cluster's. */
-import type { ClusterStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { listed, nodeCause, type Observation, problem, rootOf, shardsNamed } from "./finding.js";
 
 const FORKED = " has a forked history on this node";

@@ -1,5 +1,5 @@
 /** Checks that the failure of one machine costs each shard at most one replica. */
-import type { ClusterStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { type Finding, listed, shardsNamed, warning } from "./finding.js";
 
 /** Nodes that advertise the same host share a machine. A cluster on a single one has no choice. */

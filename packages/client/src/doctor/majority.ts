@@ -1,5 +1,5 @@
 /** Which groups have a majority, and what an operator can do about a node that is down. */
-import type { ClusterStatus, ShardStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus, ShardStatus } from "../features/admin/cluster-status.js";
 import { listed } from "./finding.js";
 
 export const votersOf = ({ replicas }: ShardStatus): ShardStatus["replicas"] =>

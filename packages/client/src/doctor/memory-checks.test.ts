@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { NodeStatus } from "../admin/cluster-status.js";
+import type { NodeStatus } from "../features/admin/cluster-status.js";
 import { checkMemory } from "./memory-checks.js";
 
 const GIB = 1024 ** 3;

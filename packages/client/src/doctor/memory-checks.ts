@@ -1,7 +1,7 @@
 /** Checks each node's memory and key index. */
 
 import { formatCount, formatSize } from "@titan/platform";
-import type { NodeStatus } from "../admin/cluster-status.js";
+import type { NodeStatus } from "../features/admin/cluster-status.js";
 import { type Finding, warning } from "./finding.js";
 
 const KEY_MEMORY_SHARE = 0.85;

@@ -1,5 +1,5 @@
 /** Whether the nodes of a cluster are there, reach each other, and agree. */
-import type { ClusterStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import {
   damageCause,
   diskCause,

@@ -1,7 +1,7 @@
 /** Checks the hints, anti-entropy and tombstone collection of quorum keyspaces. */
 
 import { counted, formatDuration, formatSize } from "@titan/platform";
-import type { ClusterNodeStatus, ClusterStatus } from "../admin/cluster-status.js";
+import type { ClusterNodeStatus, ClusterStatus } from "../features/admin/cluster-status.js";
 import {
   listed,
   nodeCause,

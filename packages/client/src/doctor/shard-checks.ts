@@ -1,6 +1,6 @@
 /** Checks that shards have leaders and enough replicas, and that those hold the same data. */
 import { counted } from "@titan/platform";
-import type { ClusterStatus, ShardStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus, ShardStatus } from "../features/admin/cluster-status.js";
 import {
   damageCause,
   diskCause,

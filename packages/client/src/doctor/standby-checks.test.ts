@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ClusterStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { checkStandby } from "./standby-checks.js";
 
 test.each([

@@ -1,7 +1,7 @@
 /** Checks how far a standby is behind. Other clusters get no finding. */
 
 import { formatDuration } from "@titan/platform";
-import type { ClusterStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus } from "../features/admin/cluster-status.js";
 import { type Observation, ok, warning } from "./finding.js";
 
 /** It matches the alert. */

@@ -1,7 +1,7 @@
 /** Checks for transactions that are blocked or keep conflicting. */
 
 import { formatCount, formatDuration } from "@titan/platform";
-import type { ClusterStatus, TransactionStatus } from "../admin/cluster-status.js";
+import type { ClusterStatus, TransactionStatus } from "../features/admin/cluster-status.js";
 import {
   type Finding,
   listed,

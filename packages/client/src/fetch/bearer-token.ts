@@ -1,9 +1,9 @@
 /** A client's current token, which a function may replace when it is refused. */
 
 import { reasonOf, unlessAborted } from "@titan/platform";
-import { RpcFailure } from "../ports.js";
-import { connectionLost, STATUS } from "../retry/failure-mapping.js";
-import { toAuthorization } from "../transport/credential-options.js";
+import { toAuthorization } from "../model/credential-options.js";
+import { RpcFailure } from "../model/ports.js";
+import { connectionLost, STATUS } from "../transport/failure-mapping.js";
 import type { ResolvedFetchOptions } from "./fetch-options.js";
 
 export class BearerToken {

@@ -8,8 +8,8 @@
 import { isRecord, posixCode, reasonOf } from "@titan/platform";
 import { ERROR_DOMAIN, type PipelineFailure } from "@titan/proto";
 import { READ } from "../call/natures.js";
-import { RpcFailure } from "../ports.js";
-import { connectionLost, judge, STATUS } from "../retry/failure-mapping.js";
+import { RpcFailure } from "../model/ports.js";
+import { connectionLost, judge, STATUS } from "../transport/failure-mapping.js";
 import type { ResolvedFetchOptions } from "./fetch-options.js";
 
 type Details = Pick<RpcFailure, "info" | "retryAfterMs">;

@@ -17,12 +17,12 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "@titan/proto";
-import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { type Clock, type Connection, RpcFailure } from "../ports.js";
-import { nothing, throwIfAborted, wholeMs } from "../retry/call-scope.js";
-import { connectionLost, STATUS } from "../retry/failure-mapping.js";
+import { nothing, throwIfAborted, wholeMs } from "../model/call-scope.js";
+import { traceparentOf } from "../model/interceptors.js";
+import { type Clock, type Connection, RpcFailure } from "../model/ports.js";
 import { probeRequest } from "../routing/cluster-identity.js";
+import { connectionLost, STATUS } from "../transport/failure-mapping.js";
 import { BearerToken } from "./bearer-token.js";
 import {
   bareFailure,

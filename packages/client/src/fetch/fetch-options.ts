@@ -2,13 +2,13 @@
 
 import type { ValuesOption } from "@titan/kv-common";
 import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
-import type { KeysOption } from "../keys.js";
+import { toAuthorization } from "../model/credential-options.js";
+import type { KeysOption } from "../model/keys.js";
 import {
   type ClientOptions as GrpcOptions,
   type ResolvedOptions,
   resolveOptions,
-} from "../options.js";
-import { toAuthorization } from "../transport/credential-options.js";
+} from "../model/options.js";
 
 /** The part of `fetch` that a client calls. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;

@@ -8,9 +8,9 @@
  */
 
 import { onAbort, reasonOf } from "@titan/platform";
-import type { Clock } from "../ports.js";
-import { nothing } from "../retry/call-scope.js";
-import { connectionLost, STATUS } from "../retry/failure-mapping.js";
+import { nothing } from "../model/call-scope.js";
+import type { Clock } from "../model/ports.js";
+import { connectionLost, STATUS } from "../transport/failure-mapping.js";
 import { bareFailure, checkStatus } from "./failures.js";
 
 const HEADER_BYTES = 5;

@@ -5,9 +5,9 @@
  */
 
 import { onAbort, within } from "@titan/platform";
-import { type Clock, RpcFailure } from "../ports.js";
-import { throwIfAborted } from "../retry/call-scope.js";
-import { connectionLost } from "../retry/failure-mapping.js";
+import { throwIfAborted } from "../model/call-scope.js";
+import { type Clock, RpcFailure } from "../model/ports.js";
+import { connectionLost } from "../transport/failure-mapping.js";
 import { isNetworkFailure, isSilence } from "./failures.js";
 import type { ResolvedFetchOptions } from "./fetch-options.js";
 

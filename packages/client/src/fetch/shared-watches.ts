@@ -14,10 +14,10 @@ import {
   type WatchRequest,
   WatchResponse,
 } from "@titan/proto";
-import { traceparentOf } from "../call/interceptors.js";
-import { type Clock, RpcFailure } from "../ports.js";
-import { nothing, throwIfAborted } from "../retry/call-scope.js";
-import { connectionLost, STATUS } from "../retry/failure-mapping.js";
+import { nothing, throwIfAborted } from "../model/call-scope.js";
+import { traceparentOf } from "../model/interceptors.js";
+import { type Clock, RpcFailure } from "../model/ports.js";
+import { connectionLost, STATUS } from "../transport/failure-mapping.js";
 import { ANSWER_TOO_LARGE } from "../transport/grpc-internals.js";
 import type { BearerToken } from "./bearer-token.js";
 import { innerFailure } from "./failures.js";

@@ -1,12 +1,12 @@
 /** An adapter for Keyv 5, which Keyv 6 takes too. It imports neither, so that it fits both. */
 import { EventEmitter } from "node:events";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
-import type { TitanClient as Api } from "../api.js";
-import { clearRanges } from "../clear-range.js";
-import { isClientError } from "../errors.js";
-import { deleteEach, partlyDone } from "../many.js";
-import type { ClientOptions } from "../options.js";
-import type { PutEntry } from "../requests.js";
+import { deleteEach, partlyDone } from "../call/many.js";
+import type { TitanClient as Api } from "../features/client/api.js";
+import { clearRanges } from "../features/client/clear-range.js";
+import { isClientError } from "../model/errors.js";
+import type { ClientOptions } from "../model/options.js";
+import type { PutEntry } from "../model/requests.js";
 import { TitanClient } from "../titan-client.js";
 
 export interface KeyvTitanEntry {

@@ -14,8 +14,8 @@ import {
   trace,
 } from "@opentelemetry/api";
 import { isError, reasonOf } from "@titan/platform";
-import type { CallSummary, Interceptor, StreamTracer } from "../call/interceptors.js";
-import { isClientError } from "../errors.js";
+import { isClientError } from "../model/errors.js";
+import type { CallSummary, Interceptor, StreamTracer } from "../model/interceptors.js";
 
 export interface OpenTelemetryOptions {
   /** @default the global provider's, named `@titan/client` */

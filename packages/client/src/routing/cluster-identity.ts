@@ -5,10 +5,10 @@
 
 import { onTimeoutOrAbort } from "@titan/platform";
 import type { GetClusterMapRequest, GetClusterMapResponse } from "@titan/proto";
-import { ClientError, type ClientErrorInit } from "../errors.js";
-import { type ClientPorts, type Connection, type Endpoint, RpcFailure } from "../ports.js";
-import { nothing } from "../retry/call-scope.js";
-import { STATUS } from "../retry/failure-mapping.js";
+import { nothing } from "../model/call-scope.js";
+import { ClientError, type ClientErrorInit } from "../model/errors.js";
+import { type ClientPorts, type Connection, type Endpoint, RpcFailure } from "../model/ports.js";
+import { STATUS } from "../transport/failure-mapping.js";
 
 /** A node belongs to another cluster than the client, or than another endpoint. */
 export class WrongCluster extends Error {

@@ -1,5 +1,6 @@
 /** Keeps the connection to one endpoint, and backs off after it has failed. */
 import { type BackoffBounds, equalJitterMs, onTimeoutOrAbort, reasonOf } from "@titan/platform";
+import { throwIfAborted } from "../model/call-scope.js";
 import type {
   BalancedTransport,
   ClientPorts,
@@ -8,8 +9,7 @@ import type {
   LogEntry,
   Logger,
   OnLeader,
-} from "../ports.js";
-import { throwIfAborted } from "../retry/call-scope.js";
+} from "../model/ports.js";
 import { WrongCluster } from "./cluster-identity.js";
 
 /** The back-off between attempts to connect to the same endpoint. */

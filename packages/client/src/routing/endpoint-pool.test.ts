@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeTransport, zeroes } from "../../test/fakes/fake-transport.js";
 import { NodeLikeClock, settle } from "../../test/fakes/timers.js";
-import { parseEndpoint } from "./endpoint-address.js";
+import { parseEndpoint } from "../model/endpoint-address.js";
 import { ConnectFailure, EndpointPool } from "./endpoint-pool.js";
 
 let clock: NodeLikeClock;

@@ -8,8 +8,8 @@
  */
 
 import { waitFor } from "@titan/platform";
-import type { ClientPorts, Connection, Endpoint } from "../ports.js";
-import { nothing } from "../retry/call-scope.js";
+import { nothing } from "../model/call-scope.js";
+import type { ClientPorts, Connection, Endpoint } from "../model/ports.js";
 import type { WrongCluster } from "./cluster-identity.js";
 import { EndpointLink, type LinkOptions } from "./endpoint-link.js";
 

@@ -7,16 +7,16 @@
 
 import type { GetClusterMapResponse } from "@titan/proto";
 import { TokenRanges, toToken } from "@titan/ring";
-import type { ResolvedOptions } from "../options.js";
-import type { Clock, Endpoint } from "../ports.js";
-import { throwIfAborted } from "../retry/call-scope.js";
+import { throwIfAborted } from "../model/call-scope.js";
+import { parseEndpoint } from "../model/endpoint-address.js";
+import type { ResolvedOptions } from "../model/options.js";
+import type { Clock, Endpoint } from "../model/ports.js";
 import {
   type ClusterIdentity,
   MAP_TIMEOUT_MS,
   probeRequest,
   WrongCluster,
 } from "./cluster-identity.js";
-import { parseEndpoint } from "./endpoint-address.js";
 import type { EndpointPool, Route } from "./endpoint-pool.js";
 import { MapPoll } from "./map-poll.js";
 import { NodeHealth } from "./node-health.js";

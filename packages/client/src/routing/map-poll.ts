@@ -6,8 +6,8 @@
  * the poll pauses after a few failures until a call succeeds again.
  */
 
-import type { Clock } from "../ports.js";
-import { nothing } from "../retry/call-scope.js";
+import { nothing } from "../model/call-scope.js";
+import type { Clock } from "../model/ports.js";
 import type { EndpointPool } from "./endpoint-pool.js";
 import type { NodeHealth } from "./node-health.js";
 

@@ -8,9 +8,9 @@
 
 import { within } from "@titan/platform";
 import type { ClusterHealth } from "@titan/proto";
-import { type Clock, RpcFailure } from "../ports.js";
-import { nothing } from "../retry/call-scope.js";
-import { judge } from "../retry/failure-mapping.js";
+import { nothing } from "../model/call-scope.js";
+import { type Clock, RpcFailure } from "../model/ports.js";
+import { judge } from "../transport/failure-mapping.js";
 import type { EndpointLink, Health } from "./endpoint-link.js";
 import type { EndpointPool, Route } from "./endpoint-pool.js";
 

@@ -4,7 +4,7 @@
  * A node that was slow or found no quorum is avoided until it answers a probe in time.
  */
 
-import { type Clock, type Connection, RpcFailure } from "../ports.js";
+import { type Clock, type Connection, RpcFailure } from "../model/ports.js";
 import { MAP_TIMEOUT_MS, WITHOUT_WAITING } from "./cluster-identity.js";
 import type { EndpointPool, Route } from "./endpoint-pool.js";
 

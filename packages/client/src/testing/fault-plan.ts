@@ -1,7 +1,7 @@
 /** The failures and delays that a test has asked for. */
 import { CALLS, type ErrorReason, type QuorumReason } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import type { RpcFailure } from "../ports.js";
+import type { RpcFailure } from "../model/ports.js";
 import { disconnected, failureOf, Refusal } from "./refusal.js";
 
 /**

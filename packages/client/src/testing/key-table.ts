@@ -6,7 +6,7 @@ import {
   SortedMap,
   type TextSpan,
 } from "@titan/kv-common";
-import { toLatin1 } from "../keys.js";
+import { toLatin1 } from "../model/keys.js";
 
 export interface StoredEntry {
   readonly key: Uint8Array;

@@ -14,8 +14,8 @@ import {
   type WriteOperation,
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { toLatin1 } from "../keys.js";
-import type { CallOnKeys } from "../ports.js";
+import { toLatin1 } from "../model/keys.js";
+import type { CallOnKeys } from "../model/ports.js";
 import type { StoredEntry } from "./key-table.js";
 import { getClusterMap, getStatus, NODE_ID } from "./memory-cluster.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";

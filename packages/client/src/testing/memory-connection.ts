@@ -11,8 +11,8 @@ import {
   type WatchResponse,
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import type { Connection } from "../ports.js";
-import { throwIfAborted } from "../retry/call-scope.js";
+import { throwIfAborted } from "../model/call-scope.js";
+import type { Connection } from "../model/ports.js";
 import { isWrite, type TestMethod } from "./fault-plan.js";
 import { HANDLERS, type Handlers } from "./memory-calls.js";
 import { checkKind } from "./memory-quorum.js";

@@ -13,7 +13,7 @@ import {
   type QuorumOptions,
   type Versions,
 } from "@titan/proto";
-import { NO_BYTES, toLatin1 } from "../keys.js";
+import { NO_BYTES, toLatin1 } from "../model/keys.js";
 import type { TestMethod } from "./fault-plan.js";
 import type { StoredSibling } from "./key-table.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";

@@ -10,7 +10,7 @@ import type {
   TakeRequest,
   TakeResponse,
 } from "@titan/proto";
-import { keyAfter, NO_BYTES } from "../keys.js";
+import { keyAfter, NO_BYTES } from "../model/keys.js";
 import type { StoredEntry } from "./key-table.js";
 import { readVersions } from "./memory-quorum.js";
 import type { MemoryState } from "./memory-store.js";

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { WriteId } from "@titan/proto";
 import { WINDOW } from "../call/session-pool.js";
-import { toLatin1 } from "../keys.js";
+import { toLatin1 } from "../model/keys.js";
 import { invalidField, Refusal } from "./refusal.js";
 
 interface Session {

@@ -11,7 +11,7 @@ import type {
   ScanSnapshotRequest,
   ScanSnapshotResponse,
 } from "@titan/proto";
-import { NO_BYTES, toLatin1 } from "../keys.js";
+import { NO_BYTES, toLatin1 } from "../model/keys.js";
 import type { FrozenTable } from "./key-table.js";
 import type { MemoryKeyspace, MemoryKeyspaces } from "./memory-keyspaces.js";
 import { needsConsensus } from "./memory-quorum.js";

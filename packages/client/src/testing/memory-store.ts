@@ -6,8 +6,8 @@
 import { SortedMap } from "@titan/kv-common";
 import { ChangeKind, type WriteId } from "@titan/proto";
 import { TokenRanges } from "@titan/ring";
-import { NO_BYTES } from "../keys.js";
-import type { Clock } from "../ports.js";
+import { NO_BYTES } from "../model/keys.js";
+import type { Clock } from "../model/ports.js";
 import type { FaultPlan } from "./fault-plan.js";
 import { KeyTable, type StoredEntry } from "./key-table.js";
 import type { MemoryKeyspaces } from "./memory-keyspaces.js";

@@ -20,7 +20,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "@titan/proto";
-import { toLatin1 } from "../keys.js";
+import { toLatin1 } from "../model/keys.js";
 import type { KeyTable, StoredEntry } from "./key-table.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import type { MemoryState, MemoryStore } from "./memory-store.js";

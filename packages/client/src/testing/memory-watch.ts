@@ -8,7 +8,7 @@
 import { fromEntry, isWithin, spanOf } from "@titan/kv-common";
 import { waitFor } from "@titan/platform";
 import type { ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
-import { NO_BYTES } from "../keys.js";
+import { NO_BYTES } from "../model/keys.js";
 import { CLUSTER_ID } from "./memory-cluster.js";
 import type { LoggedChange, MemoryShard, MemoryState } from "./memory-store.js";
 import { invalidField } from "./refusal.js";

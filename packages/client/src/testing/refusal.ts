@@ -1,8 +1,8 @@
 /** The limits of the test server, and how it refuses a request: as a real node does. */
 import type { ErrorReason, QuorumReason } from "@titan/proto";
-import type { Outcome } from "../errors.js";
-import { RpcFailure } from "../ports.js";
-import { connectionLost, STATUS_OF_REASON } from "../retry/failure-mapping.js";
+import type { Outcome } from "../model/errors.js";
+import { RpcFailure } from "../model/ports.js";
+import { connectionLost, STATUS_OF_REASON } from "../transport/failure-mapping.js";
 import type { TestServerOptions } from "./test-server.js";
 
 type Reason = ErrorReason | QuorumReason | "QUOTA_EXCEEDED";

@@ -1,8 +1,8 @@
 /** The clock of a test server and its clients: another clock, plus the time that was skipped. */
 import { setImmediate } from "node:timers";
-import { MAX_TIMER_MS } from "../options.js";
-import { type Clock, systemClock } from "../ports.js";
-import { nothing } from "../retry/call-scope.js";
+import { nothing } from "../model/call-scope.js";
+import { MAX_TIMER_MS } from "../model/options.js";
+import { type Clock, systemClock } from "../model/ports.js";
 
 interface Timer {
   readonly atMs: number;

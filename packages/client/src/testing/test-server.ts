@@ -1,10 +1,10 @@
 /** A server in memory, for unit tests of programs that use this client. */
 
 import type { InputOf, ValueOf, ValuesOption } from "@titan/kv-common";
-import type { TitanClient as Client } from "../api.js";
-import type { KeyOf, KeysOption } from "../keys.js";
-import { type ClientOptions, checkInteger } from "../options.js";
-import { type ClientPorts, type Clock, type Connection, systemRandom } from "../ports.js";
+import type { TitanClient as Client } from "../features/client/api.js";
+import type { KeyOf, KeysOption } from "../model/keys.js";
+import { type ClientOptions, checkInteger } from "../model/options.js";
+import { type ClientPorts, type Clock, type Connection, systemRandom } from "../model/ports.js";
 import { TitanClient } from "../titan-client.js";
 import { FaultPlan, type QuorumTestFailure, type TestFailure } from "./fault-plan.js";
 import { ENDPOINT } from "./memory-cluster.js";

@@ -14,14 +14,14 @@ import {
   trustOptions,
 } from "@titan/platform/tls";
 import { ChannelCredentials, type ChannelOptions } from "nice-grpc";
-import { RpcFailure } from "../ports.js";
-import { throwIfAborted } from "../retry/call-scope.js";
-import { STATUS } from "../retry/failure-mapping.js";
+import { throwIfAborted } from "../model/call-scope.js";
 import {
   type ResolvedCredentials,
   type TlsOptions,
   toAuthorization,
-} from "./credential-options.js";
+} from "../model/credential-options.js";
+import { RpcFailure } from "../model/ports.js";
+import { STATUS } from "./failure-mapping.js";
 
 export class Credentials {
   readonly #options: ResolvedCredentials;

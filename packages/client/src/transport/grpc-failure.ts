@@ -7,7 +7,7 @@ import {
   errorDetailsClientMiddleware,
   RichClientError,
 } from "nice-grpc-error-details";
-import { RpcFailure } from "../ports.js";
+import { RpcFailure } from "../model/ports.js";
 import { NEVER_BEGUN } from "./grpc-internals.js";
 
 /**

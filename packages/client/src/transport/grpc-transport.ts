@@ -26,19 +26,19 @@ import {
   createClient,
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
-import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
+import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../model/call-scope.js";
+import type { ResolvedCredentials } from "../model/credential-options.js";
+import { traceparentOf } from "../model/interceptors.js";
 import {
   type Clock,
   type Connection,
   type Endpoint,
   RpcFailure,
   type Transport,
-} from "../ports.js";
-import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../retry/call-scope.js";
-import { connectionLost, STATUS } from "../retry/failure-mapping.js";
-import type { ResolvedCredentials } from "./credential-options.js";
+} from "../model/ports.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
+import { connectionLost, STATUS } from "./failure-mapping.js";
 import { toRpcFailure } from "./grpc-failure.js";
 import { keepAliveWhileDraining } from "./grpc-internals.js";
 import {

@@ -16,11 +16,11 @@ import type {
   PipelineResponse,
   ScanRequest,
 } from "@titan/proto";
-import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { type Clock, type OnLeader, RpcFailure } from "../ports.js";
-import { type CallEnd, listenTo, nothing, wholeMs } from "../retry/call-scope.js";
-import { connectionLost, STATUS } from "../retry/failure-mapping.js";
+import { type CallEnd, listenTo, nothing, wholeMs } from "../model/call-scope.js";
+import { traceparentOf } from "../model/interceptors.js";
+import { type Clock, type OnLeader, RpcFailure } from "../model/ports.js";
+import { connectionLost, STATUS } from "./failure-mapping.js";
 
 export type PipelinedCall =
   | NonNullable<PipelineCall["call"]>

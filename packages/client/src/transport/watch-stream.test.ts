@@ -6,8 +6,8 @@ import {
   WatchResponse,
 } from "@titan/proto";
 import { expect, test } from "vitest";
-import { RpcFailure } from "../ports.js";
-import { STATUS } from "../retry/failure-mapping.js";
+import { RpcFailure } from "../model/ports.js";
+import { STATUS } from "./failure-mapping.js";
 import { WatchStream } from "./watch-stream.js";
 
 function frameOf(revision: number, bytes = 1): Uint8Array {

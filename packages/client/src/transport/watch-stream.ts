@@ -11,10 +11,10 @@ import {
   type WatchRequest,
   WatchResponse,
 } from "@titan/proto";
-import { traceparentOf } from "../call/interceptors.js";
-import { type Clock, RpcFailure } from "../ports.js";
-import { nothing } from "../retry/call-scope.js";
-import { connectionLost, STATUS } from "../retry/failure-mapping.js";
+import { nothing } from "../model/call-scope.js";
+import { traceparentOf } from "../model/interceptors.js";
+import { type Clock, RpcFailure } from "../model/ports.js";
+import { connectionLost, STATUS } from "./failure-mapping.js";
 import { ANSWER_TOO_LARGE } from "./grpc-internals.js";
 import { failureOf } from "./pipeline.js";
 

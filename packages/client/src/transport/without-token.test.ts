@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { resolveOptions } from "../options.js";
-import { systemClock } from "../ports.js";
-import { parseEndpoint } from "../routing/endpoint-address.js";
+import { parseEndpoint } from "../model/endpoint-address.js";
+import { resolveOptions } from "../model/options.js";
+import { systemClock } from "../model/ports.js";
 import { createGrpcTransport } from "./grpc-transport.js";
 
 test("withoutToken() sends no token, and leaves the original transport as it is", async () => {

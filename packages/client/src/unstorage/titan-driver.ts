@@ -2,11 +2,11 @@
 import { isAnyArrayBuffer } from "node:util/types";
 import { utf8ToBytes } from "@titan/kv-common";
 import { guardListener, isError, posixCode, unknownOption } from "@titan/platform";
-import type { TitanClient as Api } from "../api.js";
-import { clearRanges } from "../clear-range.js";
-import type { ClientOptions } from "../options.js";
+import type { TitanClient as Api } from "../features/client/api.js";
+import { clearRanges } from "../features/client/clear-range.js";
+import type { KeyWatchEvent } from "../features/watch/watch.js";
+import type { ClientOptions } from "../model/options.js";
 import { TitanClient } from "../titan-client.js";
-import type { KeyWatchEvent } from "../watch/watch.js";
 
 interface CallSettings {
   /** Seconds that the value lives; 0 is no expiry, as with unstorage's other drivers. */

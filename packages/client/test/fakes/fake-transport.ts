@@ -13,7 +13,7 @@ import {
   type Random,
   RpcFailure,
   type Transport,
-} from "../../src/ports.js";
+} from "../../src/model/ports.js";
 
 /** What an endpoint does with an attempt to connect. */
 export type Reachability = "up" | "refused" | "silent";

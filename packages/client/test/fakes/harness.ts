@@ -7,7 +7,7 @@ import {
   isClientError,
   TitanClient,
 } from "../../src/index.js";
-import type { ClientPorts } from "../../src/ports.js";
+import type { ClientPorts } from "../../src/model/ports.js";
 import { FakeNode } from "./fake-node.js";
 
 /** Retries without long waits. */

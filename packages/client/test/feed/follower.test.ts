@@ -1,7 +1,7 @@
 import { sleep } from "@titan/platform";
 import { describe, expect, test, vi } from "vitest";
-import { openFeed } from "../../src/backup/feed/feed.js";
-import { deltaName } from "../../src/backup/feed/names.js";
+import { openFeed } from "../../../backup/src/continuous/feed.js";
+import { deltaName } from "../../../backup/src/format/feed-names.js";
 import { BackupError, inspectFeed, verifyBackup, verifyFeed } from "../../src/backup/index.js";
 import { Rig } from "./rig.js";
 

@@ -7,7 +7,7 @@ import {
   type ReportBackupRequest,
   type TakeCutRequest,
 } from "@titan/proto";
-import { openFeed } from "../../src/backup/feed/feed.js";
+import { openFeed } from "../../../backup/src/continuous/feed.js";
 import {
   type BackupClient,
   type FollowOptions,

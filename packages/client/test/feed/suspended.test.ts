@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { deltaName } from "../../src/backup/feed/names.js";
+import { deltaName } from "../../../backup/src/format/feed-names.js";
 import { Rig } from "./rig.js";
 
 test("a follower that resumes from a memory image does not write into pruned deltas", async () => {

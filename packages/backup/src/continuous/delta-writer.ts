@@ -1,0 +1,120 @@
+/** Copies the changes up to a cut from the cluster into the objects of one delta. */
+
+import type { ListChangesRequest, ListChangesResponse, TakeCutResponse } from "@titan/proto";
+import { deltaName, partName } from "../format/feed-names.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import type { CutRecord, FeedStore } from "./feed-store.js";
+
+const SHARDS_AT_ONCE = 16;
+const FRAME_BYTES = 1024 * 1024;
+/** A delta that is larger than this has parts, which bounds the follower's memory. */
+const PART_BYTES = 8 * 1024 * 1024;
+const NOTHING = new Uint8Array(0);
+
+/** Until {@link DeltaWriter.close} has succeeded, no reader knows of the delta. */
+export class DeltaWriter {
+  changes = 0;
+  bytes = 0;
+  parts = 0;
+  /** The time of each shard's mark at the cut, by number. */
+  readonly eras: number[] = [];
+  /** Whether a shard's past does not include the previous cut. */
+  hasDiverged = false;
+  readonly #store: FeedStore;
+  readonly #sequence: number;
+  readonly #id: string;
+  #pages: Uint8Array[] = [];
+  #pendingBytes = 0;
+
+  constructor(store: FeedStore, sequence: number, id: string) {
+    this.#store = store;
+    this.#sequence = sequence;
+    this.#id = id;
+  }
+
+  /**
+   * @param eras those of the previous cut
+   * @returns false if the cluster's history does not reach back to that cut
+   */
+  async copy(
+    calls: ClusterCalls,
+    { snapshotId, since }: Pick<TakeCutResponse, "snapshotId" | "since">,
+    eras: readonly number[],
+    wanted: Pick<ListChangesRequest, "keyspaces" | "prefix">,
+  ): Promise<boolean> {
+    const shards = [...since];
+    const failures: unknown[] = [];
+    let hasOverflowed = false;
+    const isUseless = (): boolean => hasOverflowed || this.hasDiverged;
+    const copyShards = async (): Promise<void> => {
+      for (let next = shards.pop(); next !== undefined; next = shards.pop()) {
+        const { shard, revision } = next;
+        let position: ListChangesResponse["next"];
+        position = { after: revision, through: 0, lastKey: NOTHING };
+        // The first page is read in any case, for its era.
+        for (let era = eras[shard]; position !== undefined && failures.length === 0; ) {
+          const request: ListChangesRequest = { ...wanted, snapshotId, shard, position, era };
+          if (isUseless()) request.keyspaces = [];
+          const page = await calls.read("listChanges", request);
+          this.eras[shard] = page.era;
+          if (page.diverged) this.hasDiverged = true;
+          if (page.overflowed) hasOverflowed = true;
+          if (isUseless()) break;
+          await this.#add(page);
+          [position, era] = [page.next, undefined];
+        }
+      }
+    };
+    const lane = () => copyShards().catch((error: unknown) => void failures.push(error));
+    await Promise.all(Array.from({ length: Math.min(SHARDS_AT_ONCE, shards.length) }, lane));
+    if (failures.length > 0) throw failures[0];
+    return !hasOverflowed;
+  }
+
+  /** @returns false if the feed already has a cut of that number */
+  async close(record: CutRecord): Promise<boolean> {
+    const name = deltaName(this.#sequence);
+    const bytes = await this.#store.encode(name, record, this.#takeFrames());
+    return this.#store.storage.create(name, bytes);
+  }
+
+  /** Forgets all changes. It never fails, since retention also removes parts that are left. */
+  async discard(): Promise<void> {
+    this.#takeFrames();
+    for (; this.parts > 0; this.parts -= 1) {
+      const name = partName(this.#sequence, this.#id, this.parts - 1);
+      await this.#store.storage.delete(name).catch(() => {});
+    }
+    this.changes = 0;
+    this.bytes = 0;
+  }
+
+  async #add({ changes, count, bytes }: ListChangesResponse): Promise<void> {
+    if (count === 0) return;
+    this.changes += count;
+    this.bytes += bytes;
+    this.#pages.push(changes);
+    this.#pendingBytes += changes.length;
+    if (this.#pendingBytes < PART_BYTES) return;
+    const name = partName(this.#sequence, this.#id, this.parts);
+    this.parts += 1;
+    await this.#store.storage.write(name, await this.#store.encode(name, {}, this.#takeFrames()));
+  }
+
+  /** Encoded change sets that are joined are a change set again. */
+  #takeFrames(): Uint8Array[] {
+    const frames: Uint8Array[][] = [];
+    let bytes = Infinity;
+    for (const page of this.#pages) {
+      if (bytes + page.length > FRAME_BYTES) {
+        frames.push([]);
+        bytes = 0;
+      }
+      frames.at(-1)?.push(page);
+      bytes += page.length;
+    }
+    this.#pages = [];
+    this.#pendingBytes = 0;
+    return frames.map((pages) => Buffer.concat(pages));
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * Reads and writes a feed's objects. Each is a chain of frames that starts at the feed's header: a
+ * record that includes the object's name, then data. So no object can stand in for another.
+ */
+
+import {
+  BASES,
+  type BaseEntry,
+  DELTAS,
+  deltaName,
+  entryName,
+  FEED_FILE,
+  IDLE_FILE,
+  INDEX,
+  parseDeltaName,
+  parseEntryName,
+} from "../format/feed-names.js";
+import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "../format/frames.js";
+import { bytesOf } from "../format/sources.js";
+import { BackupError, corrupt, isBackupError } from "../model/errors.js";
+import type { BackupManifest } from "../model/manifest.js";
+import type { VerifyOptions } from "../model/options.js";
+import { type BackupStorage, listNames, locationOf } from "../model/storage.js";
+import type { FeedBase, FeedCatalog, FeedCut, FeedIdentity } from "./types.js";
+
+/** The process that wrote a cut. */
+export interface Writer {
+  readonly id: string;
+  /** The first sequence number that it tried to write. */
+  readonly since: number;
+}
+
+/** Closes a delta. The rest of its object is the delta's last data. */
+export interface CutRecord {
+  readonly cut: FeedCut;
+  /** Random. The next record repeats it as `previous.id`. */
+  readonly id: string;
+  /** The cut before, and until when it was current. Absent if there is none or it was unreadable. */
+  readonly previous?: { readonly id: string; readonly throughMs: number } | undefined;
+  readonly writer: Writer;
+  /** By shard. With the revisions, they let the cluster confirm that the cut is part of its past. */
+  readonly eras: readonly number[];
+  /** The first cut that is known to be in this one's past. Earlier backups cannot be built on. */
+  readonly lineage: number;
+  /** The number of gaps so far, and when the last one ended. */
+  readonly gaps: { readonly count: number; readonly lastMs?: number | undefined };
+  readonly asOfMs: number;
+  /** The number of further objects with data. */
+  readonly parts: number;
+  /** The sequence number of the record that has this cut's catalog. */
+  readonly catalogAt: number;
+  readonly catalog?: FeedCatalog | undefined;
+}
+
+/** Says that nothing has changed since a cut. */
+export interface IdleRecord {
+  readonly id: string;
+  readonly throughMs: number;
+}
+
+export interface BaseRecord {
+  readonly manifest: BackupManifest;
+  readonly parent?: string | undefined;
+}
+
+interface Opened<Record> {
+  readonly record: Record;
+  /** The frames after the record. */
+  data(): AsyncGenerator<Buffer>;
+  close(): Promise<void>;
+}
+
+type Secret = VerifyOptions["encryptionKey"];
+
+const VERSIONS = { oldest: FORMAT_VERSION.feed, current: FORMAT_VERSION.feed };
+
+export class FeedStore {
+  readonly storage: BackupStorage;
+  readonly identity: FeedIdentity;
+  readonly #frames: Frames;
+
+  private constructor(storage: BackupStorage, frames: Frames, identity: FeedIdentity) {
+    this.storage = storage;
+    this.identity = identity;
+    this.#frames = frames;
+  }
+
+  /** @returns undefined if the storage has no feed */
+  static async open(storage: BackupStorage, secret: Secret): Promise<FeedStore | undefined> {
+    const reader = await storage.open(FEED_FILE);
+    if (reader === undefined) return undefined;
+    try {
+      const read = bytesOf(reader);
+      const frames = await Frames.open(
+        await read(HEADER_BYTES),
+        secret,
+        storage.location,
+        VERSIONS,
+      );
+      const content = await decode(frames.rewound(), read, locationOf(storage, FEED_FILE));
+      return new FeedStore(storage, frames, JSON.parse(content.toString()) as FeedIdentity);
+    } finally {
+      await reader.close();
+    }
+  }
+
+  /** Does nothing if another process was faster. */
+  static async create(storage: BackupStorage, secret: Secret, identity: FeedIdentity) {
+    const frames = (await Frames.create(secret)).withVersion(FORMAT_VERSION.feed);
+    const frame = await frames.encode(Buffer.from(JSON.stringify(identity)));
+    await storage.create(FEED_FILE, Buffer.concat([frames.header, frame]));
+  }
+
+  get isEncrypted(): boolean {
+    return this.#frames.isEncrypted;
+  }
+
+  baseStorage(name: string): BackupStorage {
+    return this.storage.at(BASES + name);
+  }
+
+  async encode(name: string, record: object, data: readonly Uint8Array[] = []): Promise<Buffer> {
+    const frames = this.#frames.rewound();
+    const head = JSON.stringify({ ...record, name, frames: data.length });
+    const encoded = [await frames.encode(Buffer.from(head))];
+    for (const bytes of data) encoded.push(await frames.encode(bytes));
+    return Buffer.concat(encoded);
+  }
+
+  /** @returns undefined if there is no such object. @throws BackupError if it is damaged */
+  async openObject<Record>(name: string): Promise<Opened<Record> | undefined> {
+    const reader = await this.storage.open(name);
+    if (reader === undefined) return undefined;
+    const frames = this.#frames.rewound();
+    const read = bytesOf(reader);
+    const location = locationOf(this.storage, name);
+    try {
+      const content = await decode(frames, read, location);
+      const record = JSON.parse(content.toString()) as Record & { name: string; frames: number };
+      if (record.name !== name) throw corrupt(location, `it has the contents of ${record.name}`);
+      async function* data(): AsyncGenerator<Buffer> {
+        for (let at = 0; at < record.frames; at += 1) yield await decode(frames, read, location);
+        if ((await read(1)).length > 0) throw corrupt(location, "there are bytes after its end");
+      }
+      return { record, data, close: () => reader.close() };
+    } catch (error) {
+      await reader.close();
+      throw error;
+    }
+  }
+
+  async record<Record>(name: string): Promise<Record | undefined> {
+    const opened = await this.openObject<Record>(name);
+    await opened?.close();
+    return opened?.record;
+  }
+
+  /** @throws BackupError if it is missing or damaged */
+  async cutRecord(sequence: number): Promise<CutRecord> {
+    const name = deltaName(sequence);
+    return (await this.record<CutRecord>(name)) ?? this.missing(name);
+  }
+
+  /** @returns undefined if it is missing or damaged */
+  readableCut(sequence: number): Promise<CutRecord | undefined> {
+    return unlessDamaged(this.record<CutRecord>(deltaName(sequence)));
+  }
+
+  async catalogOf({ catalog, catalogAt }: CutRecord): Promise<FeedCatalog> {
+    const found = catalog ?? (await this.cutRecord(catalogAt)).catalog;
+    if (found !== undefined) return found;
+    throw corrupt(locationOf(this.storage, deltaName(catalogAt)), "it has no catalog");
+  }
+
+  /** Until when the newest cut is known to have been current. */
+  async idleThrough({ id, cut }: CutRecord): Promise<number> {
+    const idle = await unlessDamaged(this.record<IdleRecord>(IDLE_FILE));
+    return Math.max(cut.timeMs, idle?.id === id ? idle.throughMs : 0);
+  }
+
+  /** The sequence number of the newest cut, or 0. */
+  async head(): Promise<number> {
+    const directories = await listNames(this.storage, { prefix: DELTAS, shallow: true });
+    for (const prefix of directories.filter((name) => name.endsWith("/")).reverse()) {
+      const names = (await listNames(this.storage, { prefix })).map(parseDeltaName);
+      const last = names.findLast((name) => name?.isPart === false);
+      if (last !== undefined) return last.sequence;
+    }
+    return 0;
+  }
+
+  /** The finished bases, oldest first. */
+  async entries(): Promise<BaseEntry[]> {
+    const names = await listNames(this.storage, { prefix: INDEX });
+    return names.flatMap((name) => parseEntryName(name) ?? []);
+  }
+
+  /** All that `bases/` has, finished or not, oldest first. */
+  async baseNames(): Promise<string[]> {
+    const listed = await listNames(this.storage, { prefix: BASES, shallow: true });
+    return [...new Set(listed.map((one) => one.slice(BASES.length).split(/[./]/)[0] ?? ""))];
+  }
+
+  async base(entry: BaseEntry): Promise<FeedBase> {
+    const name = entryName(entry);
+    const { manifest, parent } = (await this.record<BaseRecord>(name)) ?? this.missing(name);
+    return { ...entry, manifest, parent };
+  }
+
+  /**
+   * A binary search among the cuts after `first` up to `last`. An unreadable one counts as false.
+   * @param holds is true of `first`, and is never true again once it was false
+   */
+  async lastWhere(
+    first: CutRecord,
+    last: number,
+    holds: (cut: FeedCut) => boolean,
+  ): Promise<CutRecord> {
+    let found = first;
+    // The answer is often the last one.
+    for (let high = last, probe = last; high > found.cut.sequence; ) {
+      const record = await this.readableCut(probe);
+      if (record !== undefined && holds(record.cut)) found = record;
+      else high = probe - 1;
+      probe = Math.ceil((found.cut.sequence + high) / 2);
+    }
+    return found;
+  }
+
+  missing(name: string): never {
+    const message = `${locationOf(this.storage, name)} is missing from the backup: use another copy`;
+    throw new BackupError("BACKUP_INCOMPLETE", message);
+  }
+}
+
+export function isDamage(error: unknown): error is BackupError {
+  return isBackupError(error) && ["BACKUP_CORRUPT", "BACKUP_INCOMPLETE"].includes(error.code);
+}
+
+export function unlessDamaged<Result>(work: Promise<Result>): Promise<Result | undefined> {
+  return work.catch((error: unknown) => {
+    if (isDamage(error)) return undefined;
+    throw error;
+  });
+}
+
+/** Objects appear whole, so one that ends early is damaged and not unfinished. */
+function decode(frames: Frames, read: ReadBytes, location: string): Promise<Buffer> {
+  return frames.decode(read, location).catch((error: unknown) => {
+    const isShort = isBackupError(error) && error.code === "BACKUP_INCOMPLETE";
+    throw isShort ? corrupt(location, "it is truncated") : error;
+  });
+}

@@ -1,0 +1,248 @@
+/** Reads a continuous backup. A follower may be adding to it meanwhile. */
+
+import { checkOptions } from "@titan/platform";
+import { ChangeSet } from "@titan/proto";
+import { throwIfAborted } from "../../../client/src/model/call-scope.js";
+import { DELTAS, deltaName, parseDeltaName, partName } from "../format/feed-names.js";
+import { type Chain, openChain } from "../format/verify.js";
+import { BackupError, corrupt } from "../model/errors.js";
+import type { FeedInterval } from "../model/feed-options.js";
+import { VERIFY_OPTIONS, type VerifyOptions } from "../model/options.js";
+import { type BackupStorage, locationOf } from "../model/storage.js";
+import { type CutRecord, FeedStore } from "./feed-store.js";
+import { isFeed, toStorage } from "./location.js";
+import { intervalsOf, planFor, withLastMoment } from "./timeline.js";
+import type {
+  Delta,
+  DeltaPage,
+  FeedBase,
+  FeedCatalog,
+  FeedCut,
+  FeedIdentity,
+  FeedPlan,
+  FeedStep,
+} from "./types.js";
+
+export { isFeed };
+
+/** How many deltas are requested at once, which hides the latency of object storage. */
+const READ_AHEAD = 16;
+/** A delta of up to this size is kept in memory, and a larger one is read again. */
+const KEPT_BYTES = 4 * 1024 * 1024;
+/** A listing costs more than a read, so only some polls look for cuts beyond a missing one. */
+const POLLS_PER_LISTING = 10;
+
+interface Loaded {
+  readonly record: CutRecord;
+  readonly delta: Delta;
+}
+
+/** @throws BackupError */
+export async function openFeed(
+  location: string | BackupStorage,
+  options: VerifyOptions = {},
+): Promise<Feed> {
+  return new Feed(await openStore(location, options, "openFeed()"), options);
+}
+
+/** @param caller the function whose options these are */
+export async function openStore(
+  location: string | BackupStorage,
+  options: VerifyOptions,
+  caller: string,
+): Promise<FeedStore> {
+  checkOptions(options, VERIFY_OPTIONS, caller);
+  const storage = toStorage(location, options.signal);
+  const store = (await isFeed(storage)) && (await FeedStore.open(storage, options.encryptionKey));
+  if (store) return store;
+  const message =
+    `${storage.location} contains no continuous backup: specify a directory created by ` +
+    "`titan backup --follow`";
+  throw new BackupError("BACKUP_FORMAT", message);
+}
+
+/** It holds nothing open. All methods throw `BackupError`s. */
+export class Feed {
+  readonly location: string;
+  readonly identity: FeedIdentity;
+  readonly isEncrypted: boolean;
+  readonly #store: FeedStore;
+  readonly #options: VerifyOptions;
+  #emptyPolls = 0;
+  #current: CutRecord | undefined;
+
+  constructor(store: FeedStore, options: VerifyOptions) {
+    this.location = store.storage.location;
+    this.identity = store.identity;
+    this.isEncrypted = store.isEncrypted;
+    this.#store = store;
+    this.#options = options;
+  }
+
+  /** The periods that can be restored, oldest first. Gaps lie between them. */
+  intervals(): Promise<FeedInterval[]> {
+    return intervalsOf(this.#store);
+  }
+
+  /**
+   * Selects the last cut that was complete by a time, in milliseconds since the Unix epoch.
+   * @throws BackupError `BACKUP_MISMATCH`, with the nearest times that work, if no interval has it
+   */
+  plan(at: number | "latest"): Promise<FeedPlan> {
+    return planFor(this.#store, at);
+  }
+
+  /** The finished bases, oldest first. */
+  async bases(): Promise<FeedBase[]> {
+    const bases: FeedBase[] = [];
+    for (const entry of await this.#store.entries()) bases.push(await this.#store.base(entry));
+    return bases;
+  }
+
+  async cut(sequence: number): Promise<FeedCut> {
+    return (await this.#store.cutRecord(sequence)).cut;
+  }
+
+  async catalog(sequence: number): Promise<FeedCatalog> {
+    return this.#store.catalogOf(await this.#store.cutRecord(sequence));
+  }
+
+  /** Checks every byte of a base and its parent. The caller closes the result. */
+  async openBase({ name, parent, manifest }: FeedBase): Promise<Chain> {
+    const names = parent === undefined ? [name] : [parent, name];
+    const sources = names.map((one) => this.#store.baseStorage(one));
+    const chain = await openChain(sources, this.#options);
+    if (chain.manifest.checksum === manifest.checksum) return chain;
+    await chain.close();
+    throw corrupt(this.#store.baseStorage(name).location, "it was replaced by another backup");
+  }
+
+  /** Checks every byte that a plan needs. @returns its base, which the caller closes */
+  async verify({ base, cut }: FeedPlan): Promise<Chain> {
+    const done = { keys: 0, bytes: 0 };
+    for await (const delta of this.checkedDeltas(base, cut.sequence)) {
+      done.keys += delta.cut.changes;
+      done.bytes += delta.cut.bytes;
+      const fraction = (delta.cut.sequence - base.from) / (cut.sequence - base.from);
+      await this.#options.onProgress?.({ phase: "verify", ...done, fraction });
+    }
+    return this.openBase(base);
+  }
+
+  /** The deltas from a base on. An error about damage names the last moment before it. */
+  async *checkedDeltas(base: FeedBase, through: number): AsyncGenerator<Delta, void> {
+    let goodMs: number | undefined;
+    try {
+      for await (const delta of this.deltas(base.from, through)) {
+        if (delta.cut.sequence >= base.ready) goodMs = delta.cut.timeMs;
+        yield delta;
+      }
+    } catch (error) {
+      throw goodMs === undefined ? error : withLastMoment(error, goodMs);
+    }
+  }
+
+  /** The deltas after one cut up to another, in order. Each is checked whole before it is given. */
+  async *deltas(after: number, through: number): AsyncGenerator<Delta, void> {
+    const ahead: Promise<Loaded | undefined>[] = [];
+    let previous: CutRecord | undefined;
+    try {
+      for (let sequence = after + 1; sequence <= through; sequence += 1) {
+        while (ahead.length < READ_AHEAD && sequence + ahead.length <= through) {
+          const loading = this.#load(sequence + ahead.length);
+          loading.catch(() => {});
+          ahead.push(loading);
+        }
+        const { record, delta } = (await ahead.shift()) ?? this.#store.missing(deltaName(sequence));
+        if (!follows(record, previous)) {
+          throw corrupt(this.#locationOf(sequence), "it does not follow the cut before it");
+        }
+        previous = record;
+        yield delta;
+      }
+    } finally {
+      await Promise.allSettled(ahead);
+    }
+  }
+
+  /** Looks once for what follows a cut. A delta is checked whole before it is given. */
+  async next(after: FeedCut | number): Promise<FeedStep> {
+    const sequence = typeof after === "number" ? after : after.sequence;
+    let current = this.#current?.cut.sequence === sequence ? this.#current : undefined;
+    let loaded = await this.#load(sequence + 1);
+    if (loaded === undefined) {
+      current ??= await this.#store.readableCut(sequence);
+      this.#current = current;
+      const shouldList = this.#emptyPolls % POLLS_PER_LISTING === 0;
+      if (current !== undefined && !(shouldList && (await this.#hasCutAfter(sequence)))) {
+        this.#emptyPolls += 1;
+        return { type: "end", throughMs: await this.#store.idleThrough(current) };
+      }
+      // It may have been written just now.
+      loaded = await this.#load(sequence + 1);
+    }
+    if (loaded === undefined || !follows(loaded.record, current)) return { type: "gap" };
+    this.#current = loaded.record;
+    return { type: "delta", delta: loaded.delta };
+  }
+
+  async #hasCutAfter(sequence: number): Promise<boolean> {
+    const names = this.#store.storage.list({ prefix: DELTAS, after: deltaName(sequence) });
+    for await (const { name } of names) if (parseDeltaName(name)?.isPart === false) return true;
+    return false;
+  }
+
+  async #load(sequence: number): Promise<Loaded | undefined> {
+    throwIfAborted(this.#options.signal);
+    const opened = await this.#store.openObject<CutRecord>(deltaName(sequence));
+    if (opened === undefined) return undefined;
+    const { record } = opened;
+    let kept: Buffer[] | undefined = record.parts === 0 ? [] : undefined;
+    let bytes = 0;
+    try {
+      for await (const frame of opened.data()) {
+        bytes += frame.length;
+        if (bytes > KEPT_BYTES) kept = undefined;
+        kept?.push(frame);
+      }
+    } finally {
+      await opened.close();
+    }
+    for await (const _ of this.#framesOf(partsOf(record))) throwIfAborted(this.#options.signal);
+    const frames = () => kept ?? this.#framesOf([...partsOf(record), deltaName(sequence)]);
+    const pages = () => pagesOf(frames(), record.asOfMs);
+    return { record, delta: { cut: record.cut, catalog: record.catalog, pages } };
+  }
+
+  async *#framesOf(names: readonly string[]): AsyncGenerator<Buffer> {
+    for (const name of names) {
+      const opened = (await this.#store.openObject(name)) ?? this.#store.missing(name);
+      try {
+        yield* opened.data();
+      } finally {
+        await opened.close();
+      }
+    }
+  }
+
+  #locationOf(sequence: number): string {
+    return locationOf(this.#store.storage, deltaName(sequence));
+  }
+}
+
+function partsOf({ cut, id, parts }: CutRecord): string[] {
+  return Array.from({ length: parts }, (_, part) => partName(cut.sequence, id, part));
+}
+
+function follows({ cut, previous }: CutRecord, before: CutRecord | undefined): boolean {
+  return cut.run !== cut.sequence && (before === undefined || previous?.id === before.id);
+}
+
+async function* pagesOf(
+  frames: Iterable<Buffer> | AsyncIterable<Buffer>,
+  asOfMs: number,
+): AsyncGenerator<DeltaPage> {
+  for await (const frame of frames) {
+    for (const changes of ChangeSet.decode(frame).keyspaces) yield { ...changes, asOfMs };
+  }
+}

@@ -1,0 +1,132 @@
+/** Starts or resumes a continuous backup. */
+
+import { checkOptions, onAbort, randomHex } from "@titan/platform";
+import { WITHOUT_WAITING } from "../../../client/src/routing/cluster-identity.js";
+import { FEED_FILE } from "../format/feed-names.js";
+import { ClusterCalls } from "../model/cluster-calls.js";
+import { BackupError, mismatch } from "../model/errors.js";
+import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
+import {
+  type BackupClient,
+  isEverything,
+  selectKeyspaces,
+  TRANSFER_OPTIONS,
+  toSelection,
+} from "../model/options.js";
+import { type BackupStorage, listNames } from "../model/storage.js";
+import { checkCluster } from "./cut-writer.js";
+import { FeedStore } from "./feed-store.js";
+import { Follower, type Timing } from "./follower.js";
+import { toStorage } from "./location.js";
+import type { FeedIdentity } from "./types.js";
+
+const HOUR_MS = 3_600_000;
+const DEFAULTS: Timing = {
+  intervalMs: 1_000,
+  baseIntervalMs: HOUR_MS,
+  fullIntervalMs: 24 * HOUR_MS,
+  retryForMs: HOUR_MS,
+};
+const { resume: _, ...SHARED_OPTIONS } = TRANSFER_OPTIONS;
+const OPTIONS = {
+  ...SHARED_OPTIONS,
+  intervalMs: true,
+  baseIntervalMs: true,
+  fullIntervalMs: true,
+  retryForMs: true,
+  keep: true,
+} as const;
+/** A cluster takes at most ten cuts per second. */
+const MIN_INTERVAL_MS = 100;
+/** How long the last cut may take after the signal. */
+const STOP_MS = 5_000;
+
+/**
+ * Keeps a continuous backup, from which any moment can be restored. It continues one that exists,
+ * and once it has saved a cut, it retries while the cluster or the target fails.
+ * @param destination a directory or an `s3://` URL
+ * @returns the last progress, once `signal` has stopped it
+ * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
+ */
+export async function followBackup(
+  client: BackupClient,
+  destination: string | BackupStorage,
+  options: FollowOptions = {},
+): Promise<FollowProgress> {
+  checkOptions(options, OPTIONS, "followBackup()");
+  const timing = timingOf(options);
+  const { signal, timeoutMs } = options;
+  const end = new AbortController();
+  const calls = new ClusterCalls(client, { timeoutMs, signal: end.signal });
+  const storage = toStorage(destination, end.signal);
+  let cancel: (() => void) | undefined;
+  const stop = (): void => {
+    cancel = calls.clock.schedule(STOP_MS, () => end.abort(signal?.reason));
+  };
+  const stopListening = signal && onAbort(signal, stop);
+  try {
+    const store = await openOrCreate(calls, storage, options);
+    return await new Follower(calls, store, options, timing).run();
+  } finally {
+    stopListening?.();
+    cancel?.();
+  }
+}
+
+function timingOf(options: FollowOptions): Timing {
+  const timing = { ...DEFAULTS };
+  for (const name of Object.keys(DEFAULTS) as (keyof Timing)[]) {
+    timing[name] = options[name] ?? DEFAULTS[name];
+    if (typeof timing[name] === "number" && timing[name] >= MIN_INTERVAL_MS) continue;
+    throw new RangeError(`${name} must be at least ${MIN_INTERVAL_MS}`);
+  }
+  if (timing.intervalMs > HOUR_MS) throw new RangeError(`intervalMs must be at most ${HOUR_MS}`);
+  const { keep = 1 } = options;
+  if (!Number.isInteger(keep) || keep < 1) throw new RangeError("keep must be a positive integer");
+  return { ...timing, baseIntervalMs: Math.min(timing.baseIntervalMs, timing.fullIntervalMs) };
+}
+
+async function openOrCreate(
+  calls: ClusterCalls,
+  storage: BackupStorage,
+  options: FollowOptions,
+): Promise<FeedStore> {
+  const { encryptionKey, keyspaces, prefix } = options;
+  const selection = toSelection({ keyspaces, prefix });
+  const access = options.access ?? isEverything(selection);
+  let store = await FeedStore.open(storage, encryptionKey);
+  if (store === undefined) {
+    await checkEmpty(storage);
+    const clusterId = await probeCluster(calls, selection);
+    const identity = { id: randomHex(calls.random, 32), clusterId, selection, access };
+    await FeedStore.create(storage, encryptionKey, identity);
+    store = await FeedStore.open(storage, encryptionKey);
+    if (store === undefined) throw new BackupError("BACKUP_IO", `${storage.location} lost a file`);
+  }
+  checkCluster(store, (await calls.read("getClusterMap", WITHOUT_WAITING)).clusterId);
+  const { identity } = store;
+  const advice = "use the same options as before, or another target";
+  if (JSON.stringify(identity.selection) !== JSON.stringify(selection)) {
+    throw mismatch(`${storage.location} covers other keyspaces or another prefix: ${advice}`);
+  }
+  if (identity.access !== access) {
+    const has = identity.access ? "has" : "omits";
+    throw mismatch(`${storage.location} ${has} users and roles: ${advice}`);
+  }
+  return store;
+}
+
+async function checkEmpty(storage: BackupStorage): Promise<void> {
+  const names = await listNames(storage, { shallow: true });
+  if (names.includes(FEED_FILE) || names.every((name) => name === "lost+found/")) return;
+  const message = `${storage.location} is not empty, and is no continuous backup`;
+  throw new BackupError("BACKUP_NOT_EMPTY", `${message}: specify a new directory`);
+}
+
+/** Takes a cut, so that a follower that cannot work leaves no feed behind. @returns the cluster's id */
+async function probeCluster(calls: ClusterCalls, selection: FeedIdentity["selection"]) {
+  const { clusterId, snapshotId, keyspaces } = await calls.read("takeCut", { revisions: [] });
+  await calls.read("releaseSnapshot", { snapshotId });
+  selectKeyspaces(keyspaces, selection, "cluster");
+  return clusterId;
+}

@@ -1,0 +1,25 @@
+/** Tells a continuous backup from other things that a path may name. */
+
+import { posixCode } from "@titan/platform";
+import { FEED_FILE } from "../format/feed-names.js";
+import type { VerifyOptions } from "../model/options.js";
+import type { BackupStorage } from "../model/storage.js";
+import { openStorage } from "../storage/open-storage.js";
+
+export function toStorage(location: string | BackupStorage, signal?: AbortSignal): BackupStorage {
+  return typeof location === "string" ? openStorage(location, { signal }) : location;
+}
+
+/** Whether a directory or `s3://` URL has a continuous backup. */
+export async function isFeed(
+  location: string | BackupStorage,
+  { signal }: Pick<VerifyOptions, "signal"> = {},
+): Promise<boolean> {
+  const reader = await toStorage(location, signal)
+    .open(FEED_FILE)
+    .catch((error: unknown) => {
+      if (posixCode((error as Error).cause) !== "ENOTDIR") throw error;
+    });
+  await reader?.close();
+  return reader !== undefined;
+}

@@ -1,0 +1,87 @@
+/**
+ * Removes what a feed no longer needs. Index entries go first, so a reader never chooses a base
+ * whose data is going, and a removal that was interrupted is completed by the next.
+ */
+
+import { throwIfAborted } from "../../../client/src/model/call-scope.js";
+import {
+  type BaseEntry,
+  DELTAS,
+  entryName,
+  parseDeltaName,
+  pendingName,
+  startOfBase,
+} from "../format/feed-names.js";
+import { DATA_FILE, MANIFEST_FILE } from "../format/sources.js";
+import { verifyBackup } from "../format/verify.js";
+import type { VerifyOptions } from "../model/options.js";
+import { listNames } from "../model/storage.js";
+import type { FeedStore } from "./feed-store.js";
+
+export interface Retention extends VerifyOptions {
+  readonly keep: number | undefined;
+  /** Bases that are newer than this time replace no others yet, so that readers can catch up. */
+  readonly settledMs: number;
+  /** Whether this process is writing that base. */
+  readonly isInUse: (name: string) => boolean;
+}
+
+const DELETES_AT_ONCE = 16;
+
+export async function prune(store: FeedStore, retention: Retention): Promise<void> {
+  const { keep, isInUse, signal } = retention;
+  const entries = await dropEntries(store, retention);
+  const floor = keep === undefined ? 0 : Math.min(...entries.map(({ from }) => from));
+  const isKept = new Set(entries.map(({ name }) => name));
+  for (const name of await store.baseNames()) {
+    const from = startOfBase(name);
+    if (from === undefined || isKept.has(name) || isInUse(name)) continue;
+    const isOld = entries.length > 0 && from < floor;
+    const isFinished = (await listNames(store.baseStorage(name))).includes(MANIFEST_FILE);
+    if (isOld || !isFinished) await removeBase(store, name);
+  }
+  if (entries.length > 0 && floor > 0) await dropDeltas(store, floor, signal);
+}
+
+export async function removeBase(store: FeedStore, name: string): Promise<void> {
+  const storage = store.baseStorage(name);
+  await storage.delete(MANIFEST_FILE);
+  await (await storage.openWriter(DATA_FILE)).discard();
+  // This also removes the directory.
+  await storage.delete(DATA_FILE);
+  await store.storage.delete(pendingName(name));
+}
+
+/** @returns the entries that are kept */
+async function dropEntries(store: FeedStore, retention: Retention): Promise<BaseEntry[]> {
+  const { keep = Infinity, settledMs, encryptionKey, signal } = retention;
+  const entries = await store.entries();
+  const settled = entries.findLast(({ run, readyMs }) => run !== 0 && readyMs <= settledMs);
+  const fulls = entries.filter(({ isFull }) => isFull);
+  const oldest = fulls
+    .slice(0, Math.max(0, fulls.length - keep + 1))
+    .findLast(({ ready }) => ready <= (settled?.ready ?? 0));
+  if (oldest === undefined || oldest === entries[0]) return entries;
+  const newer = entries.slice(entries.indexOf(oldest));
+  const needed = new Set<string | undefined>();
+  for (const entry of newer) needed.add(entry.name).add((await store.base(entry)).parent);
+  const obsolete = entries.filter(({ name }) => !needed.has(name));
+  if (obsolete.length === 0) return entries;
+  await verifyBackup(store.baseStorage(oldest.name), { encryptionKey, signal });
+  // An incremental backup goes before the one that it builds on.
+  for (const entry of obsolete.reverse()) await store.storage.delete(entryName(entry));
+  return entries.filter(({ name }) => needed.has(name));
+}
+
+async function dropDeltas({ storage }: FeedStore, floor: number, signal?: AbortSignal) {
+  const names: string[] = [];
+  const flush = () => Promise.all(names.splice(0).map((name) => storage.delete(name)));
+  for await (const { name } of storage.list({ prefix: DELTAS })) {
+    throwIfAborted(signal);
+    const sequence = parseDeltaName(name)?.sequence;
+    if (sequence === undefined) continue;
+    if (sequence >= floor) break;
+    if (names.push(name) === DELETES_AT_ONCE) await flush();
+  }
+  await flush();
+}

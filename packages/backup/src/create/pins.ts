@@ -1,0 +1,139 @@
+/** The snapshots that the nodes hold for one backup. */
+
+import type { PinShardsRequest, ShardPin } from "@titan/proto";
+import { type ClientError, isClientError, notApplied } from "../../../client/src/model/errors.js";
+import { isSamePin } from "../format/rescue.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { BackupError } from "../model/errors.js";
+import type { BackupKeyspace } from "../model/manifest.js";
+
+const RENEW_MS = 10_000;
+const RELEASE_MS = 2_000;
+/** A call that failed may have pinned shards that this client has not heard of. */
+const PAST_ALL_SHARDS = 2 ** 32 - 1;
+
+interface PinsInit {
+  readonly backupId: string;
+  readonly shardCount: number;
+  readonly stale: boolean;
+  readonly allowMissingShards: boolean;
+}
+
+/** Keeps the shards of a backup pinned until they have been read. */
+export class Pins {
+  /** The shard that is being read. Those below it are done. */
+  current = 0;
+  /** The first pins settle it, and later splits do not change it. */
+  shardCount: number;
+  readonly #calls: ClusterCalls;
+  readonly #init: PinsInit;
+  readonly #pins = new Map<number, ShardPin>();
+  #preferred: readonly ShardPin[] = [];
+  #cancelRenewal: () => void;
+
+  constructor(calls: ClusterCalls, init: PinsInit) {
+    this.shardCount = init.shardCount;
+    this.#calls = calls;
+    this.#init = init;
+    this.#cancelRenewal = this.#scheduleRenewal();
+  }
+
+  /** The pin of the current shard; `undefined` if the shard is missing. */
+  get pin(): ShardPin | undefined {
+    return this.#pins.get(this.current);
+  }
+
+  /** Pins all shards that the cluster has by now. @returns all keyspaces */
+  takeAll(): Promise<readonly BackupKeyspace[]> {
+    return this.#take({ avoidNode: 0, allShards: true });
+  }
+
+  /** In the order of their shards. */
+  get all(): ShardPin[] {
+    return [...this.#pins.values()].sort((a, b) => a.shard - b.shard);
+  }
+
+  /** Reads from these pins for as long as the nodes hold them. */
+  prefer(pins: readonly ShardPin[]): void {
+    this.#preferred = pins;
+    for (const pin of pins) this.#pins.set(pin.shard, pin);
+  }
+
+  #unpinned(): number[] {
+    const all = Array.from({ length: this.shardCount }, (_, shard) => shard);
+    return all.slice(this.current).filter((shard) => !this.#pins.has(shard));
+  }
+
+  /** Pins the remaining shards that have no pin, in one call. */
+  async #take(
+    how: Pick<PinShardsRequest, "avoidNode" | "allShards" | "shardCount">,
+  ): Promise<readonly BackupKeyspace[]> {
+    const { backupId, stale, allowMissingShards } = this.#init;
+    const shards = this.#unpinned().map((shard) => ({ shard }));
+    const request = { backupId, shards, stale, allowUnrecorded: true, ...how };
+    const answer = await this.#calls.read("pinShards", request);
+    if (how.allShards === true) this.shardCount = answer.pins[0]?.shardCount ?? this.shardCount;
+    for (const pin of answer.pins) this.#pins.set(pin.shard, pin);
+    const missing = this.#unpinned();
+    if (missing.length === 0 || allowMissingShards) return answer.keyspaces;
+    const message =
+      `no replica of these shards can be reached: ${missing.join(", ")}. Start a node that ` +
+      "hosts them, or omit their keys with --allow-missing-shards";
+    throw new BackupError("BACKUP_SHARD_UNAVAILABLE", message);
+  }
+
+  /** Finds the pins that the nodes still hold, and replaces the others. It prefers `begun`. */
+  async recover({
+    lost,
+    begun,
+  }: {
+    lost?: ShardPin | undefined;
+    begun?: ShardPin | undefined;
+  }): Promise<void> {
+    if ((lost ?? begun)?.unrecorded === true) {
+      const message =
+        "the snapshots that were taken on full disks cannot be replaced: start a new backup";
+      throw notApplied("CLIENT_FAILED_PRECONDITION", message, { metadata: { snapshot: "lost" } });
+    }
+    const { pins } = await this.#renew();
+    this.#pins.clear();
+    const isBegun = ({ shard, node }: ShardPin): number =>
+      Number(shard === begun?.shard && node === begun.node);
+    const rank = (pin: ShardPin): number =>
+      this.#preferred.some((one) => isSamePin(one, pin)) ? 2 : isBegun(pin);
+    for (const pin of pins.sort((a, b) => rank(a) - rank(b) || a.revision - b.revision)) {
+      const isOwn = (pin.shardCount ?? this.shardCount) === this.shardCount;
+      if (isOwn && pin.shard !== lost?.shard) this.#pins.set(pin.shard, pin);
+    }
+    await this.#take({ avoidNode: lost?.node ?? 0, shardCount: this.shardCount });
+  }
+
+  /** Leaves the pins to expire, so that a resumed backup can still use them. */
+  stopRenewing(): void {
+    this.#cancelRenewal();
+  }
+
+  /** Never rejects, since pins also expire by themselves. */
+  async release(): Promise<void> {
+    const request = { backupId: this.#init.backupId, fromShard: PAST_ALL_SHARDS };
+    await this.#calls.read("renewPins", request, { timeoutMs: RELEASE_MS }).catch(() => {});
+  }
+
+  #renew() {
+    const request = { backupId: this.#init.backupId, fromShard: this.current };
+    return this.#calls.read("renewPins", request);
+  }
+
+  #scheduleRenewal(): () => void {
+    return this.#calls.clock.schedule(RENEW_MS, () => {
+      this.#cancelRenewal = this.#scheduleRenewal();
+      // A pin that expires is replaced when it is read.
+      this.#renew().catch(() => {});
+    });
+  }
+}
+
+/** Whether a pin cannot be replaced without splitting a transaction. */
+export function isSnapshotLost(error: unknown): error is ClientError {
+  return isClientError(error) && error.metadata["snapshot"] === "lost";
+}

@@ -1,0 +1,140 @@
+/** Checks the pins of a stale backup for partial transactions, and keeps the verdict. */
+
+import { type RescueReport, type ShardPin, WriteState } from "@titan/proto";
+import { isClientError } from "../../../client/src/model/errors.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { mismatch } from "../model/errors.js";
+import {
+  countDoubts,
+  describeDoubts,
+  type StoredDoubt,
+  toStoredKey,
+  within,
+} from "../model/in-doubt.js";
+import type {
+  BackupKeyspace,
+  BackupManifest,
+  BackupPlan,
+  BackupRescue,
+} from "../model/manifest.js";
+import { type RestoreOptions, toSelection } from "../model/options.js";
+
+/** Part of a stale backup's start record, where earlier releases ignore it. */
+export interface StoredRescue extends Pick<BackupRescue, "completedParts" | "unconfirmedEntries"> {
+  /** The rest holds only for these pins. */
+  readonly pins: readonly ShardPin[];
+  /** If not empty, why other transactions may be partial as well. */
+  readonly unproved: string;
+  readonly doubts: readonly StoredDoubt[];
+}
+
+const STATES = {
+  [WriteState.UNSPECIFIED]: "unknown",
+  [WriteState.APPLIED]: "applied",
+  [WriteState.MISSING]: "missing",
+} as const;
+const NOTHING_FOUND = { doubts: [], completedParts: 0, unconfirmedEntries: 0 };
+const REPLACED = "a snapshot was lost and replaced after the check";
+
+/** A failed check does not fail the backup, which may be the only copy that can still be made. */
+export async function checkPins(
+  calls: ClusterCalls,
+  plan: BackupPlan,
+  pins: ShardPin[],
+): Promise<StoredRescue> {
+  try {
+    const answer = await calls.read("reconcilePins", { backupId: plan.id, pins });
+    const { report } = answer;
+    if (report === undefined) return { ...NOTHING_FOUND, pins, unproved: "no report was made" };
+    const { unproved, completedParts, unconfirmedEntries } = report;
+    const names = raftKeyspaces(plan.keyspaces);
+    const doubts = within(doubtsOf(report, plan.keyspaces), names, plan.selection.prefix);
+    return { pins: answer.pins, unproved, doubts, completedParts, unconfirmedEntries };
+  } catch (error) {
+    if (!isClientError(error) || calls.options.signal?.aborted === true) throw error;
+    const isOlder = error.code === "CLIENT_UNIMPLEMENTED";
+    const unproved = isOlder
+      ? "the node runs an older release"
+      : `the check failed: ${error.message}`;
+    return { ...NOTHING_FOUND, pins, unproved };
+  }
+}
+
+function doubtsOf(report: RescueReport, keyspaces: readonly BackupKeyspace[]): StoredDoubt[] {
+  const names = new Map(keyspaces.map(({ id, name }) => [id, name]));
+  const transactions = report.transactions.map(
+    ({ id, keyspaceId, keys, hasAllKeys }): StoredDoubt => ({
+      type: "transaction",
+      id: Buffer.from(id).toString("hex"),
+      keyspace: names.get(keyspaceId) ?? "",
+      keys: keys.map(({ key, state }) => ({ key: toStoredKey(key), state: STATES[state] })),
+      exact: hasAllKeys,
+    }),
+  );
+  const ranges = report.ranges.map(
+    ({ shard, startToken, endToken, state, lostEntries }): StoredDoubt => ({
+      type: "range",
+      shard,
+      startToken,
+      endToken,
+      state: state === WriteState.APPLIED ? "applied" : "missing",
+      lostEntries,
+      exact: false,
+    }),
+  );
+  return [...transactions, ...ranges];
+}
+
+function raftKeyspaces(keyspaces: readonly BackupKeyspace[]): string[] {
+  return keyspaces.flatMap(({ name, quorum }) => (quorum === undefined ? name : []));
+}
+
+export function isSamePin(a: ShardPin, b: ShardPin): boolean {
+  const fields = ["shard", "node", "revision", "pinnedAtMs"] as const;
+  return fields.every((field) => a[field] === b[field]);
+}
+
+/** @param copied the pins that the backup was read from, in the order of their shards */
+export function verdictOf(rescue: StoredRescue, copied: readonly ShardPin[]): BackupRescue {
+  const { pins, doubts, completedParts, unconfirmedEntries } = rescue;
+  const checked = new Map(pins.map((pin) => [pin.shard, pin]));
+  const isChecked = (pin: ShardPin): boolean => isSamePin(pin, checked.get(pin.shard) ?? NO_PIN);
+  const isSame = copied.length === pins.length && copied.every(isChecked);
+  // Without any write of a cross-shard transaction, there is nothing to prove.
+  const hasCommits = copied.some(({ lastCommit }) => lastCommit !== undefined);
+  const reason = hasCommits ? rescue.unproved || (isSame ? "" : REPLACED) : "";
+  const counts = countDoubts(doubts);
+  return {
+    verdict: doubts.length > 0 ? "in-doubt" : reason === "" ? "proved" : "unproved",
+    ...counts,
+    exact: counts.exact && reason === "",
+    ...(reason !== "" && { reason }),
+    completedParts,
+    unconfirmedEntries,
+  };
+}
+
+const NO_PIN: ShardPin = { shard: -1, node: 0, revision: 0, pinnedAtMs: 0, keys: 0 };
+
+/**
+ * @returns the warning about the doubts that concern this restore, if there are any
+ * @throws BackupError `BACKUP_MISMATCH` unless the options accept them
+ */
+export function acceptDoubts(
+  manifest: BackupManifest,
+  all: readonly StoredDoubt[],
+  options: RestoreOptions,
+): string[] {
+  const { keyspaces, prefix } = toSelection(options);
+  const names = raftKeyspaces(manifest.keyspaces).filter((one) => keyspaces?.includes(one) ?? true);
+  const doubts = within(all, names, prefix);
+  if (doubts.length === 0) return [];
+  if (options.acceptInDoubt === true) return [inDoubtWarning(doubts)];
+  throw mismatch(
+    `${describeDoubts(doubts)}: list them with \`titan backup in-doubt\`, and restore with --accept-in-doubt`,
+  );
+}
+
+export function inDoubtWarning(doubts: readonly StoredDoubt[]): string {
+  return `${describeDoubts(doubts)}: list them with \`titan backup in-doubt\`, and repair them after a restore`;
+}

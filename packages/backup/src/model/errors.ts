@@ -1,0 +1,82 @@
+/** Failures of a backup itself. A failed call to the cluster is a `ClientError`. */
+import { posixCode, reasonOf } from "@titan/platform";
+import type { Outcome } from "../../../client/src/model/errors.js";
+import { asUncertain } from "../../../client/src/model/outcomes.js";
+
+export type BackupErrorCode =
+  /** The backup is truncated or unfinished. */
+  | "BACKUP_INCOMPLETE"
+  /** The backup is corrupt or was altered. */
+  | "BACKUP_CORRUPT"
+  /** The input is not a backup, or its version is not supported. */
+  | "BACKUP_FORMAT"
+  /** The key is missing, wrong or too short, or the backup is not encrypted. */
+  | "BACKUP_KEY"
+  /** The backups, cluster and options are incompatible, or a base backup is missing. */
+  | "BACKUP_MISMATCH"
+  /** The target directory or cluster already contains data. */
+  | "BACKUP_NOT_EMPTY"
+  /** A shard has no reachable replica, or its lost snapshot cannot be replaced. */
+  | "BACKUP_SHARD_UNAVAILABLE"
+  /** The local disk is full, or the object store's quota is exceeded. */
+  | "BACKUP_DISK_FULL"
+  /** A file, a stream or object storage failed, or its URL or settings are invalid. */
+  | "BACKUP_IO";
+
+export class BackupError extends Error {
+  override readonly name: string = "BackupError";
+  readonly code: BackupErrorCode;
+  /** `"unknown"` if a restore had begun to write to the cluster. */
+  readonly outcome: Outcome;
+
+  constructor(
+    code: BackupErrorCode,
+    message: string,
+    options: { readonly cause?: unknown; readonly outcome?: Outcome } = {},
+  ) {
+    super(message, options);
+    this.code = code;
+    this.outcome = options.outcome ?? "not-applied";
+  }
+}
+
+/** Whether `error` is a {@link BackupError}, also one from another copy of this package. */
+export function isBackupError(error: unknown): error is BackupError {
+  return (error as Partial<Error> | undefined)?.name === "BackupError";
+}
+
+export function corrupt(name: string, problem: string): BackupError {
+  const message = `${name} is damaged or was altered (${problem}): use another copy`;
+  return new BackupError("BACKUP_CORRUPT", message);
+}
+
+export function incomplete(name: string): BackupError {
+  const message = `${name} is truncated or was never finished: copy it again, or resume the backup`;
+  return new BackupError("BACKUP_INCOMPLETE", message);
+}
+
+export function mismatch(message: string): BackupError {
+  return new BackupError("BACKUP_MISMATCH", message);
+}
+
+/** The failure of a restore that has begun to write. */
+export function partlyRestored(cause: unknown): unknown {
+  const outcome = "unknown";
+  if (isBackupError(cause)) return new BackupError(cause.code, cause.message, { cause, outcome });
+  return asUncertain(cause, "the restore is incomplete");
+}
+
+const NO_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
+
+/** Gives the failures of a file or stream their codes. @param action such as "read /backups/a" */
+export async function io<Result>(action: string, work: () => Promise<Result>): Promise<Result> {
+  try {
+    return await work();
+  } catch (cause) {
+    if (isBackupError(cause)) throw cause;
+    const message = `cannot ${action}: ${reasonOf(cause)}`;
+    throw NO_SPACE.has(posixCode(cause) ?? "")
+      ? new BackupError("BACKUP_DISK_FULL", `${message}; free some space`, { cause })
+      : new BackupError("BACKUP_IO", message, { cause });
+  }
+}

@@ -1,0 +1,207 @@
+/** Compares a backup with the keys of a live cluster. It writes nothing. */
+
+import { createHash } from "node:crypto";
+import type { KeyValue, RestoredKey } from "@titan/proto";
+import { OWNER_DIGITS, OWNER_MARK } from "../../../client/src/features/locks/lock.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { aged } from "../model/entries.js";
+import type { BackupKeyspace } from "../model/manifest.js";
+import type { RestoreChanges } from "../model/options.js";
+import { KeyTable, nameOf, parseName } from "./key-table.js";
+import { toRestoredKey } from "./restore-changes.js";
+import { hasPrefix, type RestoreSource } from "./restore-source.js";
+
+/** A keyspace of the backup, and where its keys go. */
+export interface LiveTarget {
+  readonly saved: BackupKeyspace;
+  readonly name: string;
+  readonly exists: boolean;
+  /** Whether a replica is down, so that a majority must do to list a quorum keyspace. */
+  readonly isDegraded?: boolean;
+}
+
+export interface Comparison {
+  readonly calls: ClusterCalls;
+  readonly source: RestoreSource;
+  readonly targets: readonly LiveTarget[];
+  readonly prefix: Buffer;
+  readonly replaces: boolean;
+  readonly ttl: "deadline" | "remaining";
+  /** Leaves alone the keys that a replace would change although they may be locks. */
+  readonly sparesDoubtful?: boolean;
+  readonly maxTableBytes?: number;
+}
+
+export interface Difference {
+  readonly action: keyof RestoreChanges | "expired";
+  /** The state that the key is to have. */
+  readonly wanted: RestoredKey;
+  /** The backup's entry, if it is to be written. */
+  readonly entry?: KeyValue;
+  /** The size of the cluster's key with its values. */
+  readonly liveBytes: number;
+  /** Whether the change may remove or bring back a lock of an earlier SDK release. */
+  readonly mayBeLock?: boolean;
+}
+
+export interface Differences {
+  readonly keyspace: string;
+  readonly keys: readonly Difference[];
+}
+
+interface LiveKey {
+  readonly digest: string;
+  readonly expiresAtMs: number;
+  readonly bytes: number;
+  readonly lock?: Likeness;
+}
+
+/** Servers do not know locks. Those of earlier releases have no mark, so they look like tokens. */
+type Likeness = "marked" | "brief" | "lasting" | undefined;
+type Verdict = Pick<Difference, "action" | "mayBeLock">;
+
+type Values = RestoredKey["values"];
+
+/** A listing gives times to live, from which deadlines follow only roughly. */
+const EXPIRY_TOLERANCE_MS = 1_000;
+/** An ordinary key that is mistaken for a lock of an earlier release is wrong for at most this long. */
+const BRIEF_MS = 60_000;
+const MAX_LOCK_MS = 86_400_000;
+const LOCK_OWNER = new RegExp(`^[0-9a-f]{${OWNER_DIGITS}}$`);
+const KEYS_AT_ONCE = 2048;
+const UNREAD: LiveKey = { digest: "", expiresAtMs: 0, bytes: 0 };
+
+/** Yields each key of the backup once, and with `replaces` each key that only the cluster has. */
+export async function* differences(comparison: Comparison): AsyncGenerator<Differences> {
+  const { calls, source, targets, prefix, ttl } = comparison;
+  const names = new Map(targets.map(({ saved, name }) => [saved.id, name]));
+  for (const table of KeyTable.passes<LiveKey>(comparison.maxTableBytes)) {
+    for (const target of targets) {
+      if (!target.exists) continue;
+      for await (const [key, live] of liveKeys(comparison, target)) {
+        table.set(nameOf(target.saved.id, key), live);
+      }
+    }
+    for await (const { keyspaceId, asOfMs, entries } of source.pages()) {
+      const keyspace = names.get(keyspaceId);
+      if (keyspace === undefined) continue;
+      const nowMs = ttl === "deadline" ? Math.max(calls.wallMs(), asOfMs) : calls.wallMs();
+      const keys: Difference[] = [];
+      for (const saved of entries) {
+        const name = nameOf(keyspaceId, saved.key);
+        if (!hasPrefix(saved.key, prefix) || !table.covers(name)) continue;
+        const entry = aged(saved, ttl === "deadline" ? nowMs - asOfMs : 0);
+        if (entry === undefined) {
+          keys.push({ action: "expired", wanted: { key: saved.key, values: [] }, liveBytes: 0 });
+          continue;
+        }
+        const [live, wanted] = [table.get(name), toRestoredKey(entry, nowMs)];
+        const lock = entry.versions === undefined ? lockIn(entry.value, entry.ttlMs) : undefined;
+        const verdict = verdictOn(live, summarize(wanted.values, 0, lock), comparison, nowMs);
+        keys.push({ ...verdict, wanted, entry, liveBytes: live?.bytes ?? 0 });
+        table.delete(name);
+      }
+      yield { keyspace, keys };
+    }
+    if (comparison.replaces) yield* surplus(table, names, comparison);
+  }
+}
+
+function verdictOn(
+  live: LiveKey | undefined,
+  saved: LiveKey,
+  comparison: Comparison,
+  nowMs: number,
+): Verdict {
+  const { replaces } = comparison;
+  if (live !== undefined && !replaces) return { action: "kept" };
+  // A lock that came back could be renewed by a holder whose token is older than the last one.
+  if (live?.lock === "marked" || saved.lock === "marked") return { action: "locks" };
+  if (live === undefined) {
+    if (!replaces) return { action: "created", mayBeLock: saved.lock !== undefined };
+    return saved.lock === "brief" ? { action: "locks" } : change("created", saved.lock, comparison);
+  }
+  const isBrief = saved.expiresAtMs > 0 && saved.expiresAtMs <= nowMs + BRIEF_MS;
+  if (live.lock === "brief" && isBrief) return { action: "locks" };
+  const isOnTime = Math.abs(saved.expiresAtMs - live.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
+  if (saved.digest === live.digest && isOnTime) return { action: "unchanged" };
+  return change("overwritten", live.lock ?? saved.lock, comparison);
+}
+
+function change(
+  action: Difference["action"],
+  lock: Likeness,
+  { sparesDoubtful }: Comparison,
+): Verdict {
+  if (lock === undefined) return { action };
+  return { action: sparesDoubtful ? "locks" : action, mayBeLock: true };
+}
+
+function* surplus(
+  table: KeyTable<LiveKey>,
+  names: ReadonlyMap<number, string>,
+  comparison: Comparison,
+): Generator<Differences> {
+  let page = { keyspace: "", keys: [] as Difference[] };
+  for (const [name, { lock, bytes }] of table.entries()) {
+    const { keyspaceId, key } = parseName(name);
+    const keyspace = names.get(keyspaceId) ?? "";
+    if (keyspace !== page.keyspace || page.keys.length >= KEYS_AT_ONCE) {
+      if (page.keys.length > 0) yield page;
+      page = { keyspace, keys: [] };
+    }
+    const isLock = lock === "marked" || lock === "brief";
+    const verdict: Verdict = isLock ? { action: "locks" } : change("deleted", lock, comparison);
+    page.keys.push({ ...verdict, wanted: { key, values: [] }, liveBytes: bytes });
+  }
+  if (page.keys.length > 0) yield page;
+}
+
+async function* liveKeys(
+  { calls, prefix, replaces }: Comparison,
+  { name: keyspace, saved, isDegraded }: LiveTarget,
+): AsyncGenerator<readonly [Uint8Array, LiveKey]> {
+  const view = calls.client.view({ keyspace, keys: "bytes", values: "bytes" });
+  // At the keyspace's own R, a listing could miss keys.
+  const level = saved.quorum && ({ consistency: isDegraded ? "quorum" : "all" } as const);
+  const whole = { ...calls.options, ...level, prefix };
+  const deadline = (ttlMs?: number) => (ttlMs === undefined ? 0 : calls.wallMs() + ttlMs);
+  // The listing ends at the last key so far, since applications may append faster than it reads.
+  for await (const lte of view.keys({ ...whole, reverse: true, limit: 1 })) {
+    const range = { ...whole, lte };
+    if (!replaces) for await (const key of view.keys(range)) yield [key, UNREAD];
+    else if (saved.quorum === undefined) {
+      for await (const { key, value, ttlMs } of view.entries(range)) {
+        const values = [{ value, writtenAtMs: 0, expiresAtMs: deadline(ttlMs) }];
+        yield [key, summarize(values, key.length, lockIn(value, ttlMs))];
+      }
+    } else {
+      for await (const { key, siblings } of view
+        .quorum(keyspace, { values: "bytes" })
+        .entries(range)) {
+        const values = siblings.map((one) => ({ ...one, expiresAtMs: deadline(one.ttlMs) }));
+        yield [key, summarize(values, key.length)];
+      }
+    }
+  }
+}
+
+function lockIn(value: Uint8Array, ttlMs: number | undefined): Likeness {
+  if (ttlMs === undefined) return undefined;
+  const owner = String.fromCharCode(...value.subarray(0, OWNER_DIGITS));
+  if (!LOCK_OWNER.test(owner)) return undefined;
+  if (owner.endsWith(OWNER_MARK)) return "marked";
+  if (ttlMs > MAX_LOCK_MS) return undefined;
+  return ttlMs <= BRIEF_MS ? "brief" : "lasting";
+}
+
+function summarize(values: Values, keyBytes = 0, lock?: Likeness): LiveKey {
+  const hash = createHash("sha256");
+  let [bytes, expiresAtMs] = [keyBytes, 0];
+  for (const one of values) {
+    hash.update(`${one.value.length} ${one.writtenAtMs} ${one.expiresAtMs > 0} `).update(one.value);
+    bytes += one.value.length;
+    expiresAtMs = Math.max(expiresAtMs, one.expiresAtMs);
+  }
+  return { digest: hash.digest().toString("latin1", 0, 16), expiresAtMs, bytes, lock };
+}

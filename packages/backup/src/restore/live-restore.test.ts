@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import type { Feed } from "../continuous/feed.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import type { RestoreOptions } from "../model/options.js";
+import { restoreLive } from "./live-restore.js";
+import { momentSource } from "./restore-moment.js";
+
+const CUT_MS = 1_000_000;
+const PASSED = "the checks of the backup have passed";
+const keyspaces = [
+  { id: 1, name: "shop" },
+  { id: 2, name: "carts", quorum: {} },
+];
+const calls = {
+  wallMs: () => 2 * CUT_MS,
+  clock: { monotonicMs: () => 0 },
+  read: () => Promise.reject(new Error(PASSED)),
+} as unknown as ClusterCalls;
+
+/** Replaces a keyspace as of a minute after the only cut, which was current for `idleMs`. */
+async function replace(name: string, idleMs: number, more: object, options: RestoreOptions) {
+  const startedAt = new Date(CUT_MS).toISOString();
+  const manifest = { startedAt, keyspaces, selection: { prefix: "" }, missingShards: [], ...more };
+  const cut = { timeMs: CUT_MS, revisions: [] };
+  const times = { asOfMs: CUT_MS, throughMs: CUT_MS + idleMs };
+  const plan = { cut, ...times, catalog: { keyspaces }, base: { manifest } };
+  const feed = { plan: async () => plan, verify: async () => ({}) } as unknown as Feed;
+  const all = { keyspaces: [name], existing: "replace", ...options } as const;
+  return restoreLive(calls, await momentSource(calls, feed, CUT_MS + 60_000, all), all);
+}
+
+test.each([
+  ["shop", 0, {}, "the follower took no cut"],
+  ["carts", 60_000, {}, "60 s before the requested time"],
+  ["carts", 60_000, { incomplete: ["carts"] }, "may lack acknowledged writes"],
+])("a replace of %s that would undo too much needs force", async (name, idleMs, more, reason) => {
+  await expect(replace(name, idleMs, more, {})).rejects.toThrow(new RegExp(`${reason}.*--force`));
+  await expect(replace(name, idleMs, more, { force: true })).rejects.toThrow(PASSED);
+  await expect(replace(name, idleMs, more, { existing: "keep" })).rejects.toThrow(PASSED);
+});
+
+test("an idle cluster's old cut needs no force, and missing shards are refused even with it", async () => {
+  await expect(replace("shop", 60_000, {}, {})).rejects.toThrow(PASSED);
+  await expect(replace("shop", 60_000, { missingShards: [1] }, { force: true })).rejects.toThrow(
+    "lacks whole shards",
+  );
+});
+
+test("a keyspace that is missing at the moment may exist at another", async () => {
+  await expect(replace("dropped", 0, {}, {})).rejects.toThrow(
+    /no keyspace "dropped" at 1970\S+ pass --at .* shop, carts/,
+  );
+});

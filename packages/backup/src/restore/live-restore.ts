@@ -1,0 +1,394 @@
+/**
+ * Restores into a cluster that is in use. It writes only what differs from the backup, so it keeps
+ * no progress: running it again continues it. It changes no users and no existing keyspace's settings.
+ */
+
+import type { GetStatusResponse, Keyspace, KeyspaceQuota } from "@titan/proto";
+import { type ClusterCalls, quotasOf } from "../model/cluster-calls.js";
+import { BackupError, mismatch, partlyRestored } from "../model/errors.js";
+import {
+  PROGRESS_KEYSPACE,
+  type RestoreOptions,
+  type RestoreResult,
+  toSelection,
+} from "../model/options.js";
+import {
+  type Comparison,
+  type Differences,
+  differences,
+  type LiveTarget,
+} from "./live-comparison.js";
+import { checkLimits, type PlannedWrites } from "./restore-limits.js";
+import { protectionWarnings } from "./restore-protection.js";
+import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
+import {
+  type Chosen,
+  choose,
+  incompleteWarnings,
+  isCopied,
+  type RestoreSource,
+  sourceWarnings,
+} from "./restore-source.js";
+import {
+  checkCreatable,
+  checkKind,
+  checkUndropped,
+  createKeyspace,
+  currentKeyspaces,
+  holderDown,
+  newestKeyspace,
+  notEmpty,
+  type Support,
+  unreachableHolder,
+} from "./restore-target.js";
+import { bytesOf, type KeyChanges, SteppedWriter } from "./stepped-writer.js";
+
+type Action = Differences["keys"][number]["action"];
+type Counts = Record<Action, number>;
+
+/** By how much the puts and the deletes change a keyspace's usage. */
+interface Growth extends Record<"puts" | "deletes", { keys: number; bytes: number }> {
+  /** Whether the backup has a key for it that has not expired. */
+  isBackedUp: boolean;
+}
+
+/** The keys that are to change although they may be locks of an earlier SDK release. */
+interface Doubts {
+  count: number;
+  first: string;
+}
+
+interface Job extends Comparison {
+  readonly options: RestoreOptions;
+}
+
+const PUTS: readonly Action[] = ["created", "overwritten"];
+const UNFINISHED =
+  "a restore into empty keyspaces is unfinished: if it is running or gets resumed, it overwrites keys without comparing them";
+const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
+
+export async function restoreLive(
+  calls: ClusterCalls,
+  source: RestoreSource,
+  options: RestoreOptions,
+): Promise<RestoreResult> {
+  const chosen = choose(source, options);
+  checkChoice(source, chosen, options);
+  const probe = { keyspace: "", entries: [], withCapacity: true };
+  const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);
+  await SteppedWriter.check(calls);
+  const status = await calls.read("getStatus", {});
+  const { quotas } = await calls.read("listQuotas", {});
+  const support = { status, supportsQuorum: maxSiblingBytes > 0 };
+  const { keyspaces } = await calls.read("listKeyspaces", {});
+  const targets = await targetsOf(calls, keyspaces, chosen, options, support);
+  const [replaces, ttl] = [options.existing === "replace", options.ttl ?? "deadline"];
+  const [{ prefix }, sparesDoubtful] = [chosen, options.force !== true];
+  const job = { calls, source, targets, prefix, replaces, ttl, sparesDoubtful, options };
+  const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
+  if (keyspaces.some(({ name }) => PROGRESS_KEYSPACE.test(name))) warnings.push(UNFINISHED);
+  const [planned, growths] = [noCounts(), new Map<string, Growth>()];
+  const doubts: Doubts = { count: 0, first: "" };
+  const { spaceCheck, minToken } = options;
+  const limits = { status, quotas: [], maxSiblingBytes, nodes: capacity?.nodes, spaceCheck };
+  warnings.push(...(await checkLimits(plan(job, planned, growths, doubts), 0, limits)));
+  if (!options.force) checkDeletes(growths, planned);
+  warnings.push(...checkLocks(job, doubts));
+  const deletesFirst = checkQuotas(growths, quotas);
+  const needed = { ...job, targets: targets.filter((one) => isNeeded(job, one, growths)) };
+  warnings.push(...originWarnings(needed, status), ...planWarnings(needed, planned, quotas));
+  for (const warning of warnings) await options.onWarning?.(warning);
+  const resultOf = ({ expired, ...changes }: Counts): RestoreResult => ({
+    ...source.moment,
+    manifest: source.manifest,
+    keys: changes.created + changes.overwritten,
+    expired,
+    changes,
+    keptAccess: [],
+    accessMode: status.accessMode,
+    warnings,
+  });
+  if (options.dryRun) return { ...resultOf(planned), dryRun: true };
+  const scope = needed.targets.map(({ name, saved }) => ({ name, isQuorum: !!saved.quorum }));
+  const writer = await SteppedWriter.open(calls, scope, capacity?.nodes);
+  const warn = (warning: string): unknown => {
+    warnings.push(warning);
+    return options.onWarning?.(warning);
+  };
+  try {
+    // Within one cluster, revisions are past those of its backups already.
+    if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined) {
+      const nodeTimeMs = latestNodeTime(status, capacity?.wallMs);
+      const fencing = await raiseRevisions(calls, source.manifest, {
+        nodeTimeMs,
+        minToken,
+        revision: source.revision,
+      });
+      if (fencing !== undefined) await warn(fencing);
+    }
+    const counts = await write(needed, writer, planned, deletesFirst);
+    if (counts.locks > planned.locks) await warn(locksWarning(counts));
+    return resultOf(counts);
+  } catch (error) {
+    throw partlyRestored(error);
+  }
+}
+
+function checkChoice(source: RestoreSource, chosen: Chosen, options: RestoreOptions): void {
+  const { manifest, outdated = [] } = source;
+  const { into, existing, keyspaces } = options;
+  const names = chosen.keyspaces.map(({ name }) => name);
+  const which = `choose with --keyspace from ${names.join(", ")}`;
+  if (into !== undefined && names.length !== 1)
+    throw mismatch(`--into takes one keyspace: ${which}`);
+  if (into !== undefined && (!KEYSPACE_NAME.test(into) || PROGRESS_KEYSPACE.test(into))) {
+    throw mismatch(
+      `--into takes a name of 1 to 64 of a-z, 0-9, "-" and "_" that begins with a letter, not ${JSON.stringify(into)}`,
+    );
+  }
+  if (existing !== "replace") return;
+  if (keyspaces === undefined && (names.length !== 1 || chosen.prefix.length === 0)) {
+    throw mismatch(`--replace deletes keys, so it needs to be told where: ${which}`);
+  }
+  const uncopied = chosen.keyspaces.find((one) => !isCopied(one, manifest));
+  if (uncopied !== undefined) {
+    throw mismatch(
+      `quorum keyspace "${uncopied.name}" had not been copied by that moment, so --replace would delete all its keys: choose a later time`,
+    );
+  }
+  if (manifest.missingShards.length > 0) {
+    throw mismatch(
+      "the backup lacks whole shards, whose keys --replace would delete: use --only-missing or --into",
+    );
+  }
+  const [problem] = [...incompleteWarnings(source, chosen), ...outdated];
+  if (problem === undefined || options.force) return;
+  throw mismatch(
+    `${problem}. --replace would also undo the writes that the backup lacks: use --only-missing or --into, or accept that with --force`,
+  );
+}
+
+/** A replace that only deletes is more likely a wrong prefix, time or backup than intended. */
+function checkDeletes(growths: ReadonlyMap<string, Growth>, { expired }: Counts): void {
+  for (const [keyspace, { isBackedUp, deletes }] of growths) {
+    if (isBackedUp || deletes.keys === 0) continue;
+    const hint = expired > 0 ? ", restore expired keys with --ttl remaining" : "";
+    throw mismatch(
+      `the backup has no ${expired > 0 ? "unexpired " : ""}keys there, so --replace would only delete keys of "${keyspace}" (${-deletes.keys}): check the keyspace, the prefix and the time${hint}, or delete them with --force`,
+    );
+  }
+}
+
+function checkLocks({ replaces, options }: Job, { count, first }: Doubts): string[] {
+  if (count === 0) return [];
+  const problem = `keys that look like locks of an earlier SDK release are to change (${count}, such as ${first}). If they are locks, they may get two holders`;
+  if (!replaces || options.force) return [problem];
+  throw mismatch(
+    `${problem}: choose a --prefix without them, or pass --force if they are not locks or their holders are stopped`,
+  );
+}
+
+function locksWarning({ locks }: Counts): string {
+  return `locks are neither removed nor brought back (${locks})`;
+}
+
+/** A prefix alone does not bring back a dropped keyspace that had no keys under it. */
+function isNeeded(job: Job, { name, exists }: LiveTarget, growths: ReadonlyMap<string, Growth>) {
+  if (exists || job.prefix.length === 0 || isNamed(job)) return true;
+  return growths.get(name)?.isBackedUp === true;
+}
+
+function isNamed({ options: { keyspaces, into } }: Job): boolean {
+  return keyspaces !== undefined || into !== undefined;
+}
+
+/** Where the backup may not be what the caller takes it for. */
+function* originWarnings(job: Job, { cluster }: GetStatusResponse): Generator<string> {
+  const { source, prefix, targets, options } = job;
+  if (options.existing !== undefined && source.manifest.clusterId !== cluster?.clusterId) {
+    yield "the backup is of another cluster";
+  }
+  if (prefix.toString("hex") !== toSelection(options).prefix) {
+    yield `the backup covers only the prefix ${JSON.stringify(prefix.toString())}, so other keys stay as they are`;
+  }
+  for (const { name, exists } of targets) {
+    if (!exists && !isNamed(job)) yield `keyspace "${name}" does not exist, so it is created`;
+  }
+}
+
+async function targetsOf(
+  calls: ClusterCalls,
+  keyspaces: readonly Keyspace[],
+  chosen: Chosen,
+  { into, existing, resume }: RestoreOptions,
+  support: Support,
+): Promise<LiveTarget[]> {
+  const targets: LiveTarget[] = [];
+  const down = unreachableHolder(support.status);
+  for (const saved of chosen.keyspaces) {
+    const name = into ?? saved.name;
+    const present = keyspaces.find((one) => one.name === name);
+    targets.push({ saved, name, exists: present !== undefined, isDegraded: down !== undefined });
+    if (present === undefined) checkCreatable({ ...saved, name }, support);
+    else checkKind({ ...saved, name }, present);
+    // A key that a listing misses must not outlive a replace, or be taken for absent in a new keyspace.
+    const needsAll = existing === "replace" || (existing === undefined && !resume);
+    if (present?.quorum && down !== undefined && needsAll) throw holderDown(down, name);
+    if (present === undefined || existing !== undefined || resume) continue;
+    const { prefix } = chosen;
+    const refusal = await notEmpty(calls, name, prefix, present.quorum && "all");
+    if (refusal === undefined) continue;
+    throw new BackupError(
+      "BACKUP_NOT_EMPTY",
+      `${refusal}: name a new keyspace, add the missing keys with --only-missing, or pass --replace`,
+    );
+  }
+  return targets;
+}
+
+function accessWarnings({ source: { settings }, options }: Job, status: GetStatusResponse) {
+  const warnings = protectionWarnings(settings, status);
+  if (settings.protection?.accessMode !== "on" || status.accessMode === "on") return warnings;
+  const problem = "access control was on in the original cluster and is not here";
+  if (options.access === false)
+    return [`${problem}: the restored keys are unprotected`, ...warnings];
+  throw mismatch(
+    `${problem}: run titan access enable first, or restore the keys unprotected with --no-access`,
+  );
+}
+
+function noCounts(): Counts {
+  return { created: 0, overwritten: 0, deleted: 0, unchanged: 0, kept: 0, locks: 0, expired: 0 };
+}
+
+/** Compares everything once, and yields what would be written. */
+async function* plan(
+  job: Job,
+  counts: Counts,
+  growths: Map<string, Growth>,
+  doubts: Doubts,
+): AsyncGenerator<PlannedWrites> {
+  const { onChange, onProgress } = job.options;
+  const progress = { keys: 0, bytes: 0 };
+  for await (const { keyspace, keys } of differences(job)) {
+    const none = { puts: { keys: 0, bytes: 0 }, deletes: { keys: 0, bytes: 0 } };
+    const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
+    growths.set(keyspace, growth);
+    for (const { action, wanted, liveBytes, mayBeLock } of keys) {
+      counts[action] += 1;
+      if (mayBeLock) {
+        doubts.count += 1;
+        doubts.first ||= `${JSON.stringify(Buffer.from(wanted.key).toString())} in ${keyspace}`;
+      }
+      growth.isBackedUp ||= wanted.values.length > 0;
+      progress.keys += 1;
+      progress.bytes += bytesOf(wanted);
+      if (action === "deleted") {
+        growth.deletes.keys -= 1;
+        growth.deletes.bytes -= liveBytes;
+      } else if (action === "created" || action === "overwritten") {
+        growth.puts.keys += Number(action === "created");
+        growth.puts.bytes += bytesOf(wanted) - liveBytes;
+      } else continue;
+      if (onChange !== undefined) await onChange({ action, keyspace, key: wanted.key });
+    }
+    for (const kind of PUTS) {
+      const entries = keys.flatMap(({ action, entry }) => (action === kind && entry) || []);
+      if (entries.length > 0) yield { keyspace, entries, overwrites: kind === "overwritten" };
+    }
+    await onProgress?.({ phase: "verify", ...progress, fraction: undefined });
+  }
+}
+
+/**
+ * @returns whether the puts fit only after the deletes
+ * @throws BackupError `BACKUP_MISMATCH` if they do not fit even then
+ */
+function checkQuotas(growths: ReadonlyMap<string, Growth>, quotas: readonly KeyspaceQuota[]) {
+  let deletesFirst = false;
+  for (const { keyspace, maxKeys, maxBytes, usedKeys, usedBytes } of quotas) {
+    const growth = growths.get(keyspace);
+    if (growth === undefined) continue;
+    const units = [
+      ["keys", usedKeys, maxKeys],
+      ["bytes", usedBytes, maxBytes],
+    ] as const;
+    for (const [unit, used, max] of units) {
+      const peak = used + growth.puts[unit];
+      if (max === 0 || growth.puts[unit] <= 0 || peak <= max) continue;
+      deletesFirst = true;
+      const total = peak + growth.deletes[unit];
+      if (total <= max) continue;
+      throw mismatch(
+        `keyspace "${keyspace}" would have ${total} ${unit}, so raise its quota from ${max} (titan quota)`,
+      );
+    }
+  }
+  return deletesFirst;
+}
+
+function* planWarnings(job: Job, planned: Counts, quotas: readonly KeyspaceQuota[]) {
+  const { created, overwritten, unchanged, kept, expired, locks } = planned;
+  if (created + overwritten + unchanged + kept + expired + locks === 0) {
+    yield "the backup has no keys there: check the keyspace, the prefix and the time";
+  }
+  if (locks > 0) yield locksWarning(planned);
+  for (const target of job.targets) {
+    const isLimited = quotas.some(({ keyspace }) => keyspace === target.name);
+    if (isLimited || savedQuota(job, target) === undefined || isRecreated(job, target)) continue;
+    yield `keyspace "${target.name}" does not get the quota that is in the backup`;
+  }
+}
+
+function savedQuota({ source }: Job, { saved }: LiveTarget) {
+  const quotas = quotasOf(source.settings.quotas, [saved]);
+  return quotas.find((one) => one.maxBytes + one.maxKeys + one.maxRate > 0);
+}
+
+/** Whether the whole of a dropped keyspace comes back. */
+function isRecreated({ prefix }: Job, { saved, name, exists }: LiveTarget): boolean {
+  return !exists && name === saved.name && prefix.length === 0;
+}
+
+async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFirst: boolean) {
+  const { calls, targets, replaces, options } = job;
+  // The plan may be outdated, since an earlier restore could write until the takeover.
+  const present = new Set((await currentKeyspaces(calls, targets)).map(({ name }) => name));
+  const now = {
+    ...job,
+    targets: targets.map((one) => ({ ...one, exists: present.has(one.name) })),
+  };
+  for (const { saved, name, exists } of now.targets) {
+    if (!exists) await createKeyspace(calls, { ...saved, name });
+  }
+  const newest = await newestKeyspace(calls, targets);
+  const total = planned.created + planned.overwritten + planned.deleted;
+  const progress = { keys: 0, bytes: 0 };
+  async function* changes(chosen: readonly Action[], counts: Counts): AsyncGenerator<KeyChanges> {
+    for await (const { keyspace, keys: all } of differences(now)) {
+      for (const { action } of all) counts[action] += 1;
+      const keys = all.filter(({ action }) => chosen.includes(action)).map(({ wanted }) => wanted);
+      if (keys.length === 0) continue;
+      yield { keyspace, keys };
+      progress.keys += keys.length;
+      for (const key of keys) progress.bytes += bytesOf(key);
+      const fraction = Math.min(1, progress.keys / total);
+      await options.onProgress?.({ phase: "restore", ...progress, fraction });
+    }
+  }
+  const [early, counts] = [noCounts(), noCounts()];
+  if (deletesFirst) await writer.step(changes(["deleted"], early));
+  const kept = await writer.step(changes([...PUTS, "deleted"], counts), {
+    onlyAbsent: !replaces,
+  });
+  // No delayed copy of these writes may overwrite what applications write from now on.
+  if (!(await writer.fence()))
+    throw mismatch("a later restore of the same keyspace has taken over");
+  await checkUndropped(calls, targets, newest);
+  for (const target of targets) {
+    const quota = savedQuota(job, target);
+    if (quota !== undefined && isRecreated(job, target)) await calls.write("setQuota", quota);
+  }
+  const deleted = early.deleted + counts.deleted;
+  return { ...counts, created: counts.created - kept, kept: counts.kept + kept, deleted };
+}

@@ -1,0 +1,170 @@
+/**
+ * Reads a moment of a continuous backup as if it were one backup. The deltas are folded into the
+ * base, so each key is written once, with its final value, and deleted keys never appear.
+ */
+
+import { sleep } from "@titan/platform";
+import type { KeyValue } from "@titan/proto";
+import { throwIfAborted } from "../../../client/src/model/call-scope.js";
+import type { Feed } from "../continuous/feed.js";
+import type { DeltaPage, FeedPlan } from "../continuous/types.js";
+import type { Page } from "../format/verify.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { aged } from "../model/entries.js";
+import { mismatch } from "../model/errors.js";
+import type { BackupKeyspace, BackupManifest } from "../model/manifest.js";
+import { type RestoreOptions, toSelection } from "../model/options.js";
+import { KeyTable, nameOf } from "./key-table.js";
+import {
+  type Chosen,
+  choose,
+  hasPrefix,
+  isCopied,
+  type RestoreSource,
+  type SourcePage,
+} from "./restore-source.js";
+
+/** A moment this recent may still be on its way to the backup. */
+const MAX_LAG_MS = 5_000;
+const MAX_SKEW_MS = 1_000;
+const POLL_MS = 250;
+const DELETED = -1;
+
+/** Verifies everything that the moment needs. @throws BackupError */
+export async function momentSource(
+  calls: ClusterCalls,
+  feed: Feed,
+  atMs: number | undefined,
+  options: RestoreOptions,
+): Promise<RestoreSource> {
+  if (atMs !== undefined) await awaitMoment(calls, feed, atMs);
+  const plan = await feed.plan(atMs ?? "latest");
+  const { cut, catalog, base } = plan;
+  const { manifest } = base;
+  const restoredAt = new Date(cut.timeMs).toISOString();
+  checkKeyspaces(catalog.keyspaces, options, restoredAt);
+  const chosen = choose({ manifest, keyspaces: catalog.keyspaces }, options);
+  await options.onMoment?.(restoredAt);
+  const chain = await feed.verify(plan);
+  const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
+  const parts = { base: () => chain.pages(), deltas: () => deltaPages(feed, plan) };
+  // Writes to quorum keyspaces cause no cuts, so the cut's time would understate a copy's age.
+  const askedMs = atMs ?? plan.throughMs;
+  const lags = lagWarnings(plan, askedMs);
+  const copies = quorum.map((one) => quorumWarning(one, manifest, askedMs));
+  const isCopyOld = askedMs - Date.parse(manifest.startedAt) > MAX_LAG_MS;
+  return {
+    manifest,
+    keyspaces: catalog.keyspaces,
+    settings: catalog.settings,
+    revision: Math.max(0, ...cut.revisions),
+    warnings: [...lags, ...clockWarnings(plan, atMs ?? Infinity), ...copies],
+    outdated: [...lags, ...(isCopyOld ? copies : [])],
+    moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: manifest.startedAt }) },
+    cut: cut.sequence,
+    pages: () => fold(parts, chosen, plan.asOfMs),
+    close: () => chain.close(),
+  };
+}
+
+/** Whoever has dropped a keyspace by mistake must not conclude that the backup lacks it. */
+function checkKeyspaces(
+  all: readonly BackupKeyspace[],
+  options: RestoreOptions,
+  time: string,
+): void {
+  const names = all.map(({ name }) => name);
+  const unknown = toSelection(options).keyspaces?.find((name) => !names.includes(name));
+  if (unknown === undefined) return;
+  throw mismatch(
+    `the backup has no keyspace "${unknown}" at ${time}: pass --at with a time at which it existed, or choose from ${names.join(", ")}`,
+  );
+}
+
+async function awaitMoment(calls: ClusterCalls, feed: Feed, atMs: number): Promise<void> {
+  const waitMs = atMs + MAX_LAG_MS - calls.wallMs();
+  if (waitMs > 2 * MAX_LAG_MS) return;
+  const endMs = calls.clock.monotonicMs() + waitMs;
+  while (calls.clock.monotonicMs() < endMs) {
+    const latest = (await feed.intervals()).at(-1);
+    if (latest !== undefined && Date.parse(latest.to) >= atMs) return;
+    await sleep(calls.clock, POLL_MS);
+    throwIfAborted(calls.options.signal);
+  }
+}
+
+function lagWarnings({ throughMs }: FeedPlan, atMs: number): string[] {
+  if (atMs - throughMs <= MAX_LAG_MS) return [];
+  const [from, to] = [throughMs, atMs].map((ms) => new Date(ms).toISOString());
+  return [
+    `the follower took no cut from ${from} to ${to}, so writes of that time are not restored`,
+  ];
+}
+
+/** A follower whose clock is slow dates its cuts too early, so they may have the unwanted write. */
+function clockWarnings({ asOfMs }: FeedPlan, atMs: number): string[] {
+  if (asOfMs - atMs <= MAX_SKEW_MS) return [];
+  const [time, seconds] = [new Date(asOfMs).toISOString(), Math.ceil((asOfMs - atMs) / 1000)];
+  return [
+    `the follower's clock was behind: by a node's clock, this moment is ${time}, ${seconds} s later than requested`,
+  ];
+}
+
+function quorumWarning(keyspace: BackupKeyspace, manifest: BackupManifest, atMs: number): string {
+  const [{ name }, { startedAt }] = [keyspace, manifest];
+  if (!isCopied(keyspace, manifest)) {
+    return `quorum keyspace "${name}" had not been copied by that moment, so it has no keys in the backup`;
+  }
+  const seconds = Math.max(0, Math.ceil((atMs - Date.parse(startedAt)) / 1000));
+  return `quorum keyspace "${name}" comes from the copy of ${startedAt}, ${seconds} s before the requested time`;
+}
+
+async function* deltaPages(feed: Feed, { base, cut }: FeedPlan): AsyncGenerator<DeltaPage> {
+  for await (const delta of feed.deltas(base.from, cut.sequence)) yield* delta.pages();
+}
+
+interface Parts {
+  base(): AsyncIterable<Page>;
+  deltas(): AsyncIterable<DeltaPage>;
+}
+
+/** Yields the chosen keys as they were at `timeMs`, from which their times to live then count. */
+export async function* fold(
+  parts: Parts,
+  { keyspaces, prefix }: Chosen,
+  timeMs: number,
+  maxTableBytes?: number,
+): AsyncGenerator<SourcePage> {
+  const ids = new Set(keyspaces.map(({ id }) => id));
+  const pageOf = (keyspaceId: number, asOfMs: number, entries: readonly KeyValue[]) => ({
+    keyspaceId,
+    asOfMs: timeMs,
+    entries: entries.flatMap((entry) => aged(entry, timeMs - asOfMs) ?? []),
+  });
+  // For each changed key, the position of its last put among all puts.
+  for (const last of KeyTable.passes<number>(maxTableBytes)) {
+    let position = 0;
+    for await (const { keyspaceId, puts, deletes } of parts.deltas()) {
+      if (!ids.has(keyspaceId)) continue;
+      const note = (key: Uint8Array, at: number): void => {
+        if (hasPrefix(key, prefix)) last.set(nameOf(keyspaceId, key), at);
+      };
+      for (const key of deletes) note(key, DELETED);
+      for (const { key } of puts) note(key, position++);
+    }
+    for await (const { keyspaceId, pin, entries } of parts.base()) {
+      if (!ids.has(keyspaceId)) continue;
+      const unchanged = entries.filter(({ key }) => {
+        const name = nameOf(keyspaceId, key);
+        return hasPrefix(key, prefix) && last.covers(name) && last.get(name) === undefined;
+      });
+      yield pageOf(keyspaceId, pin.pinnedAtMs, unchanged);
+    }
+    position = 0;
+    for await (const { keyspaceId, asOfMs, puts } of parts.deltas()) {
+      if (!ids.has(keyspaceId)) continue;
+      const final = puts.filter(({ key }) => last.get(nameOf(keyspaceId, key)) === position++);
+      if (final.length > 0) yield pageOf(keyspaceId, asOfMs, final);
+    }
+  }
+}

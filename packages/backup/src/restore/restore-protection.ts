@@ -1,0 +1,118 @@
+/** Gives a restored cluster the access control of the original, and names what stays weaker. */
+
+import type { GetStatusResponse } from "@titan/proto";
+import { type ClusterCalls, type ClusterSettings, protectionOf } from "../model/cluster-calls.js";
+import { mismatch } from "../model/errors.js";
+
+export interface AccessPlan {
+  /** The users and roles to import; empty for none. */
+  readonly rules: Uint8Array;
+  /** The mode to set before the first key is written. A restore never lowers the mode. */
+  readonly mode: "on" | "permissive" | undefined;
+  readonly warnings: readonly string[];
+}
+
+interface AccessChoice {
+  /** The option `access`. */
+  readonly access: boolean | undefined;
+  readonly isWholeCluster: boolean;
+  /** Whether an earlier run may have stopped before every node had confirmed the mode. */
+  readonly mayBeUnconfirmed: boolean;
+}
+
+const NOTHING = new Uint8Array(0);
+const EXPOSED = "anybody can read and change the restored keys until you run titan access enable";
+
+/** Changes nothing. @throws BackupError `BACKUP_MISMATCH` if protected keys would be exposed */
+export async function planAccess(
+  calls: ClusterCalls,
+  settings: ClusterSettings,
+  status: GetStatusResponse,
+  { access, isWholeCluster, mayBeUnconfirmed }: AccessChoice,
+): Promise<AccessPlan> {
+  const original = settings.protection?.accessMode;
+  const isOpen = status.accessMode !== "on";
+  const wouldExpose = original === "on" && isOpen;
+  // A partial restore must not shut out the clients of a cluster that is in use.
+  const isUnused = status.cluster?.shards.every(({ keys }) => keys === 0) === true;
+  const withUsers = access ?? (isWholeCluster || (wouldExpose && isUnused));
+  const rules = withUsers ? Buffer.from(settings.access, "base64") : NOTHING;
+  const warnings = userWarnings(settings, rules);
+  const obstacle = await obstacleToEnabling(calls, rules, status);
+  let mode: AccessPlan["mode"];
+  if (wouldExpose && access === false) {
+    warnings.push(`access control was on in the original cluster and is not here: ${EXPOSED}`);
+  } else if (wouldExpose && obstacle !== undefined) {
+    throw mismatch(
+      `access control was on in the original cluster, and the restore cannot enable it here: ${obstacle}. ` +
+        "You can run titan access enable first, or restore the keys unprotected with --no-access",
+    );
+  } else if (original === "on") {
+    if (obstacle === undefined && (isOpen || mayBeUnconfirmed)) mode = "on";
+  } else if (original === "permissive") {
+    if (withUsers && status.accessMode === "off") mode = "permissive";
+  } else if (original === undefined && isOpen) {
+    // Whoever brings an administrator's credentials from the backup has been using them.
+    if (obstacle === undefined) mode = "on";
+    const effect = mode ? "it is enabled, because the caller is an administrator" : EXPOSED;
+    warnings.push(`this backup does not record whether access control was on: ${effect}`);
+  }
+  return { rules, mode, warnings };
+}
+
+function userWarnings({ access, protection }: ClusterSettings, rules: Uint8Array): string[] {
+  if (rules.length > 0)
+    return ["access tokens that were revoked after the backup may be valid again"];
+  if (access !== "") return ["the users and roles in the backup are not restored"];
+  const hadUsers = protection !== undefined && protection.accessMode !== "off";
+  return hadUsers ? ["the backup contains no users or roles"] : [];
+}
+
+/** @throws ClientError if the rules cannot be imported at all */
+async function obstacleToEnabling(
+  calls: ClusterCalls,
+  checkRules: Uint8Array,
+  { cluster }: GetStatusResponse,
+): Promise<string | undefined> {
+  if (checkRules.length === 0) return "it restores no users";
+  const { lockout } = await calls.read("importAccess", { rules: NOTHING, checkRules });
+  if (lockout !== "") return lockout ?? "the cluster runs an older release";
+  const down = cluster?.nodes.find(({ reachable }) => !reachable);
+  return down && `node ${down.node?.nodeId} is not responding and would remain unprotected`;
+}
+
+/** May be repeated. @returns the users and roles that the cluster has with another definition */
+export async function restoreAccess(
+  calls: ClusterCalls,
+  { rules, mode }: AccessPlan,
+): Promise<string[]> {
+  const kept = rules.length === 0 ? [] : (await calls.write("importAccess", { rules })).kept;
+  if (mode !== undefined)
+    await calls.write("setAccessMode", { mode, adminToken: "", force: false });
+  return kept;
+}
+
+const SAFEGUARDS = [
+  ["encrypted", "encryption at rest (--encryption-key-file)"],
+  ["requiresTls", "mandatory TLS (--tls-cert-file, --tls-mode)"],
+  ["requiresClientCertificates", "mandatory client certificates (--tls-client-auth)"],
+] as const;
+
+/** These are settings of the nodes, which a restore cannot change. */
+export function protectionWarnings(
+  { protection }: ClusterSettings,
+  status: GetStatusResponse,
+): string[] {
+  const here = protectionOf(status);
+  const lacking = SAFEGUARDS.filter(([field]) => here[field] !== true);
+  const warnings = lacking
+    .filter(([field]) => protection?.[field] === true)
+    .map(([, name]) => `the original cluster had ${name}, and this one does not report it`);
+  const unknown = lacking.filter(([field]) => protection?.[field] === undefined);
+  if (unknown.length === 0) return warnings;
+  const names = unknown.map(([, name]) => name).join(", ");
+  return [
+    ...warnings,
+    `this backup does not record whether its cluster had what this one lacks: ${names}`,
+  ];
+}

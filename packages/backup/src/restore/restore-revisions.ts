@@ -1,0 +1,61 @@
+/**
+ * Keeps revisions, and so fencing tokens, from going back. A backup cannot know the tokens that were
+ * issued after it, by its cluster or by another one restored from it. But no shard sustains a
+ * million writes per second, so all of them are below the current time in microseconds.
+ */
+
+import type { GetStatusResponse } from "@titan/proto";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import type { BackupManifest } from "../model/manifest.js";
+
+const REVISIONS_PER_MS = 1_000;
+/** The allowance for writes after the backup, where the clock is of no use. */
+const FALLBACK_GAP = 2 ** 40;
+const ADVICE = "reset the highest token that each fenced resource remembers";
+/** The clocks of the old cluster may be this far ahead without a warning. */
+const TOLERANCE_MS = 60_000;
+/** The server's limit on revisions, less one. */
+export const MAX_MIN_TOKEN: number = 8e15 - 1;
+
+/** The latest time on any node. One clock that is behind must not lower the tokens. */
+export function latestNodeTime({ cluster }: GetStatusResponse, ownMs = 0): number {
+  const offsets = cluster?.nodes.map(({ clockOffsetMs }) => clockOffsetMs) ?? [];
+  return ownMs + Math.max(0, ...offsets);
+}
+
+interface Floors {
+  readonly nodeTimeMs: number;
+  readonly minToken: number | undefined;
+  /** The highest revision of the restored state, if it is later than the manifest's. */
+  readonly revision?: number;
+}
+
+/** May be repeated. @returns a warning if tokens can still go back */
+export async function raiseRevisions(
+  calls: ClusterCalls,
+  { shards, startedAt }: BackupManifest,
+  { nodeTimeMs, minToken, revision: reached = 0 }: Floors,
+): Promise<string | undefined> {
+  const highest = Math.max(reached, ...shards.map(({ revision }) => revision));
+  const saved = { highest, savedAtMs: Date.parse(startedAt) };
+  const nowMs = Math.max(calls.wallMs(), nodeTimeMs);
+  const { revisionFloor, warning } = revisionFloorOf(saved, nowMs, minToken);
+  const answer = await calls.write("restoreEntries", { keyspace: "", entries: [], revisionFloor });
+  if (answer.revisionsRaised === true) return warning;
+  return `fencing tokens may be lower than before, because the cluster is below feature level 4: ${ADVICE}`;
+}
+
+/** @param saved the highest revision that the original cluster had at a time */
+export function revisionFloorOf(
+  { highest, savedAtMs }: { readonly highest: number; readonly savedAtMs: number },
+  nowMs: number,
+  minToken: number | undefined,
+): { readonly revisionFloor: number; readonly warning?: string } {
+  const byClock = nowMs * REVISIONS_PER_MS;
+  const estimate = byClock > highest ? byClock : highest + FALLBACK_GAP;
+  const revisionFloor = Math.max(estimate, (minToken ?? 0) + 1);
+  const isBehind = byClock <= highest || nowMs + TOLERANCE_MS < savedAtMs;
+  if (!isBehind || minToken !== undefined) return { revisionFloor };
+  const warning = `every clock is behind that of the backup or of an earlier restore: if this cluster's data was restored before, fencing tokens may repeat, so ${ADVICE}`;
+  return { revisionFloor, warning };
+}

@@ -1,0 +1,99 @@
+/** What a restore reads: the verified state of a backup, in which each key appears once. */
+
+import type { KeyValue } from "@titan/proto";
+import { incompleteWarning, SPLIT_TRANSACTIONS } from "../format/records.js";
+import { acceptDoubts } from "../format/rescue.js";
+import type { Chain } from "../format/verify.js";
+import type { ClusterSettings } from "../model/cluster-calls.js";
+import { mismatch } from "../model/errors.js";
+import type { BackupKeyspace, BackupManifest } from "../model/manifest.js";
+import {
+  type RestoreOptions,
+  type RestoreResult,
+  selectKeyspaces,
+  toSelection,
+} from "../model/options.js";
+
+export interface SourcePage {
+  readonly keyspaceId: number;
+  /** The time from which the times to live count. */
+  readonly asOfMs: number;
+  readonly entries: readonly KeyValue[];
+}
+
+export interface RestoreSource {
+  /** For a continuous backup, that of the base. */
+  readonly manifest: BackupManifest;
+  /** All keyspaces of the restored state. */
+  readonly keyspaces: readonly BackupKeyspace[];
+  readonly settings: ClusterSettings;
+  /** The highest revision of the restored state. */
+  readonly revision: number;
+  readonly warnings: readonly string[];
+  /** The warnings that say that keys are older than the moment that was asked for. */
+  readonly outdated?: readonly string[];
+  /** Set for a continuous backup. */
+  readonly moment?: Pick<RestoreResult, "restoredAt" | "quorumCopiedAt">;
+  /** The number of that moment's cut. */
+  readonly cut?: number;
+  /** Every call yields the same entries in the same order. Unselected ones may be among them. */
+  pages(): AsyncIterable<SourcePage>;
+  close(): Promise<void>;
+}
+
+export interface Chosen {
+  readonly keyspaces: readonly BackupKeyspace[];
+  readonly prefix: Buffer;
+}
+
+/** @throws BackupError `BACKUP_MISMATCH` for transactions in doubt that `options` do not accept */
+export function backupSource(chain: Chain, options: RestoreOptions): RestoreSource {
+  const { manifest, settings, tally } = chain;
+  const inDoubt = acceptDoubts(manifest, tally.doubts, options);
+  return {
+    manifest,
+    keyspaces: manifest.keyspaces,
+    settings,
+    revision: Math.max(0, ...manifest.shards.map(({ revision }) => revision)),
+    warnings: [...inDoubt, ...(tally.maySplitTransactions ? [SPLIT_TRANSACTIONS] : [])],
+    async *pages() {
+      for await (const { keyspaceId, pin, entries } of chain.pages()) {
+        yield { keyspaceId, asOfMs: pin.pinnedAtMs, entries };
+      }
+    },
+    close: () => chain.close(),
+  };
+}
+
+/** What both the backup and the options cover. @throws BackupError `BACKUP_MISMATCH` */
+export function choose(
+  { manifest, keyspaces }: Pick<RestoreSource, "manifest" | "keyspaces">,
+  options: RestoreOptions,
+): Chosen {
+  const selection = toSelection(options);
+  const [wider = "", narrower = ""] = [selection.prefix, manifest.selection.prefix].sort();
+  if (!narrower.startsWith(wider)) {
+    throw mismatch("the backup covers a different prefix: restore it without one");
+  }
+  const prefix = Buffer.from(narrower, "hex");
+  return { keyspaces: selectKeyspaces(keyspaces, selection, "backup"), prefix };
+}
+
+/** False for a quorum keyspace that was created after the base of a continuous backup. */
+export function isCopied({ id, quorum }: BackupKeyspace, { keyspaces }: BackupManifest): boolean {
+  return quorum === undefined || keyspaces.some((one) => one.id === id);
+}
+
+export function hasPrefix(key: Uint8Array, prefix: Buffer): boolean {
+  return prefix.length === 0 || prefix.equals(key.subarray(0, prefix.length));
+}
+
+/** What may be missing from the chosen part of the backup. */
+export function sourceWarnings(source: RestoreSource, chosen: Chosen): string[] {
+  return [...incompleteWarnings(source, chosen), ...source.warnings];
+}
+
+export function incompleteWarnings({ manifest }: RestoreSource, { keyspaces }: Chosen): string[] {
+  const incomplete = keyspaces.filter(({ name }) => manifest.incomplete?.includes(name));
+  return incomplete.map(({ name }) => incompleteWarning(name));
+}

@@ -1,0 +1,302 @@
+/** The keyspaces that a restore fills, and its progress. */
+
+import { isDeepStrictEqual } from "node:util";
+import type { GetStatusResponse, Keyspace } from "@titan/proto";
+import type { QuorumLevel } from "../../../client/src/model/requests.js";
+import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
+import { BackupError, mismatch } from "../model/errors.js";
+import { type BackupKeyspace, checksumOf } from "../model/manifest.js";
+import { PROGRESS_KEYSPACE } from "../model/options.js";
+
+export interface RestorePlan {
+  readonly backupId: string;
+  readonly keyspaces: readonly BackupKeyspace[];
+  readonly prefix: Buffer;
+  readonly isWholeCluster: boolean;
+  readonly ttl: "deadline" | "remaining";
+  /** The keyspace for the progress. @default named after the other fields */
+  readonly progressKeyspace?: string;
+}
+
+export interface Checkpoint {
+  /** Entries of the backup that are dealt with, whether they were selected or not. */
+  position: number;
+  keys: number;
+  bytes: number;
+  expired: number;
+  /** The time and number of the cut of a continuous backup. */
+  cut?: number | undefined;
+  restoredAt?: string | undefined;
+  /** The base of that cut, on which `position` depends. */
+  baseId?: string | undefined;
+  /** See {@link newestKeyspace}. Absent with earlier releases. */
+  newestKeyspace?: number | undefined;
+}
+
+export interface Support {
+  readonly status?: GetStatusResponse;
+  readonly supportsQuorum?: boolean | undefined;
+  readonly exemptsProgress?: boolean | undefined;
+}
+
+export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 0, expired: 0 };
+const DEFAULT_KEYSPACE = "default";
+const CHECKPOINT_KEY = "checkpoint";
+const MAX_KEYSPACES = 1024;
+
+/**
+ * Prepares a cluster for a restore, and keeps the progress there, in a keyspace that is named
+ * after the backup and the options. So a restore can be resumed from any machine, and only in the
+ * cluster in which it began.
+ */
+export class RestoreTarget {
+  /** The keyspace settings that stay different from the backup, as `check` found them. */
+  readonly warnings: string[] = [];
+  readonly #calls: ClusterCalls;
+  readonly #plan: RestorePlan;
+  readonly #name: string;
+
+  constructor(calls: ClusterCalls, plan: RestorePlan) {
+    this.#calls = calls;
+    this.#plan = plan;
+    this.#name = plan.progressKeyspace ?? progressKeyspaceOf(plan);
+  }
+
+  /**
+   * Changes nothing.
+   * @returns where an interrupted run has stopped, if there was one
+   * @throws BackupError `BACKUP_NOT_EMPTY`, `BACKUP_MISMATCH`
+   */
+  async check(resume: boolean, support: Support = {}): Promise<Checkpoint | undefined> {
+    const { keyspaces } = await this.#calls.read("listKeyspaces", {});
+    const unfinished = keyspaces.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
+    const isResumed = unfinished === this.#name && resume;
+    if (unfinished !== undefined && !isResumed) {
+      const message =
+        unfinished === this.#name
+          ? "this restore is running or was interrupted: continue it with --resume"
+          : "a restore of another backup or with other options is unfinished: resume it, or " +
+            `drop the keyspace ${unfinished} to abandon it, which leaves the keys that it wrote`;
+      throw new BackupError("BACKUP_NOT_EMPTY", message);
+    }
+    // At the keyspace's own R, a listing could miss keys that the restore would then replace.
+    const down = unreachableHolder(support.status);
+    const level = down === undefined ? "all" : "quorum";
+    for (const { name, defaultTtlMs, quorum } of keyspaces) {
+      const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
+      if (!isResumed && saved && quorum && down !== undefined) throw holderDown(down, name);
+      if (!isResumed && (saved || this.#plan.isWholeCluster))
+        await this.#checkEmpty(name, quorum && level);
+      if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
+      const difference = `keyspace "${name}" has a different default TTL than in the backup`;
+      if (!isResumed && this.#plan.prefix.length === 0) {
+        if (name !== DEFAULT_KEYSPACE) throw mismatch(`${difference}: drop it`);
+        // It cannot be dropped, so `createKeyspaces` alters it, unless someone has chosen its TTL.
+        if (defaultTtlMs === 0) continue;
+        throw mismatch(
+          `${difference}: remove it with \`titan keyspace alter ${name} --default-ttl none\``,
+        );
+      }
+      this.warnings.push(`${difference}, and keeps it`);
+    }
+    for (const saved of this.#plan.keyspaces) {
+      const present = keyspaces.find(({ name }) => name === saved.name);
+      if (present === undefined) checkCreatable(saved, support);
+      else this.#compareKind(saved, present);
+    }
+    const names = [...keyspaces, ...this.#plan.keyspaces].map(({ name }) => name);
+    const size = new Set([this.#name, ...names]).size - (support.exemptsProgress ? 1 : 0);
+    if (size > MAX_KEYSPACES) {
+      const progress = support.exemptsProgress ? "" : ", including one for its progress";
+      throw mismatch(
+        `the restore needs ${size} keyspaces${progress}, and the maximum is ${MAX_KEYSPACES}: choose fewer with --keyspace`,
+      );
+    }
+    if (!isResumed) return undefined;
+    // A keyspace that was dropped since has lost the keys that the checkpoint counts.
+    const present = new Set(keyspaces.map(({ name }) => name));
+    const isIntact = this.#plan.keyspaces.every(({ name }) => present.has(name));
+    const checkpoint = await loadCheckpoint(this.#calls, this.#name);
+    const renewed = await recreated(this.#calls, this.#plan.keyspaces, checkpoint.newestKeyspace);
+    for (const { name, quorum } of renewed) {
+      const refusal = await notEmpty(this.#calls, name, this.#plan.prefix, quorum && level);
+      if (refusal === undefined) continue;
+      throw new BackupError(
+        "BACKUP_NOT_EMPTY",
+        `${refusal}, and was dropped and created again since the restore began: drop it, then resume`,
+      );
+    }
+    return isIntact && renewed.length === 0 ? checkpoint : NO_PROGRESS;
+  }
+
+  async createKeyspaces(): Promise<void> {
+    const own = { name: this.#name, defaultTtlMs: 0, quorum: undefined };
+    const { keyspaces } = await this.#calls.read("listKeyspaces", {});
+    const isResumed = keyspaces.some(({ name }) => name === own.name);
+    if (!isResumed && this.#plan.prefix.length === 0) await this.#restoreDefaultTtl(keyspaces);
+    for (const keyspace of [own, ...this.#plan.keyspaces]) {
+      if (keyspaces.some(({ name }) => name === keyspace.name)) continue;
+      await createKeyspace(this.#calls, keyspace);
+    }
+  }
+
+  async #restoreDefaultTtl(present: readonly Keyspace[]): Promise<void> {
+    const name = DEFAULT_KEYSPACE;
+    const defaultTtlMs = this.#plan.keyspaces.find((one) => one.name === name)?.defaultTtlMs;
+    const current = present.find((one) => one.name === name)?.defaultTtlMs ?? 0;
+    if (defaultTtlMs === undefined || defaultTtlMs === current) return;
+    await this.#calls.write("alterKeyspace", { name, defaultTtlMs, force: false });
+  }
+
+  #compareKind(saved: BackupKeyspace, present: Keyspace): void {
+    checkKind(saved, present);
+    const { name, quorum } = saved;
+    if (isDeepStrictEqual({ ...quorum }, { ...present.quorum })) return;
+    this.warnings.push(
+      `keyspace "${name}" has different quorum settings than in the backup, and keeps them`,
+    );
+  }
+
+  async save(checkpoint: Checkpoint): Promise<void> {
+    const value = Buffer.from(JSON.stringify(checkpoint));
+    const entries = [{ key: Buffer.from(CHECKPOINT_KEY), value, revision: 0, ttlMs: undefined }];
+    await this.#calls.write("restoreEntries", { keyspace: this.#name, entries });
+  }
+
+  async finish(): Promise<void> {
+    const { client, options } = this.#calls;
+    await client.admin.dropKeyspace(this.#name, options).catch(unless("KEYSPACE_UNKNOWN"));
+  }
+
+  async #checkEmpty(keyspace: string, consistency: QuorumLevel | undefined): Promise<void> {
+    const refusal = await notEmpty(this.#calls, keyspace, this.#plan.prefix, consistency);
+    if (refusal === undefined) return;
+    throw new BackupError(
+      "BACKUP_NOT_EMPTY",
+      `${refusal}: put back the missing keys with --only-missing, restore beside them with ` +
+        "--into KEYSPACE, overwrite and delete them with --replace, or restore into a new cluster",
+    );
+  }
+}
+
+export function progressKeyspaceOf(identity: object): string {
+  return `titan-restore-${checksumOf(identity).slice(0, 16)}`;
+}
+
+export async function loadCheckpoint(calls: ClusterCalls, keyspace: string): Promise<Checkpoint> {
+  const progress = calls.client.view<Checkpoint>({ keyspace, values: "json" });
+  const saved = await calls.onNewKeyspace(() => progress.get(CHECKPOINT_KEY, calls.options));
+  return saved ?? NO_PROGRESS;
+}
+
+type Named = readonly { readonly name: string }[];
+
+/** Those of the keyspaces that exist. An earlier release reports none. */
+export async function currentKeyspaces(
+  calls: ClusterCalls,
+  keyspaces: Named,
+): Promise<BackupKeyspace[]> {
+  const request = { keyspace: "", entries: [], withKeyspaces: true };
+  const { current } = await calls.read("restoreEntries", request);
+  const names = new Set(keyspaces.map(({ name }) => name));
+  return current?.keyspaces.filter(({ name }) => names.has(name)) ?? [];
+}
+
+/** The highest id of the keyspaces. One that is dropped and created again gets a higher one. */
+export async function newestKeyspace(
+  calls: ClusterCalls,
+  keyspaces: Named,
+): Promise<number | undefined> {
+  const ids = (await currentKeyspaces(calls, keyspaces)).map(({ id }) => id);
+  return ids.length === 0 ? undefined : Math.max(...ids);
+}
+
+async function recreated(calls: ClusterCalls, keyspaces: Named, newest: number | undefined) {
+  if (newest === undefined) return [];
+  return (await currentKeyspaces(calls, keyspaces)).filter(({ id }) => id > newest);
+}
+
+/** @throws BackupError `BACKUP_MISMATCH` if a keyspace has lost what was restored into it */
+export async function checkUndropped(
+  calls: ClusterCalls,
+  keyspaces: Named,
+  newest: number | undefined,
+): Promise<void> {
+  if (newest === undefined) return;
+  const current = await currentKeyspaces(calls, keyspaces);
+  const intact = new Set(current.filter(({ id }) => id <= newest).map(({ name }) => name));
+  const lost = keyspaces.find(({ name }) => !intact.has(name));
+  if (lost === undefined) return;
+  throw mismatch(
+    `keyspace "${lost.name}" was dropped during the restore, with the keys that it had by then`,
+  );
+}
+
+/** @returns the start of a refusal, if the keyspace has a key with the prefix */
+export async function notEmpty(
+  { client, options }: ClusterCalls,
+  keyspace: string,
+  prefix: Buffer,
+  consistency: QuorumLevel | undefined,
+): Promise<string | undefined> {
+  const view = client.view({ keyspace, keys: "bytes" });
+  for await (const _key of view.keys({ ...options, prefix, consistency, limit: 1 })) {
+    return `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}`;
+  }
+  return undefined;
+}
+
+export async function createKeyspace(
+  calls: ClusterCalls,
+  { name, defaultTtlMs, quorum }: Omit<BackupKeyspace, "id">,
+): Promise<void> {
+  const method = quorum === undefined ? "createKeyspace" : "createQuorumKeyspace";
+  const keyspace = { name, defaultTtlMs, quorum };
+  await calls.write(method, { keyspace }).catch(unless("KEYSPACE_EXISTS"));
+}
+
+export function checkKind({ name, quorum }: BackupKeyspace, present: Keyspace): void {
+  if ((quorum === undefined) === (present.quorum === undefined)) return;
+  const kind = quorum === undefined ? "Raft" : "quorum";
+  throw mismatch(
+    `keyspace "${name}" is a ${kind} keyspace in the backup, but not in this cluster: drop it if it has no keys that you need, or restore into another cluster`,
+  );
+}
+
+export function holderDown(node: string, keyspace: string): BackupError {
+  return mismatch(
+    `node ${node} is not responding and may have keys of quorum keyspace "${keyspace}": start it, remove it with \`titan leave ${node} --force\` if it is lost, or choose other keyspaces with --keyspace`,
+  );
+}
+
+export function unreachableHolder(status: GetStatusResponse | undefined): string | undefined {
+  const { nodes = [], shards = [] } = status?.cluster ?? {};
+  const holders = new Set(shards.flatMap(({ replicas }) => replicas.map((one) => one.nodeNumber)));
+  return nodes.find(({ node, reachable }) => !reachable && holders.has(node?.number ?? 0))?.node
+    ?.nodeId;
+}
+
+export function checkCreatable(
+  { name, quorum }: BackupKeyspace,
+  { status, supportsQuorum }: Support,
+): void {
+  if (quorum === undefined) return;
+  if (supportsQuorum !== true) {
+    throw mismatch(
+      `"${name}" is a quorum keyspace: upgrade this cluster, or choose other keyspaces with --keyspace`,
+    );
+  }
+  const needed = Math.max(quorum.r, quorum.w);
+  const { replicationFactor = 1, nodes = [] } = status?.cluster ?? {};
+  const replicas = Math.min(replicationFactor, nodes.length);
+  if (needed <= replicas) return;
+  throw mismatch(
+    `quorum keyspace "${name}" needs ${needed} replicas, and this cluster has ${replicas}: create it first with a lower --r and --w`,
+  );
+}
+
+function unless(reason: string): (error: unknown) => void {
+  return (error) => {
+    if (!hasReason(error, reason)) throw error;
+  };
+}

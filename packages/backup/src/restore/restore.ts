@@ -1,0 +1,168 @@
+/** Opens a backup or a moment of a continuous one, and chooses the way to restore it. */
+
+import { checkOptions } from "@titan/platform";
+import { type Feed, isFeed, openFeed } from "../continuous/feed.js";
+import { findManifest } from "../format/sources.js";
+import { openChain } from "../format/verify.js";
+import { ClusterCalls } from "../model/cluster-calls.js";
+import { mismatch } from "../model/errors.js";
+import {
+  type BackupClient,
+  type BackupInput,
+  type RestoreOptions,
+  type RestoreResult,
+  TRANSFER_OPTIONS,
+  toSelection,
+} from "../model/options.js";
+import { isStorage } from "../model/storage.js";
+import { restoreIntoEmpty } from "./empty-restore.js";
+import { restoreLive } from "./live-restore.js";
+import { momentSource } from "./restore-moment.js";
+import { MAX_MIN_TOKEN } from "./restore-revisions.js";
+import { backupSource, type RestoreSource } from "./restore-source.js";
+import { loadCheckpoint, progressKeyspaceOf } from "./restore-target.js";
+
+const OPTIONS = {
+  ...TRANSFER_OPTIONS,
+  ttl: true,
+  minToken: true,
+  spaceCheck: true,
+  acceptInDoubt: true,
+  at: true,
+  agoMs: true,
+  onMoment: true,
+  existing: true,
+  force: true,
+  into: true,
+  dryRun: true,
+  onChange: true,
+} as const;
+
+/**
+ * Restores a full backup with its incremental ones in any order, or a moment of a continuous backup,
+ * into a cluster of any shape. Nothing is written until all of it is verified and the cluster is
+ * found to have room for it, access control if the original had it, and, without `existing`, no keys
+ * where it belongs. After an error with the outcome `"unknown"`, call it again with `resume`.
+ * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
+ */
+export async function restore(
+  client: BackupClient,
+  sources: BackupInput | readonly BackupInput[],
+  options: RestoreOptions = {},
+): Promise<RestoreResult> {
+  checkRestoreOptions(options);
+  const calls = new ClusterCalls(client, options);
+  const { at, agoMs } = options;
+  const nowMs = calls.wallMs();
+  const asked = agoMs === undefined ? at && Number(at) : nowMs - agoMs;
+  const feed = await findFeed([sources].flat(), options);
+  if (feed === undefined && asked !== undefined) await refuseMoment([sources].flat(), options);
+  let source: RestoreSource;
+  let progressKeyspace: string | undefined;
+  if (feed === undefined) source = await openBackup(sources, options);
+  else {
+    // Verifying may take hours, so a wrong endpoint or token must show before it.
+    await calls.read("restoreEntries", { keyspace: "", entries: [] });
+    const { ttl = "deadline" } = options;
+    progressKeyspace = progressKeyspaceOf([feed.identity.id, toSelection(options), ttl]);
+    const resumed = await resumedMoment(calls, feed, progressKeyspace, options);
+    source = await momentSource(calls, feed, resumed ?? asked, options);
+  }
+  try {
+    if (isLive(options)) return await restoreLive(calls, source, options);
+    return await restoreIntoEmpty(calls, source, options, progressKeyspace);
+  } finally {
+    await source.close();
+  }
+}
+
+async function openBackup(sources: BackupInput | readonly BackupInput[], options: RestoreOptions) {
+  const chain = await openChain(sources, options);
+  try {
+    return backupSource(chain, options);
+  } catch (error) {
+    await chain.close();
+    throw error;
+  }
+}
+
+function isLive({ existing, into }: RestoreOptions): boolean {
+  return existing !== undefined || into !== undefined;
+}
+
+function checkRestoreOptions(options: RestoreOptions): void {
+  checkOptions(options, OPTIONS, "restore()");
+  const { minToken = 0, at, agoMs, into } = options;
+  if (![undefined, "deadline", "remaining"].includes(options.ttl)) {
+    throw new TypeError('ttl must be "deadline" or "remaining"');
+  }
+  if (![undefined, "keep", "replace"].includes(options.existing)) {
+    throw new TypeError('existing must be "keep" or "replace"');
+  }
+  for (const name of ["spaceCheck", "dryRun", "acceptInDoubt", "force"] as const) {
+    if ([undefined, true, false].includes(options[name])) continue;
+    throw new TypeError(`${name} must be true or false`);
+  }
+  if (!Number.isInteger(minToken) || minToken < 0 || minToken > MAX_MIN_TOKEN) {
+    throw new RangeError(`minToken must be an integer from 0 to ${MAX_MIN_TOKEN}`);
+  }
+  if (at !== undefined && (typeof at === "string" || !(new Date(at).getTime() > 0))) {
+    throw new TypeError("at must be a valid Date, or milliseconds since the Unix epoch");
+  }
+  if (agoMs !== undefined && !(Number.isInteger(agoMs) && agoMs >= 0 && agoMs < 1e15)) {
+    throw new RangeError("agoMs must be an integer from 0 to 10^15");
+  }
+  if (at !== undefined && agoMs !== undefined) throw new TypeError("pass at or agoMs, not both");
+  if (into !== undefined && typeof into !== "string") throw new TypeError("into must be a string");
+  if (options.force && options.existing !== "replace") {
+    throw new TypeError('force needs existing: "replace"');
+  }
+  if (isLive(options) && options.access === true) {
+    throw new TypeError("a restore with existing or into does not restore users: omit access");
+  }
+}
+
+async function findFeed(
+  sources: readonly BackupInput[],
+  { encryptionKey, signal, onProgress }: RestoreOptions,
+): Promise<Feed | undefined> {
+  for (const one of sources) {
+    if (!(typeof one === "string" || isStorage(one)) || !(await isFeed(one, { signal }))) continue;
+    if (sources.length > 1) throw mismatch("a continuous backup is restored alone: name no other");
+    return openFeed(one, { encryptionKey, signal, onProgress });
+  }
+  return undefined;
+}
+
+async function refuseMoment(sources: readonly BackupInput[], { signal }: RestoreOptions) {
+  const last = sources.at(-1);
+  const manifest = typeof last === "string" ? await findManifest(last, signal) : undefined;
+  const moment = manifest === undefined ? "one moment" : `only the moment ${manifest.moment.to}`;
+  throw mismatch(
+    `--at needs a continuous backup (titan backup --follow), and this one has ${moment}: omit --at`,
+  );
+}
+
+/** The moment of the interrupted run. A relative time, or none, would name another one by now. */
+async function resumedMoment(
+  calls: ClusterCalls,
+  feed: Feed,
+  progressKeyspace: string,
+  options: RestoreOptions,
+): Promise<number | undefined> {
+  const { resume, at } = options;
+  if (!resume) return undefined;
+  if (isLive(options)) {
+    if (at !== undefined) return undefined;
+    throw mismatch("to resume this restore, pass --at with the moment that it printed");
+  }
+  const { keyspaces } = await calls.read("listKeyspaces", {});
+  if (!keyspaces.some(({ name }) => name === progressKeyspace)) return undefined;
+  const { restoredAt, cut } = await loadCheckpoint(calls, progressKeyspace);
+  if (restoredAt === undefined) return undefined;
+  const atMs = at === undefined ? Date.parse(restoredAt) : Number(at);
+  if ((await feed.plan(atMs)).cut.sequence === cut) return atMs;
+  throw mismatch(
+    `the interrupted restore is of the moment ${restoredAt}: resume it with that time, or without --at`,
+  );
+}

@@ -1,0 +1,292 @@
+/** Keeps a standby up to date with a continuous backup. */
+
+import { backoffMs, checkOptions, onTimeoutOrAbort, reasonOf } from "@titan/platform";
+import type { GetStandbyResponse } from "@titan/proto";
+import { type ClientErrorCode, isClientError } from "../../../client/src/model/errors.js";
+import { type Feed, openFeed } from "../continuous/feed.js";
+import { isDamage } from "../continuous/feed-store.js";
+import { isFeed } from "../continuous/location.js";
+import { ClusterCalls } from "../model/cluster-calls.js";
+import { isBackupError, mismatch } from "../model/errors.js";
+import type { BackupClient, TransferOptions } from "../model/options.js";
+import type { BackupStorage } from "../model/storage.js";
+import { isSuperseded } from "../restore/stepped-writer.js";
+import { StandbyLoader } from "./standby-loader.js";
+import { checkPrimary, readStandby, StandbyTerm } from "./standby-term.js";
+
+export interface StandbyOptions
+  extends Pick<TransferOptions, "encryptionKey" | "signal" | "timeoutMs" | "onWarning"> {
+  /**
+   * With `false`, the primary's users, roles and access mode are left out, even if that makes
+   * protected keys readable. @default true
+   */
+  readonly access?: boolean | undefined;
+}
+
+export interface FollowRestoreOptions extends StandbyOptions {
+  /** How often to look for new changes. @default 200 */
+  readonly pollMs?: number | undefined;
+  /** Called when the phase or the moment changes. The work waits for a promise that it returns. */
+  readonly onProgress?: ((progress: FollowRestoreProgress) => unknown) | undefined;
+}
+
+export interface FollowRestoreProgress {
+  /** It is `waiting` for a base backup, for the end of a failure, or for a promotion. */
+  readonly phase: "waiting" | "loading" | "following";
+  /** The last moment of the primary that the standby has applied completely, in ISO 8601. */
+  readonly moment: string | undefined;
+  /** How long ago that was, by this machine's clock. */
+  readonly lagMs: number | undefined;
+}
+
+export const STANDBY_OPTIONS = {
+  encryptionKey: true,
+  signal: true,
+  timeoutMs: true,
+  onWarning: true,
+  access: true,
+} as const;
+
+const OPTIONS = { ...STANDBY_OPTIONS, pollMs: true, onProgress: true } as const;
+const DEFAULT_POLL_MS = 200;
+const MAX_POLL_MS = 60_000;
+const BACKOFF = { baseMs: 250, maxMs: 10_000 };
+/** It pauses for a share of the time that it has worked, so that consistent reads get a turn. */
+const TURN = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
+/** How often it looks for a new copy of the quorum keyspaces. */
+const UPKEEP_MS = 10_000;
+/** After so many looks without news, it opens the backup again. */
+const STALLED_POLLS = 15;
+const APPEAR_MS = 3_000;
+const CHECK_MS = 1_000;
+const REPEAT_WARNING_MS = 60_000;
+const MAX_REMEMBERED_WARNINGS = 64;
+const ROLLED_BACK =
+  "the standby has gone back to an earlier state: the restorer continues from there";
+const TRANSIENT: readonly ClientErrorCode[] = [
+  "CLIENT_UNAVAILABLE",
+  "CLIENT_TIMEOUT",
+  "CLIENT_OVERLOADED",
+  "CLIENT_RESOURCE_EXHAUSTED",
+];
+
+/**
+ * Loads a continuous backup into a standby cluster and applies its changes as they arrive. It continues
+ * where any earlier call has stopped, and takes over from one that is still running. Once it has begun,
+ * it waits out failures of the cluster and the storage, and reports them to `onWarning`.
+ * @param location a directory, an `s3://` URL or a storage
+ * @returns "stopped" when `signal` aborts, or "promoted" once the cluster is no longer a standby
+ * @throws BackupError, also `BACKUP_MISMATCH` when another restorer takes over; ClientError
+ */
+export async function followRestore(
+  client: BackupClient,
+  location: string | BackupStorage,
+  options: FollowRestoreOptions = {},
+): Promise<"stopped" | "promoted"> {
+  checkOptions(options, OPTIONS, "followRestore()");
+  const { pollMs = DEFAULT_POLL_MS, signal } = options;
+  if (!Number.isInteger(pollMs) || pollMs < 1 || pollMs > MAX_POLL_MS)
+    throw new RangeError(`pollMs must be an integer from 1 to ${MAX_POLL_MS}`);
+  const calls = new ClusterCalls(client, { timeoutMs: options.timeoutMs, signal });
+  const restorer = new Restorer(calls, location, options, pollMs);
+  try {
+    return await restorer.run();
+  } catch (error) {
+    if (signal?.aborted === true) return "stopped";
+    throw error;
+  }
+}
+
+/** Resolves after `delayMs`. @throws the signal's reason */
+export async function pause({ clock, options }: ClusterCalls, delayMs: number): Promise<void> {
+  let cancel = (): void => {};
+  await new Promise<void>((resolve) => {
+    cancel = onTimeoutOrAbort(clock, delayMs, options.signal, resolve);
+  });
+  cancel();
+  options.signal?.throwIfAborted();
+}
+
+export function toIso(timeMs: number | undefined): string | undefined {
+  return timeMs ? new Date(timeMs).toISOString() : undefined;
+}
+
+class Restorer {
+  readonly #calls: ClusterCalls;
+  readonly #location: string | BackupStorage;
+  readonly #options: FollowRestoreOptions;
+  readonly #pollMs: number;
+  readonly #warnedMs = new Map<string, number>();
+  #reported = "";
+  #momentMs = 0;
+
+  constructor(
+    calls: ClusterCalls,
+    location: string | BackupStorage,
+    options: FollowRestoreOptions,
+    pollMs: number,
+  ) {
+    this.#calls = calls;
+    this.#location = location;
+    this.#options = options;
+    this.#pollMs = pollMs;
+  }
+
+  async run(): Promise<"promoted"> {
+    const calls = this.#calls;
+    let state = await readStandby(calls);
+    if (state.promotion !== undefined) return "promoted";
+    const feed = await this.#awaitFeed();
+    checkPrimary(state.progress, feed.identity);
+    for (let mayTakeOver = true; state.promotion === undefined; ) {
+      this.#momentMs = state.progress?.momentMs ?? 0;
+      let heldTerm = -1;
+      if (state.standby?.state === "promoting") {
+        await this.#report("waiting");
+        await this.#warn(
+          "the standby is being promoted: repeat titan promote if it was interrupted",
+        );
+        await pause(calls, this.#pollMs);
+      } else if (mayTakeOver || state.holder === "") heldTerm = await this.#hold(state, feed);
+      else throw mismatch("another restorer has taken over this standby: run only one");
+      state = await this.#persist(() => readStandby(calls));
+      // It was refused, although nobody has claimed a later term.
+      mayTakeOver = state.promotion === undefined && state.term <= heldTerm;
+      if (mayTakeOver) await this.#warn(ROLLED_BACK);
+    }
+    return "promoted";
+  }
+
+  /** Follows the backup until the standby refuses it. @returns its term, or -1 if it got none */
+  async #hold(seen: GetStandbyResponse, feed: Feed): Promise<number> {
+    let loader: StandbyLoader | undefined;
+    try {
+      const claim = StandbyTerm.claimer(this.#calls, seen, false);
+      loader = new StandbyLoader(await this.#persist(claim), feed, {
+        access: this.#options.access,
+        warn: (message) => this.#warn(message),
+        onLoading: () => {
+          this.#momentMs = 0;
+          return this.#report("loading");
+        },
+      });
+      await this.#follow(loader, seen.term + 1);
+    } catch (error) {
+      if (!isSuperseded(error)) throw error;
+    } finally {
+      await loader?.stopCopying();
+    }
+    return loader === undefined ? -1 : seen.term + 1;
+  }
+
+  async #follow(loader: StandbyLoader, term: number): Promise<void> {
+    const { clock } = this.#calls;
+    let restedMs = clock.monotonicMs();
+    let checkedMs = restedMs;
+    let upkeepMs = restedMs;
+    let reopenMs = restedMs + UPKEEP_MS;
+    const isReplaced = async () => (await readStandby(this.#calls)).term !== term;
+    for (let blocked = 0; ; ) {
+      const result = await this.#persist(async (failures) => {
+        // A backup that was lost, or started anew, looks like one without news.
+        if (failures + blocked > 0 || clock.monotonicMs() >= reopenMs) {
+          reopenMs = clock.monotonicMs() + UPKEEP_MS;
+          // A promotion must also end the waiting for a storage that is lost.
+          if (await isReplaced()) return undefined;
+          loader.use(await this.#openFeed());
+        }
+        return loader.advance();
+      });
+      if (result === undefined) return;
+      const momentMs = loader.progress?.momentMs ?? 0;
+      if (momentMs !== this.#momentMs)
+        reopenMs = clock.monotonicMs() + Math.min(STALLED_POLLS * this.#pollMs, UPKEEP_MS);
+      this.#momentMs = momentMs;
+      const phase = this.#momentMs === 0 ? "loading" : "following";
+      await this.#report(result === "blocked" ? "waiting" : phase);
+      blocked = result === "blocked" ? blocked + 1 : 0;
+      if (blocked > 0 && this.#momentMs > 0)
+        await this.#warn("the backup has a gap after the standby's moment: waiting for a new base");
+      if (clock.monotonicMs() >= checkedMs + CHECK_MS) {
+        // With nothing to write, it would never learn that it has been replaced.
+        if (await this.#persist(isReplaced)) return;
+        checkedMs = clock.monotonicMs();
+      }
+      if (clock.monotonicMs() >= upkeepMs) {
+        upkeepMs = clock.monotonicMs() + UPKEEP_MS;
+        this.#copy(loader).catch(() => {});
+      }
+      const workedMs = clock.monotonicMs() - restedMs;
+      if (result === "behind" && (phase === "loading" || workedMs < TURN.workMs)) continue;
+      const idleMs = result === "behind" ? 0 : Math.min(blocked + 1, 10) * this.#pollMs;
+      await pause(this.#calls, Math.max(idleMs, Math.min(TURN.share * workedMs, TURN.maxMs)));
+      restedMs = clock.monotonicMs();
+    }
+  }
+
+  /** Repeats `work` while it fails for a reason that may pass. */
+  async #persist<Result>(work: (failures: number) => Promise<Result>): Promise<Result> {
+    for (let failures = 0; ; failures += 1) {
+      try {
+        return await work(failures);
+      } catch (error) {
+        if (!isTransient(error) || this.#options.signal?.aborted === true) throw error;
+        await this.#warn(`trying again after a failure: ${reasonOf(error)}`);
+        await this.#report("waiting");
+      }
+      await pause(this.#calls, backoffMs(failures + 1, BACKOFF));
+    }
+  }
+
+  /** Its follower may have been started at the same time. A wrong location still fails soon. */
+  async #awaitFeed(): Promise<Feed> {
+    const { clock, options } = this.#calls;
+    const endMs = clock.monotonicMs() + APPEAR_MS;
+    while (
+      clock.monotonicMs() < endMs &&
+      !(await isFeed(this.#location, { signal: options.signal }))
+    )
+      await pause(this.#calls, this.#pollMs);
+    return this.#openFeed();
+  }
+
+  #openFeed(): Promise<Feed> {
+    const { encryptionKey, signal } = this.#options;
+    return openFeed(this.#location, { encryptionKey, signal });
+  }
+
+  async #report(phase: FollowRestoreProgress["phase"]): Promise<void> {
+    const moment = toIso(this.#momentMs);
+    if (this.#reported === `${phase} ${moment}`) return;
+    this.#reported = `${phase} ${moment}`;
+    const lagMs =
+      moment === undefined ? undefined : Math.max(0, this.#calls.wallMs() - this.#momentMs);
+    await this.#options.onProgress?.({ phase, moment, lagMs });
+  }
+
+  async #warn(message: string): Promise<void> {
+    const nowMs = this.#calls.clock.monotonicMs();
+    if (nowMs < (this.#warnedMs.get(message) ?? -Infinity) + REPEAT_WARNING_MS) return;
+    if (this.#warnedMs.size >= MAX_REMEMBERED_WARNINGS) this.#warnedMs.clear();
+    this.#warnedMs.set(message, nowMs);
+    await this.#options.onWarning?.(message);
+  }
+
+  /** After a failure, the next upkeep tries again. */
+  async #copy(loader: StandbyLoader): Promise<void> {
+    try {
+      await loader.copyQuorumKeyspaces();
+    } catch (error) {
+      if (isSuperseded(error) || this.#options.signal?.aborted === true) return;
+      await this.#warn(`the quorum keyspaces were not updated: ${reasonOf(error)}`);
+    }
+  }
+}
+
+/** A backup that has vanished may be on a volume that is not mounted. */
+function isTransient(error: unknown): boolean {
+  if (isClientError(error)) return TRANSIENT.includes(error.code);
+  return (
+    isDamage(error) || (isBackupError(error) && ["BACKUP_IO", "BACKUP_FORMAT"].includes(error.code))
+  );
+}

@@ -1,0 +1,113 @@
+/** Tells whether a primary is still running: by its backup, and by asking its nodes. */
+
+import { onTimeoutOrAbort, reasonOf } from "@titan/platform";
+import { parseEndpoint } from "../../../client/src/model/endpoint-address.js";
+import type { Transport } from "../../../client/src/model/ports.js";
+import type { Feed } from "../continuous/feed.js";
+import { DELTAS, deltaName, IDLE_FILE, MAX_ENDPOINTS } from "../format/feed-names.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { isBackupError, mismatch } from "../model/errors.js";
+import { type BackupStorage, readObject } from "../model/storage.js";
+import { pause } from "./follow-restore.js";
+
+/** A follower may still be storing its last cut, so what it writes at first does not count. */
+const SETTLE_MS = 500;
+const QUIET = { intervals: 2.5, minMs: 2_500, maxMs: 15_000 };
+const POLL_MS = 250;
+const PROBE_MS = 2_000;
+const ADVICE = "stop the primary and its follower first, or use --force";
+
+interface Primary {
+  readonly clusterId: string;
+  readonly endpoints: readonly string[];
+}
+
+/**
+ * A backup also stops growing when only its follower has stopped.
+ * @returns a warning, since silence proves nothing
+ * @throws BackupError `BACKUP_MISMATCH` if a node of the primary answers
+ */
+export async function checkSilent(calls: ClusterCalls, primary: Primary): Promise<string> {
+  const { clusterId } = primary;
+  const endpoints = primary.endpoints.slice(0, MAX_ENDPOINTS);
+  const transport = calls.transport.withoutToken?.();
+  const advice = "make sure that it is stopped, or that no client can reach it";
+  if (transport === undefined || endpoints.length === 0)
+    return `the primary could not be asked whether it is running: ${advice}`;
+  const { signal } = calls.options;
+  const end = new AbortController();
+  const cancel = onTimeoutOrAbort(calls.clock, PROBE_MS, signal, () => end.abort());
+  // A node that refuses this site's certificate must not pass for one that is down.
+  const failures = endpoints.map((address) => `${address}: no answer`);
+  const ask = (address: string, at: number): Promise<string> =>
+    askNode(transport, address, clusterId, end.signal).catch((error: unknown) => {
+      if (!end.signal.aborted) failures[at] = `${address}: ${reasonOf(error)}`;
+      throw error;
+    });
+  const running = await Promise.any(endpoints.map(ask)).catch(() => undefined);
+  cancel();
+  end.abort();
+  signal?.throwIfAborted();
+  if (running === undefined)
+    return `the primary was not reached, but it may only be cut off from here: ${advice} (${failures.join("; ")})`;
+  throw mismatch(
+    `the primary is running at ${running}, and both clusters would accept writes: stop its nodes first, or use --force`,
+  );
+}
+
+/** @returns the address. It rejects unless a node of that cluster answers there. */
+async function askNode(
+  transport: Transport,
+  address: string,
+  clusterId: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const connection = await transport.connect(parseEndpoint(address), signal, () => {});
+  try {
+    const { isMember } = await connection.call("probeCluster", { clusterId }, signal, PROBE_MS);
+    if (isMember) return address;
+    throw new Error("it belongs to another cluster");
+  } finally {
+    connection.close();
+  }
+}
+
+/**
+ * Watches the backup, since the clocks of two sites may differ. Only a follower's interval that is too
+ * long to wait for is judged by the clock.
+ * @returns the primary's addresses, if the backup has a moment
+ * @throws BackupError `BACKUP_MISMATCH` if the primary may be running
+ */
+export async function checkStopped(
+  calls: ClusterCalls,
+  feed: Feed,
+  storage: BackupStorage,
+): Promise<readonly string[] | undefined> {
+  const plan = await feed.plan("latest").catch((error: unknown) => {
+    if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
+  });
+  const quietMs = Math.max(QUIET.minMs, QUIET.intervals * (plan?.cut.intervalMs ?? 0));
+  const isWatchable = quietMs <= QUIET.maxMs;
+  if (plan !== undefined && !isWatchable && calls.wallMs() < plan.throughMs + quietMs) {
+    const time = new Date(plan.throughMs).toISOString();
+    throw mismatch(
+      `the primary was running at ${time}, and its next cut is not overdue: ${ADVICE}`,
+    );
+  }
+  let after = plan === undefined ? undefined : deltaName(plan.cut.sequence);
+  const look = async (): Promise<string> => {
+    for await (const { name } of storage.list({ prefix: DELTAS, after })) after = name;
+    const idle = await readObject(storage, IDLE_FILE);
+    return `${after} ${idle && Buffer.from(idle).toString("hex")}`;
+  };
+  await pause(calls, SETTLE_MS);
+  const before = await look();
+  for (let leftMs = isWatchable ? quietMs : QUIET.minMs; leftMs > 0; leftMs -= POLL_MS) {
+    await pause(calls, POLL_MS);
+    if ((await look()) === before) continue;
+    throw mismatch(
+      `the backup is still growing, so the primary is running, and both clusters would accept writes: ${ADVICE}`,
+    );
+  }
+  return plan?.catalog.endpoints;
+}

@@ -1,0 +1,198 @@
+/** Turns a standby into an ordinary cluster. Every step may be repeated after a crash. */
+
+import { checkOptions } from "@titan/platform";
+import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/proto";
+import { type Feed, openFeed } from "../continuous/feed.js";
+import { toStorage } from "../continuous/location.js";
+import { ClusterCalls } from "../model/cluster-calls.js";
+import { BackupError, isBackupError, mismatch } from "../model/errors.js";
+import type { BackupClient } from "../model/options.js";
+import type { BackupStorage } from "../model/storage.js";
+import { latestNodeTime, MAX_MIN_TOKEN, revisionFloorOf } from "../restore/restore-revisions.js";
+import { isSuperseded } from "../restore/stepped-writer.js";
+import { pause, STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
+import { checkSilent, checkStopped } from "./primary-liveness.js";
+import { positionOf, StandbyLoader } from "./standby-loader.js";
+import { checkPrimary, readStandby, StandbyTerm, selectionWarning } from "./standby-term.js";
+
+export interface PromoteOptions extends StandbyOptions {
+  /** Promotes without checking that the primary has stopped. @default false */
+  readonly force?: boolean | undefined;
+  /** Promotes a standby that is empty, or in which transactions may be partial. @default false */
+  readonly acceptPartial?: boolean | undefined;
+  /** New fencing tokens exceed this one, whatever the clocks say. @default none */
+  readonly minToken?: number | undefined;
+}
+
+export interface PromoteResult {
+  /** The last moment of the primary that the cluster has completely, in ISO 8601. */
+  readonly moment: string | undefined;
+  /** Whether it also has a part of later changes or, without a moment, of a base backup. */
+  readonly isPartial: boolean;
+  readonly promotedAt: string;
+  /** Whether an earlier call had promoted it already. */
+  readonly wasPromoted: boolean;
+  readonly warnings: readonly string[];
+}
+
+interface Job {
+  readonly calls: ClusterCalls;
+  readonly options: PromoteOptions;
+  readonly warn: (message: string) => Promise<void>;
+}
+
+const OPTIONS = { ...STANDBY_OPTIONS, force: true, acceptPartial: true, minToken: true } as const;
+/** A promotion warns of a moment that is older than this. */
+const STALE_MS = 60_000;
+/** How long a running restorer gets to finish its delta, when there is no backup to finish it from. */
+const FINISH = { withinMs: 2_000, pollMs: 50 };
+const CLAIMS = 3;
+
+/**
+ * Applies what is left of the continuous backup, stops all restorers, raises the revisions above the
+ * primary's, and lets the cluster accept writes. Stop the primary first. After a failure, call it again.
+ * @param location undefined if the backup is lost: the cluster keeps what it has
+ * @throws BackupError `BACKUP_MISMATCH` if the primary seems alive or the standby is incomplete, and
+ *   others for an unreadable backup; ClientError
+ */
+export async function promote(
+  client: BackupClient,
+  location: string | BackupStorage | undefined,
+  options: PromoteOptions = {},
+): Promise<PromoteResult> {
+  checkOptions(options, OPTIONS, "promote()");
+  const { minToken = 0 } = options;
+  if (!Number.isInteger(minToken) || minToken < 0 || minToken > MAX_MIN_TOKEN)
+    throw new RangeError(`minToken must be an integer from 0 to ${MAX_MIN_TOKEN}`);
+  for (const name of ["force", "acceptPartial"] as const) {
+    if (![undefined, true, false].includes(options[name]))
+      throw new TypeError(`${name} must be true or false`);
+  }
+  const calls = new ClusterCalls(client, options);
+  const warnings: string[] = [];
+  const warn = async (message: string): Promise<void> => {
+    if (warnings.includes(message)) return;
+    warnings.push(message);
+    await options.onWarning?.(message);
+  };
+  const state = await readStandby(calls);
+  const done = state.promotion ?? (await run({ calls, options, warn }, location, state));
+  return {
+    moment: toIso(done.momentMs),
+    isPartial: done.partial,
+    promotedAt: new Date(done.atMs).toISOString(),
+    wasPromoted: state.promotion !== undefined,
+    warnings,
+  };
+}
+
+async function run(
+  job: Job,
+  location: string | BackupStorage | undefined,
+  first: GetStandbyResponse,
+): Promise<Promotion> {
+  const { calls, options } = job;
+  const { feed, endpoints = positionOf(first.progress)?.endpoints ?? [] } =
+    location === undefined ? {} : await inspect(job, location, first).catch(withAdvice);
+  const clusterId = feed?.identity.clusterId ?? first.progress?.primaryClusterId ?? "";
+  if (options.force !== true) await job.warn(await checkSilent(calls, { clusterId, endpoints }));
+  for (let attempt = 1; ; attempt += 1) {
+    const state = feed === undefined ? await betweenDeltas(calls) : await readStandby(calls);
+    if (state.promotion !== undefined) return state.promotion;
+    if (feed === undefined) checkWhole(state.progress, options);
+    try {
+      return await promoteIn(await StandbyTerm.claimer(calls, state, true)(), feed, job);
+    } catch (error) {
+      // A restorer has started at the same time, or another promotion is running.
+      if (!isSuperseded(error) || attempt === CLAIMS) throw error;
+    }
+  }
+}
+
+async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): Promise<Promotion> {
+  const { calls, options, warn } = job;
+  let progress = term.inherited;
+  try {
+    if (feed !== undefined) progress = await drain(term, feed, job).catch(withAdvice);
+    checkWhole(progress, options);
+  } catch (error) {
+    // If this fails too, restorers wait until the promotion is repeated.
+    if (!isSuperseded(error)) await term.release().catch(() => {});
+    throw error;
+  }
+  const { revision = 0, copy } = positionOf(progress) ?? {};
+  const { momentMs = 0 } = progress ?? {};
+  if (momentMs > 0 && calls.wallMs() > momentMs + STALE_MS)
+    await warn(`the standby is at ${toIso(momentMs)}: whatever the primary wrote later is lost`);
+  const { keyspaces } = await calls.read("listKeyspaces", {});
+  const quorum = keyspaces.flatMap((one) => (one.quorum ? one.name : []));
+  if (quorum.length > 0 && copy !== undefined)
+    await warn(
+      `the quorum keyspaces (${quorum.join(", ")}) are from a copy begun at ${copy.startedAt}`,
+    );
+  const status = await calls.read("getStatus", {});
+  const { revisionFloor, warning } = revisionFloorOf(
+    { highest: revision, savedAtMs: momentMs },
+    Math.max(calls.wallMs(), latestNodeTime(status, (await readStandby(calls)).wallMs)),
+    options.minToken,
+  );
+  if (warning !== undefined) await warn(warning);
+  const acceptPartial = options.acceptPartial === true;
+  const request = { term: term.number, acceptPartial, revisionFloor };
+  return (await calls.write("promoteStandby", request)).promotion as Promotion;
+}
+
+/** Changes nothing. */
+async function inspect(job: Job, location: string | BackupStorage, state: GetStandbyResponse) {
+  const { encryptionKey, signal, force } = job.options;
+  const storage = toStorage(location, signal);
+  const feed = await openFeed(storage, { encryptionKey, signal });
+  checkPrimary(state.progress, feed.identity);
+  const endpoints = force === true ? undefined : await checkStopped(job.calls, feed, storage);
+  return { feed, endpoints };
+}
+
+/** Applies all closed deltas and the newest copy of the quorum keyspaces. */
+async function drain(term: StandbyTerm, feed: Feed, { options, warn }: Job) {
+  const loader = new StandbyLoader(term, feed, { access: options.access, warn });
+  // With `force`, the backup may grow as fast as it is applied.
+  const lastMs = Date.parse((await feed.intervals()).at(-1)?.to ?? "");
+  let result = await loader.advance();
+  while (result === "behind" && !((loader.progress?.momentMs ?? 0) > lastMs))
+    result = await loader.advance();
+  if (result === "blocked" && loader.progress !== undefined)
+    await warn("the backup has later changes after a gap, but no base to apply them to");
+  const omission = selectionWarning(feed.identity);
+  if (omission !== undefined) await warn(omission);
+  await loader.finishQuorumKeyspaces();
+  return loader.progress;
+}
+
+async function betweenDeltas(calls: ClusterCalls): Promise<GetStandbyResponse> {
+  const endMs = calls.clock.monotonicMs() + FINISH.withinMs;
+  for (;;) {
+    const state = await readStandby(calls);
+    if (state.standby?.state !== "applying" || calls.clock.monotonicMs() >= endMs) return state;
+    await pause(calls, FINISH.pollMs);
+  }
+}
+
+function checkWhole(progress: StandbyProgress | undefined, options: PromoteOptions): void {
+  if (options.acceptPartial === true || progress?.partial === false) return;
+  const moment = toIso(progress?.momentMs);
+  const problem =
+    progress === undefined
+      ? "the standby has nothing of its primary"
+      : moment === undefined
+        ? "the standby has only a part of a base backup, so any key may be missing"
+        : `the standby has only a part of the changes after ${moment}, so their transactions may be partial`;
+  throw mismatch(
+    `${problem}: give a backup that completes it, or promote it as it is with --accept-partial`,
+  );
+}
+
+function withAdvice(cause: unknown): never {
+  if (!isBackupError(cause) || ["BACKUP_MISMATCH", "BACKUP_KEY"].includes(cause.code)) throw cause;
+  const message = `${cause.message}. If the backup is lost, run titan promote without a location`;
+  throw new BackupError(cause.code, message, { cause });
+}

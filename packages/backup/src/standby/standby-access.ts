@@ -1,0 +1,49 @@
+/** Gives a standby the access mode of its primary, or refuses the keys that it cannot protect. */
+
+import type { StandbyCatalog } from "@titan/proto";
+import type { FeedCatalog } from "../continuous/types.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { planAccess, protectionWarnings } from "../restore/restore-protection.js";
+
+export function toStandbyCatalog(
+  { keyspaces, settings }: FeedCatalog,
+  withAccess: boolean,
+): StandbyCatalog {
+  return {
+    keyspaces: [...keyspaces],
+    quotas: [...settings.quotas],
+    accessRules: withAccess ? Buffer.from(settings.access, "base64") : undefined,
+  };
+}
+
+/**
+ * It changes nothing.
+ * @returns warnings
+ * @throws BackupError `BACKUP_MISMATCH` if protected keys would be exposed
+ */
+export async function checkProtection(
+  calls: ClusterCalls,
+  { settings }: FeedCatalog,
+  access: boolean | undefined,
+): Promise<string[]> {
+  const status = await calls.read("getStatus", {});
+  const choice = { access, isWholeCluster: true, mayBeUnconfirmed: false };
+  if (status.accessMode !== "on") await planAccess(calls, settings, status, choice);
+  return protectionWarnings(settings, status);
+}
+
+/** It never lowers the mode. @returns a warning if the user has chosen to leave the standby open */
+export async function followAccessMode(
+  calls: ClusterCalls,
+  { settings }: FeedCatalog,
+  withAccess: boolean,
+): Promise<string | undefined> {
+  const mode = settings.protection?.accessMode;
+  if (mode !== "on" && mode !== "permissive") return undefined;
+  const { accessMode } = await calls.read("getStatus", {});
+  if (accessMode === "on" || accessMode === mode) return undefined;
+  const open = "access control is on in the primary, and anybody can read this standby";
+  if (!withAccess) return mode === "on" ? `${open}: run titan access enable` : undefined;
+  await calls.write("setAccessMode", { mode, adminToken: "", force: false });
+  return undefined;
+}

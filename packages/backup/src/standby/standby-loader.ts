@@ -1,0 +1,343 @@
+/**
+ * Brings a standby up to a continuous backup, one bounded piece at a time. Before it changes a key, it
+ * records the cut that must be reached before the keys are consistent again. Deltas hold final values,
+ * so after a crash any restorer repeats them from the recorded position. See docs/internals/standby.md.
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import type { StandbyProgress } from "@titan/proto";
+import type { Feed } from "../continuous/feed.js";
+import { isDamage, unlessDamaged } from "../continuous/feed-store.js";
+import type {
+  Delta,
+  DeltaPage,
+  FeedCatalog,
+  FeedCut,
+  FeedPlan,
+  FeedStep,
+} from "../continuous/types.js";
+import { isBackupError } from "../model/errors.js";
+import type { BackupKeyspace } from "../model/manifest.js";
+import { baseChanges, deltaChanges } from "../restore/restore-changes.js";
+import type { SteppedWriter } from "../restore/stepped-writer.js";
+import { loadQuorumCopy } from "./quorum-copies.js";
+import { checkProtection, followAccessMode, toStandbyCatalog } from "./standby-access.js";
+import { StandbyLimits } from "./standby-limits.js";
+import { checkPrimary, type StandbyTerm, selectionWarning } from "./standby-term.js";
+
+/** Kept by the standby as JSON. */
+export interface Position {
+  readonly feedId: string;
+  /** The term that loaded the base, and the base's name. */
+  readonly load: string;
+  /** The last cut whose delta was applied. Absent while the base is being loaded. */
+  readonly applied?: number;
+  /** The keys are consistent from this cut on. */
+  readonly ready: number;
+  /** The time of that cut. A backup that is rolled back gives its number to another one. */
+  readonly readyMs: number;
+  /** The primary's highest revision that is known. */
+  readonly revision: number;
+  /** The base from which the quorum keyspaces were last copied, and when it began. */
+  readonly copy?: { readonly name: string; readonly startedAt: string } | undefined;
+  /** The primary's addresses, for a promotion without the backup. */
+  readonly endpoints?: FeedCatalog["endpoints"];
+}
+
+/** `blocked`: no delta leads on, and the backup has no newer base yet. */
+type Advance = "behind" | "current" | "blocked";
+
+interface LoaderOptions {
+  readonly access: boolean | undefined;
+  readonly warn: (message: string) => unknown;
+  readonly onLoading?: () => unknown;
+}
+
+/** Deltas that are applied together. Consistent reads wait meanwhile. */
+const BATCH = { deltas: 32, changes: 2048, bytes: 8 * 1024 * 1024 };
+/** A delta of up to this size is read before its first write, so losing the storage cannot split it. */
+const BUFFERED_BYTES = 64 * 1024 * 1024;
+
+export function positionOf(progress: StandbyProgress | undefined): Position | undefined {
+  return progress && (JSON.parse(progress.position) as Position);
+}
+
+export class StandbyLoader {
+  readonly #term: StandbyTerm;
+  readonly #options: LoaderOptions;
+  readonly #limits: StandbyLimits;
+  #feed: Feed;
+  /** Whether `#feed` is known to have the cuts that the standby has. */
+  #isSameHistory = false;
+  #writer: SteppedWriter | undefined;
+  /** These three may be ahead of the standby's record after a failed update, but never wrong. */
+  #position: Position | undefined;
+  #momentMs: number;
+  #copy: Position["copy"];
+  #saved: StandbyProgress | undefined;
+  /** The catalog that the standby has, and the cut that it is from. */
+  #catalog: (FeedCatalog & { readonly at: number }) | undefined;
+  #copying: { readonly done: Promise<void>; readonly cancel: AbortController } | undefined;
+
+  constructor(term: StandbyTerm, feed: Feed, options: LoaderOptions) {
+    this.#term = term;
+    this.#feed = feed;
+    this.#options = options;
+    this.#limits = new StandbyLimits(term.calls);
+    this.#saved = term.inherited;
+    this.#position = positionOf(term.inherited);
+    this.#copy = this.#position?.copy;
+    this.#momentMs = term.inherited?.momentMs ?? 0;
+    this.use(feed);
+  }
+
+  /** What the standby has recorded. */
+  get progress(): StandbyProgress | undefined {
+    return this.#saved;
+  }
+
+  /** Takes the backup as it is now, since it may have been started anew. @throws BackupError */
+  use(feed: Feed): void {
+    checkPrimary(this.#saved, feed.identity);
+    this.#feed = feed;
+    this.#isSameHistory = false;
+  }
+
+  /** May be called again after any failure. */
+  async advance(): Promise<Advance> {
+    const position = this.#position;
+    if (position?.applied === undefined || (await this.#hasDiverged(position)))
+      return this.#reload();
+    const { deltas, last, damage } = await this.#nextDeltas(position.applied);
+    if (deltas.length > 0) {
+      await this.#apply(position, deltas);
+      return last?.type === "end" ? "current" : "behind";
+    }
+    if (last?.type !== "end" || position.applied < position.ready) {
+      const result = await this.#reload();
+      if (result === "blocked" && damage !== undefined) throw damage;
+      return result;
+    }
+    this.#momentMs = Math.max(this.#momentMs, last.throughMs);
+    const at = position.applied;
+    await this.#save(position, this.#catalog ?? { ...(await this.#feed.catalog(at)), at });
+    return "current";
+  }
+
+  /** Loads the newest copy of the quorum keyspaces, unless that is under way. Deltas go on beside it. */
+  copyQuorumKeyspaces(): Promise<void> {
+    if (this.#copying === undefined) {
+      const cancel = new AbortController();
+      const done = this.#copyNewest(cancel.signal)
+        .catch((error: unknown) => {
+          if (!cancel.signal.aborted) throw error;
+        })
+        .finally(() => {
+          this.#copying = undefined;
+        });
+      this.#copying = { done, cancel };
+    }
+    return this.#copying.done;
+  }
+
+  /** Loads the newest copy, and records that. */
+  async finishQuorumKeyspaces(): Promise<void> {
+    const position = this.#position;
+    if (position === undefined || this.#catalog === undefined) return;
+    await this.copyQuorumKeyspaces();
+    await this.#save(position, this.#catalog);
+  }
+
+  /** Ends a copy of the quorum keyspaces. It never rejects. */
+  async stopCopying(): Promise<void> {
+    this.#copying?.cancel.abort();
+    await this.#copying?.done.catch(() => {});
+  }
+
+  get #withAccess(): boolean {
+    return this.#feed.identity.access && this.#options.access !== false;
+  }
+
+  async #hasDiverged({ feedId, ready, readyMs }: Position): Promise<boolean> {
+    if (feedId !== this.#feed.identity.id) return true;
+    if (this.#isSameHistory) return false;
+    const cut = await unlessDamaged(this.#feed.cut(ready));
+    this.#isSameHistory = cut?.timeMs === readyMs;
+    return cut !== undefined && !this.#isSameHistory;
+  }
+
+  async #copyNewest(signal: AbortSignal): Promise<void> {
+    const keyspaces = quorumOf(this.#catalog);
+    if (keyspaces.length === 0 || this.#momentMs === 0) return;
+    const feed = this.#feed;
+    const base = (await feed.bases()).at(-1);
+    if (base === undefined || base.manifest.startedAt <= (this.#copy?.startedAt ?? "")) return;
+    await loadQuorumCopy(this.#term, { feed, base, limits: this.#limits }, keyspaces, signal);
+    this.#copy = { name: base.name, startedAt: base.manifest.startedAt };
+  }
+
+  async #nextDeltas(after: number) {
+    const deltas: Delta[] = [];
+    let last: FeedStep | undefined;
+    try {
+      let [changes, bytes] = [0, 0];
+      while (deltas.length < BATCH.deltas && changes < BATCH.changes && bytes < BATCH.bytes) {
+        last = await this.#feed.next(after + deltas.length);
+        if (last.type !== "delta") break;
+        deltas.push(await buffered(last.delta));
+        changes += last.delta.cut.changes;
+        bytes += last.delta.cut.bytes;
+      }
+      return { deltas, last };
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      return { deltas, damage: error as Error };
+    }
+  }
+
+  async #apply(before: Position, deltas: readonly Delta[]): Promise<void> {
+    const { cut } = deltas.at(-1) as Delta;
+    const position =
+      cut.sequence > before.ready
+        ? { ...before, ready: cut.sequence, readyMs: cut.timeMs }
+        : before;
+    const { ready } = position;
+    const known = this.#catalog;
+    const isKnown = known && !deltas.some((one) => one.catalog && one.cut.sequence > known.at);
+    // Keys of keyspaces that are dropped by then need not be written.
+    const catalog = isKnown ? known : { ...(await this.#feed.catalog(ready)), at: ready };
+    const names = namesOf(catalog);
+    for (const delta of deltas) await this.#limits.check(deltaChanges(delta, names));
+    await this.#save(position, catalog);
+    const writer = await this.#openWriter();
+    for (const delta of deltas) await writer.step(deltaChanges(delta, names));
+    await this.#reach(position, cut, catalog);
+  }
+
+  async #reach(before: Position, cut: FeedCut, catalog: FeedCatalog & { at: number }) {
+    if (cut.sequence >= before.ready) this.#momentMs = Math.max(this.#momentMs, cut.timeMs);
+    const revision = Math.max(before.revision, ...cut.revisions);
+    await this.#save({ ...before, applied: cut.sequence, revision }, catalog);
+  }
+
+  /** A whole standby keeps serving until a later state is verified. */
+  async #reload(): Promise<Advance> {
+    const feed = this.#feed;
+    const plan = await feed.plan("latest").catch((error: unknown) => {
+      if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
+    });
+    if (plan === undefined || !(await this.#gainsFrom(plan))) return "blocked";
+    const { calls } = this.#term;
+    const { access, warn, onLoading } = this.#options;
+    const isFirst = this.#position === undefined;
+    const warnings = isFirst ? await checkProtection(calls, plan.catalog, access) : [];
+    if (this.#momentMs > 0) warnings.push(RELOADING);
+    const omission = selectionWarning(feed.identity);
+    if (omission !== undefined) warnings.push(omission);
+    for (const warning of warnings) await warn(warning);
+    const chain = await feed.verify(plan);
+    try {
+      const { base, cut } = plan;
+      const from = await feed.cut(base.from);
+      const names = namesOf(plan.catalog);
+      await this.#limits.check(baseChanges(chain.pages(), names));
+      await this.stopCopying();
+      await onLoading?.();
+      const position = {
+        feedId: feed.identity.id,
+        load: `${this.#term.number}/${base.name}`,
+        ready: cut.sequence,
+        readyMs: cut.timeMs,
+        revision: Math.max(this.#position?.revision ?? 0, ...cut.revisions),
+      };
+      const catalog = { ...plan.catalog, at: cut.sequence };
+      this.#momentMs = 0;
+      this.#copy = undefined;
+      await this.#save(position, catalog);
+      const writer = await this.#openWriter();
+      // A delayed write of an earlier step must not land after the listing.
+      await writer.fence();
+      for (const name of new Set(["default", ...names.values()]))
+        await writer.step(this.#term.deletions(name));
+      await writer.step(baseChanges(chain.pages(), names));
+      this.#copy = { name: base.name, startedAt: base.manifest.startedAt };
+      await this.#reach(position, from, catalog);
+      return "behind";
+    } finally {
+      await chain.close();
+    }
+  }
+
+  async #gainsFrom({ base, cut }: FeedPlan): Promise<boolean> {
+    const position = this.#position;
+    if (position === undefined || isPartial(position)) return true;
+    if (cut.sequence < position.ready || (await this.#hasDiverged(position)))
+      return cut.timeMs > this.#momentMs;
+    // An older base needs the delta that is missing.
+    return base.from > (position.applied ?? 0);
+  }
+
+  async #openWriter(): Promise<SteppedWriter> {
+    this.#writer ??= await this.#term.openWriter();
+    return this.#writer;
+  }
+
+  async #save(position: Position, catalog: FeedCatalog & { readonly at: number }): Promise<void> {
+    const { calls } = this.#term;
+    const isNew = catalog !== this.#catalog;
+    // A refusal must leave the standby whole.
+    if (isNew && catalog.settings.protection?.accessMode === "on")
+      await checkProtection(calls, catalog, this.#options.access);
+    this.#position = position;
+    const progress = {
+      primaryClusterId: this.#feed.identity.clusterId,
+      momentMs: this.#momentMs,
+      partial: isPartial(position),
+      position: JSON.stringify({ ...position, copy: this.#copy, endpoints: catalog.endpoints }),
+    };
+    if (!isNew && isDeepStrictEqual(progress, this.#saved)) return;
+    if (isNew) {
+      // A copy addresses keyspaces by name, which may be about to mean another one.
+      const isSame = isDeepStrictEqual(quorumOf(catalog), quorumOf(this.#catalog));
+      if (!isSame) await this.stopCopying();
+      this.#catalog = undefined;
+    }
+    const changes = isNew ? toStandbyCatalog(catalog, this.#withAccess) : undefined;
+    const warnings = await this.#term.update(progress, changes);
+    this.#saved = progress;
+    for (const warning of warnings) await this.#options.warn(warning);
+    if (!isNew) return;
+    // Access control comes before the first key that it protects.
+    const exposure = await followAccessMode(calls, catalog, this.#withAccess);
+    if (exposure !== undefined) await this.#options.warn(exposure);
+    this.#catalog = catalog;
+  }
+}
+
+const RELOADING =
+  "the backup has no changes that lead on from the standby's moment, because of a gap, damage or " +
+  "retention: the standby loads a newer base, and refuses reads meanwhile";
+
+function isPartial({ applied = -1, ready }: Position): boolean {
+  return applied < ready;
+}
+
+function namesOf({ keyspaces }: FeedCatalog): ReadonlyMap<number, string> {
+  return new Map(keyspaces.map(({ id, name }) => [id, name]));
+}
+
+function quorumOf(catalog: FeedCatalog | undefined): BackupKeyspace[] {
+  return catalog?.keyspaces.filter(({ quorum }) => quorum !== undefined) ?? [];
+}
+
+async function buffered(delta: Delta): Promise<Delta> {
+  if (delta.cut.bytes > BUFFERED_BYTES) return delta;
+  const all: DeltaPage[] = [];
+  for await (const page of delta.pages()) all.push(page);
+  return {
+    ...delta,
+    async *pages() {
+      yield* all;
+    },
+  };
+}

@@ -1,0 +1,111 @@
+/** The right to write to a standby, which one restorer or promotion has at a time. */
+
+import { randomHex } from "@titan/platform";
+import type { GetStandbyResponse, StandbyCatalog, StandbyProgress } from "@titan/proto";
+import { isClientError } from "../../../client/src/model/errors.js";
+import type { FeedIdentity } from "../continuous/types.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { mismatch } from "../model/errors.js";
+import { isEverything } from "../model/options.js";
+import { type KeyChanges, SteppedWriter } from "../restore/stepped-writer.js";
+
+const RESTORE_ID = "standby";
+const HOLDER_DIGITS = 32;
+
+/** @throws BackupError `BACKUP_MISMATCH` if the cluster has never been a standby */
+export async function readStandby(calls: ClusterCalls): Promise<GetStandbyResponse> {
+  const state = await calls.read("getStandby", {}).catch((error: unknown) => {
+    if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
+  });
+  if (state?.standby !== undefined || state?.promotion !== undefined) return state;
+  throw mismatch(
+    "this cluster is not a standby: check the endpoint, or create one by starting new nodes with --standby",
+  );
+}
+
+/** A wrong location must not replace the standby's data. @throws BackupError `BACKUP_MISMATCH` */
+export function checkPrimary(progress: StandbyProgress | undefined, feed: FeedIdentity): void {
+  if (progress === undefined || progress.primaryClusterId === feed.clusterId) return;
+  throw mismatch(
+    `this standby follows cluster ${progress.primaryClusterId}, and the backup is of cluster ` +
+      `${feed.clusterId}: check the location, or create another standby`,
+  );
+}
+
+/** @returns a warning if the backup leaves out keys of the primary */
+export function selectionWarning({ selection }: FeedIdentity): string | undefined {
+  if (isEverything(selection)) return undefined;
+  const prefix = selection.prefix === "" ? "" : "one prefix in ";
+  const keyspaces = selection.keyspaces?.join(", ") ?? "each keyspace";
+  return `the backup covers only ${prefix}${keyspaces}, so the standby lacks the primary's other keys`;
+}
+
+export class StandbyTerm {
+  readonly calls: ClusterCalls;
+  readonly number: number;
+  /** What earlier terms have left. */
+  readonly inherited: StandbyProgress | undefined;
+  #sequence = 0;
+  #confirmedSequence = 0;
+
+  private constructor(calls: ClusterCalls, number: number, inherited: StandbyProgress | undefined) {
+    this.calls = calls;
+    this.number = number;
+    this.inherited = inherited;
+  }
+
+  /**
+   * @returns a repeatable call that takes over from the term in `seen`. It fails as superseded if
+   *   another caller was faster.
+   */
+  static claimer(
+    calls: ClusterCalls,
+    seen: GetStandbyResponse,
+    promoting: boolean,
+  ): () => Promise<StandbyTerm> {
+    const term = seen.term + 1;
+    const holder = randomHex(calls.random, HOLDER_DIGITS);
+    return async () => {
+      const { progress } = await calls.write("claimStandby", { term, holder, promoting });
+      return new StandbyTerm(calls, term, progress);
+    };
+  }
+
+  /** Lets a restorer that is waiting for a promotion go on. */
+  async release(): Promise<void> {
+    await this.calls.write("claimStandby", { term: this.number + 1, holder: "", promoting: false });
+  }
+
+  /** Raft keyspaces need one writer for the whole term. Quorum keyspaces ignore its steps. */
+  async openWriter(): Promise<SteppedWriter> {
+    const { nodes } = await this.calls.read("getStandby", { withNodes: true });
+    const at = { restoreId: RESTORE_ID, run: this.number, step: 0 };
+    return SteppedWriter.after(this.calls, at, nodes);
+  }
+
+  /** @returns warnings */
+  async update(progress: StandbyProgress, catalog?: StandbyCatalog): Promise<readonly string[]> {
+    this.#sequence += 1;
+    const order = { sequence: this.#sequence, confirmedSequence: this.#confirmedSequence };
+    const request = { term: this.number, ...order, progress, catalog };
+    const { warnings } = await this.calls.write("updateStandby", request);
+    this.#confirmedSequence = order.sequence;
+    return warnings;
+  }
+
+  /** Deletes the keys of a keyspace, also while the standby refuses reads. */
+  async *deletions(
+    keyspace: string,
+    isDeleted: (key: Uint8Array) => boolean = () => true,
+  ): AsyncGenerator<KeyChanges> {
+    let cursor: Uint8Array = new Uint8Array(0);
+    do {
+      const request = { keyspace, cursor };
+      const page = await this.calls.onNewKeyspace(() =>
+        this.calls.read("listStandbyKeys", request),
+      );
+      yield { keyspace, keys: page.keys.filter(isDeleted).map((key) => ({ key, values: [] })) };
+      cursor = page.cursor;
+    } while (cursor.length > 0);
+  }
+}

@@ -1,0 +1,53 @@
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import type * as fs from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { listNames, readObject } from "../../src/model/storage.js";
+import { DirectoryStorage } from "../../src/storage/directory-storage.js";
+
+/** The writer that reaches this rename stops forever, as if it had crashed. */
+const crash = vi.hoisted(() => ({ atRename: 0, onCrash: (): void => {} }));
+
+vi.mock("node:fs/promises", async (original) => {
+  const real = await original<typeof fs>();
+  return {
+    ...real,
+    link: () => Promise.reject(Object.assign(new Error("no hard links"), { code: "EPERM" })),
+    rename: (from: string, to: string) => {
+      crash.atRename -= 1;
+      return crash.atRename === 0 ? new Promise(() => crash.onCrash()) : real.rename(from, to);
+    },
+  };
+});
+
+function newStorage() {
+  const directory = mkdtempSync(join(tmpdir(), "titan-no-links-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const storage = new DirectoryStorage(directory);
+  const read = async () => (await readObject(storage, "k"))?.toString();
+  return { directory, storage, read };
+}
+
+test.each([
+  [1, "second"],
+  [2, "second"],
+  [3, "first"],
+])("a crash at rename %i leaves no object, and blocks nobody", async (atRename, winner) => {
+  const { storage, read } = newStorage();
+  await new Promise<void>((onCrash) => {
+    Object.assign(crash, { atRename, onCrash });
+    void storage.create("k", Buffer.from("first"));
+  });
+  expect([await listNames(storage), await read()]).toEqual([[], undefined]);
+  expect(await storage.create("k", Buffer.from("second"))).toBe(winner === "second");
+  expect(await read()).toBe(winner);
+});
+
+test("one of several writers creates the object", async () => {
+  const { directory, storage, read } = newStorage();
+  const texts = "a b c d e f g h".split(" ");
+  const results = await Promise.all(texts.map((one) => storage.create("k", Buffer.from(one))));
+  expect(texts.filter((_, at) => results[at])).toEqual([await read()]);
+  expect(readdirSync(directory)).toEqual(["k"]);
+});

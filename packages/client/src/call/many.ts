@@ -1,0 +1,123 @@
+/** Makes many calls within one deadline, at most `maxConcurrentCalls` at a time. */
+
+import { wholeMs } from "../model/call-scope.js";
+import { type Key, keyToBytes } from "../model/keys.js";
+import { asUncertain, isUncertain } from "../model/outcomes.js";
+import type { CallOptions } from "../model/requests.js";
+import type { Caller } from "./caller.js";
+
+const DELETED_AT_ONCE = 256;
+
+/**
+ * Returns the results in the order of the items. After a failure it begins no more calls, lets the
+ * running ones settle, and throws the first error.
+ */
+export async function forMany<Item, Result, Options extends CallOptions>(
+  caller: Caller,
+  items: readonly Item[],
+  call: (item: Item, options: Options) => Promise<Result>,
+  options: Options,
+): Promise<Result[]> {
+  if (!Array.isArray(items)) throw new TypeError("expected an array");
+  caller.checkCallable(options);
+  const { clock } = caller.context;
+  const { timeoutMs, maxConcurrentCalls: width } = caller.options;
+  const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? timeoutMs);
+  const results: Result[] = [];
+  const failures: unknown[] = [];
+  let next = 0;
+  const lane = async (): Promise<void> => {
+    while (next < items.length && failures.length === 0) {
+      const at = next;
+      next += 1;
+      // Past the deadline a call still gets 1 ms, so that it reports the timeout itself.
+      const leftMs = wholeMs(deadlineMs - clock.monotonicMs());
+      try {
+        results[at] = await call(items[at] as Item, { ...options, timeoutMs: leftMs });
+      } catch (error) {
+        failures.push(error);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(width, items.length) }, lane));
+  if (failures.length > 0) throw failures[0];
+  return results;
+}
+
+/**
+ * As {@link forMany}, for writes. All items are prepared first, so that an invalid one is refused
+ * before anything is written. A failure is `"not-applied"` only if that is true of every item.
+ */
+export async function writeMany<Item, Prepared, Options extends CallOptions>(
+  caller: Caller,
+  items: readonly Item[],
+  steps: {
+    readonly prepare: (item: Item) => Prepared;
+    readonly write: (prepared: Prepared, options: Options) => Promise<unknown>;
+  },
+  options: Options,
+): Promise<void> {
+  if (!Array.isArray(items)) throw new TypeError("expected an array");
+  const all = Array.from(items, (item: Item) => steps.prepare(item));
+  const writes = new Writes();
+  try {
+    await forMany(caller, all, (item, one) => writes.track(steps.write(item, one)), options);
+  } catch (error) {
+    throw writes.failure(error);
+  }
+}
+
+/** Records whether any write of an operation may have been applied. */
+class Writes {
+  #mayHaveApplied = false;
+
+  async track<Result>(write: Promise<Result>): Promise<Result> {
+    try {
+      const result = await write;
+      this.#mayHaveApplied = true;
+      return result;
+    } catch (error) {
+      this.#mayHaveApplied ||= isUncertain(error);
+      throw error;
+    }
+  }
+
+  /** The error of the whole operation. No write may be in flight. */
+  failure(error: unknown): unknown {
+    return this.#mayHaveApplied ? partlyDone(error) : error;
+  }
+}
+
+/** Removes keys, some at a time, as they come. @returns whether any was there */
+export async function deleteEach<K extends Key>(
+  keys: AsyncIterable<K> | Iterable<K>,
+  remove: (key: K) => Promise<boolean>,
+): Promise<boolean> {
+  // An invalid key in a list is refused before anything is deleted.
+  if (Array.isArray(keys)) for (const key of keys as K[]) keyToBytes(key);
+  const writes = new Writes();
+  let hasDeleted = false;
+  let some: K[] = [];
+  const removeSome = async (): Promise<void> => {
+    for (const result of await Promise.allSettled(some.map((key) => writes.track(remove(key))))) {
+      if (result.status === "rejected") throw result.reason;
+      hasDeleted ||= result.value;
+    }
+    some = [];
+  };
+  try {
+    for await (const key of keys) {
+      some.push(key);
+      if (some.length >= DELETED_AT_ONCE) await removeSome();
+    }
+    await removeSome();
+  } catch (error) {
+    throw writes.failure(error);
+  }
+  return hasDeleted;
+}
+
+/** Gives the outcome "unknown" to the failure of one write among several. */
+export function partlyDone(error: unknown): unknown {
+  return asUncertain(error, "other entries of this call may have been written");
+}

@@ -1,0 +1,336 @@
+/**
+ * `update`: read, change, compare-and-set, and again while somebody else was faster.
+ *
+ * Updates of one key in one client do not compete. They wait in a queue, and a round applies all
+ * waiting functions one after the other and writes the last value, so that n updates cost one write
+ * instead of n² tries. Nobody is answered before that write, since a function may have seen a value
+ * that is never stored. There is no back-off: each conflict is another client's success, and its
+ * answer brings the value to try with.
+ */
+
+import { AsyncResource } from "node:async_hooks";
+import { REMOVE, type Remove } from "@titan/kv-common";
+import { ChurnMap } from "@titan/platform";
+import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
+import type { CallScope } from "../model/call-scope.js";
+import {
+  abortedError,
+  ClientError,
+  closedError,
+  isClientError,
+  notApplied,
+  type Outcome,
+} from "../model/errors.js";
+import type { CallOptions } from "../model/requests.js";
+import type { Caller } from "./caller.js";
+
+/** A round waits this long for asynchronous functions; a slower one joins a later round. */
+const ROUND_WAIT_MS = 100;
+/** Calls end this much before their updates, so that their more telling errors come first. */
+const CALL_MARGIN_MS = 5;
+
+type Value = Uint8Array | undefined;
+type Stored = Pick<KeyValue, "value" | "revision" | "ttlMs"> | undefined;
+type Written = Pick<CompareAndSetResponse, "applied" | "revision" | "skippedDefaultTtl"> & {
+  readonly current: Stored;
+};
+
+/** Replaces get and compare-and-set, in a keyspace that has no revisions. */
+export interface UpdateTarget {
+  /** Updates share a write only if their targets have the same name. */
+  readonly name: string;
+  read(bounds: CallOptions): Promise<Stored>;
+  /**
+   * Replaces what was read last, and without `ttlMs` keeps its expiry.
+   * @returns false if the key has to be read again first
+   */
+  write(value: Value, ttlMs: number | undefined, bounds: CallOptions): Promise<boolean>;
+}
+
+export interface UpdateRequest {
+  readonly target?: UpdateTarget | undefined;
+  readonly keyspace: string;
+  readonly key: Uint8Array;
+  /** With 0 the key keeps its expiry. */
+  readonly ttlMs: number;
+  /** Applies only if this update creates the key. */
+  readonly initialTtlMs?: number | undefined;
+  /** If this update creates the key, the keyspace's default TTL does not apply. */
+  readonly skipDefaultTtl?: true;
+  /** @param isTtlFinal whether the write gave the key a TTL, or skipped the default one */
+  readonly onWritten?: (revision: number, isTtlFinal: boolean) => void;
+  /** Must not modify the bytes that it gets. */
+  readonly change: (old: Value) => Promise<Value | Remove>;
+}
+
+/** What a function made of `old`. */
+type Proposal = { readonly old: Value } & (
+  | { readonly next: Value | Remove }
+  | { readonly error: unknown }
+);
+
+interface Update extends UpdateRequest {
+  readonly scope: CallScope;
+  phase: "waiting" | "changing" | "writing";
+  /** The proposal is reused, without calling the function again, while the value is the same. */
+  proposal?: Proposal;
+  /** Set after a round was refused, since only rounds of one show whose value was the reason. */
+  goesAlone?: true;
+  resolve(value: Value): void;
+  reject(error: unknown): void;
+}
+
+/** The updates of one write, and what they come to. */
+interface Round {
+  readonly members: { readonly update: Update; readonly answer: () => void }[];
+  value: Value;
+  /** If this is undefined, the key keeps its expiry. */
+  ttlMs: number | undefined;
+  skipDefaultTtl?: true | undefined;
+  hasChanged: boolean;
+}
+
+export class Updater {
+  readonly #caller: Caller;
+  readonly #queues = new ChurnMap<string, KeyQueue>();
+  #count = 0;
+
+  constructor(caller: Caller) {
+    this.#caller = caller;
+  }
+
+  /** @returns the key's value after this update */
+  async update(request: UpdateRequest, options: CallOptions | undefined): Promise<Value> {
+    const { maxConcurrentCalls, maxQueuedCalls } = this.#caller.options;
+    if (this.#count >= maxConcurrentCalls + maxQueuedCalls) {
+      const message = `${this.#count} updates are already in flight (maxQueuedCalls)`;
+      throw notApplied("CLIENT_OVERLOADED", message);
+    }
+    const scope = this.#caller.openScope(options);
+    const { key, keyspace, target } = request;
+    const name = `${Buffer.from(key).toString("base64")} ${keyspace} ${target?.name ?? ""}`;
+    const queue = this.#queues.get(name) ?? new KeyQueue(this.#caller, request);
+    this.#queues.set(name, queue);
+    this.#count += 1;
+    queue.users += 1;
+    try {
+      return await new Promise<Value>((resolve, reject) => {
+        // Otherwise it would see the AsyncLocalStorage of the caller who started the queue.
+        const change = AsyncResource.bind(request.change);
+        queue.add({ ...request, change, scope, phase: "waiting", resolve, reject });
+      });
+    } finally {
+      scope.finish();
+      this.#count -= 1;
+      queue.users -= 1;
+      if (queue.users === 0) {
+        this.#queues.delete(name);
+        queue.close();
+      }
+    }
+  }
+}
+
+class KeyQueue {
+  readonly #caller: Caller;
+  readonly #place: Pick<UpdateRequest, "key" | "keyspace" | "target">;
+  /** How many updates have not been answered. */
+  users = 0;
+  #waiting = new Set<Update>();
+  #isRunning = false;
+  /** Halved by each round that waited in vain, so that the waits for hung functions stay short. */
+  #roundWaitMs = ROUND_WAIT_MS;
+  readonly #closing = new AbortController();
+
+  constructor(caller: Caller, place: Pick<UpdateRequest, "key" | "keyspace" | "target">) {
+    this.#caller = caller;
+    this.#place = place;
+  }
+
+  add(update: Update): void {
+    const end = (): void => {
+      this.#waiting.delete(update);
+      update.reject(endError(update));
+    };
+    if (!isLive(update)) return end();
+    update.scope.signal.addEventListener("abort", end, { once: true });
+    this.#waiting.add(update);
+    void this.#run();
+  }
+
+  /** Ends a call that nobody waits for any more. */
+  close(): void {
+    if (this.#isRunning) this.#closing.abort();
+  }
+
+  #putBack(updates: readonly Update[]): void {
+    if (updates.length === 0) return;
+    for (const update of updates) update.phase = "waiting";
+    this.#waiting = new Set([...updates.filter(isLive), ...this.#waiting]);
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    // Lets the updates of this turn join the first round.
+    await Promise.resolve();
+    while (this.#waiting.size > 0) {
+      // Updates join before the read, so that none sees a value older than its call.
+      const [first] = this.#waiting;
+      const updates = first?.goesAlone === true ? [first] : [...this.#waiting];
+      for (const update of updates) this.#waiting.delete(update);
+      await this.#serve(updates);
+    }
+    this.#isRunning = false;
+  }
+
+  /** Answers each of `updates`, or leaves it to a later round. Never rejects. */
+  async #serve(updates: readonly Update[]): Promise<void> {
+    let open = updates;
+    try {
+      let stored = await this.#read(open);
+      while (open.length > 0) {
+        const round = await this.#propose(open, stored?.value);
+        open = round.members.map(({ update }) => update);
+        // One that has ended meanwhile was told "not-applied", so its change must not be written.
+        if (!open.every(isLive)) continue;
+        const result = round.hasChanged ? await this.#write(round, stored) : undefined;
+        if (result?.applied !== false) {
+          const isTtlFinal = Boolean(round.ttlMs || result?.skippedDefaultTtl);
+          if (result) for (const update of open) update.onWritten?.(result.revision, isTtlFinal);
+          for (const { answer } of round.members) answer();
+          return;
+        }
+        for (const update of open) update.phase = "waiting";
+        stored = result.current;
+      }
+    } catch (error) {
+      const isInvalid = isClientError(error) && error.code === "CLIENT_INVALID_ARGUMENT";
+      if (open.length > 1 && isInvalid && error.outcome === "not-applied") {
+        for (const update of open) update.goesAlone = true;
+        this.#putBack(open);
+      } else {
+        for (const update of open) update.reject(error);
+      }
+    }
+  }
+
+  async #propose(updates: readonly Update[], value: Value): Promise<Round> {
+    const round: Round = { members: [], value, ttlMs: undefined, hasChanged: false };
+    let cancel: (() => void) | undefined;
+    const late = new Promise<undefined>((resolve) => {
+      cancel = this.#caller.context.clock.schedule(this.#roundWaitMs, () => resolve(undefined));
+    });
+    for (const [at, update] of updates.entries()) {
+      if (!isLive(update)) continue;
+      const proposing = propose(update, round.value);
+      const proposal = await Promise.race([proposing, late]);
+      if (proposal === undefined) {
+        void proposing.then(() => this.#putBack([update]));
+        this.#putBack(updates.slice(at + 1));
+        break;
+      }
+      join(round, update, proposal);
+    }
+    cancel?.();
+    this.#roundWaitMs = round.members.length > 0 ? ROUND_WAIT_MS : Math.ceil(this.#roundWaitMs / 2);
+    return round;
+  }
+
+  async #read(updates: readonly Update[]): Promise<Stored> {
+    const { key, keyspace, target } = this.#place;
+    if (target !== undefined) return target.read(this.#boundsFor(updates));
+    const request = { key, keyspace, read: undefined };
+    const { answer } = await this.#caller.call("get", request, this.#boundsFor(updates));
+    return answer.found ? answer : undefined;
+  }
+
+  async #write({ members, value, ttlMs, skipDefaultTtl }: Round, stored: Stored): Promise<Written> {
+    const { key, keyspace, target } = this.#place;
+    const updates = members.map(({ update }) => update);
+    for (const update of updates) update.phase = "writing";
+    if (target !== undefined) {
+      const applied = await target.write(value, ttlMs, this.#boundsFor(updates));
+      return { applied, revision: 0, current: applied ? undefined : await this.#read(updates) };
+    }
+    const keepTtl = ttlMs === undefined && stored !== undefined;
+    // Nodes of a release without `keepTtl` go by the time that was left.
+    const leftMs = stored?.ttlMs === undefined ? 0 : Math.max(1, stored.ttlMs);
+    const request: CompareAndSetRequest = {
+      key,
+      keyspace,
+      expected: stored
+        ? { $case: "revision", value: stored.revision }
+        : { $case: "absent", value: true },
+      update: value ? { $case: "newValue", value } : { $case: "remove", value: true },
+      ttlMs: ttlMs ?? leftMs,
+      keepTtl,
+      skipDefaultTtl,
+      writeId: undefined,
+    };
+    return (await this.#caller.call("compareAndSet", request, this.#boundsFor(updates))).answer;
+  }
+
+  /** A call lasts as long as the most patient of its updates. */
+  #boundsFor(updates: readonly Update[]): CallOptions {
+    const leftMs = updates.reduce((most, { scope }) => Math.max(most, scope.remainingMs()), 0);
+    const timeoutMs = Math.max(1, Math.floor(leftMs) - CALL_MARGIN_MS);
+    return { timeoutMs, signal: this.#closing.signal };
+  }
+}
+
+/** The deadline's timer may be due and not have fired, as after a function that blocked. */
+function isLive({ scope }: Update): boolean {
+  return scope.end === undefined && scope.remainingMs() > 0;
+}
+
+async function propose(update: Update, old: Value): Promise<Proposal> {
+  if (update.proposal !== undefined && isSame(update.proposal.old, old)) return update.proposal;
+  update.phase = "changing";
+  update.proposal = await update.change(old).then(
+    (next) => ({ old, next }),
+    (error: unknown) => ({ old, error }),
+  );
+  update.phase = "waiting";
+  return update.proposal;
+}
+
+function join(round: Round, update: Update, proposal: Proposal): void {
+  if ("error" in proposal) {
+    round.members.push({ update, answer: () => update.reject(proposal.error) });
+    return;
+  }
+  const { next } = proposal;
+  if (next === REMOVE) {
+    round.value = undefined;
+    round.ttlMs = 0;
+  } else if (next !== undefined) {
+    if (round.value === undefined) {
+      round.ttlMs = update.initialTtlMs ?? round.ttlMs;
+      round.skipDefaultTtl = update.skipDefaultTtl;
+    }
+    round.value = next as Uint8Array;
+    if (update.ttlMs > 0) round.ttlMs = update.ttlMs;
+  }
+  round.hasChanged ||= next !== undefined;
+  const { value } = round;
+  round.members.push({ update, answer: () => update.resolve(value) });
+}
+
+function isSame(a: Value, b: Value): boolean {
+  return a === undefined || b === undefined ? a === b : Buffer.compare(a, b) === 0;
+}
+
+function endError({ scope: { end, timeoutMs }, phase }: Update): ClientError {
+  const outcome: Outcome = phase === "writing" ? "unknown" : "not-applied";
+  const init = { outcome, cause: end?.cause };
+  if (end?.kind === "closed") return closedError(init);
+  if (end?.kind === "aborted") return abortedError(init);
+  const why =
+    phase === "changing"
+      ? "its function has not returned"
+      : "no node answered, or others kept changing the key";
+  const message = `the update took more than ${timeoutMs} ms: ${why}`;
+  return new ClientError({ ...init, code: "CLIENT_TIMEOUT", message });
+}

@@ -1,0 +1,156 @@
+/** Administers a cluster: its nodes, leaders, balancer and keyspaces. */
+
+import { checkOptions } from "@titan/platform";
+import type { Keyspace } from "@titan/proto";
+import type { Caller } from "../../call/caller.js";
+import { REPEATABLE_WRITE } from "../../call/natures.js";
+import { isClientError, withOutcome } from "../../model/errors.js";
+import { checkOptional } from "../../model/options.js";
+import { checkCount } from "../../model/quorum-options.js";
+import type { CallOptions } from "../../model/requests.js";
+
+/**
+ * Any node takes these orders, and those on nodes, leaders and the balancer may be repeated. They
+ * resolve once the cluster has recorded them; `status()` shows how far they are carried out. An
+ * unknown node is `CLIENT_NOT_FOUND` or `CLIENT_FAILED_PRECONDITION`.
+ */
+export interface ClusterAdmin {
+  /**
+   * Drains a node, a few replicas at a time, and removes it from the cluster. Its process then ends.
+   * @returns how many replicas still have to move
+   */
+  leave(nodeId: string, options?: LeaveOptions): Promise<{ readonly replicas: number }>;
+  /** Cancels {@link ClusterAdmin.leave}, as long as the node has not left. */
+  stay(nodeId: string, options?: CallOptions): Promise<void>;
+  /** Stops moving replicas and leaders. Moves in progress are finished. */
+  pauseBalancer(options?: CallOptions): Promise<void>;
+  resumeBalancer(options?: CallOptions): Promise<void>;
+  /** Lists all keyspaces in order of name. `default` is always there. */
+  listKeyspaces(options?: CallOptions): Promise<readonly KeyspaceInfo[]>;
+  /**
+   * Creates a keyspace. Its name is 1 to 64 of a-z, 0-9, `-`, `_`, and begins with a letter.
+   * Rejects with `CLIENT_FAILED_PRECONDITION` (reason `KEYSPACE_EXISTS`) if it exists. It is not
+   * retried after an unknown outcome.
+   */
+  createKeyspace(name: string, options?: CreateKeyspaceOptions): Promise<void>;
+  /** Drops a keyspace with all its keys. Rejects with `CLIENT_NOT_FOUND` if there is none. */
+  dropKeyspace(name: string, options?: CallOptions): Promise<void>;
+  /** Makes one of a shard's replicas its leader. The balancer may move the leadership again. */
+  transferLeader(shard: number, nodeId: string, options?: CallOptions): Promise<void>;
+}
+
+export interface LeaveOptions extends CallOptions {
+  /**
+   * Does not wait for the node to hand over the data of quorum keyspaces. Writes that only it has
+   * are lost, so use it only for a node that will not return. @default false
+   */
+  readonly force?: boolean | undefined;
+}
+
+export interface CreateKeyspaceOptions extends CallOptions {
+  /** The time to live of values that name none; at least 1. @default they do not expire */
+  readonly defaultTtlMs?: number | undefined;
+  /**
+   * Makes a quorum keyspace, which needs no leader but is not linearizable. An older server
+   * rejects this with `CLIENT_UNIMPLEMENTED`. @default a Raft keyspace
+   */
+  readonly quorum?: boolean | QuorumSettings | undefined;
+}
+
+/** The settings of a quorum keyspace. N is the cluster's replication factor. */
+export interface QuorumSettings {
+  /** Replicas that must answer a read; 1 to N. @default a majority */
+  readonly r?: number | undefined;
+  /** Replicas that must make a write durable; 1 to N. @default a majority */
+  readonly w?: number | undefined;
+  /** Other nodes store hints for unreachable replicas, and count towards W. @default false */
+  readonly sloppy?: boolean | undefined;
+  /** A node that is cut off uses the access rules that it saved last. @default false */
+  readonly savedRules?: boolean | undefined;
+}
+
+/** A keyspace is a separate set of keys. */
+export interface KeyspaceInfo {
+  readonly name: string;
+  /** The time to live of values that name none; `undefined` if they do not expire. */
+  readonly defaultTtlMs: number | undefined;
+  /** Absent for a Raft keyspace. */
+  readonly quorum?: QuorumSettings;
+}
+
+const QUORUM_SETTINGS = { r: true, w: true, sloppy: true, savedRules: true } as const;
+
+export function createClusterAdmin(caller: Caller): ClusterAdmin {
+  const leave = async (nodeId: string, cancel: boolean, options: LeaveOptions | undefined) => {
+    const request = {
+      nodeId: checkNodeId(nodeId),
+      cancel,
+      ...(options?.force === true && { force: true }),
+    };
+    const { answer } = await caller.call("leave", request, options, REPEATABLE_WRITE);
+    return { replicas: answer.replicas };
+  };
+  const setBalancer = async (paused: boolean, options: CallOptions | undefined) => {
+    await caller.call("setBalancer", { paused }, options, REPEATABLE_WRITE);
+  };
+  return {
+    leave: (nodeId, options) => leave(nodeId, false, options),
+    stay: async (nodeId, options) => void (await leave(nodeId, true, options)),
+    pauseBalancer: (options) => setBalancer(true, options),
+    resumeBalancer: (options) => setBalancer(false, options),
+    async listKeyspaces(options) {
+      const { answer } = await caller.call("listKeyspaces", {}, options);
+      return answer.keyspaces.map(({ name, defaultTtlMs, quorum }) => ({
+        name,
+        defaultTtlMs: defaultTtlMs === 0 ? undefined : defaultTtlMs,
+        ...(quorum && {
+          quorum: { ...quorum, r: quorum.r || undefined, w: quorum.w || undefined },
+        }),
+      }));
+    },
+    async createKeyspace(name, options) {
+      const misplaced = Object.keys(options ?? {}).find((option) => option in QUORUM_SETTINGS);
+      if (misplaced) throw new TypeError(`${misplaced} belongs in { quorum: { ${misplaced} } }`);
+      const keyspace = { name, defaultTtlMs: checkOptional(options?.defaultTtlMs, "ttlMs") };
+      if (options?.quorum) return createQuorumKeyspace(caller, keyspace, options);
+      await caller.call("createKeyspace", { keyspace }, options);
+    },
+    async dropKeyspace(name, options) {
+      await caller.call("dropKeyspace", { name }, options);
+    },
+    async transferLeader(shard, nodeId, options) {
+      if (!Number.isInteger(shard) || shard < 0 || shard > 0xffff_ffff) {
+        throw new RangeError(`a shard number must be 0 or greater, not ${shard}`);
+      }
+      const request = { shard, nodeId: checkNodeId(nodeId) };
+      await caller.call("transferLeader", request, options, REPEATABLE_WRITE);
+    },
+  };
+}
+
+async function createQuorumKeyspace(
+  caller: Caller,
+  keyspace: Keyspace,
+  options: CreateKeyspaceOptions,
+): Promise<void> {
+  const settings = typeof options.quorum === "boolean" ? {} : options.quorum;
+  checkOptions(settings, QUORUM_SETTINGS, "a quorum keyspace");
+  const { r, w, sloppy = false, savedRules = false } = settings ?? {};
+  if (typeof sloppy !== "boolean" || typeof savedRules !== "boolean") {
+    throw new TypeError("sloppy and savedRules must be true or false");
+  }
+  const quorum = { r: checkCount(r, "r"), w: checkCount(w, "w"), sloppy, savedRules };
+  try {
+    await caller.call("createQuorumKeyspace", { keyspace: { ...keyspace, quorum } }, options);
+  } catch (error) {
+    if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
+    const message = `${error.endpoint} does not support quorum keyspaces: upgrade every node`;
+    throw withOutcome(error, "not-applied", message);
+  }
+}
+
+/** An empty id would mean the node that happens to be asked. */
+function checkNodeId(nodeId: string): string {
+  if (typeof nodeId !== "string" || nodeId === "") throw new TypeError("a node id is missing");
+  return nodeId;
+}

@@ -1,0 +1,324 @@
+/** The public interface of the client. */
+
+import type {
+  ActiveTransactionCallback,
+  Change,
+  InputOf,
+  TransactionOptions,
+  ValueOf,
+  ValuesOption,
+} from "@titan/kv-common";
+import type { DecodeOptions } from "../../model/errors.js";
+import type { Key, KeyOf, KeysOption } from "../../model/keys.js";
+import type {
+  BatchOperation,
+  BatchOptions,
+  BatchResult,
+  CallOptions,
+  CasRequest,
+  CasResult,
+  ConsistentOption,
+  DeleteOptions,
+  Entry,
+  GetOptions,
+  IncrementOptions,
+  IncrementResult,
+  KeyEntry,
+  PutEntry,
+  PutOptions,
+  TxnRequest,
+  TxnResult,
+  UpdateOptions,
+  WithQuorum,
+  WriteResult,
+} from "../../model/requests.js";
+import type { AccessAdmin } from "../admin/access-admin.js";
+import type { AlterAdmin } from "../admin/alter-admin.js";
+import type { ClusterAdmin } from "../admin/cluster-admin.js";
+import type { NodeStatus } from "../admin/cluster-status.js";
+import type { KeyLocation } from "../admin/key-location.js";
+import type { LogAdmin } from "../admin/log-admin.js";
+import type { QuotaAdmin } from "../admin/quota-admin.js";
+import type { Election } from "../locks/election.js";
+import type { Lease, LeaseOptions } from "../locks/lease.js";
+import type { Lock, LockOptions } from "../locks/lock.js";
+import type {
+  DeleteRangeOptions,
+  RangeOptions,
+  ScanOptions,
+  TakeOptions,
+} from "../operations/range-calls.js";
+import type { Snapshot } from "../operations/snapshot-api.js";
+import type { QuorumKeyspace, QuorumKeyspaceOptions } from "../quorum/api.js";
+import type { Mirror, MirrorOptions } from "../watch/mirror.js";
+import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "../watch/watch.js";
+
+export type * from "../../model/requests.js";
+export type { DecodeOptions };
+
+/** What a view sees differently from its client. */
+export interface ViewOptions<Keys extends KeysOption = KeysOption> {
+  /** The name of a keyspace, made with `admin.createKeyspace`. @default the client's */
+  readonly keyspace?: string | undefined;
+  /** How keys come back. @default as from the client */
+  readonly keys?: Keys | undefined;
+}
+
+type KeyOr<Keys extends KeysOption, K extends Key> = [Keys] extends [never] ? K : KeyOf<Keys>;
+
+/**
+ * A connection to a Titan node or cluster. It connects when first used, reconnects by itself, and
+ * may be shared by the whole process. Calls that overlap in time happen in no promised order.
+ *
+ * Every call settles within its deadline. A wrong argument rejects with `TypeError` or `RangeError`
+ * before anything is sent, and every other failure with {@link ClientError}. Reads are linearizable
+ * unless they ask to be `stale` or use a quorum keyspace, and writes are durable once they resolve.
+ *
+ * @typeParam V values
+ * @typeParam K keys as they come back; calls take text and bytes alike
+ * @typeParam W values as they may be written, such as interfaces for JSON or a schema's input
+ */
+export interface TitanClient<V = string, K extends Key = string, W = V> extends AsyncDisposable {
+  /** Stores `value`, replacing what was there, its time to live included. */
+  put(key: Key, value: W, options?: PutOptions): Promise<WriteResult>;
+
+  /** The value of `key`; `undefined` when it has none. */
+  get(key: Key, options?: GetOptions): Promise<V | undefined>;
+
+  /** Whether `key` has a value. Costs as much as a `get`. */
+  has(key: Key, options?: GetOptions): Promise<boolean>;
+
+  /** As {@link TitanClient.get}, with the revision and the time left to live. */
+  getEntry(key: Key, options?: GetOptions): Promise<Entry<V, K> | undefined>;
+
+  /** Reads each key separately, or with `consistent` at one instant. Missing keys give `undefined`. */
+  getMany(
+    keys: readonly Key[],
+    options?: GetOptions & DecodeOptions & ConsistentOption,
+  ): Promise<(V | undefined)[]>;
+
+  /**
+   * Stores entries, `[key, value]` pairs or a `Map`: each value separately, in any order and on any
+   * shards, within one deadline. After a failure some may have been written;
+   * {@link TitanClient.batch} writes all or nothing.
+   */
+  putMany(entries: Iterable<PutEntry<W> | readonly [Key, W]>, options?: PutOptions): Promise<void>;
+
+  /** Removes `key`. @returns whether there was a value to remove */
+  delete(key: Key, options?: DeleteOptions): Promise<boolean>;
+
+  /**
+   * Applies all operations or none, in order and on any shards. An empty list sends nothing.
+   */
+  batch(operations: readonly BatchOperation<W>[], options?: BatchOptions): Promise<BatchResult>;
+
+  /**
+   * Compare and set: changes `key` if it is as expected. A mismatch is an answer, not an error.
+   * `await client.cas("lock", { expected: "absent", value: "me", ttlMs: 10_000 })`
+   */
+  cas(key: Key, request: CasRequest<W>, options?: CallOptions): Promise<CasResult<V, K>>;
+
+  /**
+   * Atomically does `then` if all conditions of `if` hold, and `otherwise` if one does not.
+   * `client.txn({ if: [{ key, exists: false }], then: [{ type: "put", key, value }] })`
+   * @throws ClientError `CLIENT_DECODE_FAILED` for a "get", after the transaction was carried out:
+   *   see its `result`
+   */
+  txn(request: TxnRequest<W>, options?: CallOptions): Promise<TxnResult<V, K>>;
+
+  /**
+   * Runs `callback` as one strictly serializable transaction over any keys of the keyspace.
+   * `await client.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""))`
+   *
+   * The callback runs again if something that it read has changed, so it should have no side
+   * effects. Its writes are applied at most once, even if a response is lost. With `readOnly` it
+   * runs once, on a snapshot.
+   * @returns what the callback returned in the run that committed
+   * @throws what `callback` throws, with nothing written; ClientError `CLIENT_TIMEOUT`, the reasons
+   *   `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`, and the errors of a put
+   */
+  transaction<T, Fake extends "tx" = never>(
+    callback: ActiveTransactionCallback<T, V, K, W, Fake>,
+    options?: TransactionOptions,
+  ): Promise<T>;
+
+  /**
+   * Takes a snapshot, which has every write that was answered before the call. It reads any keys
+   * and ranges at that instant, and blocks no writer. The options bound only this call.
+   * `await using snapshot = await client.snapshot(); await snapshot.getMany(["a", "b"]);`
+   * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED` if too many are open, `CLIENT_UNIMPLEMENTED`
+   *   below feature level 7, and the reason `NEEDS_CONSENSUS` in a quorum keyspace
+   */
+  snapshot(options?: CallOptions): Promise<Snapshot<V, K>>;
+
+  /**
+   * Adds `delta`, a safe integer, to a counter, which is a decimal number as text. A missing key
+   * counts as 0. Without `ttlMs` the key keeps its expiry.
+   * @throws ClientError `CLIENT_FAILED_PRECONDITION` (`NOT_A_COUNTER`) if the value is something
+   *   else or would leave ±(2^53 - 1)
+   */
+  increment(key: Key, delta?: number, options?: IncrementOptions): Promise<IncrementResult>;
+
+  /**
+   * Atomically replaces the value by what `change` returns. `undefined` leaves it as it is, and
+   * `REMOVE` deletes the key. `await client.update("tags", (tags = []) => [...tags, "new"])`
+   *
+   * `change` gets its own copy, may be async, and runs again if somebody else wrote first, so it
+   * should have no side effects. Concurrent updates of one client may be written as one change.
+   * @returns the value afterwards
+   * @throws what `change` throws, with nothing written; ClientError `CLIENT_DECODE_FAILED` for the
+   *   old value, `CLIENT_TIMEOUT` also if `change` does not return, and those of a put
+   */
+  update(key: Key, change: Change<V, W>, options?: UpdateOptions): Promise<V | undefined>;
+
+  /** Lets `key` expire `ttlMs` from now, without sending its value. @returns whether it exists */
+  expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean>;
+
+  /** Removes the time to live of `key`. @returns whether it exists */
+  persist(key: Key, options?: CallOptions): Promise<boolean>;
+
+  /**
+   * Removes the first keys of a range and gives them to this caller only. What a caller takes and
+   * then dies with is lost, unless it says `holdMs` and deletes each key when it is done with it.
+   * With `holdMs`, entries that do not decode stay held and are skipped with a process warning.
+   * @returns no entries when there is nothing to take
+   * @throws ClientError `CLIENT_DECODE_FAILED`, whose `taken` has all that was taken, as bytes,
+   *   if there is no `onError` and a bad entry was removed, or only bad entries were found
+   */
+  take(options: TakeOptions): Promise<Entry<V, K>[]>;
+
+  /**
+   * Deletes the keys of a range, in steps: readers may see a part of them gone, and keys written
+   * meanwhile may stay. After a failure, call it again. @returns how many were deleted
+   */
+  deleteRange(options: DeleteRangeOptions): Promise<number>;
+
+  /**
+   * Reads a range in byte order. Each page is consistent, but writes during the scan may or may not
+   * be seen. A few pages at most are fetched ahead. After a temporary failure the scan resumes
+   * without skipping or repeating anything. Leaving the loop ends the scan on the server.
+   */
+  entries(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<Entry<V, K>>;
+
+  /** Like {@link TitanClient.entries}, but yields keys and does not transfer values. */
+  keys(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<K>;
+
+  /** Like {@link TitanClient.entries}, but yields only the values. */
+  values(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<V>;
+
+  /** As {@link TitanClient.entries}, but can be iterated more than once, each time afresh. */
+  scan(options: WithQuorum<ScanOptions> & { readonly keysOnly: true }): AsyncIterable<KeyEntry<K>>;
+  scan(
+    options?: WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
+  ): AsyncIterable<Entry<V, K>>;
+
+  /**
+   * Yields changes of keys, from now or from an earlier watch's `position`. It starts when the
+   * first event is requested. See {@link Watch} for its guarantees.
+   * `for await (const event of client.watch({ prefix: "jobs/" })) console.log(event.type);`
+   */
+  watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
+  watch(
+    options?: WatchOptions & { readonly keysOnly?: false | undefined },
+  ): Watch<WatchEvent<V, K>>;
+
+  /**
+   * Opens a read-only `Map` of a range that follows the cluster. Resolves once it is loaded.
+   * `await using flags = await client.mirror({ prefix: "flags/" }); flags.get("flags/dark");`
+   */
+  mirror(options?: MirrorOptions): Promise<Mirror<V>>;
+
+  /**
+   * Waits until its deadline for the lock on `key`, which must have no other use. The lock renews
+   * itself until it is released, and is free `ttlMs` after its holder is gone. It is not fair.
+   * `await using lock = await client.lock("locks/report"); await store(report, lock.token);`
+   *
+   * A holder that is paused for longer than its lease does not know that it has lost the lock.
+   * Fence what it protects by `lock.token`, which grows with each holder.
+   */
+  lock(key: Key, options?: LockOptions): Promise<Lock>;
+
+  /** As {@link TitanClient.lock}, without waiting: `undefined` when somebody else holds it. */
+  tryLock(key: Key, options?: LockOptions): Promise<Lock | undefined>;
+
+  /**
+   * Elects one leader at a time on `key`, which must have no other use. A paused leader has to be
+   * fenced like the holder of a {@link TitanClient.lock}.
+   * `await using leadership = await client.election("elections/sweeper").campaign("worker-7");`
+   * @throws TypeError, RangeError for a wrong key
+   */
+  election(key: Key): Election;
+
+  /**
+   * Makes a set of keys that are deleted `ttlMs` after this process ends, or when the lease is
+   * revoked. It sends nothing before its first `put`.
+   * `await using lease = client.lease(); await lease.put("workers/7", "10.0.0.7:80");`
+   * @throws TypeError, RangeError for a wrong `ttlMs`
+   */
+  lease(options?: LeaseOptions): Lease<W>;
+
+  /** The log levels of the nodes. */
+  readonly logs: LogAdmin;
+
+  /** Limits of keyspaces, and their usage. */
+  readonly quotas: QuotaAdmin;
+
+  /** Users, roles and tokens. */
+  readonly access: AccessAdmin;
+
+  /** Administers nodes, leaders, the balancer and keyspaces. */
+  readonly admin: ClusterAdmin;
+
+  /** Changes the replication factor and the settings of keyspaces. */
+  readonly alter: AlterAdmin;
+
+  /** Asks any node for its status, or the one at `endpoint`, which must be one of the client's. */
+  status(endpoint?: string, options?: CallOptions): Promise<NodeStatus>;
+
+  /** Finds the shard and the nodes that store a key. The key does not have to exist. */
+  locate(key: Key, options?: CallOptions): Promise<KeyLocation>;
+
+  /**
+   * The same connections with other values or another keyspace. Closing a view does nothing.
+   * `const users = client.view({ values: UserSchema })`
+   * Calls reject with `CLIENT_NOT_FOUND` (reason `KEYSPACE_UNKNOWN`) where the keyspace is missing.
+   * @throws TypeError for a wrong option
+   */
+  view<const O extends ValuesOption, Keys extends KeysOption = never>(
+    options: ViewOptions<Keys> & { readonly values: O },
+  ): TitanClient<ValueOf<O>, KeyOr<Keys, K>, InputOf<O>>;
+  /** JSON of a type that you vouch for: `client.view<User>({ values: "json" })`. */
+  view<T>(options: ViewOptions<never> & { readonly values: "json" }): TitanClient<T, K>;
+  view<Keys extends KeysOption = never>(
+    options?: ViewOptions<Keys> & { readonly values?: undefined },
+  ): TitanClient<V, KeyOr<Keys, K>, W>;
+
+  /** As `view({ values })`, but closing the result closes this client, too. */
+  withValues<O extends "json">(values: O): TitanClient<ValueOf<O>, K, InputOf<O>>;
+  withValues<const O extends ValuesOption>(values: O): TitanClient<ValueOf<O>, K>;
+
+  /** As `view({ keyspace })`, but closing the result closes this client, too. */
+  keyspace(name: string): TitanClient<V, K, W>;
+
+  /**
+   * The siblings and contexts of a quorum keyspace. For ordinary calls, use `keyspace(name)`.
+   * `const carts = client.quorum("carts", { values: CartSchema, merge: mergeCarts })`
+   * @throws TypeError, RangeError for a wrong option
+   */
+  quorum<const O extends ValuesOption>(
+    name: string,
+    options: { readonly values: O } & NoInfer<QuorumKeyspaceOptions<ValueOf<O>, InputOf<O>>>,
+  ): QuorumKeyspace<ValueOf<O>, K, InputOf<O>>;
+  /** JSON of a type that you vouch for: `client.quorum<Cart>("carts", { values: "json" })`. */
+  quorum<T>(
+    name: string,
+    options: QuorumKeyspaceOptions<T> & { readonly values: "json" },
+  ): QuorumKeyspace<T, K>;
+  quorum(
+    name: string,
+    options?: QuorumKeyspaceOptions<V, W> & { readonly values?: undefined },
+  ): QuorumKeyspace<V, K, W>;
+
+  /** Ends running and later calls with `CLIENT_CLOSED`. It is idempotent, and never rejects. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,473 @@
+/** Turns each method's arguments into a request, and its answer into a result. */
+
+import {
+  type ActiveTransactionCallback,
+  type Change,
+  listEntries,
+  type RawEntry,
+  resolveValues,
+  SKIPPED,
+  skippingErrors,
+  type TransactionOptions,
+  type ValuesOption,
+} from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
+import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
+import { forMany, writeMany } from "../../call/many.js";
+import { READ, REPEATABLE_WRITE } from "../../call/natures.js";
+import type { CallScope } from "../../model/call-scope.js";
+import { parseEndpoint } from "../../model/endpoint-address.js";
+import { checkKeysOption, type Key, keyToBytes } from "../../model/keys.js";
+import { ENTRY_FIELDS, freshness, MessageCodec } from "../../model/messages.js";
+import { CALL_OPTIONS, checkInteger, WRITE_OPTIONS } from "../../model/options.js";
+import type { CallOnKeys } from "../../model/ports.js";
+import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
+import { type AccessAdmin, CallingAccessAdmin } from "../admin/access-admin.js";
+import type { AlterAdmin } from "../admin/alter-admin.js";
+import type { ClusterAdmin } from "../admin/cluster-admin.js";
+import { type NodeStatus, nodeStatus } from "../admin/cluster-status.js";
+import { type KeyLocation, locateKey } from "../admin/key-location.js";
+import type { LogAdmin } from "../admin/log-admin.js";
+import type { QuotaAdmin } from "../admin/quota-admin.js";
+import { createElection, type Election } from "../locks/election.js";
+import { leaseTtlOf } from "../locks/hold-timer.js";
+import { type Lease, type LeaseCalls, type LeaseOptions, RenewedLease } from "../locks/lease.js";
+import {
+  acquire,
+  type Lock,
+  type LockDeps,
+  type LockOptions,
+  type LockRequest,
+  tryAcquire,
+} from "../locks/lock.js";
+import { ClientSnapshot } from "../operations/client-snapshot.js";
+import { cas, txn } from "../operations/conditional-writes.js";
+import { readConsistently } from "../operations/consistent-read.js";
+import {
+  type DeleteRangeOptions,
+  deleteRange,
+  type RangeOptions,
+  readRange,
+  SCAN_OPTIONS,
+  type ScanOptions,
+  scanRange,
+  type TakeOptions,
+  take,
+} from "../operations/range-calls.js";
+import type { Snapshot } from "../operations/snapshot-api.js";
+import { increment, update } from "../operations/value-changes.js";
+import type { QuorumKeyspaceOptions } from "../quorum/api.js";
+import { QuorumClient } from "../quorum/quorum-client.js";
+import {
+  type Coding,
+  checkKeyspaceName,
+  type Shared,
+  VIEW_OPTIONS,
+  type View,
+} from "../view/view.js";
+import { LiveMirror, type Mirror, type MirrorOptions } from "../watch/mirror.js";
+import {
+  EventWatch,
+  type KeyWatchEvent,
+  WATCH_OPTIONS,
+  type Watch,
+  type WatchEvent,
+  type WatchOptions,
+} from "../watch/watch.js";
+import type * as api from "./api.js";
+
+/** What each view has for itself. */
+interface ViewSettings<V> extends Coding<V> {
+  readonly closesConnections: boolean;
+}
+
+const READ_OPTIONS: OptionNames<api.GetOptions> = {
+  ...CALL_OPTIONS,
+  consistency: true,
+  maxStalenessMs: true,
+  hedgeAfterMs: true,
+  r: true,
+};
+const GET_MANY_OPTIONS = { ...READ_OPTIONS, onError: true, consistent: true } as const;
+const PUT_OPTIONS: OptionNames<api.PutOptions> = {
+  ...WRITE_OPTIONS,
+  ...QUORUM_OPTIONS,
+  retryUnknown: true,
+};
+const DELETE_OPTIONS: OptionNames<api.DeleteOptions> = {
+  ...CALL_OPTIONS,
+  ...QUORUM_OPTIONS,
+  retryUnknown: true,
+};
+const BATCH_OPTIONS: OptionNames<api.BatchOptions> = {
+  ...CALL_OPTIONS,
+  ...QUORUM_OPTIONS,
+  allowNonAtomic: true,
+};
+const INCREMENT_OPTIONS: OptionNames<api.IncrementOptions> = {
+  ...WRITE_OPTIONS,
+  initialTtlMs: true,
+};
+const LEASE_OPTIONS: OptionNames<LeaseOptions> = { ttlMs: true };
+
+/** A call on keys that the contract gains does not compile until api.ts has a method for it. */
+type ContractCalls<V, K extends Key> = Pick<
+  api.TitanClient<V, K>,
+  Exclude<CallOnKeys, "compareAndSet" | "commit">
+>;
+
+export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, ContractCalls<V, K> {
+  readonly logs: LogAdmin;
+  readonly access: AccessAdmin;
+  readonly admin: ClusterAdmin;
+  readonly alter: AlterAdmin;
+  readonly quotas: QuotaAdmin;
+  private readonly shared: View<V, K>;
+  private readonly codec: MessageCodec<V, K>;
+
+  constructor(
+    shared: Shared,
+    private readonly settings: ViewSettings<V>,
+  ) {
+    const { values, keys, keyspace } = settings;
+    const { maxMessageBytes } = shared.caller.options;
+    const codec = new MessageCodec<V, K>(values, keys, maxMessageBytes, keyspace);
+    this.shared = { ...shared, codec, keyspace };
+    this.logs = shared.logs;
+    this.access = new CallingAccessAdmin(shared.caller, keyspace);
+    this.admin = shared.admin;
+    this.alter = shared.alter;
+    this.quotas = shared.quotas;
+    this.codec = codec;
+  }
+
+  async put(key: Key, value: V, options?: api.PutOptions): Promise<api.WriteResult> {
+    checkOptions(options, PUT_OPTIONS, "put()");
+    const request = this.codec.put(key, value, options?.ttlMs, writeQuorum(options));
+    const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const { answer } = await this.shared.caller.call("put", request, options, nature);
+    return { revision: answer.revision };
+  }
+
+  async get(key: Key, options?: api.GetOptions): Promise<V | undefined> {
+    checkOptions(options, READ_OPTIONS, "get()");
+    const bytes = keyToBytes(key);
+    const { answer } = await this.read(bytes, options);
+    return answer.found ? this.codec.decode(answer.value, bytes) : undefined;
+  }
+
+  async has(key: Key, options?: api.GetOptions): Promise<boolean> {
+    checkOptions(options, READ_OPTIONS, "has()");
+    return (await this.read(keyToBytes(key), options)).answer.found;
+  }
+
+  async getMany(
+    keys: readonly Key[],
+    options: api.GetOptions & api.DecodeOptions & api.ConsistentOption = {},
+  ): Promise<(V | undefined)[]> {
+    checkOptions(options, GET_MANY_OPTIONS, "getMany()");
+    const decode = skippingErrors(
+      ({ key, value }: RawEntry) => this.codec.decode(value, key),
+      options.onError,
+    );
+    const valueOf = (key: Uint8Array, { found, value }: GetResponse): V | undefined => {
+      const decoded = found ? decode({ key, value }) : undefined;
+      return decoded === SKIPPED ? undefined : decoded;
+    };
+    const { consistent = false } = options;
+    if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
+    if (consistent) {
+      if (!Array.isArray(keys)) throw new TypeError("expected an array");
+      const all = Array.from(keys, keyToBytes);
+      const results = await readConsistently(this.shared, all, options);
+      return all.map((key, at) => valueOf(key, results[at] as GetResponse));
+    }
+    const get = async (given: Key, one: api.GetOptions) => {
+      const key = keyToBytes(given);
+      return valueOf(key, (await this.read(key, one)).answer);
+    };
+    return forMany(this.shared.caller, keys, get, options);
+  }
+
+  async putMany(
+    entries: Iterable<api.PutEntry<V> | readonly [Key, V]>,
+    options: api.PutOptions = {},
+  ): Promise<void> {
+    checkOptions(options, PUT_OPTIONS, "putMany()");
+    const { caller } = this.shared;
+    const nature = options.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const quorum = writeQuorum(options);
+    const prepare = (entry: api.PutEntry<V>): PutRequest => {
+      checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
+      const { key, value, ttlMs = options.ttlMs } = entry;
+      return this.codec.put(key, value, ttlMs, quorum);
+    };
+    const write = (request: PutRequest, one: api.PutOptions) =>
+      caller.call("put", request, one, nature);
+    await writeMany(
+      caller,
+      listEntries<api.PutEntry<V>, Key, V>(entries),
+      { prepare, write },
+      options,
+    );
+  }
+
+  async getEntry(key: Key, options?: api.GetOptions): Promise<api.Entry<V, K> | undefined> {
+    checkOptions(options, READ_OPTIONS, "getEntry()");
+    const bytes = keyToBytes(key);
+    const { found, value, revision, ttlMs, versions } = (await this.read(bytes, options)).answer;
+    return found ? this.codec.entry({ key: bytes, value, revision, ttlMs, versions }) : undefined;
+  }
+
+  async delete(key: Key, options?: api.DeleteOptions): Promise<boolean> {
+    checkOptions(options, DELETE_OPTIONS, "delete()");
+    const { keyspace } = this.shared;
+    const quorum = writeQuorum(options);
+    const request = { key: keyToBytes(key), keyspace, writeId: undefined, quorum };
+    const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const { answer } = await this.shared.caller.call("delete", request, options, nature);
+    return answer.existed;
+  }
+
+  async batch(
+    operations: readonly api.BatchOperation<V>[],
+    options?: api.BatchOptions,
+  ): Promise<api.BatchResult> {
+    checkOptions(options, BATCH_OPTIONS, "batch()");
+    const request = this.codec.batch(operations, options?.allowNonAtomic);
+    request.quorum = writeQuorum(options);
+    if (request.operations.length === 0) {
+      this.shared.caller.checkCallable(options);
+      return { revisions: [] };
+    }
+    const { answer } = await this.shared.caller.call("batch", request, options);
+    return { revisions: answer.revisions };
+  }
+
+  async cas(
+    key: Key,
+    request: api.CasRequest<V>,
+    options?: api.CallOptions,
+  ): Promise<api.CasResult<V, K>> {
+    checkOptions(options, CALL_OPTIONS, "cas()");
+    return cas(this.shared, key, request, options);
+  }
+
+  async txn(request: api.TxnRequest<V>, options?: api.CallOptions): Promise<api.TxnResult<V, K>> {
+    checkOptions(options, CALL_OPTIONS, "txn()");
+    return txn(this.shared, request, options);
+  }
+
+  transaction<T>(
+    callback: ActiveTransactionCallback<T, V, K>,
+    options?: TransactionOptions,
+  ): Promise<T> {
+    return this.shared.transactions.run(this.shared, callback, options);
+  }
+
+  async snapshot(options?: api.CallOptions): Promise<Snapshot<V, K>> {
+    checkOptions(options, CALL_OPTIONS, "snapshot()");
+    const { snapshots, keyspace } = this.shared;
+    return new ClientSnapshot(await snapshots.open(keyspace, options), this.settings);
+  }
+
+  async increment(
+    key: Key,
+    delta = 1,
+    options?: api.IncrementOptions,
+  ): Promise<api.IncrementResult> {
+    checkOptions(options, INCREMENT_OPTIONS, "increment()");
+    return increment(this.shared, key, delta, options);
+  }
+
+  async update(key: Key, change: Change<V>, options?: api.UpdateOptions): Promise<V | undefined> {
+    checkOptions(options, WRITE_OPTIONS, "update()");
+    return update(this.shared, key, change, options);
+  }
+
+  async expire(key: Key, ttlMs: number, options?: api.CallOptions): Promise<boolean> {
+    checkOptions(options, CALL_OPTIONS, "expire()");
+    return this.setTtl(key, checkInteger(ttlMs, "ttlMs", 1), options);
+  }
+
+  async persist(key: Key, options?: api.CallOptions): Promise<boolean> {
+    checkOptions(options, CALL_OPTIONS, "persist()");
+    return this.setTtl(key, 0, options);
+  }
+
+  take(options: TakeOptions): Promise<api.Entry<V, K>[]> {
+    return take(this.shared, options);
+  }
+
+  deleteRange(options: DeleteRangeOptions): Promise<number> {
+    return deleteRange(this.shared, options);
+  }
+
+  entries(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<api.Entry<V, K>> {
+    return readRange(this.shared, "entries", options, (found) => this.codec.entry(found));
+  }
+
+  keys(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<K> {
+    return readRange(this.shared, "keys", options, ({ key }) => this.codec.key(key));
+  }
+
+  values(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<V> {
+    return readRange(this.shared, "values", options, ({ key, value }) =>
+      this.codec.decode(value, key),
+    );
+  }
+
+  scan(
+    options: api.WithQuorum<ScanOptions> & { readonly keysOnly: true },
+  ): AsyncIterable<api.KeyEntry<K>>;
+  scan(
+    options?: api.WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
+  ): AsyncIterable<api.Entry<V, K>>;
+  scan(
+    options: api.WithQuorum<ScanOptions> = {},
+  ): AsyncIterable<api.KeyEntry<K> | api.Entry<V, K>> {
+    checkOptions(options, SCAN_OPTIONS, "scan()");
+    const toRow = (found: KeyValue) =>
+      options.keysOnly ? this.codec.keyEntry(found) : this.codec.entry(found);
+    const source = ClientSnapshot.sourceOf(options, this.shared.keyspace) ?? this.shared;
+    return { [Symbol.asyncIterator]: () => scanRange(source, options, toRow) };
+  }
+
+  watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
+  watch(
+    options?: WatchOptions & { readonly keysOnly?: false | undefined },
+  ): Watch<WatchEvent<V, K>>;
+  watch(options: WatchOptions = {}): Watch<KeyWatchEvent<K>> | Watch<WatchEvent<V, K>> {
+    checkOptions(options, WATCH_OPTIONS, "watch()");
+    return new EventWatch<V, K>(this.shared, options);
+  }
+
+  async mirror(options: MirrorOptions = {}): Promise<Mirror<V>> {
+    // A Map would compare keys that are bytes by their identity.
+    const view = new KvClient<V, string>(this.shared, { ...this.settings, keys: "string" });
+    return LiveMirror.open(view.shared, options);
+  }
+
+  async lock(key: Key, options: LockOptions = {}): Promise<Lock> {
+    return this.locking(key, options, acquire);
+  }
+
+  async tryLock(key: Key, options: LockOptions = {}): Promise<Lock | undefined> {
+    return this.locking(key, options, tryAcquire);
+  }
+
+  election(key: Key): Election {
+    keyToBytes(key);
+    return createElection(key, this.shared.caller, this.lockDeps());
+  }
+
+  lease(options: LeaseOptions = {}): Lease<V> {
+    checkOptions(options, LEASE_OPTIONS, "lease()");
+    const { context, holdings } = this.shared.caller;
+    const { clock } = context;
+    const encode = (value: V): Uint8Array => this.codec.value(value);
+    const bytes: KvClient<Uint8Array, Key> = this.view({ values: "bytes", keys: "bytes" });
+    const calls: LeaseCalls = {
+      cas: bytes.cas.bind(bytes),
+      getEntry: bytes.getEntry.bind(bytes),
+      // A quorum keyspace would accept the put, and then refuse every renewal.
+      put: async (key, value, call) => {
+        checkOptions(call, { ...WRITE_OPTIONS, retryUnknown: true }, "put()");
+        const retryUnknown = call?.retryUnknown === true;
+        const nature = { writes: true, retryUnknown, needsRaftFor: "a lease" };
+        const request = bytes.codec.put(key, value, call?.ttlMs);
+        return (await this.shared.caller.call("put", request, call, nature)).answer;
+      },
+    };
+    return new RenewedLease<V>(leaseTtlOf(options), { calls, clock, holdings, encode });
+  }
+
+  locate(key: Key, options?: api.CallOptions): Promise<KeyLocation> {
+    return locateKey(this.shared.caller, key, options);
+  }
+
+  async status(endpoint?: string, options?: api.CallOptions): Promise<NodeStatus> {
+    checkOptions(options, CALL_OPTIONS, "status()");
+    const target = endpoint === undefined ? undefined : this.knownAddress(endpoint);
+    const found = await this.shared.caller.call("getStatus", {}, options, READ, target);
+    return nodeStatus(found.endpoint, found.answer);
+  }
+
+  view(options: api.ViewOptions & { readonly values?: ValuesOption | undefined } = {}): never {
+    checkOptions(options, VIEW_OPTIONS, "view()");
+    const { values, keys = this.settings.keys, keyspace } = options;
+    // The overloads in api.ts work out the types.
+    return new KvClient(this.shared, {
+      values: values === undefined ? this.settings.values : resolveValues(values),
+      keys: checkKeysOption(keys),
+      keyspace: keyspace === undefined ? this.shared.keyspace : checkKeyspaceName(keyspace),
+      closesConnections: false,
+    }) as never;
+  }
+
+  withValues(values: ValuesOption): never {
+    return new KvClient(this.shared, { ...this.settings, values: resolveValues(values) }) as never;
+  }
+
+  keyspace(name: string): api.TitanClient<V, K> {
+    return new KvClient<V, K>(this.shared, { ...this.settings, keyspace: checkKeyspaceName(name) });
+  }
+
+  quorum(name: string, options: { readonly values?: ValuesOption | undefined } = {}): never {
+    const view: KvClient<V, K> = this.view({
+      keyspace: checkKeyspaceName(name),
+      values: options.values,
+    });
+    return new QuorumClient(view.shared, options as QuorumKeyspaceOptions<V>) as never;
+  }
+
+  close(): Promise<void> {
+    return this.settings.closesConnections ? this.shared.caller.close() : Promise.resolve();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  private async locking<Result>(
+    key: Key,
+    options: LockOptions,
+    takeLock: (request: LockRequest, scope: CallScope, deps: LockDeps) => Promise<Result>,
+  ): Promise<Result> {
+    checkOptions(options, WRITE_OPTIONS, "lock()");
+    keyToBytes(key);
+    const ttlMs = leaseTtlOf(options);
+    const scope = this.shared.caller.openScope(options);
+    try {
+      return await takeLock({ key, ttlMs }, scope, this.lockDeps());
+    } finally {
+      scope.finish();
+    }
+  }
+
+  private lockDeps(): LockDeps & { readonly calls: api.TitanClient } {
+    const { context, holdings } = this.shared.caller;
+    const { clock, random } = context;
+    return { calls: this.view({ values: "string", keys: "bytes" }), clock, random, holdings };
+  }
+
+  private read(key: Uint8Array, options: api.GetOptions | undefined) {
+    const { keyspace } = this.shared;
+    const read = freshness(options ?? {}, keyspace);
+    const request = { key, keyspace, read, quorum: readQuorum(options) };
+    return this.shared.caller.call("get", request, options);
+  }
+
+  private async setTtl(key: Key, ttlMs: number, options?: api.CallOptions): Promise<boolean> {
+    const { keyspace } = this.shared;
+    const request = { key: keyToBytes(key), ttlMs, keyspace, writeId: undefined };
+    return (await this.shared.caller.call("expire", request, options)).answer.existed;
+  }
+
+  private knownAddress(text: string): string {
+    const { address } = parseEndpoint(text);
+    const { endpoints } = this.shared.caller.options;
+    if (endpoints.some((each) => each.address === address)) return address;
+    throw new RangeError(`${address} is not one of the client's endpoints`);
+  }
+}

@@ -1,0 +1,321 @@
+/**
+ * A lock is a key that its holder has written, and that expires unless the holder renews it.
+ *
+ * No lock over a network can stop a holder that was paused beyond its lease. So each has a fencing
+ * token, by which a resource refuses late holders (M. Kleppmann, "How to do distributed locking").
+ */
+
+import { outsideTransactions, randomHex, waitFor } from "@titan/platform";
+import type { Holding } from "../../call/caller.js";
+import { type CallScope, nothing, wholeMs } from "../../model/call-scope.js";
+import { ClientError, closedError, isClientError } from "../../model/errors.js";
+import type { Key } from "../../model/keys.js";
+import { MAX_TIMER_MS } from "../../model/options.js";
+import { asUncertain, isUncertain } from "../../model/outcomes.js";
+import type { Clock, Random } from "../../model/ports.js";
+import type { CallOptions, CasRequest, CasResult } from "../../model/requests.js";
+import type { KeyWatchEvent, WatchOptions } from "../watch/watch.js";
+import {
+  HoldTimer,
+  type Moment,
+  momentOf,
+  RENEWALS,
+  RETRY_MS,
+  TRUSTED_SHARE,
+} from "./hold-timer.js";
+
+export interface LockOptions extends CallOptions {
+  /** How soon the lock of a dead holder is free, from 1_000 ms to a day. @default 10_000 */
+  readonly ttlMs?: number | undefined;
+}
+
+/** A held lock, which renews itself until it is released or lost. */
+export interface Lock extends AsyncDisposable {
+  /** A fencing token that grows with each holder. Send it to what the lock protects. */
+  readonly token: number;
+  /**
+   * Fires when the lock could not be renewed in time, was taken away, or its client was closed. It
+   * fires within seconds of the machine waking from a long sleep.
+   */
+  readonly signal: AbortSignal;
+  /** Frees the lock. Idempotent. If it rejects, the lock ends when its lease expires. */
+  release(): Promise<void>;
+}
+
+/** A lock needs these calls of a client whose values are text. */
+export interface LockCalls {
+  cas(
+    key: Key,
+    request: CasRequest<string>,
+    options?: CallOptions,
+  ): Promise<CasResult<string, Key>>;
+  watch(
+    options: WatchOptions & { readonly keysOnly: true },
+  ): AsyncIterableIterator<KeyWatchEvent<Key>>;
+}
+
+export interface LockDeps {
+  readonly calls: LockCalls;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly holdings: Set<Holding>;
+}
+
+export interface LockRequest {
+  readonly key: Key;
+  readonly ttlMs: number;
+  /** The holder's name, which whoever reads the key can see. */
+  readonly label?: string;
+}
+
+/** A lock's value begins with this many hex digits, which identify its holder. */
+export const OWNER_DIGITS = 32;
+/** The last of those digits, by which a restore tells a lock from a token. The others are random. */
+export const OWNER_MARK = "10c4ed01";
+
+/** These errors of a call only mean that the wait for the lock has ended. */
+const ENDINGS: ReadonlySet<string> = new Set(["CLIENT_TIMEOUT", "CLIENT_ABORTED"]);
+/** Waiters spread their tries over this time after a lease expires. */
+const JITTER_MS = 50;
+
+/** Takes the lock once it is free, or rejects when `scope` ends or a call fails for good. */
+export async function acquire(
+  request: LockRequest,
+  scope: CallScope,
+  deps: LockDeps,
+): Promise<HeldLock> {
+  const claim = newClaim(request, deps.random);
+  const changes = new Changes(request.key, scope, deps);
+  try {
+    for (;;) {
+      const attempt = await tryTake(claim, scope, deps);
+      if ("token" in attempt) return new HeldLock(claim, attempt, deps);
+      await changes.next(attempt.waitMs + deps.random.nextInt(JITTER_MS + 1));
+    }
+  } finally {
+    changes.end();
+  }
+}
+
+/** Takes the lock if it is free. @returns undefined when it is not */
+export async function tryAcquire(
+  request: LockRequest,
+  scope: CallScope,
+  deps: LockDeps,
+): Promise<Lock | undefined> {
+  const claim = newClaim(request, deps.random);
+  const attempt = await tryTake(claim, scope, deps);
+  return "token" in attempt ? new HeldLock(claim, attempt, deps) : undefined;
+}
+
+interface Claim extends LockRequest {
+  /** The value of the key while this claim holds it: random digits, then the label. */
+  readonly owner: string;
+}
+
+interface Taken {
+  readonly token: number;
+  readonly asked: Moment;
+  readonly leaseMs: number;
+}
+
+/** If another owner has the lock, says how long its lease lasts, which may be `Infinity`. */
+async function tryTake(
+  { key, owner, ttlMs }: Claim,
+  scope: CallScope,
+  { calls, clock }: LockDeps,
+): Promise<Taken | { readonly waitMs: number }> {
+  for (let isRetry = false; ; isRetry = true) {
+    if (scope.end !== undefined) throw waitError(scope);
+    const options = { timeoutMs: wholeMs(scope.remainingMs()), signal: scope.signal };
+    const asked = momentOf(clock);
+    try {
+      const result = await calls.cas(key, { expected: "absent", value: owner, ttlMs }, options);
+      if (result.applied) return { token: result.revision, asked, leaseMs: ttlMs };
+      const { current } = result;
+      // An earlier try took the lock but lost its answer. Its lease has been running since.
+      if (current?.value === owner)
+        return { token: current.revision, asked, leaseMs: current.ttlMs ?? 0 };
+      return { waitMs: current?.ttlMs ?? Number.POSITIVE_INFINITY };
+    } catch (error) {
+      if (scope.end !== undefined || !isUncertain(error)) {
+        const failure = scope.end === undefined ? error : waitError(scope, error);
+        throw isRetry ? asUncertain(failure, "an earlier attempt may hold the lock") : failure;
+      }
+    }
+    // The lock may be ours, which the next try will show.
+    await scope.sleep(RETRY_MS).catch((error: unknown) => {
+      throw waitError(scope, error);
+    });
+  }
+}
+
+/** Wakes a waiter when the lock's key is deleted or expires. */
+class Changes {
+  readonly #scope: CallScope;
+  readonly #deps: LockDeps;
+  readonly #watch: AsyncIterableIterator<KeyWatchEvent<Key>>;
+  #isFollowing = false;
+  #hasChanged = false;
+  #isBroken = false;
+  #wake: () => void = nothing;
+
+  constructor(key: Key, scope: CallScope, deps: LockDeps) {
+    this.#scope = scope;
+    this.#deps = deps;
+    this.#watch = deps.calls.watch({ key, keysOnly: true, signal: scope.signal });
+  }
+
+  /** Resolves when the lock may be free, or after `maxMs`. Rejects when the scope ends. */
+  async next(maxMs: number): Promise<void> {
+    void this.#follow();
+    if (!this.#hasChanged) {
+      const scope = this.#scope;
+      // A key with another use may live for longer than a timer can wait.
+      const delayMs = Math.min(maxMs, this.#isBroken ? RETRY_MS : MAX_TIMER_MS);
+      await waitFor(this.#deps.clock, delayMs, scope.signal, (wake) => {
+        this.#wake = wake;
+      });
+      if (scope.end !== undefined) throw waitError(scope, scope.end);
+    }
+    this.#hasChanged = false;
+  }
+
+  end(): void {
+    this.#watch.return?.().catch(nothing);
+  }
+
+  async #follow(): Promise<void> {
+    if (this.#isFollowing) return;
+    this.#isFollowing = true;
+    try {
+      for await (const event of this.#watch) {
+        // Progress counts too, since the lock may have been freed before the watch began.
+        if (event.type !== "put") this.#notify();
+      }
+    } catch {
+      // Without a watch, the waiter polls.
+      this.#isBroken = true;
+      this.#notify();
+    }
+  }
+
+  #notify(): void {
+    this.#hasChanged = true;
+    this.#wake();
+  }
+}
+
+export class HeldLock implements Lock, Holding {
+  readonly #claim: Claim;
+  readonly #deps: LockDeps;
+  readonly token: number;
+  readonly #lost = new AbortController();
+  readonly #hold: HoldTimer;
+  #cancelRenewal: () => void = nothing;
+  #releasing: Promise<void> | undefined;
+
+  constructor(claim: Claim, { token, asked, leaseMs }: Taken, deps: LockDeps) {
+    this.#claim = claim;
+    this.#deps = deps;
+    this.token = token;
+    this.#hold = new HoldTimer(deps.clock, {
+      onDoubt: () => void this.#renew(),
+      onEnd: () => this.#lose("it could not be renewed in time"),
+    });
+    deps.holdings.add(this);
+    this.#trust(asked, leaseMs);
+  }
+
+  get owner(): string {
+    return this.#claim.owner;
+  }
+
+  get signal(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  release(): Promise<void> {
+    this.#releasing ??= this.#free("it was released");
+    return this.#releasing;
+  }
+
+  giveBack(options: CallOptions): Promise<void> {
+    this.#releasing ??= this.#free("the client is closed", options);
+    return this.#releasing.catch(nothing);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+  }
+
+  async #free(why: string, options?: CallOptions): Promise<void> {
+    if (this.#lost.signal.aborted) return;
+    this.#lose(why);
+    const { key, owner } = this.#claim;
+    await this.#deps.calls.cas(key, { expected: { value: owner }, remove: true }, options);
+  }
+
+  #trust(asked: Moment, leaseMs: number): void {
+    this.#hold.trust(asked, leaseMs * TRUSTED_SHARE);
+    this.#renewIn(Math.min(this.#claim.ttlMs, this.#hold.leftMs()) / RENEWALS);
+  }
+
+  #renewIn(delayMs: number): void {
+    this.#cancelRenewal();
+    if (this.#lost.signal.aborted) return;
+    this.#cancelRenewal = this.#deps.clock.schedule(delayMs, () => void this.#renew());
+  }
+
+  async #renew(): Promise<void> {
+    const { clock, calls } = this.#deps;
+    const { key, owner, ttlMs } = this.#claim;
+    const asked = momentOf(clock);
+    // A short timeout leaves time to ask another node if this one does not answer.
+    const timeoutMs = wholeMs(Math.min(this.#hold.leftMs(), ttlMs / RENEWALS));
+    try {
+      const update = { expected: { value: owner }, value: owner, ttlMs };
+      const { applied } = await calls.cas(key, update, { timeoutMs, signal: this.signal });
+      if (this.#lost.signal.aborted) return;
+      if (applied) this.#trust(asked, ttlMs);
+      else this.#lose("its key was deleted or overwritten");
+    } catch (error) {
+      if (isClientError(error) && error.code === "CLIENT_CLOSED")
+        this.#lose("the client is closed");
+      // Until the lease is over there is time to try again.
+      else this.#renewIn(RETRY_MS);
+    }
+  }
+
+  #lose(why: string): void {
+    if (this.#lost.signal.aborted) return;
+    this.#cancelRenewal();
+    this.#hold.stop();
+    this.#deps.holdings.delete(this);
+    outsideTransactions(() => this.#lost.abort(new Error(`the lock is no longer held: ${why}`)));
+  }
+}
+
+function newClaim(request: LockRequest, random: Random): Claim {
+  const id = randomHex(random, OWNER_DIGITS).slice(0, -OWNER_MARK.length) + OWNER_MARK;
+  return { ...request, owner: id + (request.label ?? "") };
+}
+
+function waitError(scope: CallScope, cause?: unknown): unknown {
+  // Any other error of a call says more than that the wait has ended.
+  if (isClientError(cause) && !ENDINGS.has(cause.code)) return cause;
+  const init = { outcome: "unknown", cause: scope.end?.cause } as const;
+  if (scope.end?.kind === "closed") return closedError(init);
+  if (scope.end?.kind === "aborted") {
+    const message = "the wait for the lock was aborted";
+    return new ClientError({ ...init, code: "CLIENT_ABORTED", message });
+  }
+  return new ClientError({
+    code: "CLIENT_TIMEOUT",
+    outcome: "unknown",
+    message:
+      `the lock was not acquired within ${scope.timeoutMs} ms; ` +
+      "if the last attempt did acquire it, it is released when its lease expires",
+    cause,
+  });
+}

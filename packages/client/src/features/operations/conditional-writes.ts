@@ -1,0 +1,231 @@
+/**
+ * `txn` and `cas`. The server evaluates conditions where it can. One that depends on a schema or a
+ * codec, or on JSON that an older cluster refuses, is evaluated here on values that were read.
+ * The chosen operations are then guarded by what was read, and all is repeated after a conflict.
+ */
+import {
+  type ComparedEntry,
+  ComparedValue,
+  conditionHolds,
+  isOrdering,
+  needsExactNumbers,
+} from "@titan/kv-common";
+import type { CompareAndSetRequest, TxnResponse } from "@titan/proto";
+import { isClientError, notApplied } from "../../model/errors.js";
+import { type Key, toLatin1 } from "../../model/keys.js";
+import { type KeyCondition, type Transaction, toCompare } from "../../model/messages.js";
+import type {
+  CallOptions,
+  CasRequest,
+  CasResult,
+  TxnRequest,
+  TxnResult,
+} from "../../model/requests.js";
+import type { View } from "../view/view.js";
+
+type Steps = Transaction["then"];
+/** Gives the options for the next request of a call, with the time that is left. */
+type NextOptions = () => CallOptions | undefined;
+type ReadEntry = ComparedEntry & { readonly stored: ComparedValue };
+
+let hasWarned = false;
+
+export async function txn<V, K extends Key>(
+  view: View<V, K>,
+  request: TxnRequest<V>,
+  options: CallOptions | undefined,
+): Promise<TxnResult<V, K>> {
+  const transaction = view.codec.txn(request);
+  const answer = await new TxnCall(view, transaction, sharedDeadline(view, options)).run();
+  return view.codec.txnResult(answer, transaction);
+}
+
+export async function cas<V, K extends Key>(
+  view: View<V, K>,
+  key: Key,
+  request: CasRequest<V>,
+  options: CallOptions | undefined,
+): Promise<CasResult<V, K>> {
+  const { caller, codec } = view;
+  const { message, conditions } = codec.compareAndSet(key, request);
+  const nextOptions = sharedDeadline(view, options);
+  if (conditions.length === 1) {
+    const { answer } = await caller.call("compareAndSet", message, nextOptions());
+    // Other bytes may stand for the same value.
+    const isEquivalent = (one: KeyCondition): boolean =>
+      one.type === "value" && conditionHolds(one, answer.current);
+    if (answer.applied || !conditions.every(isEquivalent)) return codec.casResult(answer);
+  }
+  const transaction = { conditions, then: [writeOf(message)], otherwise: [getOf(message.key)] };
+  const answer = await new TxnCall(view, transaction, nextOptions).run();
+  const [found] = codec.txnResult(answer, transaction).answers;
+  if (found?.type === "get") return { applied: false, current: found.entry };
+  return { applied: true, revision: answer.revision };
+}
+
+class TxnCall {
+  readonly #view: Pick<View, "caller" | "codec" | "keyspace">;
+  readonly #transaction: Transaction;
+  readonly #nextOptions: NextOptions;
+  #serverHasJson = true;
+
+  constructor(view: View, transaction: Transaction, nextOptions: NextOptions) {
+    this.#view = view;
+    this.#transaction = transaction;
+    this.#nextOptions = nextOptions;
+  }
+
+  async run(): Promise<TxnResponse> {
+    const { conditions, then, otherwise } = this.#transaction;
+    try {
+      const needsCodec = conditions.some((one) => one.type === "value" && one.refine);
+      return await (needsCodec ? this.#evaluateHere() : this.#send(conditions, then, otherwise));
+    } catch (error) {
+      // Reading the entries of a failed transaction must not take it beyond the server's limits.
+      if (isTooLarge(error) && this.#refinesOnlyEntries())
+        return this.#send(conditions, then, otherwise);
+      const usesJson = conditions.some((one) => one.type === "value" && one.json);
+      if (!usesJson || !isJsonUnsupported(error)) throw error;
+      this.#serverHasJson = false;
+      return this.#evaluateHere();
+    }
+  }
+
+  #refinesOnlyEntries(): boolean {
+    const { kind } = this.#view.codec.values;
+    const hasEntry = this.#transaction.conditions.some(isEntryValue);
+    return hasEntry && (kind === "bytes" || kind === "json");
+  }
+
+  async #evaluateHere(): Promise<TxnResponse> {
+    const { conditions, then, otherwise } = this.#transaction;
+    const keys = new Map(conditions.map(({ key }) => [toLatin1(key), key]));
+    const otherwiseWrites = otherwise.some(({ operation }) => operation?.$case !== "get");
+    const reads = [...Array.from(keys.values(), getOf), ...(otherwiseWrites ? [] : otherwise)];
+    // Stored values are usually in the codec's own form, and then one request is enough.
+    let plan = conditions.every((one) => this.#isProvenByServer(one))
+      ? { guards: conditions, succeeded: true }
+      : undefined;
+    for (;;) {
+      const answer = await (plan === undefined
+        ? this.#send([], reads, [])
+        : this.#send(plan.guards, plan.succeeded ? then : otherwise, reads));
+      if (plan !== undefined && answer.succeeded) return { ...answer, succeeded: plan.succeeded };
+      const found = new Map(Array.from(keys.keys(), (name, at) => [name, entryAt(answer, at)]));
+      const entryOf = ({ key }: KeyCondition) => found.get(toLatin1(key));
+      const fails = (one: KeyCondition) => !conditionHolds(one, entryOf(one), entryOf(one)?.stored);
+      const failed = conditions.find(fails);
+      if (failed !== undefined && isEntryValue(failed)) warnOfEditedEntry();
+      if (failed !== undefined && !otherwiseWrites) {
+        return { ...answer, succeeded: false, results: answer.results.slice(keys.size) };
+      }
+      const guards = (failed ? [failed] : conditions).map((one) => this.#guard(one, entryOf(one)));
+      plan = { guards, succeeded: failed === undefined };
+    }
+  }
+
+  /** Whether `condition` holds whenever the server finds that it does. */
+  #isProvenByServer(condition: KeyCondition): boolean {
+    if (condition.type !== "value") return true;
+    if (condition.json) return this.#serverHasJson;
+    return condition.refine === undefined || condition.operator === "equal";
+  }
+
+  /** A condition for the server that holds only while `condition` has its result for `entry`. */
+  #guard(condition: KeyCondition, entry: ReadEntry | undefined): KeyCondition {
+    const { key } = condition;
+    if (entry === undefined || condition.type === "exists") {
+      return { key, type: "exists", operator: "equal", exists: entry !== undefined };
+    }
+    // The revision pins an entry's value, and means the same to servers that round numbers.
+    if (isEntryValue(condition))
+      return { key, type: "revision", operator: "equal", revision: entry.revision };
+    const onBytes = { key, type: "value", operator: "equal", value: entry.value } as const;
+    // A server that rounds numbers could deny a relation for ever.
+    if (
+      condition.type === "value" &&
+      condition.json &&
+      entry.stored.once("long", needsExactNumbers)
+    )
+      return onBytes;
+    // A relation survives more concurrent writes than the exact bytes do.
+    const others = isOrdering(condition.operator)
+      ? (["less", "greater"] as const)
+      : (["not-equal"] as const);
+    for (const operator of ["equal", ...others] as const) {
+      const guard = { ...condition, operator };
+      const onServer = { ...guard, refine: undefined };
+      if (this.#isProvenByServer(guard) && conditionHolds(onServer, entry, entry.stored))
+        return guard;
+    }
+    return onBytes;
+  }
+
+  async #send(conditions: readonly KeyCondition[], then: Steps, otherwise: Steps) {
+    const { caller, keyspace } = this.#view;
+    const compares = conditions.map(toCompare);
+    const request = { compares, then, otherwise, keyspace, writeId: undefined };
+    return (await caller.call("txn", request, this.#nextOptions())).answer;
+  }
+}
+
+export function sharedDeadline(
+  { caller }: Pick<View, "caller">,
+  options: CallOptions | undefined,
+): NextOptions {
+  const { clock } = caller.context;
+  const timeoutMs = options?.timeoutMs ?? caller.options.timeoutMs;
+  let startMs: number | undefined;
+  return () => {
+    if (startMs === undefined) {
+      startMs = clock.monotonicMs();
+      return options;
+    }
+    const leftMs = Math.floor(startMs + timeoutMs - clock.monotonicMs());
+    if (leftMs >= 1) return { signal: options?.signal, timeoutMs: leftMs };
+    const message = `the call took more than ${timeoutMs} ms: a compared key kept changing`;
+    throw notApplied("CLIENT_TIMEOUT", message);
+  };
+}
+
+function isEntryValue(condition: KeyCondition): boolean {
+  return condition.type === "value" && condition.ofEntry === true;
+}
+
+function warnOfEditedEntry(): void {
+  if (hasWarned) return;
+  hasWarned = true;
+  const message =
+    "a condition failed because its value differs, although its revision matches; " +
+    "if it is an entry that you edited, pass only { key, revision }";
+  process.emitWarning(message, "TitanValueWarning");
+}
+
+function isTooLarge(error: unknown): boolean {
+  if (!isClientError(error) || error.outcome !== "not-applied") return false;
+  return error.reason === "BATCH_TOO_LARGE" || error.reason === "RESPONSE_TOO_LARGE";
+}
+
+/** An older node sees a condition without a target; a newer one knows that it has older peers. */
+function isJsonUnsupported(error: unknown): boolean {
+  if (!isClientError(error) || error.outcome !== "not-applied") return false;
+  return error.reason === "CLUSTER_STATE" || error.metadata["field"]?.endsWith(".target") === true;
+}
+
+function entryAt({ results }: TxnResponse, index: number): ReadEntry | undefined {
+  const result = results[index]?.result;
+  if (result?.$case === "get")
+    return result.value.found
+      ? { ...result.value, stored: new ComparedValue(result.value) }
+      : undefined;
+  throw notApplied("CLIENT_PROTOCOL", "the server did not answer a read of the transaction");
+}
+
+function getOf(key: Uint8Array): Steps[number] {
+  return { operation: { $case: "get", value: { key } } };
+}
+
+function writeOf({ key, update, ttlMs }: CompareAndSetRequest): Steps[number] {
+  if (update?.$case !== "newValue") return { operation: { $case: "delete", value: { key } } };
+  return { operation: { $case: "put", value: { key, value: update.value, ttlMs } } };
+}

@@ -1,0 +1,32 @@
+/** `getMany` with `consistent`. */
+import type { GetResponse } from "@titan/proto";
+import { notApplied } from "../../model/errors.js";
+import type { GetOptions } from "../../model/requests.js";
+import { explainUnsupported } from "../../model/transaction-refusals.js";
+import type { View } from "../view/view.js";
+
+/** @returns one result for each key, all as of one instant */
+export async function readConsistently(
+  { caller, keyspace }: Pick<View, "caller" | "keyspace">,
+  keys: readonly Uint8Array[],
+  options: GetOptions,
+): Promise<GetResponse[]> {
+  const { consistency = "linearizable", maxStalenessMs, r } = options;
+  if (consistency !== "linearizable" || (maxStalenessMs ?? r) !== undefined) {
+    throw new TypeError(
+      "a consistent read is linearizable: omit consistency, maxStalenessMs and r",
+    );
+  }
+  if (keys.length === 0) {
+    caller.checkCallable(options);
+    return [];
+  }
+  try {
+    const request = { gets: keys.map((key) => ({ key })), ranges: [], keyspace };
+    const { results } = (await caller.call("getMany", request, options)).answer;
+    if (results.length === keys.length) return results;
+  } catch (error) {
+    throw explainUnsupported(error, "a consistent read");
+  }
+  throw notApplied("CLIENT_PROTOCOL", "the server did not return one result for each key");
+}

@@ -1,0 +1,232 @@
+/** The calls on ranges of keys: reading them, taking their first keys, deleting them. */
+import { skippingErrors, takeDecodable } from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
+import type { KeyValue, ScanRequest } from "@titan/proto";
+import { partlyDone } from "../../call/many.js";
+import { afterCall, type DecodeOptions } from "../../model/errors.js";
+import {
+  BOUNDS,
+  type Key,
+  NO_BYTES,
+  type RangeBounds,
+  toBoundedRange,
+  toKeyRange,
+} from "../../model/keys.js";
+import { freshness } from "../../model/messages.js";
+import { CALL_OPTIONS, checkInteger, checkOptional } from "../../model/options.js";
+import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
+import type {
+  CallOptions,
+  Entry,
+  QuorumOptions,
+  ReadOptions,
+  WithQuorum,
+} from "../../model/requests.js";
+import type { View } from "../view/view.js";
+import { type Page, PageRows } from "./page-rows.js";
+import { takeWithin } from "./waiting-takes.js";
+
+/** Which keys are read, in byte order. Without bounds: all of them. */
+export interface RangeOptions
+  extends RangeBounds,
+    DecodeOptions,
+    Pick<ReadOptions, "consistency" | "maxStalenessMs"> {
+  /** From the end to the beginning. @default false */
+  readonly reverse?: boolean | undefined;
+  /** Stop after so many keys. @default all */
+  readonly limit?: number | undefined;
+  /** The most keys in a page, which bounds memory. @default the server's choice */
+  readonly pageSize?: number | undefined;
+  /** The deadline of each page, without the consumer's time. @default the client's `timeoutMs` */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the scan with `CLIENT_ABORTED` when it fires. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The options of `scan`, whose `limit` is at least 1. */
+export interface ScanOptions extends RangeOptions {
+  /** The same as `gte`. */
+  readonly start?: Key | undefined;
+  /** The same as `lt`, but an empty one is no bound. */
+  readonly end?: Key | undefined;
+  /** Leave the values out. @default false */
+  readonly keysOnly?: boolean | undefined;
+  /** Reads from this result of `client.snapshot()`. @default the latest data */
+  readonly snapshot?: { readonly takenAt: Date } | undefined;
+}
+
+/** At least one bound is needed. */
+export interface TakeOptions extends RangeBounds, DecodeOptions, CallOptions {
+  /** Most keys to take, 1 to 1,000. Large values or other takers may make it fewer. @default 1 */
+  readonly limit?: number | undefined;
+  /** Take the last keys instead of the first. @default false */
+  readonly reverse?: boolean | undefined;
+  /**
+   * Leaves the keys stored, and has every `take` pass over them for so many milliseconds, or until
+   * they are written or deleted. @default they are removed at once
+   */
+  readonly holdMs?: number | undefined;
+  /**
+   * Milliseconds to wait when there is nothing to take; `timeoutMs` then holds for each try. A
+   * waiting take counts as a watch, and polls if `maxConcurrentWatches` are open. @default 0
+   */
+  readonly waitMs?: number | undefined;
+}
+
+/** At least one bound is needed. The deadline holds for each step of the deletion. */
+export interface DeleteRangeOptions extends RangeBounds, CallOptions, QuorumOptions {}
+
+const RANGE_OPTIONS: OptionNames<WithQuorum<RangeOptions>> = {
+  ...BOUNDS,
+  reverse: true,
+  limit: true,
+  onError: true,
+  pageSize: true,
+  consistency: true,
+  maxStalenessMs: true,
+  r: true,
+  ...CALL_OPTIONS,
+};
+export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
+  ...RANGE_OPTIONS,
+  start: true,
+  end: true,
+  keysOnly: true,
+  snapshot: true,
+};
+const TAKE_OPTIONS: OptionNames<TakeOptions> = {
+  ...BOUNDS,
+  reverse: true,
+  limit: true,
+  onError: true,
+  holdMs: true,
+  waitMs: true,
+  ...CALL_OPTIONS,
+};
+const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
+  ...BOUNDS,
+  ...CALL_OPTIONS,
+  ...QUORUM_OPTIONS,
+};
+
+/** The contract's limit on the keys of one take (kv.proto). */
+const MAX_TAKEN = 1_000;
+
+/** A view of the client, or a snapshot. */
+export interface RangeSource {
+  readonly keyspace: string;
+  readonly caller: Pick<View["caller"], "checkCallable">;
+  readonly scanner: Pick<View["scanner"], "pages">;
+}
+
+export function scanRange<Row>(
+  view: RangeSource,
+  options: WithQuorum<ScanOptions>,
+  toRow: (found: KeyValue) => Row,
+  quorum?: ScanRequest["quorum"],
+): AsyncIterableIterator<Row> {
+  return new PageRows(pagesOf(view, options, toRow, quorum));
+}
+
+async function* pagesOf<Row>(
+  view: RangeSource,
+  options: WithQuorum<ScanOptions>,
+  toRow: (found: KeyValue) => Row,
+  quorum?: ScanRequest["quorum"],
+): AsyncGenerator<Page<KeyValue, Row>, void> {
+  const { reverse = false, limit, keysOnly = false, pageSize } = options;
+  const request = {
+    range: toKeyRange(options),
+    keyspace: view.keyspace,
+    reverse,
+    limit: checkOptional(limit, "limit"),
+    keysOnly,
+    cursor: NO_BYTES,
+    pageSize: checkOptional(pageSize, "pageSize", 2 ** 32 - 1),
+    read: freshness(options, view.keyspace),
+    quorum: quorum ?? readQuorum(options),
+  };
+  const decode = skippingErrors(toRow, options.onError);
+  if (request.range === undefined) return view.caller.checkCallable(options);
+  for await (const items of view.scanner.pages(request, options)) yield { items, decode };
+}
+
+/** Scans with the limits that the embedded store takes, which include 0 and `Infinity`. */
+export function readRange<Row>(
+  view: RangeSource,
+  call: "entries" | "keys" | "values",
+  options: WithQuorum<RangeOptions> | undefined,
+  toRow: (found: KeyValue) => Row,
+  quorum?: ScanRequest["quorum"],
+): AsyncIterableIterator<Row> {
+  checkOptions(options, RANGE_OPTIONS, `${call}()`);
+  const all = { ...options, keysOnly: call === "keys" };
+  if (all.limit === 0) return scanRange(view, { ...all, limit: undefined, lt: "" }, toRow);
+  const limit = all.limit === Number.POSITIVE_INFINITY ? undefined : all.limit;
+  return scanRange(view, { ...all, limit }, toRow, quorum);
+}
+
+export async function take<V, K extends Key>(
+  view: View<V, K>,
+  options: TakeOptions,
+): Promise<Entry<V, K>[]> {
+  checkOptions(options, TAKE_OPTIONS, "take()");
+  const waitMs = checkInteger(options?.waitMs ?? 0, "waitMs", 0);
+  return takeDecodable(options ?? {}, {
+    async take(isFirst) {
+      const entries = await takeNow(view, options);
+      const waits = isFirst && entries.length === 0 && waitMs > 0;
+      return waits ? takeWithin(view, waitMs, options, () => takeNow(view, options)) : entries;
+    },
+    decode: (entry: KeyValue) => view.codec.entry(entry),
+    failure: (error, taken) =>
+      afterCall(error, "the entries that were taken are in this error's `taken`", {
+        outcome: "unknown",
+        taken,
+      }),
+  });
+}
+
+async function takeNow(view: View, options: TakeOptions): Promise<KeyValue[]> {
+  const { caller, keyspace } = view;
+  const range = toBoundedRange(options, "take()");
+  const { reverse = false, limit = 1, holdMs } = options;
+  if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
+  const request = {
+    range,
+    keyspace,
+    reverse,
+    limit: checkInteger(limit, "limit", 1, MAX_TAKEN),
+    holdMs: checkOptional(holdMs, "holdMs"),
+    writeId: undefined,
+  };
+  if (range === undefined) {
+    caller.checkCallable(options);
+    return [];
+  }
+  return (await caller.call("take", request, options)).answer.entries;
+}
+
+export async function deleteRange(view: View, options: DeleteRangeOptions): Promise<number> {
+  checkOptions(options, DELETE_RANGE_OPTIONS, "deleteRange()");
+  const { caller, keyspace } = view;
+  const range = toBoundedRange(options, "deleteRange()");
+  if (range === undefined) {
+    caller.checkCallable(options);
+    return 0;
+  }
+  const quorum = writeQuorum(options);
+  let deleted = 0;
+  let cursor = NO_BYTES;
+  try {
+    do {
+      const request = { range, keyspace, cursor, quorum };
+      const { answer } = await caller.call("deleteRange", request, options);
+      deleted += answer.deleted;
+      cursor = answer.cursor;
+    } while (cursor.length > 0);
+  } catch (error) {
+    throw deleted > 0 ? partlyDone(error) : error;
+  }
+  return deleted;
+}

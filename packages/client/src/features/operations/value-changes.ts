@@ -1,0 +1,96 @@
+/** `update` and `increment`. Both check their result before they write it. */
+import {
+  type Change,
+  checkCounter,
+  checkUntouched,
+  completeUpdate,
+  constrainsCounters,
+  counterSum,
+  REMOVE,
+} from "@titan/kv-common";
+import type { UpdateTarget } from "../../call/updater.js";
+import { afterCall, notApplied } from "../../model/errors.js";
+import { type Key, keyToBytes } from "../../model/keys.js";
+import { checkOptional } from "../../model/options.js";
+import type { IncrementOptions, IncrementResult, UpdateOptions } from "../../model/requests.js";
+import type { View } from "../view/view.js";
+import { sharedDeadline } from "./conditional-writes.js";
+
+export async function update<V>(
+  { codec, keyspace, updater }: View<V>,
+  givenKey: Key,
+  change: Change<V>,
+  options: UpdateOptions | undefined,
+  target?: UpdateTarget,
+): Promise<V | undefined> {
+  if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
+  const key = keyToBytes(givenKey);
+  // This decodes a copy, since the updates of a round share their bytes.
+  const decode = (value: Uint8Array | undefined) =>
+    value && codec.decode(new Uint8Array(value), key);
+  let result: V | undefined;
+  const changeBytes = async (old: Uint8Array | undefined) => {
+    const argument = decode(old);
+    const next = await change(argument);
+    if (next === undefined) {
+      checkUntouched(argument, () => decode(old));
+      result = decode(old);
+      return undefined;
+    }
+    const bytes =
+      next === REMOVE ? undefined : completeUpdate(codec.values, old, codec.value(next as V));
+    result = decode(bytes);
+    return bytes ?? REMOVE;
+  };
+  const ttlMs = checkOptional(options?.ttlMs, "ttlMs");
+  await updater.update({ key, keyspace, ttlMs, change: changeBytes, target }, options);
+  return result;
+}
+
+/** The server knows no schema or codec, so an increment that one may reject is an update. */
+export async function increment(
+  { caller, codec, keyspace, updater }: View,
+  key: Key,
+  delta: number,
+  options: IncrementOptions | undefined,
+): Promise<IncrementResult> {
+  const request = codec.increment(key, delta, options ?? {});
+  if (!constrainsCounters(codec.values)) {
+    checkCounter(codec.values, undefined, delta);
+    const { answer } = await caller.call("increment", request, options);
+    return { value: answer.value, revision: answer.revision };
+  }
+  const result = { value: 0, revision: 0 };
+  const nextOptions = sharedDeadline({ caller }, options);
+  let isNew = false;
+  const change = async (old: Uint8Array | undefined) => {
+    isNew = old === undefined;
+    result.value = counterSum(old, delta, (message) =>
+      notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NOT_A_COUNTER" }),
+    );
+    checkCounter(codec.values, old, result.value);
+    return Buffer.from(String(result.value));
+  };
+  let hasFinalTtl = false;
+  const onWritten = (revision: number, isTtlFinal: boolean): void => {
+    result.revision = revision;
+    hasFinalTtl = isTtlFinal;
+  };
+  const { ttlMs = 0, initialTtlMs } = options ?? {};
+  const expiry = { ttlMs, initialTtlMs, skipDefaultTtl: true } as const;
+  await updater.update({ key: request.key, keyspace, ...expiry, change, onWritten }, nextOptions());
+  if (!isNew || keyspace === "" || hasFinalTtl) return result;
+  // A node without `skipDefaultTtl` has given the new key the keyspace's default TTL.
+  try {
+    const place = { key: request.key, keyspace };
+    const { answer } = await caller.call("get", { ...place, read: undefined }, nextOptions());
+    if (answer.ttlMs === undefined) return result;
+    const persist = { ...place, ttlMs: 0, writeId: undefined };
+    const { revision } = (await caller.call("expire", persist, nextOptions())).answer;
+    if (answer.revision === result.revision) result.revision = revision;
+  } catch (error) {
+    const effect = "the counter was created, but may have the keyspace's default TTL";
+    throw afterCall(error, effect, { outcome: "unknown" });
+  }
+  return result;
+}

@@ -1,0 +1,72 @@
+/** The requests of one `transaction()` with `readOnly`. */
+import type { PageRequest, RangePage, SnapshotBackend, TransactionCall } from "@titan/kv-common";
+import type { GetResponse } from "@titan/proto";
+import { wholeMs } from "../../model/call-scope.js";
+import { isClientError } from "../../model/errors.js";
+import { NO_BYTES } from "../../model/keys.js";
+import type { CallOptions } from "../../model/requests.js";
+import type { SnapshotHandle } from "../snapshot/snapshot-lease.js";
+import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
+import { readKeys } from "../snapshot/snapshot-reads.js";
+import { type Read, toRange, toRead } from "./reads.js";
+
+/** Requests end this much before the transaction, so that their more specific errors come first. */
+const MARGIN_MS = 10;
+const LATE_MS = 500;
+
+export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
+  /** The time that was left when the cluster turned out to have no snapshots. */
+  fallbackMs: number | undefined;
+  readonly #opener: SnapshotOpener;
+  readonly #keyspace: string;
+  #handle: SnapshotHandle | undefined;
+  #isReleased = false;
+
+  constructor(opener: SnapshotOpener, keyspace: string) {
+    this.#opener = opener;
+    this.#keyspace = keyspace;
+  }
+
+  async open(call: TransactionCall): Promise<void> {
+    try {
+      this.#handle = await this.#opener.open(this.#keyspace, boundsOf(call));
+    } catch (error) {
+      if (isClientError(error) && error.code === "CLIENT_UNIMPLEMENTED")
+        this.fallbackMs = wholeMs(call.remainingMs());
+      throw error;
+    }
+    if (this.#isReleased) this.release();
+  }
+
+  async read(keys: readonly Uint8Array[], call: TransactionCall): Promise<Read[]> {
+    const request = { keyspace: this.#keyspace, keys: [...keys], keysOnly: false };
+    const results = await readKeys(this.#handle as SnapshotHandle, request, boundsOf(call));
+    return keys.map((key, at) => toRead(key, results[at] as GetResponse));
+  }
+
+  async scan(page: PageRequest, call: TransactionCall): Promise<RangePage<Read>> {
+    const request = {
+      keyspace: this.#keyspace,
+      range: toRange(page),
+      reverse: page.reverse,
+      pageSize: page.limit,
+      keysOnly: false,
+      cursor: NO_BYTES,
+    };
+    const handle = this.#handle as SnapshotHandle;
+    const { entries, cursor } = await handle.read("scanSnapshot", request, boundsOf(call));
+    return { entries, hasMore: cursor.length > 0 };
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    void this.#handle?.release();
+  }
+}
+
+/** A read that begins late outlasts the transaction, whose own error then advises more time. */
+function boundsOf(call: TransactionCall): CallOptions {
+  const leftMs = call.remainingMs();
+  const timeoutMs = wholeMs(leftMs < LATE_MS ? LATE_MS : leftMs - MARGIN_MS);
+  return { timeoutMs, signal: call.signal };
+}

@@ -1,0 +1,92 @@
+/** Runs the transactions of a client and its views, with the loop that the embedded store uses. */
+import {
+  type ActiveTransactionCallback,
+  resolveValues,
+  spanOf,
+  type TransactionCoding,
+  type TransactionOptions,
+  TransactionRunner,
+} from "@titan/kv-common";
+import { CallLimiter } from "../../call/call-limiter.js";
+import type { Caller } from "../../call/caller.js";
+import type { Scanner } from "../../call/scanner.js";
+import { closedError, notApplied } from "../../model/errors.js";
+import { tracerOf } from "../../model/interceptors.js";
+import { type Key, keyToBytes, toKeyRange } from "../../model/keys.js";
+import type { MessageCodec } from "../../model/messages.js";
+import { transactionError } from "../../model/transaction-refusals.js";
+import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
+import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
+import { ClusterSnapshotBackend } from "./snapshot-backend.js";
+
+/** Transactions queue for this share of `maxConcurrentScans`, and leave the rest to plain scans. */
+const SCAN_SHARE = 0.25;
+
+export class Transactions {
+  readonly #deps: BackendDeps;
+  readonly #snapshots: SnapshotOpener;
+  readonly #runner: TransactionRunner;
+
+  constructor(caller: Caller, scanner: Scanner, snapshots: SnapshotOpener) {
+    this.#snapshots = snapshots;
+    const { clock, random } = caller.context;
+    const { timeoutMs, maxConcurrentScans, maxConcurrentCalls, maxQueuedCalls } = caller.options;
+    const scans = Math.ceil(SCAN_SHARE * maxConcurrentScans);
+    const scanSlots = new CallLimiter(scans, maxConcurrentCalls + maxQueuedCalls);
+    this.#deps = { caller, scanner, scanSlots, commitMs: 0 };
+    this.#runner = new TransactionRunner({
+      clock,
+      random,
+      timeoutMs,
+      error: transactionError,
+      owner: caller,
+    });
+    caller.onClose = () => this.#runner.stop(closedError());
+  }
+
+  run<T, V, K extends Key>(
+    { codec, keyspace }: { readonly codec: MessageCodec<V, K>; readonly keyspace: string },
+    callback: ActiveTransactionCallback<T, V, K>,
+    options: TransactionOptions | undefined,
+  ): Promise<T> {
+    const { caller } = this.#deps;
+    const { interceptors, maxConcurrentCalls, maxQueuedCalls } = caller.options;
+    if (caller.isClosed) return Promise.reject(closedError());
+    if (this.#runner.size >= maxConcurrentCalls + maxQueuedCalls) {
+      const message = `${this.#runner.size} transactions are already running (maxQueuedCalls)`;
+      return Promise.reject(notApplied("CLIENT_OVERLOADED", message));
+    }
+    const coding = codingOf(codec);
+    const validated = (given: TransactionOptions | undefined): Promise<T> => {
+      const timeoutMs = given?.timeoutMs ?? caller.options.timeoutMs;
+      const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);
+      return this.#runner.run(backend, coding, callback, given);
+    };
+    const run = (): Promise<T> => {
+      if (options?.readOnly !== true) return validated(options);
+      const backend = new ClusterSnapshotBackend(this.#snapshots, keyspace);
+      return this.#runner
+        .runReadOnly(backend, coding, callback, options)
+        .catch((error: unknown) => {
+          const timeoutMs = backend.fallbackMs;
+          if (timeoutMs === undefined || caller.isClosed) throw error;
+          return validated({ ...options, timeoutMs });
+        });
+    };
+    return tracerOf(interceptors)?.traceTransaction?.(keyspace || undefined, run) ?? run();
+  }
+}
+
+function codingOf<V, K extends Key>(codec: MessageCodec<V, K>): TransactionCoding<V, K, V> {
+  return {
+    encodeKey: keyToBytes,
+    encodeValue: (value) => codec.value(value),
+    decodeKey: (key) => codec.key(key),
+    decodeValue: (value, key) => codec.decode(value, key),
+    withValues: (values) => codingOf(codec.withValues(resolveValues(values))),
+    spanOf(bounds) {
+      const range = toKeyRange(bounds);
+      return range && spanOf(range);
+    },
+  };
+}

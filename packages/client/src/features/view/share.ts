@@ -1,0 +1,51 @@
+/** Builds what a client and its views share, whatever carries their calls. */
+
+import { Caller } from "../../call/caller.js";
+import { Scanner } from "../../call/scanner.js";
+import { Updater } from "../../call/updater.js";
+import { Watcher } from "../../call/watcher.js";
+import type { ResolvedOptions } from "../../model/options.js";
+import type { ClientPorts } from "../../model/ports.js";
+import { createAlterAdmin } from "../admin/alter-admin.js";
+import { createClusterAdmin } from "../admin/cluster-admin.js";
+import { createLogAdmin } from "../admin/log-admin.js";
+import { createQuotaAdmin } from "../admin/quota-admin.js";
+import { SnapshotOpener } from "../snapshot/snapshot-opener.js";
+import { Transactions } from "../transaction/transactions.js";
+import type { Shared } from "./view.js";
+
+export function share(options: ResolvedOptions, ports: ClientPorts): Shared {
+  const caller = new Caller(options, ports);
+  const build = <Part extends object>(create: () => Part): Part =>
+    options.isolatesCalls === true ? perTurn(create) : create();
+  const scanner = build(() => new Scanner(caller));
+  const snapshots = build(() => new SnapshotOpener(caller));
+  return {
+    caller,
+    scanner,
+    snapshots,
+    transactions: build(() => new Transactions(caller, scanner, snapshots)),
+    updater: build(() => new Updater(caller)),
+    watcher: build(() => new Watcher(caller)),
+    admin: createClusterAdmin(caller),
+    alter: createAlterAdmin(caller),
+    logs: createLogAdmin(caller),
+    quotas: createQuotaAdmin(caller),
+  };
+}
+
+/**
+ * Runs method calls on a new instance, so that they share its queues and counters only with those
+ * of the same microtask. These belong to the same request, and so are dropped together if at all.
+ */
+function perTurn<Part extends object>(create: () => Part): Part {
+  let part: Part | undefined;
+  return new Proxy({} as Part, {
+    get(_target, name) {
+      if (part === undefined) queueMicrotask(() => (part = undefined));
+      part ??= create();
+      const member: unknown = Reflect.get(part, name);
+      return typeof member === "function" ? (member.bind(part) as unknown) : member;
+    },
+  });
+}

@@ -1,0 +1,53 @@
+/** The errors of transactions and consistent reads. */
+import { ClientError, type ClientErrorInit, isClientError, notApplied } from "./errors.js";
+
+/** These are reasons, since a wider `ClientErrorCode` would break programs that list its members. */
+export function transactionError(
+  reason: string,
+  message: string,
+  details?: Pick<ClientErrorInit, "cause" | "key">,
+): ClientError {
+  if (reason === "TIMEOUT" || reason === "ABORTED")
+    return notApplied(`CLIENT_${reason}`, message, details);
+  const code =
+    reason === "TRANSACTION_TOO_LARGE" ? "CLIENT_INVALID_ARGUMENT" : "CLIENT_FAILED_PRECONDITION";
+  return notApplied(code, message, { ...details, reason });
+}
+
+/** @param feature the call as the user wrote it */
+export function explainUnsupported(error: unknown, feature: string, level = 6): unknown {
+  if (!isClientError(error)) return error;
+  if (error.reason === "NEEDS_CONSENSUS") {
+    const keyspace = error.metadata["keyspace"] ?? "this";
+    const message = `${feature} needs consensus, and ${keyspace} is a quorum keyspace: use a Raft keyspace`;
+    return reworded(error, message);
+  }
+  if (error.code !== "CLIENT_UNIMPLEMENTED") return error;
+  const message = `${feature} needs feature level ${level}: upgrade all nodes (${error.message})`;
+  return reworded(error, message);
+}
+
+/** Also gives the server's size limits the reason that the client's own limits have. */
+export function transactionFailure(error: unknown): unknown {
+  if (
+    isClientError(error) &&
+    ["BATCH_TOO_LARGE", "REQUEST_TOO_LARGE"].includes(error.reason ?? "")
+  ) {
+    const message = `the transaction reads and writes too much; split it (${error.message})`;
+    return reworded(error, message, "TRANSACTION_TOO_LARGE");
+  }
+  // An older node sees an operation of no kind.
+  if (isClientError(error) && error.metadata["field"]?.endsWith(".operation") === true) {
+    return reworded(error, "keepTtl and initialTtlMs need feature level 7: upgrade all nodes");
+  }
+  return explainUnsupported(error, "transaction()");
+}
+
+function reworded(
+  cause: ClientError,
+  message: string,
+  reason: string | undefined = cause.reason,
+): ClientError {
+  const { code, outcome, metadata, endpoint, attempts } = cause;
+  return new ClientError({ code, message, outcome, reason, metadata, endpoint, attempts, cause });
+}
