@@ -11,6 +11,7 @@ const SERVER_LAYERS = {
   cluster: ["control", "split", "join", "balancer", "integrity", "limits", "admin", "open"],
   calls: ["rpc", "access"],
   recovery: ["backup", "cuts", "snapshots", "feed", "standby"],
+  "http-server": [],
   monitoring: [],
   frontends: ["console", "grpc", "http", "grpc-web"],
   wiring: [],
