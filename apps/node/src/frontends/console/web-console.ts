@@ -4,6 +4,7 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
+import { SameOrigin, SECURITY_HEADERS } from "../../http-server/same-origin.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { NodeError } from "../../model/node-error.js";
 import { consoleUrl } from "../../model/settings/console-settings.js";
@@ -21,7 +22,6 @@ import { Gateway, type GatewayDeps, toBase64 } from "./gateway.js";
 import { KEY_ROUTES } from "./key-routes.js";
 import { liveEvents, overviewFor } from "./live.js";
 import { OF_PREFIX, type Route, type Routes, route } from "./route.js";
-import { SameOrigin, SECURITY_HEADERS } from "./same-origin.js";
 import { loadFiles, type StaticFiles, sendFile, sendText } from "./static-files.js";
 
 const MAX_STREAMS = 64;

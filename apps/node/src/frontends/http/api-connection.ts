@@ -3,9 +3,9 @@
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import type { Clock } from "@titan/platform";
+import { type HttpFailure, httpFailure } from "../../http-server/http-failure.js";
 import { unreadChunks } from "../../model/node-internals.js";
 import type { Exchange, ExchangeDeps } from "./exchange.js";
-import { type HttpFailure, httpFailure } from "./http-failure.js";
 
 /** Limits count checks, not time, so that a pause of the node is not blamed on its clients. */
 export const CHECK_MS = 500;

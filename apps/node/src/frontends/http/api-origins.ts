@@ -2,8 +2,8 @@
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
+import { nameInHost, SameOrigin } from "../../http-server/same-origin.js";
 import type { Settings } from "../../model/settings/settings.js";
-import { nameInHost, SameOrigin } from "../console/same-origin.js";
 import type { ApiConnection } from "./api-connection.js";
 import type { Exchange, HeaderList } from "./exchange.js";
 

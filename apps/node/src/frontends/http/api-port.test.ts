@@ -11,6 +11,7 @@ import { ManualClock } from "@titan/platform/testing";
 import { TestAuthority } from "@titan/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { RpcErrors } from "../../calls/rpc/rpc-error.js";
+import { requestTooLarge } from "../../http-server/http-failure.js";
 import { silentLogger } from "../../model/logger.js";
 import { MemoryBudget, Reservation } from "../../model/memory-budget.js";
 import { settingsSchema } from "../../model/settings/settings.js";
@@ -26,7 +27,6 @@ import {
 } from "./api-connection.js";
 import { ApiPort } from "./api-port.js";
 import type { Exchange } from "./exchange.js";
-import { requestTooLarge } from "./http-failure.js";
 
 const KiB = 1024;
 const BUDGET = 256 * KiB;

@@ -11,6 +11,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "@titan/platform";
 import { CallBatch } from "../../calls/rpc/call-batch.js";
+import { HttpError, type HttpFailure } from "../../http-server/http-failure.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { SMALL_BYTES } from "../../model/memory-budget.js";
@@ -28,7 +29,6 @@ import {
 } from "./api-connection.js";
 import { ApiOrigins, preflightHeaders } from "./api-origins.js";
 import type { Exchange, ExchangeDeps, RequestHead } from "./exchange.js";
-import { HttpError, type HttpFailure } from "./http-failure.js";
 import { Http1Connection } from "./http1-connection.js";
 import { Http2Connection, Http2Streams } from "./http2-connection.js";
 

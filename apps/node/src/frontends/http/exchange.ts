@@ -14,11 +14,16 @@ import type {
   UnaryContext,
 } from "../../calls/rpc/calls.js";
 import { CallError, type FailureStatus } from "../../calls/rpc/rpc-error.js";
+import {
+  errorBodyOf,
+  HttpError,
+  type HttpFailure,
+  statusCodeOf,
+} from "../../http-server/http-failure.js";
+import { type BodyLimit, RequestBody } from "../../http-server/request-body.js";
 import type { MemoryBudget } from "../../model/memory-budget.js";
 import type { Settings } from "../../model/settings/settings.js";
 import { sharedController } from "../../model/waiting.js";
-import { errorBodyOf, HttpError, type HttpFailure, statusCodeOf } from "./http-failure.js";
-import { type BodyLimit, RequestBody } from "./request-body.js";
 
 export interface ExchangeDeps {
   readonly settings: Settings;

@@ -2,11 +2,16 @@
 
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
 import { AnswerOutlet } from "../../calls/rpc/answer-outlet.js";
+import {
+  errorBodyOf,
+  type HttpFailure,
+  httpFailure,
+  statusCodeOf,
+} from "../../http-server/http-failure.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { deliveredBytes } from "../../model/node-internals.js";
 import { ApiConnection, MAX_HEADERS, type Phase, unreadOverhead } from "./api-connection.js";
 import { Exchange, type ExchangeDeps, type HeaderList, SAFETY_HEADERS } from "./exchange.js";
-import { errorBodyOf, type HttpFailure, httpFailure, statusCodeOf } from "./http-failure.js";
 
 const MAX_PIPELINED = 32;
 /** A client that has closed only its sending side looks like one that has gone, so this is short. */

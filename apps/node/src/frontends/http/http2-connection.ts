@@ -7,6 +7,7 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { Socket } from "node:net";
+import type { RequestBody } from "../../http-server/request-body.js";
 import { deliveredBytes } from "../../model/node-internals.js";
 import { Outlet } from "../grpc/outlet.js";
 import {
@@ -17,7 +18,6 @@ import {
   unreadOverhead,
 } from "./api-connection.js";
 import { Exchange, type ExchangeDeps, type HeaderList, type RequestHead } from "./exchange.js";
-import type { RequestBody } from "./request-body.js";
 
 /** Before a GOAWAY, new requests are held until a round of this length has been quiet. */
 const ROUND_MS = 100;

@@ -2,11 +2,12 @@
 
 import type { DeleteResponse, GetResponse, PutResponse, TxnOperation } from "@titan/proto";
 import { z } from "zod";
+import { HttpError, httpFailure } from "../../http-server/http-failure.js";
+import type { BodyLimit } from "../../http-server/request-body.js";
 import { invalidField, KvError, reusedWriteId } from "../../model/kv/kv-error.js";
 import { keyOfUrl } from "./byte-fields.js";
 import { REVISION, SHARD, toVersions, VERSIONS } from "./entries.js";
 import type { Exchange } from "./exchange.js";
-import { HttpError, httpFailure } from "./http-failure.js";
 import {
   BASE64,
   duration,
@@ -29,7 +30,6 @@ import {
   preconditionsOf,
   toCompares,
 } from "./preconditions.js";
-import type { BodyLimit } from "./request-body.js";
 import { checkPlainBody, json, type QueryOf, route } from "./route.js";
 import { SNAPSHOT, snapshotIdOf } from "./snapshot-routes.js";
 

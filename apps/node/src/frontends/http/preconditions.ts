@@ -2,9 +2,9 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import { type Compare, CompareOperator } from "@titan/proto";
+import { HttpError } from "../../http-server/http-failure.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { Exchange } from "./exchange.js";
-import { HttpError } from "./http-failure.js";
 import { text } from "./parameters.js";
 
 /** Any value, or one with one of these revisions. */

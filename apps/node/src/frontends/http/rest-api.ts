@@ -2,10 +2,11 @@
 
 import { addRoute, createRouter, findRoute } from "rou3";
 import { z } from "zod";
+import { HttpError } from "../../http-server/http-failure.js";
+import { percentDecode, splitTarget } from "../../http-server/url-parts.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type ApiProtocol, PROBE_PATH } from "./api-port.js";
 import type { Exchange } from "./exchange.js";
-import { HttpError } from "./http-failure.js";
 import { DELETE_KEY, GET_KEY, PUT_KEY } from "./key-routes.js";
 import { LIST_KEYS } from "./list-route.js";
 import { openApiDocument } from "./openapi.js";
@@ -13,7 +14,6 @@ import { answerIfNotModified, refusePreconditions } from "./preconditions.js";
 import { json, parseQuery, type Route, type RouteContext, route } from "./route.js";
 import { OPEN_SNAPSHOT, RELEASE_SNAPSHOT, RENEW_SNAPSHOT } from "./snapshot-routes.js";
 import { CLOSE_SESSION, OPEN_SESSION, RUN_TXN, WRITE_BATCH } from "./transaction-routes.js";
-import { percentDecode, splitTarget } from "./url-parts.js";
 import { WATCH_KEYS } from "./watch-route.js";
 
 let document: string | undefined;

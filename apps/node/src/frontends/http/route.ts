@@ -4,11 +4,11 @@ import { isUtf8 } from "node:buffer";
 import { checkConditionText } from "@titan/kv-common";
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
+import { HttpError, requestTooLarge } from "../../http-server/http-failure.js";
+import { queryPairs } from "../../http-server/url-parts.js";
 import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { Exchange } from "./exchange.js";
-import { HttpError, requestTooLarge } from "./http-failure.js";
-import { queryPairs } from "./url-parts.js";
 
 /** The parameters of a query or the headers of a request, all of which are optional. */
 export type Parameters = Readonly<Record<string, z.ZodOptional>>;

@@ -12,7 +12,7 @@ import {
   Reservation,
   SMALL_BYTES,
   type Stallable,
-} from "../../model/memory-budget.js";
+} from "../model/memory-budget.js";
 import { HttpError } from "./http-failure.js";
 
 /** In checks of the budget, at four per second. They apply only while others wait for memory. */

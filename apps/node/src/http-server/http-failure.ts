@@ -1,7 +1,7 @@
 /** Failures as HTTP statuses with a JSON body. */
 
-import { CallError, type FailureStatus, type StatusName } from "../../calls/rpc/rpc-error.js";
-import type { Outcome } from "../../model/kv/kv-error.js";
+import { CallError, type FailureStatus, type StatusName } from "../calls/rpc/rpc-error.js";
+import type { Outcome } from "../model/kv/kv-error.js";
 
 /** A failure of a call, or one of the reasons that only HTTP has. */
 export interface HttpFailure extends Omit<FailureStatus, "reason"> {

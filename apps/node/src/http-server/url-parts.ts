@@ -1,6 +1,6 @@
 /** Reads a request's target. Keys are bytes, so nothing here normalizes a path or assumes UTF-8. */
 
-import { invalidField } from "../../model/kv/kv-error.js";
+import { invalidField } from "../model/kv/kv-error.js";
 
 /** The scheme and authority of a target in absolute form (RFC 9112, section 3.2.2). */
 const ORIGIN = /^https?:\/\/[^/?]*/i;
