@@ -21,7 +21,7 @@ const HTTP_REASONS = {
   HEADERS_TOO_LARGE: ["INVALID_ARGUMENT", 431],
 } as const satisfies Record<string, readonly [StatusName, number]>;
 
-const BY_STATUS: Readonly<Record<StatusName, number>> = {
+export const BY_STATUS: Readonly<Record<StatusName, number>> = {
   INVALID_ARGUMENT: 400,
   UNAUTHENTICATED: 401,
   PERMISSION_DENIED: 403,

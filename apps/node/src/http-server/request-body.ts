@@ -1,7 +1,7 @@
 /**
- * Reads request bodies within the memory for uploads, which gRPC uses too. A large body reserves
- * its size before it is read. Until then it stays in the socket, or with `Expect: 100-continue` at
- * the client.
+ * Reads request bodies within a memory budget, which the API shares with gRPC. A large body
+ * reserves its size before it is read. Until then it stays in the socket, or with
+ * `Expect: 100-continue` at the client.
  */
 
 import type { IncomingHttpHeaders } from "node:http";
@@ -36,10 +36,10 @@ interface BodySource {
   readonly isReceived: boolean;
   readonly peer: string;
   readonly signal: AbortSignal;
-  readonly expectation: string | undefined;
+  readonly expectation?: string | undefined;
   /** With HTTP/2, all bodies that wait for memory. They take some meanwhile, so few may wait. */
-  readonly pausedBodies: Set<RequestBody> | undefined;
-  invite(): void;
+  readonly pausedBodies?: Set<RequestBody> | undefined;
+  invite?(): void;
 }
 
 export class RequestBody implements Stallable {
@@ -123,7 +123,7 @@ export class RequestBody implements Stallable {
   }
 
   #invite(): void {
-    if (this.#source.expectation !== undefined) this.#source.invite();
+    if (this.#source.expectation !== undefined) this.#source.invite?.();
   }
 
   #reserve(isAtStart: boolean): void {

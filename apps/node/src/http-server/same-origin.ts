@@ -1,18 +1,7 @@
-/** Keeps other web sites from using the console through a visitor's browser. */
+/** Keeps other web sites from using a port through a visitor's browser. */
 
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
-
-export const SECURITY_HEADERS: Readonly<Record<string, string>> = {
-  "content-security-policy":
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self'; " +
-    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
-    "require-trusted-types-for 'script'",
-  "cross-origin-resource-policy": "same-origin",
-  "referrer-policy": "same-origin",
-  "x-content-type-options": "nosniff",
-  "cache-control": "no-store",
-};
 
 const HOST = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i;
 
@@ -28,8 +17,8 @@ export class SameOrigin {
     this.#names = new Set(all.map((name) => name.toLowerCase()));
   }
 
-  refusalOf({ host = "", origin }: IncomingHttpHeaders): string | undefined {
-    const advice = "if the console is meant to be used there, add its URL to --console-origins";
+  /** @param advice how to allow the request */
+  refusalOf({ host = "", origin }: IncomingHttpHeaders, advice: string): string | undefined {
     if (!this.allowsName(nameInHost(host))) {
       return `the host ${JSON.stringify(host)} is not allowed: ${advice}`;
     }
@@ -50,6 +39,11 @@ export class SameOrigin {
   allowsOrigin(origin: string, host: string): boolean {
     return this.isListed(origin) || origin === `http://${host}` || origin === `https://${host}`;
   }
+}
+
+/** Another site cannot send this type with a form, or without a preflight request. */
+export function isJson(headers: IncomingHttpHeaders): boolean {
+  return /^application\/json\s*(;|$)/i.test(headers["content-type"] ?? "");
 }
 
 /** The name or address in a Host header, in lower case; empty if the header is malformed. */

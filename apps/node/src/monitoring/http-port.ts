@@ -4,18 +4,12 @@
  * silent connections cannot keep probes and scrapes out.
  */
 
-import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import {
-  type AddressInfo,
-  createServer as createListener,
-  type Server,
-  type Socket,
-} from "node:net";
-import { type Clock, reasonOf } from "@titan/platform";
+import { createServer as createListener } from "node:net";
+import type { Clock } from "@titan/platform";
+import { closeInStages, HttpListener, hasBody } from "../http-server/listener.js";
+import { splitTarget } from "../http-server/url-parts.js";
 import type { Logger } from "../model/logger.js";
-import { NodeError } from "../model/node-error.js";
-import { hostOf, splitAddress } from "../model/settings/host-port.js";
 import type { NodeTls } from "../security/tls/node-tls.js";
 
 export const MAX_CONNECTIONS = 256;
@@ -24,8 +18,6 @@ export const CONNECTION_MS = 15_000;
 const OPEN_PATHS = new Set(["/livez", "/readyz", "/rolloutz"]);
 /** HAProxy checks with OPTIONS by default, so that gets the status that GET would. */
 const METHODS = ["GET", "HEAD", "OPTIONS"];
-/** The scheme and authority of a target in absolute form (RFC 9112, section 3.2.2). */
-const ORIGIN = /^https?:\/\/[^/?]*/i;
 
 export interface Page {
   readonly status: number;
@@ -51,56 +43,19 @@ export async function openHttpPort(address: string, deps: HttpPortDeps): Promise
   const http = createServer((request, response) => void answer(request, response, deps));
   http.maxRequestsPerSocket = 1;
   deps.tls?.secureHttp(http);
-  const sockets = new Set<Socket>();
-  const drop = (socket: Socket): void => {
-    sockets.delete(socket);
-    socket.destroy();
-  };
-  const listener = createListener({ allowHalfOpen: true }, (socket) => {
-    const [oldest = socket] = sockets;
-    if (sockets.size >= MAX_CONNECTIONS) drop(oldest);
-    sockets.add(socket);
-    const cancel = deps.clock.schedule(CONNECTION_MS, () => drop(socket));
-    socket.on("error", () => drop(socket));
-    socket.once("close", () => {
-      cancel();
-      sockets.delete(socket);
-    });
+  const listener = new HttpListener(createListener({ allowHalfOpen: true }), {
+    flag: "--http-addr",
+    label: "an HTTP connection",
+    maxConnections: MAX_CONNECTIONS,
+    logger: deps.logger,
+  });
+  listener.server.on("connection", (socket) => {
+    const drop = (): void => void socket.destroy();
+    listener.admit({ socket });
+    socket.on("error", drop).once("close", deps.clock.schedule(CONNECTION_MS, drop));
     http.emit("connection", socket);
   });
-  const bound = await listenHttp(listener, address, "--http-addr");
-  listener.on("error", (error) => deps.logger.warn({ error }, "an HTTP connection was lost"));
-  return {
-    address: bound,
-    close: () =>
-      new Promise((resolve) => {
-        listener.close(() => resolve());
-        for (const socket of sockets) drop(socket);
-      }),
-  };
-}
-
-/** @returns `HOST:PORT` with the actual port @throws NodeError `NODE_ADDRESS` */
-export async function listenHttp(server: Server, address: string, flag: string): Promise<string> {
-  const { host, port } = splitAddress(address);
-  await once(server.listen(port, hostOf(address)), "listening").catch((cause: unknown) => {
-    const message = `cannot listen on ${address}: ${reasonOf(cause)}. Choose another ${flag}`;
-    throw new NodeError("NODE_ADDRESS", message, { cause });
-  });
-  return `${host}:${(server.address() as AddressInfo).port}`;
-}
-
-/**
- * After its last response, Node closes a socket in both directions. A client that is still sending
- * then gets a reset, and loses the response. This closes only the sending direction (RFC 9112,
- * section 9.6), so the caller must limit how long the client keeps the other one open.
- */
-export function closeInStages(socket: Socket): void {
-  socket.destroySoon = () => void socket.end();
-}
-
-export function hasBody({ headers }: IncomingMessage): boolean {
-  return "transfer-encoding" in headers || Number(headers["content-length"]) > 0;
+  return { address: await listener.listen(address), close: () => listener.close() };
 }
 
 async function answer(request: IncomingMessage, response: ServerResponse, deps: HttpPortDeps) {
@@ -120,7 +75,7 @@ async function pageOf(
   request: IncomingMessage,
   { pages, logger, tls }: HttpPortDeps,
 ): Promise<Page> {
-  const path = request.url?.replace(ORIGIN, "").split("?")[0] ?? "";
+  const { path } = splitTarget(request.url ?? "");
   const refusal = OPEN_PATHS.has(path) ? undefined : tls?.refusalOf(request.socket);
   if (refusal !== undefined) return { status: 403, body: `${refusal}\n` };
   const page = pages.get(path);

@@ -1,10 +1,14 @@
 /** The console's listener: TLS, and the limits on connections and request bodies. */
 
-import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
+import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import type { Socket } from "node:net";
+import { finished } from "node:stream/promises";
+import { closeInStages, HttpListener, hasBody } from "../../http-server/listener.js";
+import { RequestBody } from "../../http-server/request-body.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
-import { closeInStages, hasBody, listenHttp } from "../../monitoring/http-port.js";
+import { MemoryBudget } from "../../model/memory-budget.js";
+import type { Timers } from "../../model/waiting.js";
 import type { ConnectionVerdict } from "../../security/tls/connections.js";
 import type { NodeTls } from "../../security/tls/node-tls.js";
 
@@ -20,95 +24,50 @@ export function peerOf({ remoteAddress, remotePort }: Socket): string {
   return `console/${remoteAddress}:${remotePort}`;
 }
 
-export class ConsolePort {
-  readonly #server: Server;
-  /** By peer, the least recently used first. */
-  readonly #sockets = new Map<string, Socket>();
+export class ConsolePort extends HttpListener {
   readonly #maxBodyBytes: number;
-  /** The bytes received of each incomplete body, the oldest first. */
-  readonly #bodies = new Map<IncomingMessage, number>();
+  readonly #uploads: MemoryBudget;
 
-  constructor(serve: RequestListener, maxBodyBytes: number, tls: NodeTls | undefined) {
+  constructor(
+    serve: RequestListener,
+    maxBodyBytes: number,
+    { tls, clock, logger }: { tls: NodeTls | undefined; clock: Timers; logger: Logger },
+  ) {
+    const server = createServer({ requestTimeout: REQUEST_MS, keepAliveTimeout: IDLE_MS }, serve);
+    const label = "a console connection";
+    super(server, { flag: "--console-addr", label, maxConnections: MAX_CONNECTIONS, logger });
     this.#maxBodyBytes = maxBodyBytes;
-    this.#server = createServer({ requestTimeout: REQUEST_MS, keepAliveTimeout: IDLE_MS }, serve);
-    this.#server.timeout = IDLE_MS;
-    tls?.secureHttp(this.#server, (socket, verdict) => register(tls, socket, verdict));
-    this.#server.on("connection", (socket: Socket) => this.#admit(socket));
-    this.#server.on("request", (request) => {
-      this.touch(request.socket);
+    this.#uploads = new MemoryBudget(MAX_FULL_BODIES * maxBodyBytes, clock);
+    server.timeout = IDLE_MS;
+    tls?.secureHttp(server, (socket, verdict) => register(tls, socket, verdict));
+    server.on("connection", (socket: Socket) => {
+      // One remote port can connect to two local addresses. They must not share an identity.
+      if (!this.admit({ socket }, peerOf(socket))) socket.destroy();
+    });
+    server.on("request", (request) => {
+      this.touch(peerOf(request.socket));
       if (hasBody(request)) closeInStages(request.socket);
     });
   }
 
-  /** @returns `HOST:PORT` with the actual port @throws NodeError `NODE_ADDRESS` */
-  async listen(address: string, logger: Logger): Promise<string> {
-    const bound = await listenHttp(this.#server, address, "--console-addr");
-    this.#server.on("error", (error) => logger.warn({ error }, "a console connection was lost"));
-    return bound;
-  }
-
-  /** Makes a connection the last one to be closed for room. */
-  touch(socket: Socket): void {
-    const peer = peerOf(socket);
-    const raw = this.#sockets.get(peer);
-    if (raw !== undefined && this.#sockets.delete(peer)) this.#sockets.set(peer, raw);
-  }
-
-  /** @throws KvError `FIELD_INVALID` */
-  async readJson(request: IncomingMessage): Promise<unknown> {
-    const chunks: Buffer[] = [];
-    let size = 0;
+  /** @throws KvError `FIELD_INVALID`, `VALUE_TOO_LARGE`, `OVERLOADED` */
+  async readJson(request: IncomingMessage, peer: string, signal: AbortSignal): Promise<unknown> {
+    const bytes = this.#maxBodyBytes;
+    const message = `the request exceeds ${bytes} bytes: see --max-value-bytes`;
+    const exceeded = () => new KvError({ code: "VALUE_TOO_LARGE", message });
+    const source = { request, input: request, isReceived: false, peer, signal };
+    const body = new RequestBody(source, this.#uploads, REQUEST_MS);
+    request.once("close", () => body.release());
     try {
-      // An oversized body is read to its end, or the browser would not show the answer.
-      for await (const chunk of request as AsyncIterable<Buffer>) {
-        size += chunk.length;
-        if (size > this.#maxBodyBytes) continue;
-        chunks.push(chunk);
-        this.#hold(request, size);
-      }
+      return JSON.parse((await body.read({ bytes, exceeded })).toString());
+    } catch (error) {
+      if (error instanceof SyntaxError) throw invalidField("request", "expected JSON");
+      // A refused body is read to its end, or the browser would not show the answer.
+      await finished(request.resume());
+      throw error;
     } finally {
-      this.#bodies.delete(request);
+      body.release();
     }
-    if (size > this.#maxBodyBytes) {
-      const message = `the request exceeds ${this.#maxBodyBytes} bytes: see --max-value-bytes`;
-      throw new KvError({ code: "VALUE_TOO_LARGE", message });
-    }
-    try {
-      return JSON.parse(Buffer.concat(chunks).toString());
-    } catch {
-      throw invalidField("request", "expected JSON");
-    }
-  }
-
-  /** Idempotent. */
-  close(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#server.close(() => resolve());
-      for (const socket of this.#sockets.values()) socket.destroy();
-    });
-  }
-
-  #hold(request: IncomingMessage, size: number): void {
-    let total = 0;
-    for (const bytes of this.#bodies.set(request, size).values()) total += bytes;
-    if (total <= MAX_FULL_BODIES * this.#maxBodyBytes) return;
-    const [oldest = request] = this.#bodies.keys();
-    this.#bodies.delete(oldest);
-    oldest.destroy();
-  }
-
-  #admit(socket: Socket): void {
-    const peer = peerOf(socket);
-    // One remote port can connect to two local addresses. They must not share an identity.
-    if (this.#sockets.has(peer)) {
-      socket.destroy();
-      return;
-    }
-    if (this.#sockets.size >= MAX_CONNECTIONS) {
-      [...this.#sockets.values()].find(({ destroyed }) => !destroyed)?.destroy();
-    }
-    this.#sockets.set(peer, socket);
-    socket.once("close", () => this.#sockets.delete(peer));
   }
 }
 

@@ -4,7 +4,8 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
-import { SameOrigin, SECURITY_HEADERS } from "../../http-server/same-origin.js";
+import { isJson, SameOrigin } from "../../http-server/same-origin.js";
+import { splitTarget } from "../../http-server/url-parts.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { NodeError } from "../../model/node-error.js";
 import { consoleUrl } from "../../model/settings/console-settings.js";
@@ -27,6 +28,17 @@ import { loadFiles, type StaticFiles, sendFile, sendText } from "./static-files.
 const MAX_STREAMS = 64;
 /** Room in a request beside its key and value. */
 const ENVELOPE_BYTES = 65_536;
+const ORIGIN_ADVICE = "if the console is meant to be used there, add its URL to --console-origins";
+const SECURITY_HEADERS: Readonly<Record<string, string>> = {
+  "content-security-policy":
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self'; " +
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
+    "require-trusted-types-for 'script'",
+  "cross-origin-resource-policy": "same-origin",
+  "referrer-policy": "same-origin",
+  "x-content-type-options": "nosniff",
+  "cache-control": "no-store",
+};
 
 interface ConsoleDeps extends GatewayDeps, ClusterViewDeps {
   readonly nodeId: string;
@@ -57,7 +69,7 @@ export class WebConsole {
     this.#port = new ConsolePort(
       (request, response) => this.#serve(request, response),
       Math.ceil(((2 * maxKeyBytes + maxValueBytes) * 4) / 3) + ENVELOPE_BYTES,
-      deps.tls,
+      deps,
     );
     const routes: Routes = {
       ...KEY_ROUTES,
@@ -80,7 +92,7 @@ export class WebConsole {
       throw new NodeError("NODE_CONFIG_INVALID", message, { cause });
     });
     const opened = new WebConsole(address, files, deps);
-    opened.address = await opened.#port.listen(address, deps.logger);
+    opened.address = await opened.#port.listen(address);
     const url = consoleUrl(opened.address, deps.tls !== undefined);
     deps.logger.info({ console: url }, "the console is open");
     return opened;
@@ -100,10 +112,13 @@ export class WebConsole {
   #serve(request: IncomingMessage, response: ServerResponse): void {
     for (const [name, value] of Object.entries(SECURITY_HEADERS)) response.setHeader(name, value);
     // Only the end of the path counts, so a proxy may pass its subpath on or remove it.
-    const [name = "", parent] = (request.url?.split("?")[0] ?? "").split("/").reverse();
+    const [name = "", parent] = splitTarget(request.url ?? "")
+      .path.split("/")
+      .reverse();
     const isApi = parent === "api" && name !== "" && !name.includes(".");
     const message =
-      this.#deps.tls?.refusalOf(request.socket) ?? this.#sameOrigin.refusalOf(request.headers);
+      this.#deps.tls?.refusalOf(request.socket) ??
+      this.#sameOrigin.refusalOf(request.headers, ORIGIN_ADVICE);
     if (message !== undefined) {
       if (isApi) this.#fail(response, new KvError({ code: "PERMISSION_DENIED", message }));
       else sendText(response, 403, message);
@@ -114,8 +129,7 @@ export class WebConsole {
 
   async #call(name: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method, headers, socket } = request;
-    // Another site cannot send this type without a preflight, which fails here.
-    if (method !== "POST" || !/^application\/json\s*(;|$)/i.test(headers["content-type"] ?? "")) {
+    if (method !== "POST" || !isJson(headers)) {
       throw invalidField("request", "expected a POST of application/json");
     }
     if (["if-match", "if-none-match", "if-unmodified-since"].some((one) => one in headers)) {
@@ -132,7 +146,7 @@ export class WebConsole {
       disconnect: () => void response.destroy(),
     };
     const gateway = new Gateway(this.#deps, browser);
-    const body = await this.#port.readJson(request);
+    const body = await this.#port.readJson(request, browser.peer, end.signal);
     if (name === "live") return this.#stream(await this.#live(body, gateway), response, end.signal);
     const serve = this.#routes.get(name);
     if (serve === undefined) throw invalidField("request", "unknown call: reload the page");
@@ -148,7 +162,7 @@ export class WebConsole {
       for await (const event of events) {
         // A stream counts only once its first event has passed access control.
         if (!response.headersSent) this.#beginStream(response);
-        this.#port.touch(response.req.socket);
+        this.#port.touch(peerOf(response.req.socket));
         if (!response.write(lineOf(event))) await once(response, "drain", { signal });
       }
     } finally {

@@ -12,12 +12,12 @@ import type { TLSSocket } from "node:tls";
 import type { Clock } from "@titan/platform";
 import { CallBatch } from "../../calls/rpc/call-batch.js";
 import { HttpError, type HttpFailure } from "../../http-server/http-failure.js";
+import { closeInStages, HttpListener } from "../../http-server/listener.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { SMALL_BYTES } from "../../model/memory-budget.js";
 import { answerHalfClosed } from "../../model/node-internals.js";
 import { callPlanOf, memoryPlanOf } from "../../model/settings/memory-settings.js";
-import { closeInStages, listenHttp } from "../../monitoring/http-port.js";
 import type { ConnectionVerdict } from "../../security/tls/connections.js";
 import type { NodeTls } from "../../security/tls/node-tls.js";
 import {
@@ -65,41 +65,37 @@ export class ApiPort {
   address = "";
   readonly #protocols: readonly ApiProtocol[];
   readonly #deps: ApiPortDeps & ConnectionDeps;
-  readonly #listener: Server;
+  readonly #listener: HttpListener<ApiConnection>;
   readonly #http1: Server;
   #http2: Http2Server | undefined;
   readonly #streams: Http2Streams;
   readonly #gate: ReturnType<NodeTls["gate"]> | undefined;
   readonly #origins: ApiOrigins;
-  /** The oldest first. */
-  readonly #connections = new Map<Socket, ApiConnection>();
   readonly #batch = new CallBatch();
-  readonly #maxConnections: number;
   #cancelCheck: (() => void) | undefined;
   #isDraining = false;
   #closed: Promise<void> | undefined;
 
   constructor(protocols: readonly ApiProtocol[], deps: ApiPortDeps) {
-    const { settings, tls } = deps;
+    const { settings, tls, logger } = deps;
     this.#protocols = protocols;
     const maxHeaderBytes = HEADER_BYTES + 3 * settings.maxKeyBytes;
     this.#deps = { ...deps, maxHeaderBytes, serve: this.#enqueue };
     this.#origins = new ApiOrigins(deps.names, settings);
-    this.#maxConnections = callPlanOf(memoryPlanOf(settings)).watches + SPARE_CONNECTIONS;
-    this.#streams = new Http2Streams(this.#maxConnections, deps.uploads.fullBytes);
+    const maxConnections = callPlanOf(memoryPlanOf(settings)).watches + SPARE_CONNECTIONS;
+    this.#streams = new Http2Streams(maxConnections, deps.uploads.fullBytes);
     this.#http1 = this.#createHttp1();
     this.#gate = tls?.gate("any-http", (socket, verdict) => this.#admit(socket, verdict));
     const accept = this.#gate?.accept ?? ((socket: Socket) => this.#admit(socket));
     // Where the HTTP servers of Bun and Deno listen themselves, they cannot close in stages.
-    const listener = IS_OLD_BUN && tls === undefined ? this.#http1 : createListener(TCP_OPTIONS);
-    this.#listener = listener.on("connection", accept);
+    const server = IS_OLD_BUN && tls === undefined ? this.#http1 : createListener(TCP_OPTIONS);
+    const options = { flag: "--api-addr", label: "an API connection", maxConnections, logger };
+    this.#listener = new HttpListener(server.on("connection", accept), options);
   }
 
   /** @throws NodeError `NODE_ADDRESS` */
   async listen(address: string): Promise<void> {
-    this.address = await listenHttp(this.#listener, address, "--api-addr");
-    const { logger } = this.#deps;
-    this.#listener.on("error", (error) => logger.warn({ error }, "an API connection was lost"));
+    this.address = await this.#listener.listen(address);
   }
 
   /**
@@ -123,9 +119,9 @@ export class ApiPort {
     let isDrained = true;
     this.#gate?.close();
     const timer = setTimeout(() => {
-      this.#listener.on("connection", (socket) => socket.destroy());
+      this.#listener.server.on("connection", (socket) => socket.destroy());
       this.#gate?.close();
-      for (const { socket, isBusy } of this.#connections.values()) {
+      for (const { socket, isBusy } of this.#listener.connections.values()) {
         isDrained &&= !isBusy;
         socket.destroy();
       }
@@ -138,7 +134,7 @@ export class ApiPort {
 
   #drainConnections(): void {
     this.#isDraining = true;
-    for (const connection of this.#connections.values()) connection.drain();
+    for (const connection of this.#listener.connections.values()) connection.drain();
   }
 
   #stop(): Promise<void> {
@@ -148,10 +144,10 @@ export class ApiPort {
   /** The system resets connections that are not accepted yet, and Node accepts one in each turn. */
   async #closeListener(): Promise<void> {
     let quietTurns = 0;
-    this.#listener.on("connection", () => (quietTurns = 0));
+    this.#listener.server.on("connection", () => (quietTurns = 0));
     for (let turn = 0; turn < BACKLOG && quietTurns < 2; turn += 1, quietTurns += 1)
       await nextTurn();
-    const closed = new Promise((resolve) => this.#listener.close(resolve));
+    const closed = new Promise((resolve) => this.#listener.server.close(resolve));
     // Clients that were sent away earlier would reconnect just as the listener closes.
     this.#drainConnections();
     await closed;
@@ -175,13 +171,14 @@ export class ApiPort {
     server.closeIdleConnections = () => undefined;
     for (const event of ["request", "checkContinue", "checkExpectation"]) {
       server.on(event, ({ socket }: IncomingMessage, response: ServerResponse) => {
-        const connection = this.#connections.get(socket);
+        const connection = this.#listener.connections.get(socket);
         if (connection instanceof Http1Connection) connection.add(response);
         else socket.destroy();
       });
     }
     return server.on("clientError", ({ code = "" }: NodeJS.ErrnoException, socket) => {
-      const connection = code.startsWith("HPE_") && this.#connections.get(socket as Socket);
+      const connection =
+        code.startsWith("HPE_") && this.#listener.connections.get(socket as Socket);
       if (connection instanceof Http1Connection) connection.refuseMalformed(code);
       else socket.destroy();
     });
@@ -212,16 +209,12 @@ export class ApiPort {
     const { peer } = connection;
     const verdicts = this.#deps.tls?.grpcConnections;
     // One remote port can connect to two local addresses. They must not share an identity.
-    if (verdicts?.has(peer) === true || !this.#makeRoom()) {
+    if (verdicts?.has(peer) === true || !this.#listener.admit(connection)) {
       socket.destroy();
       return undefined;
     }
-    this.#connections.set(socket, connection);
     if (verdict !== undefined) verdicts?.set(peer, verdict);
-    socket.once("close", () => {
-      this.#connections.delete(socket);
-      verdicts?.delete(peer);
-    });
+    socket.once("close", () => verdicts?.delete(peer));
     if (connection instanceof Http2Connection) this.#startHttp2(connection);
     else {
       closeInStages(socket);
@@ -230,34 +223,22 @@ export class ApiPort {
         // The HTTP server must see the end first, so that it can refuse an incomplete request.
         socket.once("end", () => process.nextTick(() => connection.onInputEnd()));
       }
-      if (this.#listener !== this.#http1) this.#http1.emit("connection", socket.resume());
+      if (this.#listener.server !== this.#http1) this.#http1.emit("connection", socket.resume());
     }
     if (this.#isDraining) connection.drain();
     this.#cancelCheck ??= this.#deps.clock.schedule(CHECK_MS, () => this.#check());
     return verdict?.certificate === undefined ? undefined : () => connection.drain();
   }
 
-  /** The oldest connection without a whole request makes room, so that none can lock others out. */
-  #makeRoom(): boolean {
-    if (this.#connections.size < this.#maxConnections) return true;
-    for (const { socket, isServing } of this.#connections.values()) {
-      if (isServing) continue;
-      this.#connections.delete(socket);
-      socket.destroy();
-      return true;
-    }
-    return false;
-  }
-
   #check(): void {
     let roomBytes = this.#deps.uploads.fullBytes;
-    for (const connection of this.#connections.values()) {
+    for (const connection of this.#listener.connections.values()) {
       connection.check();
       const { heldBytes } = connection;
       if (heldBytes > SMALL_BYTES && (roomBytes -= heldBytes) < 0) connection.socket.destroy();
     }
     const { clock } = this.#deps;
-    const isNeeded = this.#connections.size > 0;
+    const isNeeded = this.#listener.connections.size > 0;
     this.#cancelCheck = isNeeded ? clock.schedule(CHECK_MS, () => this.#check()) : undefined;
   }
 

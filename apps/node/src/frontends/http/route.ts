@@ -5,6 +5,7 @@ import { checkConditionText } from "@titan/kv-common";
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
 import { HttpError, requestTooLarge } from "../../http-server/http-failure.js";
+import { isJson } from "../../http-server/same-origin.js";
 import { queryPairs } from "../../http-server/url-parts.js";
 import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
@@ -118,8 +119,7 @@ export async function readJson<Body, Request>(
   convert: (body: Body) => Request,
 ): Promise<Request> {
   checkPlainBody(exchange);
-  // A form on another site cannot send this type.
-  if (!/^application\/json\s*(;|$)/i.test(exchange.request.headers["content-type"] ?? "")) {
+  if (!isJson(exchange.request.headers)) {
     const message = "expected Content-Type: application/json (with curl, use --json)";
     throw new HttpError("MEDIA_TYPE_UNSUPPORTED", message);
   }

@@ -1,0 +1,97 @@
+/** The listener of the monitoring port, the console and the HTTP API, with its connection limit. */
+
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import type { AddressInfo, Server, Socket } from "node:net";
+import { reasonOf } from "@titan/platform";
+import type { Logger } from "../model/logger.js";
+import { NodeError } from "../model/node-error.js";
+import { hostOf, splitAddress } from "../model/settings/host-port.js";
+
+interface Connection {
+  readonly socket: Socket;
+  /** Whether it must not be closed to make room. */
+  readonly isServing?: boolean;
+}
+
+interface ListenerOptions {
+  /** The setting that has the port's address. */
+  readonly flag: string;
+  /** What the log calls one of its connections. */
+  readonly label: string;
+  readonly maxConnections: number;
+  readonly logger: Logger;
+}
+
+export class HttpListener<Open extends Connection = Connection> {
+  readonly server: Server;
+  /** In the order in which they make room. */
+  readonly connections = new Map<Socket | string, Open>();
+  readonly #options: ListenerOptions;
+
+  constructor(server: Server, options: ListenerOptions) {
+    this.server = server;
+    this.#options = options;
+  }
+
+  /** @returns `HOST:PORT` with the actual port @throws NodeError `NODE_ADDRESS` */
+  async listen(address: string): Promise<string> {
+    const { flag, label, logger } = this.#options;
+    const { host, port } = splitAddress(address);
+    await once(this.server.listen(port, hostOf(address)), "listening").catch((cause: unknown) => {
+      const message = `cannot listen on ${address}: ${reasonOf(cause)}. Choose another ${flag}`;
+      throw new NodeError("NODE_ADDRESS", message, { cause });
+    });
+    this.server.on("error", (error) => logger.warn({ error }, `${label} was lost`));
+    return `${host}:${(this.server.address() as AddressInfo).port}`;
+  }
+
+  /** Tracks a connection until it closes. @returns false if its key is taken or there is no room */
+  admit(connection: Open, key: Socket | string = connection.socket): boolean {
+    if (this.connections.has(key) || !this.#makeRoom()) return false;
+    this.connections.set(key, connection);
+    connection.socket.once("close", () => {
+      if (this.connections.get(key) === connection) this.connections.delete(key);
+    });
+    return true;
+  }
+
+  /** Makes a connection the last one to be closed for room. */
+  touch(key: string): void {
+    const open = this.connections.get(key);
+    if (open !== undefined && this.connections.delete(key)) this.connections.set(key, open);
+  }
+
+  /** Cuts off all connections. Idempotent. */
+  close(): Promise<void> {
+    return new Promise((resolve) => {
+      this.server.close(() => resolve());
+      for (const { socket } of this.connections.values()) socket.destroy();
+    });
+  }
+
+  /** The oldest connection that is not serving makes room, so that none can lock others out. */
+  #makeRoom(): boolean {
+    if (this.connections.size < this.#options.maxConnections) return true;
+    for (const [key, { socket, isServing }] of this.connections) {
+      if (isServing === true) continue;
+      this.connections.delete(key);
+      socket.destroy();
+      return true;
+    }
+    return false;
+  }
+}
+
+/**
+ * After its last response, Node closes a socket in both directions. A client that is still sending
+ * then gets a reset, and loses the response. This closes only the sending direction (RFC 9112,
+ * section 9.6), so the caller must limit how long the client keeps the other one open.
+ */
+export function closeInStages(socket: Socket): void {
+  socket.destroySoon = () => void socket.end();
+}
+
+export function hasBody({ headers }: IncomingMessage): boolean {
+  return "transfer-encoding" in headers || Number(headers["content-length"]) > 0;
+}
