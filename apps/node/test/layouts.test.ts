@@ -155,19 +155,31 @@ const CASES: Case[] = [
   ...RESULTS.map(
     (one): Case => [`result ${one.type}`, codec.encodeResult(one), codec.decodeResult],
   ),
-  ["scan", peer.encodeScan({ shard: 1, range, page, freshness }), peer.decodeScan],
+  [
+    "scan",
+    peer.SCAN.request.encode({ shard: 1, range, page, freshness }),
+    peer.SCAN.request.decode,
+  ],
   [
     "page",
-    peer.encodePage({ nowMs, shardRevision: revision, isMore: true, entries }),
-    peer.decodePage,
+    peer.SCAN.answer.encode({ nowMs, shardRevision: revision, isMore: true, entries }),
+    peer.SCAN.answer.decode,
   ],
   [
     "changes",
-    peer.encodeChangesCall({ shard: 1, from: "now", waitMs: 2.5, range }),
-    peer.decodeChangesCall,
+    peer.CHANGES.request.encode({ shard: 1, from: "now", waitMs: 2.5, range }),
+    peer.CHANGES.request.decode,
   ],
-  ["history", peer.encodeHistory({ type: "changes", progress: 400, changes }), peer.decodeHistory],
-  ["history", peer.encodeHistory({ type: "compacted", oldest: 400 }), peer.decodeHistory],
+  [
+    "history",
+    peer.CHANGES.answer.encode({ type: "changes", progress: 400, changes }),
+    peer.CHANGES.answer.decode,
+  ],
+  [
+    "history",
+    peer.CHANGES.answer.encode({ type: "compacted", oldest: 400 }),
+    peer.CHANGES.answer.decode,
+  ],
   [
     "part",
     encode(peer.PART_CALL, { shard: 1, revision, part }),

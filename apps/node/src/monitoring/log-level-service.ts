@@ -6,9 +6,9 @@ import { z } from "zod";
 import { timeoutWithin } from "../calls/rpc/call-deadline.js";
 import type { Calls, ServiceHandlers, UnaryContext } from "../calls/rpc/calls.js";
 import type { ClusterParts } from "../cluster/admin/cluster.js";
-import { decodeJson, encodeJson } from "../model/json.js";
 import { invalidField, KvError } from "../model/kv/kv-error.js";
 import { COMPONENTS, LOG_LEVELS, type LogLevels } from "../model/logger.js";
+import { json, peerCall } from "../peer/peer-call.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 
 const PEER_TIMEOUT_MS = 3_000;
@@ -19,13 +19,14 @@ const pairSchema = z.object({ component: z.string(), level: z.string() });
 /** Between peers, in JSON: a request lists the levels to set, and its answer all levels. */
 const pairsSchema = z.array(pairSchema);
 type Pair = z.output<typeof pairSchema>;
+const SET_LEVELS = peerCall(12, "logLevels", "plain", json(pairsSchema), json(pairsSchema));
 
 export function serveLogLevels(peers: PeerCalls, levels: LogLevels): void {
-  peers.serve("logLevels", async (_from, body) => {
-    for (const { components, level } of decodeJson(pairsSchema, body).map(toChange)) {
+  peers.serve(SET_LEVELS, (changes) => {
+    for (const { components, level } of changes.map(toChange)) {
       for (const component of components) levels.set(component, level);
     }
-    return encodeJson(COMPONENTS.map((component) => ({ component, level: levels.get(component) })));
+    return COMPONENTS.map((component) => ({ component, level: levels.get(component) }));
   });
 }
 
@@ -44,8 +45,8 @@ export function createMonitoringService(
     const limits = { timeoutMs: timeoutWithin(context.timeLeftMs, PEER_TIMEOUT_MS) };
     const answers = nodes.map(async ({ id, number }): Promise<NodeLogLevels> => {
       try {
-        const answer = await peers.call(number, "logLevels", encodeJson(changes), limits);
-        return { nodeId: id, levels: decodeJson(pairsSchema, answer), failure: "" };
+        const answer = await peers.call(number, SET_LEVELS, [...changes], limits);
+        return { nodeId: id, levels: answer, failure: "" };
       } catch (error) {
         const isOld = error instanceof KvError && error.code === "NOT_IMPLEMENTED";
         const failure = isOld ? "it runs an older release; upgrade it" : reasonOf(error);

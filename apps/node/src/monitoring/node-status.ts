@@ -11,8 +11,8 @@ import {
 } from "../calls/rpc/cluster-codec.js";
 import type { Shards } from "../calls/rpc/kv-calls.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
+import type { NodeActivity } from "../cluster/control/report-calls.js";
 import type { NodeIdentity } from "../cluster/join/node-identity.js";
-import { encodeJson } from "../model/json.js";
 import { memoryPlanOf } from "../model/settings/memory-settings.js";
 import type { Settings } from "../model/settings/settings.js";
 import type { StorePorts } from "../model/store-ports.js";
@@ -61,17 +61,18 @@ export class NodeStatus {
   }
 
   /** What the console of any node shows about this one. */
-  async activity(router: Router): Promise<Uint8Array> {
+  async activity(router: Router): Promise<NodeActivity> {
     const status = GetStatusResponse.encode(await this.#ownStatus()).finish();
-    return encodeJson({
+    return {
       status: Buffer.from(status).toString("base64"),
       minFreeBytes: this.#settings.minFreeBytes,
       compresses: this.#settings.compression !== "none",
       reads: this.#deps.recent.read.summary(CHART_SLOTS),
       writes: this.#deps.recent.write.summary(CHART_SLOTS),
-      transactions: router.transactionStats,
-      slowCalls: this.#deps.monitor?.deps.slowLog?.recent ?? [],
-    });
+      // These are copied, since this node's console keeps the answer while they change.
+      transactions: Object.assign({}, router.transactionStats),
+      slowCalls: [...(this.#deps.monitor?.deps.slowLog?.recent ?? [])] as NodeActivity["slowCalls"],
+    };
   }
 
   async #ownStatus(): Promise<GetStatusResponse> {

@@ -1,4 +1,4 @@
-/** Calls from node to node: the methods, and the bounds on them. */
+/** Calls from node to node: how they are made and served, and the bounds on them. */
 
 import type { Random } from "@titan/platform";
 import type { Transport } from "@titan/raft/transport";
@@ -6,58 +6,7 @@ import type { Logger } from "../model/logger.js";
 import type { MemoryBudget, Reservation } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
-
-/** What may be asked of a peer. The numbers are on the wire, and below `TRACED_FLAG`. */
-export const PEER_METHODS = {
-  propose: 1,
-  read: 2,
-  scan: 3,
-  changes: 4,
-  shardStatus: 5,
-  changeReplicas: 6,
-  transferLeader: 7,
-  meta: 8,
-  nodeStatus: 9,
-  checksum: 10,
-  audit: 11,
-  logLevels: 12,
-  gossip: 13,
-  inspect: 14,
-  validate: 15,
-  scanGroup: 21,
-  splitClone: 22,
-  activity: 19,
-  usage: 30,
-  syncMap: 20,
-  pinShard: 40,
-  renewPins: 41,
-  readPin: 42,
-  takeCut: 43,
-  probeShard: 44,
-  markShard: 45,
-  releaseShard: 46,
-  abandonCut: 47,
-  holdSnapshot: 50,
-  renewSnapshot: 51,
-  releaseSnapshot: 52,
-  readSnapshot: 53,
-  scanSnapshot: 54,
-  listChanges: 55,
-  surveyPin: 57,
-  settlePin: 58,
-  quorumMap: 60,
-  quorumRead: 61,
-  quorumStore: 62,
-  quorumWrite: 63,
-  quorumList: 64,
-  quorumRestore: 65,
-  quorumRepair: 69,
-} as const;
-
-export type PeerMethod = keyof typeof PEER_METHODS;
-
-/** These calls wait for an event and change nothing, so they may be made again elsewhere. */
-export const WAITING_METHODS: ReadonlySet<number> = new Set([PEER_METHODS.changes]);
+import type { PeerCall } from "./peer-call.js";
 
 /** A handler that fails because its `memory` refused a value is run again when there is room. */
 export interface PeerScope extends RequestScope {
@@ -70,6 +19,13 @@ export interface PeerScope extends RequestScope {
  * becomes `INTERNAL` with the outcome "unknown".
  * @param from the caller's node number
  */
+export type CallHandler<Request, Answer> = (
+  request: Request,
+  limits: PeerScope,
+  from: number,
+) => Answer | Promise<Answer>;
+
+/** A handler together with the codecs of its call. */
 export type PeerHandler = (
   from: number,
   body: Uint8Array,
@@ -78,13 +34,25 @@ export type PeerHandler = (
 
 /** The calls of one turn to one peer travel together. */
 export interface PeerCalls {
+  /** The number of this node. */
+  readonly self: number;
   /** It must be called once per method, before the transport starts. */
-  serve(method: PeerMethod, handler: PeerHandler): void;
+  serve<Request, Answer>(
+    call: PeerCall<Request, Answer>,
+    handler: NoInfer<CallHandler<Request, Answer>>,
+  ): void;
   /**
+   * A call to this node runs the handler directly. Nothing is encoded or copied, its errors are
+   * not converted, and only the handler enforces `limits`.
    * @throws KvError `PEER_UNREACHABLE` ("not-applied" if the call was never sent), `TIMED_OUT`, or
    *   `OVERLOADED` when too much waits for this peer
    */
-  call(to: number, method: PeerMethod, body: Uint8Array, limits: RequestScope): Promise<Uint8Array>;
+  call<Request, Answer>(
+    to: number,
+    call: PeerCall<Request, Answer>,
+    request: NoInfer<Request>,
+    limits: RequestScope,
+  ): Promise<Answer>;
   /** Whether the peer is connected and answers probes. `call` needs only the connection. */
   isReachable(to: number): boolean;
 }

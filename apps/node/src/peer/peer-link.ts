@@ -4,7 +4,8 @@ import { ChurnMap, MalformedBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { IncomingCalls } from "./incoming-calls.js";
-import { type LinkDeps, WAITING_METHODS } from "./peer-calls.js";
+import type { PeerCall } from "./peer-call.js";
+import type { LinkDeps } from "./peer-calls.js";
 import { decodeError, type PeerRecord, RECORD, RecordReader } from "./peer-record.js";
 import { type QueuedRecord, SendQueue } from "./send-queue.js";
 
@@ -54,7 +55,12 @@ export class PeerLink {
     return this.#isUp && !this.#isPeerStopping && !this.#queue.isPausing;
   }
 
-  call(method: number, body: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+  call<Answer>(
+    definition: PeerCall<unknown, Answer>,
+    method: number,
+    body: Uint8Array,
+    limits: RequestScope,
+  ): Promise<Answer> {
     const refusal = this.#refusal(body);
     if (refusal !== undefined) return Promise.reject(refusal);
     const { clock, epoch, stats } = this.#deps;
@@ -64,6 +70,7 @@ export class PeerLink {
       const call = new OutgoingCall({
         epoch,
         sequence: this.#sequence,
+        definition,
         method,
         body,
         limits,
@@ -182,7 +189,7 @@ export class PeerLink {
         incoming.onCancel(record);
         return;
       case RECORD.answer:
-        this.#waiting(record)?.answer(record.body);
+        this.#waiting(record)?.answer(record.body, this.#deps.peer);
         return;
       case RECORD.failure: {
         const error = decodeError(record.body);
@@ -193,7 +200,7 @@ export class PeerLink {
         this.#isPeerStopping = true;
         // The peer would otherwise have to wait for these calls before it can stop.
         for (const call of this.#calls.values()) {
-          if (WAITING_METHODS.has(call.method)) call.giveUp("it is stopping");
+          if (call.isWaiting) call.giveUp("it is stopping");
         }
         // This goes after all calls that were made, so the peer knows that no more follow.
         this.#signal(RECORD.stopped);
@@ -236,11 +243,12 @@ export class PeerLink {
 interface OutgoingCallInit {
   readonly epoch: number;
   readonly sequence: number;
+  readonly definition: PeerCall;
   readonly method: number;
   readonly body: Uint8Array;
   readonly limits: RequestScope;
   readonly deadlineMs: number;
-  readonly resolve: (body: Uint8Array) => void;
+  resolve(answer: unknown): void;
   readonly reject: (error: unknown) => void;
   /** Called when the call has ended, in whatever way. */
   readonly onOver: (call: OutgoingCall) => void;
@@ -282,12 +290,25 @@ class OutgoingCall implements QueuedRecord {
     return this.#isOver;
   }
 
+  get isWaiting(): boolean {
+    return this.#init.definition.kind === "waiting";
+  }
+
   onSending(): void {
     this.isSent = true;
   }
 
-  answer(body: Uint8Array): void {
-    if (this.#end()) this.#init.resolve(body);
+  /** Decoding here saves each call a second promise. */
+  answer(body: Uint8Array, peer: number): void {
+    if (!this.#end()) return;
+    const init = this.#init;
+    try {
+      init.resolve(init.definition.answer.decode(body, init.limits.memory));
+    } catch (cause) {
+      if (!(cause instanceof MalformedBytes)) return init.reject(cause);
+      const message = `node ${peer} sent a malformed response`;
+      init.reject(new KvError({ code: "INTERNAL", message, outcome: "unknown" }, { cause }));
+    }
   }
 
   fail(error: unknown): void {

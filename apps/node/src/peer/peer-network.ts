@@ -3,7 +3,7 @@
  * only the caller knows whether that is safe.
  */
 
-import { type Random, within } from "@titan/platform";
+import { MalformedBytes, type Random, within } from "@titan/platform";
 import type { Transport, TransportHandler } from "@titan/raft/transport";
 import { endWith, type PeerMonitor } from "../model/call-trace.js";
 import { KvError } from "../model/kv/kv-error.js";
@@ -11,13 +11,13 @@ import type { Logger } from "../model/logger.js";
 import type { MemoryBudget } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
+import { BYTES, type PeerCall } from "./peer-call.js";
 import {
+  type CallHandler,
   DEFAULT_PEER_LIMITS,
-  PEER_METHODS,
   type PeerCalls,
   type PeerHandler,
   type PeerLimits,
-  type PeerMethod,
   PeerStats,
 } from "./peer-calls.js";
 import { PeerLink } from "./peer-link.js";
@@ -42,18 +42,21 @@ const SWEEP_MS = 25;
 export class PeerNetwork implements PeerCalls {
   /** The RaftHost has to be given this one, and starts and closes it. */
   readonly transport: Transport;
+  readonly self: number;
   readonly stats = new PeerStats();
   readonly #deps: PeerNetworkDeps;
   #limits: PeerLimits;
   #memory: MemoryBudget | undefined;
   readonly #epoch: number;
   readonly #handlers = new Map<number, PeerHandler>();
+  readonly #localHandlers = new Map<number, CallHandler<never, unknown>>();
   readonly #links = new Map<number, PeerLink>();
   #cancelSweep: (() => void) | undefined;
   #sweepAtMs = Infinity;
   #isClosed = false;
 
   constructor(deps: PeerNetworkDeps, limits: Partial<PeerLimits> = {}) {
+    this.self = deps.nodeNumber;
     this.#deps = deps;
     this.#limits = { ...DEFAULT_PEER_LIMITS, ...limits };
     this.#epoch = deps.random.nextInt(2 ** 32);
@@ -74,32 +77,37 @@ export class PeerNetwork implements PeerCalls {
     };
   }
 
-  serve(method: PeerMethod, handler: PeerHandler): void {
-    const number = PEER_METHODS[method];
-    if (this.#handlers.has(number)) throw new Error(`${method} already has a handler`);
-    const { plain, traced } = handlersOf(method, handler, this.#deps.monitor);
+  serve<Request, Answer>(
+    call: PeerCall<Request, Answer>,
+    handler: NoInfer<CallHandler<Request, Answer>>,
+  ): void {
+    const { number } = call;
+    if (this.#handlers.has(number)) throw new Error(`method ${number} already has a handler`);
+    const { plain, traced } = handlersOf(call, withCodecs(call, handler), this.#deps.monitor);
     this.#handlers.set(number, plain).set(number | TRACED_FLAG, traced);
+    this.#localHandlers.set(number, handler);
   }
 
-  call(
+  call<Request, Answer>(
     to: number,
-    method: PeerMethod,
-    body: Uint8Array,
+    call: PeerCall<Request, Answer>,
+    request: NoInfer<Request>,
     limits: RequestScope,
-  ): Promise<Uint8Array> {
-    const number = PEER_METHODS[method];
-    if (to === this.#deps.nodeNumber) return this.#callHere(number, body, limits);
+  ): Promise<Answer> {
+    const { number } = call;
+    if (to === this.self) return this.#callHere(number, request, limits) as Promise<Answer>;
     const link = this.#isClosed ? undefined : this.#links.get(to);
     if (link === undefined) {
       const message = `node ${to} cannot be reached`;
       return Promise.reject(new KvError({ code: "PEER_UNREACHABLE", message }));
     }
+    const body = call.request.encode(request);
     this.#sweepAfter(this.#deps.clock.monotonicMs() + limits.timeoutMs);
     const step = limits.trace?.begin("peer.call", to);
     const answer =
       step?.traceparent !== undefined && this.#deps.mayTrace?.() === true
-        ? link.call(number | TRACED_FLAG, withTraceparent(step.traceparent, body), limits)
-        : link.call(number, body, limits);
+        ? link.call(call, number | TRACED_FLAG, withTraceparent(step.traceparent, body), limits)
+        : link.call(call, number, body, limits);
     if (step !== undefined) endWith(step, answer);
     return answer;
   }
@@ -115,7 +123,7 @@ export class PeerNetwork implements PeerCalls {
   }
 
   isReachable(to: number): boolean {
-    return to === this.#deps.nodeNumber || this.#links.get(to)?.isReachable === true;
+    return to === this.self || this.#links.get(to)?.isReachable === true;
   }
 
   /** When a peer last connected, called or responded, by the monotonic clock; or -Infinity. */
@@ -174,9 +182,9 @@ export class PeerNetwork implements PeerCalls {
     };
   }
 
-  async #callHere(method: number, body: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
-    const handler = this.#handlers.get(method);
-    if (handler !== undefined) return handler(this.#deps.nodeNumber, body, limits);
+  async #callHere(method: number, request: unknown, limits: RequestScope): Promise<unknown> {
+    const handler = this.#localHandlers.get(method);
+    if (handler !== undefined) return handler(request as never, limits, this.self);
     throw new KvError({ code: "NOT_IMPLEMENTED", message: `method ${method} is not served` });
   }
 
@@ -212,22 +220,49 @@ export class PeerNetwork implements PeerCalls {
 /** Marks a method whose body begins with a W3C traceparent. */
 const TRACED_FLAG = 0x80;
 const TRACEPARENT_BYTES = 55;
-/** The calls that do a client's work. */
-const MONITORED: ReadonlySet<PeerMethod> = new Set<PeerMethod>(["propose", "read", "scan"]);
 
 function withTraceparent(traceparent: string, body: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.alloc(TRACEPARENT_BYTES, traceparent, "latin1"), body]);
 }
 
+/** Forwarded puts and gets pass through here, so it makes no promise that it can do without. */
+export function withCodecs<Request, Answer>(
+  call: PeerCall<Request, Answer>,
+  handler: CallHandler<Request, Answer>,
+): PeerHandler {
+  const isEncoded = call.answer === BYTES;
+  return (from, body, limits) => {
+    try {
+      const answer = handler(decodeRequest(call, body), limits, from);
+      if (!(answer instanceof Promise))
+        return Promise.resolve(call.answer.encode(answer, limits.memory));
+      if (isEncoded) return answer as Promise<Uint8Array>;
+      return answer.then((value) => call.answer.encode(value, limits.memory));
+    } catch (error) {
+      return Promise.reject(error as Error);
+    }
+  };
+}
+
+function decodeRequest<Request>(call: PeerCall<Request>, body: Uint8Array): Request {
+  try {
+    return call.request.decode(body);
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+    const message = `malformed request: ${error.message}`;
+    throw new KvError({ code: "INTERNAL", message }, { cause: error });
+  }
+}
+
 /** The handlers of both forms of a method. A node that does not trace still serves both. */
 function handlersOf(
-  method: PeerMethod,
+  method: PeerCall,
   handler: PeerHandler,
   monitor: PeerMonitor | undefined,
 ): { readonly plain: PeerHandler; readonly traced: PeerHandler } {
-  const name = `peer.${method}`;
+  const name = `peer.${method.name}`;
   const within = (traceparent: string | undefined): PeerHandler => {
-    if (monitor === undefined || !MONITORED.has(method)) return handler;
+    if (monitor === undefined || method.kind !== "monitored") return handler;
     return (from, body, limits) => {
       const call = monitor.begin(name, "peer", traceparent);
       // These limits belong to this call alone, and a copy would lose their lazy signal.

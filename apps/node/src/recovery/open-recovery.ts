@@ -51,7 +51,7 @@ export function openRecovery(setup: RecoverySetup): Recovery {
   servePins(peers, localPins, read);
   const routing = { routes: new ShardRoutes(view), access: new ShardAccess(view) };
   const backupCuts = new BackupCuts({ view, clock, random, ...routing });
-  const pins = new ClusterPins({ view, local: localPins, read, cuts: backupCuts, clock });
+  const pins = new ClusterPins({ view, local: localPins, cuts: backupCuts, clock });
   const rescue = new RescuePins({ view, clock, local: localPins }, peers);
   const cuts = new Cuts({ view, clock, random, ...routing, replica });
   cuts.serve(peers);

@@ -1,6 +1,7 @@
 /** The bodies of the peer call `scanGroup` (docs/formats/peer-calls.md). */
 
-import { decode, encode, flag, type Layout, list, struct, union, varint } from "../model/layout.js";
+import { flag, type Layout, list, struct, union, varint } from "../model/layout.js";
+import { peerCall, sized } from "../peer/peer-call.js";
 import { ENTRY, RANGE } from "../shard/commands/fields.js";
 import type { ShardRange, TimedEntry } from "../shard/shard-replica.js";
 
@@ -74,25 +75,17 @@ const ANSWER: Layout<GroupAnswer> = union(
   (type) => `unknown answer type ${type}`,
 );
 
-export function encodeGroupCall(call: GroupCall): Uint8Array {
-  const { range, shards } = call;
-  const bytes = HEAD_BYTES + NUMBER_BYTES * shards.length + range.from.length + range.to.length;
-  return encode(CALL, call, bytes);
-}
+const GROUP_CALL = sized(
+  CALL,
+  ({ range, shards }) =>
+    HEAD_BYTES + NUMBER_BYTES * shards.length + range.from.length + range.to.length,
+);
 
-export function decodeGroupCall(body: Uint8Array): GroupCall {
-  return decode(CALL, body);
-}
+export const GROUP_ANSWER = sized(ANSWER, (answer) => {
+  if (answer.type !== "page") return HEAD_BYTES;
+  let bytes = HEAD_BYTES + NUMBER_BYTES * answer.revisions.length;
+  for (const { key, value } of answer.entries) bytes += ENTRY_BYTES + key.length + value.length;
+  return bytes;
+});
 
-export function encodeGroupAnswer(answer: GroupAnswer): Uint8Array {
-  let bytes = HEAD_BYTES;
-  if (answer.type === "page") {
-    bytes += NUMBER_BYTES * answer.revisions.length;
-    for (const { key, value } of answer.entries) bytes += ENTRY_BYTES + key.length + value.length;
-  }
-  return encode(ANSWER, answer, bytes);
-}
-
-export function decodeGroupAnswer(body: Uint8Array): GroupAnswer {
-  return decode(ANSWER, body);
-}
+export const SCAN_GROUP = peerCall(21, "scanGroup", "plain", GROUP_CALL, GROUP_ANSWER);

@@ -1,6 +1,6 @@
 /**
- * The bodies of the calls about shards between nodes (docs/formats/peer-calls.md). Decoding trusts
- * no peer, and throws nothing but `MalformedBytes`.
+ * The calls about shards between nodes, and their bodies (docs/formats/peer-calls.md). Decoding
+ * trusts no peer, and throws nothing but `MalformedBytes`.
  */
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { type ScanEntry, toRevision } from "../model/kv/requests.js";
@@ -20,6 +20,8 @@ import {
   type ValueOf,
   varint,
 } from "../model/layout.js";
+import { noMemory, takeMemory } from "../model/memory-budget.js";
+import { BYTES, type Codec, counted, lenient, peerCall, sized } from "../peer/peer-call.js";
 import {
   DURATION,
   ENTRY,
@@ -29,35 +31,35 @@ import {
   RANGE_FIELDS,
   REVISION,
 } from "../shard/commands/fields.js";
-import type {
-  Freshness,
-  PageSize,
-  ReadEntry,
-  ShardHistory,
-  ShardPage,
-  ShardRange,
+import {
+  type Freshness,
+  type PageSize,
+  type ReadEntry,
+  type ShardHistory,
+  type ShardPage,
+  type ShardRange,
+  untilGone,
 } from "../shard/shard-replica.js";
-import { PART_FIELDS, type Part } from "../shard/transaction-types.js";
+import { PART_FIELDS, type Part, VOTE } from "../shard/transaction-types.js";
 
 /** Room for the numbers in front of keys and values. */
 const HEAD_BYTES = 48;
 const ENTRY_BYTES = 24;
 
 /** A command for a shard. The answer is the encoded result as it is. */
-export function encodeProposal(shard: number, command: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(command.length + 8);
-  writer.varint(shard);
-  writer.bytes(command);
-  return writer.finish();
-}
-
-export function decodeProposal(body: Uint8Array): {
-  readonly shard: number;
-  readonly command: Uint8Array;
-} {
-  const reader = new ByteReader(body);
-  return { shard: reader.varint(), command: reader.rest() };
-}
+const PROPOSAL: Codec<{ readonly shard: number; readonly command: Uint8Array }> = {
+  encode({ shard, command }) {
+    const writer = new ByteWriter(command.length + 8);
+    writer.varint(shard);
+    writer.bytes(command);
+    return writer.finish();
+  },
+  decode(body) {
+    const reader = new ByteReader(body);
+    return { shard: reader.varint(), command: reader.rest() };
+  },
+};
+export const PROPOSE = peerCall(1, "propose", "monitored", PROPOSAL, BYTES);
 
 export interface ReadCall {
   readonly shard: number;
@@ -126,6 +128,16 @@ export function decodeReadEntries(body: Uint8Array): readonly ReadEntry[] {
   return entries;
 }
 
+const READ_CALL: Codec<ReadCall> = { encode: encodeRead, decode: decodeRead };
+export const READ = peerCall(2, "read", "monitored", READ_CALL, {
+  encode(entries: readonly ReadEntry[]) {
+    // A call names at least one key, so there was no memory for the first value.
+    if (entries.length === 0) throw noMemory();
+    return encodeReadEntries(entries);
+  },
+  decode: decodeReadEntries,
+});
+
 export interface ScanCall {
   readonly shard: number;
   readonly range: ShardRange;
@@ -133,7 +145,7 @@ export interface ScanCall {
   readonly freshness: Freshness;
 }
 
-const SCAN = struct({
+const SCAN_FIELDS = struct({
   shard: varint,
   range: struct({ keyspace: varint, ...RANGE_FIELDS }),
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
@@ -142,16 +154,17 @@ const SCAN = struct({
   stopsAtLock: lastFlag(),
 });
 
-export function encodeScan(call: ScanCall): Uint8Array {
-  const { freeOnly, stopsAtLock } = call.page;
-  const bytes = HEAD_BYTES + call.range.from.length + call.range.to.length;
-  return encode(SCAN, { ...call, freeOnly, stopsAtLock: freeOnly && stopsAtLock }, bytes);
-}
-
-export function decodeScan(body: Uint8Array): ScanCall {
-  const { page, freeOnly, stopsAtLock, ...call } = decode(SCAN, body);
-  return { ...call, page: { ...page, freeOnly, stopsAtLock } };
-}
+const SCAN_CALL: Codec<ScanCall> = {
+  encode(call) {
+    const { freeOnly, stopsAtLock } = call.page;
+    const bytes = HEAD_BYTES + call.range.from.length + call.range.to.length;
+    return encode(SCAN_FIELDS, { ...call, freeOnly, stopsAtLock: freeOnly && stopsAtLock }, bytes);
+  },
+  decode(body) {
+    const { page, freeOnly, stopsAtLock, ...call } = decode(SCAN_FIELDS, body);
+    return { ...call, page: { ...page, freeOnly, stopsAtLock } };
+  },
+};
 
 /** Coded by hand, since a page has thousands. */
 const SCAN_ENTRY: Layout<ScanEntry> = {
@@ -173,15 +186,12 @@ const PAGE: Layout<ShardPage> = struct({
   entries: list(SCAN_ENTRY, 4),
 });
 
-export function encodePage(page: ShardPage): Uint8Array {
+const SIZED_PAGE = sized(PAGE, (page) => {
   let bytes = HEAD_BYTES;
   for (const { key, value } of page.entries) bytes += ENTRY_BYTES + key.length + value.length;
-  return encode(PAGE, page, bytes);
-}
-
-export function decodePage(body: Uint8Array): ShardPage {
-  return decode(PAGE, body);
-}
+  return bytes;
+});
+export const SCAN = peerCall(3, "scan", "monitored", SCAN_CALL, SIZED_PAGE);
 
 export interface ChangesCall {
   readonly shard: number;
@@ -191,7 +201,7 @@ export interface ChangesCall {
   readonly range?: ShardRange | undefined;
 }
 
-const CHANGES_CALL = struct({
+const CHANGES_FIELDS = struct({
   shard: varint,
   isNow: flag,
   from: varint,
@@ -199,15 +209,20 @@ const CHANGES_CALL = struct({
   range: trailing(RANGE),
 });
 
-export function encodeChangesCall({ shard, from, waitMs, range }: ChangesCall): Uint8Array {
-  const isNow = from === "now";
-  return encode(CHANGES_CALL, { shard, isNow, from: isNow ? 0 : from, waitMs, range }, HEAD_BYTES);
-}
-
-export function decodeChangesCall(body: Uint8Array): ChangesCall {
-  const { isNow, from, ...call } = decode(CHANGES_CALL, body);
-  return { ...call, from: isNow ? "now" : from };
-}
+const CHANGES_CALL: Codec<ChangesCall> = {
+  encode({ shard, from, waitMs, range }) {
+    const isNow = from === "now";
+    return encode(
+      CHANGES_FIELDS,
+      { shard, isNow, from: isNow ? 0 : from, waitMs, range },
+      HEAD_BYTES,
+    );
+  },
+  decode(body) {
+    const { isNow, from, ...call } = decode(CHANGES_FIELDS, body);
+    return { ...call, from: isNow ? "now" : from };
+  },
+};
 
 const CHANGE_KIND = oneOf(["put", "delete", "expire"], "unknown change kind");
 const CHANGE = join(struct({ kind: CHANGE_KIND, keyspace: varint, key: sizedBytes }), ENTRY);
@@ -222,16 +237,18 @@ const HISTORY: Layout<ShardHistory> = union(
   (type) => `unknown history type ${type}`,
 );
 
-export function encodeHistory(history: ShardHistory): Uint8Array {
-  let bytes = HEAD_BYTES;
-  for (const { key, value } of history.type === "changes" ? history.changes : [])
-    bytes += ENTRY_BYTES + 8 + key.length + value.length;
-  return encode(HISTORY, history, bytes);
-}
-
-export function decodeHistory(body: Uint8Array): ShardHistory {
-  return decode(HISTORY, body);
-}
+export const CHANGES = peerCall(4, "changes", "waiting", CHANGES_CALL, {
+  encode(all: ShardHistory, memory) {
+    const history = untilGone(all, () => true);
+    let bytes = HEAD_BYTES;
+    for (const { key, value } of history.type === "changes" ? history.changes : [])
+      bytes += ENTRY_BYTES + 8 + key.length + value.length;
+    const body = encode(HISTORY, history, bytes);
+    takeMemory(memory, body.length);
+    return body;
+  },
+  decode: (body) => decode(HISTORY, body),
+});
 
 /** A part of a transaction, with its shard's generation in the plan. */
 export type PlannedPart = Part & { readonly shard: number; readonly generation: number };
@@ -245,6 +262,8 @@ const PART = struct({
   generation: trailing(varint),
 });
 export const PART_CALL = PART as Layout<ValueOf<typeof PART>>;
+export const INSPECT = peerCall(14, "inspect", "plain", PART_CALL, counted(VOTE));
+export const VALIDATE = peerCall(15, "validate", "plain", PART_CALL, lenient(flag));
 
 /** The bits of the first byte of a freshness. A generation of 0 is left out. */
 const IS_STALE = 1;

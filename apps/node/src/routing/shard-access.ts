@@ -1,50 +1,30 @@
-/** Does the operations of a shard at a given node: at the replica here, or by a call to a peer. */
+/**
+ * Does the operations of a shard at a given node: at the replica here, or by a call to a peer.
+ * The replica here is not reached through the handlers, since they apply a peer's limits on memory,
+ * answer size and cancellation.
+ */
 
-import { ByteReader, MalformedBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import { MAX_TAKE_BYTES } from "../model/kv/limits.js";
-import { decode, encode } from "../model/layout.js";
-import {
-  type MemoryBudget,
-  noMemory,
-  type ReadMemory,
-  takeMemory,
-} from "../model/memory-budget.js";
+import { type MemoryBudget, type ReadMemory, takeMemory } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { PeerCalls, PeerScope } from "../peer/peer-calls.js";
 import { bodyOf, hasTrait, keyWriteIn } from "../shard/commands/command-codec.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
-import { untilGone } from "../shard/shard-replica.js";
-import { VOTE, type Vote } from "../shard/transaction-types.js";
-import {
-  decodeGroupAnswer,
-  decodeGroupCall,
-  encodeGroupAnswer,
-  encodeGroupCall,
-  type GroupAnswer,
-  type GroupCall,
-} from "./group-bodies.js";
+import type { Vote } from "../shard/transaction-types.js";
+import { type GroupAnswer, type GroupCall, SCAN_GROUP } from "./group-bodies.js";
 import { GroupReader } from "./group-reader.js";
 import {
+  CHANGES,
   type ChangesCall,
-  decodeChangesCall,
-  decodeHistory,
-  decodePage,
-  decodeProposal,
-  decodeRead,
-  decodeReadEntries,
-  decodeScan,
-  encodeChangesCall,
-  encodeHistory,
-  encodePage,
-  encodeProposal,
-  encodeRead,
-  encodeReadEntries,
-  encodeScan,
-  PART_CALL,
+  INSPECT,
   type PlannedPart,
+  PROPOSE,
+  READ,
   type ReadCall,
+  SCAN,
   type ScanCall,
+  VALIDATE,
 } from "./peer-bodies.js";
 import type { ClusterView } from "./shard-routes.js";
 
@@ -70,7 +50,7 @@ export class ShardAccess {
     limits: RequestScope,
   ): Promise<Uint8Array> {
     if (node !== this.#view.nodeNumber) {
-      return this.#view.peers.call(node, "propose", encodeProposal(shard, command), limits);
+      return this.#view.peers.call(node, PROPOSE, { shard, command }, limits);
     }
     return replicaOf(this.#view, shard).propose(command, limits);
   }
@@ -85,9 +65,8 @@ export class ShardAccess {
     // One answer, unless the values are so large that they come in several.
     while (entries.length < keys.length) {
       const rest = entries.length === 0 ? keys : keys.slice(entries.length);
-      const body = encodeRead({ shard, keyspace, keys: rest, freshness });
-      const answer = await this.#view.peers.call(node, "read", body, limits);
-      const more = decoded(node, () => decodeReadEntries(answer));
+      const request = { shard, keyspace, keys: rest, freshness };
+      const more = await this.#view.peers.call(node, READ, request, limits);
       if (more.length === 0 || more.length > rest.length) throw malformed(node);
       for (const one of more) {
         const bytes = one.entry?.value.length ?? 0;
@@ -106,8 +85,7 @@ export class ShardAccess {
     if (node === this.#view.nodeNumber) {
       return replicaOf(this.#view, shard).scan(range, page, freshness, limits);
     }
-    const answer = await this.#view.peers.call(node, "scan", encodeScan(call), limits);
-    const fetched = decoded(node, () => decodePage(answer));
+    const fetched = await this.#view.peers.call(node, SCAN, call, limits);
     const lastBytes = fetched.entries.at(-1)?.value.length ?? 0;
     if (lastBytes > page.maxBytes) takeMemory(limits.memory, lastBytes);
     return fetched;
@@ -121,8 +99,7 @@ export class ShardAccess {
     budget?: MemoryBudget,
   ): Promise<GroupAnswer> {
     if (node === this.#view.nodeNumber) return this.#groups.read(call, limits, budget);
-    return this.#view.peers.call(node, "scanGroup", encodeGroupCall(call), limits).then((body) => {
-      const answer = decoded(node, () => decodeGroupAnswer(body));
+    return this.#view.peers.call(node, SCAN_GROUP, call, limits).then((answer) => {
       const isWhole = answer.type !== "page" || answer.revisions.length === call.shards.length;
       if (!isWhole) throw malformed(node);
       return answer;
@@ -132,10 +109,7 @@ export class ShardAccess {
   async inspect(node: number, part: PlannedPart, limits: RequestScope): Promise<Vote> {
     const { shard } = part;
     if (node === this.#view.nodeNumber) return replicaOf(this.#view, shard).inspect(part, limits);
-    const body = encodePartCall(part, 0);
-    const answer = await this.#view.peers.call(node, "inspect", body, limits);
-    takeMemory(limits.memory, answer.length);
-    return decoded(node, () => decode(VOTE, answer));
+    return await this.#view.peers.call(node, INSPECT, partCall(part, 0), limits);
   }
 
   async validate(
@@ -148,28 +122,19 @@ export class ShardAccess {
     if (node === this.#view.nodeNumber) {
       return replicaOf(this.#view, shard).validate(part, revision, limits);
     }
-    const body = encodePartCall(part, revision);
-    const answer = await this.#view.peers.call(node, "validate", body, limits);
-    return decoded(node, () => new ByteReader(answer).flag());
+    return await this.#view.peers.call(node, VALIDATE, partCall(part, revision), limits);
   }
 
   async changes(node: number, call: ChangesCall, limits: RequestScope): Promise<ShardHistory> {
     const { shard, from, waitMs, range } = call;
     if (node === this.#view.nodeNumber)
       return replicaOf(this.#view, shard).changes(from, waitMs, limits, range);
-    const answer = await this.#view.peers.call(node, "changes", encodeChangesCall(call), limits);
-    return decoded(node, () => decodeHistory(answer));
+    return await this.#view.peers.call(node, CHANGES, call, limits);
   }
 }
 
-function encodePartCall(part: PlannedPart, revision: number): Uint8Array {
-  const { shard, generation } = part;
-  return encode(PART_CALL, { shard, revision, part, generation: generation || undefined });
-}
-
-function decodePartCall(body: Uint8Array) {
-  const { shard, revision, part, generation = 0 } = checked(() => decode(PART_CALL, body));
-  return { shard, revision, part: { ...part, generation } };
+function partCall(part: PlannedPart, revision: number) {
+  return { shard: part.shard, revision, part, generation: part.generation || undefined };
 }
 
 function copyOf(read: ReadEntry): ReadEntry {
@@ -186,19 +151,10 @@ export function noReplica(shard: number): KvError {
   });
 }
 
-function decoded<Answer>(node: number, decode: () => Answer): Answer {
-  try {
-    return decode();
-  } catch (error) {
-    if (error instanceof MalformedBytes) throw malformed(node, error);
-    throw error;
-  }
-}
-
-/** Only answers to reads are decoded here, so nothing was changed. */
-function malformed(node: number, cause?: Error): KvError {
+/** Only answers to reads are checked here, so nothing was changed. */
+function malformed(node: number): KvError {
   const message = `node ${node} sent a malformed response`;
-  return new KvError({ code: "INTERNAL", message }, { cause });
+  return new KvError({ code: "INTERNAL", message });
 }
 
 function replicaOf(view: Pick<ClusterView, "replica">, shard: number): ShardReplica {
@@ -218,8 +174,7 @@ export function servePeers(
   valueBytes: number = MAX_TAKE_BYTES,
 ): void {
   // Writes and reads are short, so they take no signal: making one would cost more.
-  peers.serve("propose", async (_from, body, limits) => {
-    const { shard, command } = checked(() => decodeProposal(body));
+  peers.serve(PROPOSE, async ({ shard, command }, limits) => {
     const replica = replicaOf(view, shard);
     if (!replica.isLeader) throw notLeader(replica);
     const turn = reserveResult(command, valueBytes, limits);
@@ -235,38 +190,26 @@ export function servePeers(
         : { timeoutMs, trace, memory },
     );
   });
-  peers.serve("read", async (_from, body, { timeoutMs, trace, memory }) => {
-    const { shard, keyspace, keys, freshness } = checked(() => decodeRead(body));
+  peers.serve(READ, ({ shard, keyspace, keys, freshness }, { timeoutMs, trace, memory }) => {
     const limits = { timeoutMs, trace, memory: upToAnswerSize(memory) };
-    const entries = await replicaOf(view, shard).read(keyspace, keys, freshness, limits);
-    if (entries.length === 0 && keys.length > 0) throw noMemory();
-    return encodeReadEntries(entries);
+    return replicaOf(view, shard).read(keyspace, keys, freshness, limits);
   });
-  peers.serve("scan", async (_from, body, limits) => {
-    const { shard, range, page, freshness } = checked(() => decodeScan(body));
-    return encodePage(await replicaOf(view, shard).scan(range, page, freshness, limits));
-  });
+  peers.serve(SCAN, ({ shard, range, page, freshness }, limits) =>
+    replicaOf(view, shard).scan(range, page, freshness, limits),
+  );
   const groups = new GroupReader(view);
-  peers.serve("scanGroup", async (_from, body, { timeoutMs, trace, reservation }) => {
-    const call = checked(() => decodeGroupCall(body));
-    return encodeGroupAnswer(await groups.read(call, { timeoutMs, trace }, reservation?.budget));
-  });
-  peers.serve("inspect", async (_from, body, { timeoutMs, trace, memory }) => {
-    const { shard, part } = decodePartCall(body);
-    return encode(VOTE, await replicaOf(view, shard).inspect(part, { timeoutMs, trace, memory }));
-  });
-  peers.serve("validate", async (_from, body, { timeoutMs, trace }) => {
-    const { shard, part, revision } = decodePartCall(body);
-    const isValid = await replicaOf(view, shard).validate(part, revision, { timeoutMs, trace });
-    return Uint8Array.of(isValid ? 1 : 0);
-  });
-  peers.serve("changes", async (_from, body, limits) => {
-    const { shard, from, waitMs, range } = checked(() => decodeChangesCall(body));
-    const history = await replicaOf(view, shard).changes(from, waitMs, limits, range);
-    const answer = encodeHistory(untilGone(history, () => true));
-    takeMemory(limits.memory, answer.length);
-    return answer;
-  });
+  peers.serve(SCAN_GROUP, (call, { timeoutMs, trace, reservation }) =>
+    groups.read(call, { timeoutMs, trace }, reservation?.budget),
+  );
+  peers.serve(INSPECT, ({ shard, part, generation = 0 }, { timeoutMs, trace, memory }) =>
+    replicaOf(view, shard).inspect({ ...part, generation }, { timeoutMs, trace, memory }),
+  );
+  peers.serve(VALIDATE, ({ shard, part, revision, generation = 0 }, { timeoutMs, trace }) =>
+    replicaOf(view, shard).validate({ ...part, generation }, revision, { timeoutMs, trace }),
+  );
+  peers.serve(CHANGES, ({ shard, from, waitMs, range }, limits) =>
+    replicaOf(view, shard).changes(from, waitMs, limits, range),
+  );
 }
 
 /** The caller asks again for the keys that an answer leaves out. */
@@ -316,14 +259,4 @@ function notLeader({ shard, leader }: ShardReplica): KvError {
     message: `this node does not lead shard ${shard}`,
     metadata: { leader: leader === undefined ? "" : String(leader) },
   });
-}
-
-function checked<Call>(decode: () => Call): Call {
-  try {
-    return decode();
-  } catch (error) {
-    if (!(error instanceof MalformedBytes)) throw error;
-    const message = `malformed request: ${error.message}`;
-    throw new KvError({ code: "INTERNAL", message }, { cause: error });
-  }
 }

@@ -5,6 +5,7 @@ import { type OpenCalls, openCalls } from "../calls/open-calls.js";
 import type { Shards } from "../calls/rpc/kv-calls.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import { raiseFeatureLevel, whileFounding } from "../cluster/admin/raise-feature-level.js";
+import { ACTIVITY } from "../cluster/control/report-calls.js";
 import { answerHello } from "../cluster/join/cluster-dialer.js";
 import type { PeerServices } from "../cluster/open/setup.js";
 import { type FrontendSetup, type Frontends, openFrontends } from "../frontends/open-frontends.js";
@@ -115,7 +116,7 @@ export class ClientSide {
       },
     };
     access.servePeers(parts);
-    parts.calls.serve("activity", () => this.status.activity(this.router));
+    parts.calls.serve(ACTIVITY, () => this.status.activity(this.router));
     // A peer may forward all its writes at once, beside its reads.
     const peerBytes = Math.max(MIN_PEER_BYTES, 1.5 * memoryPlanOf(settings).requestBytes);
     parts.calls.limitMemory(budgets.peerAnswers, peerBytes);

@@ -8,7 +8,7 @@ import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { type RequestScope, timedOut } from "../../src/model/request-scope.js";
 import type { ClusterTime } from "../../src/model/time/cluster-clock.js";
 import { sleep } from "../../src/model/waiting.js";
-import type { PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
+import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { type Cut, Cuts } from "../../src/recovery/cuts/cuts.js";
 import { ShardAccess } from "../../src/routing/shard-access.js";
 import { ShardRoutes } from "../../src/routing/shard-routes.js";
@@ -21,6 +21,7 @@ import {
 import type { CutView } from "../../src/shard/cut/cut-view.js";
 import { type OpenShardReplica, openShardReplica } from "../../src/shard/open-shard-replica.js";
 import { FakeCluster } from "../support/fake-cluster.js";
+import { fakePeers } from "../support/fake-peers.js";
 import { LIMITS, ShardWorld } from "../support/shard-world.js";
 
 /** @param step such as "markShard 1" */
@@ -174,15 +175,21 @@ export class CutWorld {
       },
       replica,
       raiseFeatureLevel: () => Promise.resolve(),
-      peers: { isReachable: () => true, call: this.#call.bind(this, node) },
+      peers: fakePeers(
+        {
+          serve: (method, handler) => this.#handlers.set(`${method}@${node}`, handler),
+          call: this.#call.bind(this, node),
+        },
+        node,
+      ),
     };
     const routing = { routes: new ShardRoutes(view), access: new ShardAccess(view) };
     const cuts = new Cuts({ view, clock, random, replica, ...routing });
-    cuts.serve({ serve: (method, handler) => this.#handlers.set(`${method}@${node}`, handler) });
+    cuts.serve(view.peers);
     this.#cuts.set(node, cuts);
   }
 
-  #call(from: number, to: number, method: PeerMethod, body: Uint8Array, limits: RequestScope) {
+  #call(from: number, to: number, method: string, body: Uint8Array, limits: RequestScope) {
     const { clock } = this.world;
     const step = method === "takeCut" ? method : `${method} ${body[0]}`;
     this.steps.push(step);

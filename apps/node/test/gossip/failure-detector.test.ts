@@ -8,12 +8,27 @@ import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import { MapSource } from "../../src/model/map/map-source.js";
 import { probeTimingOf, timingConflict } from "../../src/model/settings/timing-settings.js";
 import type { PeerHandler } from "../../src/peer/peer-calls.js";
+import { fakePeers } from "../support/fake-peers.js";
 import { OPTIONS, SEED } from "./swim-network.js";
 
 function mapAt(featureLevel: number): ClusterMap {
   const nodes = [1, 2, 3].map((number) => ({ number, state: "active" }));
   return { epoch: featureLevel, featureLevel, nodes } as unknown as ClusterMap;
 }
+
+/** The fields that the first release sends. */
+const OLD_REPORT = Buffer.from(
+  JSON.stringify({
+    version: "0.1.0",
+    wallMs: 0,
+    epoch: 1,
+    hasAskerLeft: false,
+    balancer: "",
+    divergent: [],
+    fullKeyspaces: [],
+    shards: [],
+  }),
+);
 
 /** Three detectors. The link between the first two can be broken. */
 function clusterAt(featureLevel: number) {
@@ -25,13 +40,15 @@ function clusterAt(featureLevel: number) {
     const map = new MapSource(mapAt(featureLevel));
     const silent = new Set<number>();
     const calls: ConstructorParameters<typeof FailureDetector>[0]["calls"] = {
-      serve: (_method, handler) => void handlers.set(self, handler),
-      call: async (to, method, body, scope) => {
-        methods.add(method);
-        const handler = handlers.get(to);
-        if (handler === undefined || (link.isBroken && self + to === 3)) throw new Error("lost");
-        return method === "gossip" ? handler(self, body, scope) : new Uint8Array(0);
-      },
+      ...fakePeers({
+        serve: (_method, handler) => void handlers.set(self, handler),
+        call: async (to, method, body, scope) => {
+          methods.add(method);
+          const handler = handlers.get(to);
+          if (handler === undefined || (link.isBroken && self + to === 3)) throw new Error("lost");
+          return method === "gossip" ? handler(self, body, scope) : OLD_REPORT;
+        },
+      }),
       lastHeardMs: () => (link.hasOtherTraffic ? clock.monotonicMs() : -Infinity),
       markSilent: (node) => void silent.add(node),
     };

@@ -6,7 +6,7 @@ import { genesisMap } from "../../src/model/map/genesis.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
 import { put } from "../support/transaction-commands.js";
 
-type Handler = (from: number, body: Uint8Array) => Promise<Uint8Array>;
+type Handler = (extent: string) => unknown;
 
 /** Node N has the only replica of shard N - 1. */
 async function setUp(size: number, quota: { maxKeys?: number; maxRate?: number }) {
@@ -27,10 +27,10 @@ async function setUp(size: number, quota: { maxKeys?: number; maxRate?: number }
   const nodes = founders.map((_, shard) => {
     const usage = { of: () => ({ keys: keys[shard], bytes: 0 }), sizeOf: () => 0 };
     const replica = { usage, appliedIndex: 0 };
-    const call = async (peer: number, _: string, body: Uint8Array) => {
-      asked[body.length === 0 ? "usage" : "demand"] += 1;
+    const call = async (peer: number, _: string, extent: string) => {
+      asked[extent === "everything" ? "usage" : "demand"] += 1;
       if (down.has(peer)) throw new Error("unreachable");
-      return handlers.get(peer)!(shard + 1, body);
+      return handlers.get(peer)!(extent);
     };
     return new Quotas({
       self: shard + 1,

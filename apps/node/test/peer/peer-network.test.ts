@@ -3,7 +3,9 @@ import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { LossyTransport, MemoryNetwork } from "@titan/raft/transport";
 import { afterEach, expect, test, vi } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
+import { struct, varint } from "../../src/model/layout.js";
 import { silentLogger } from "../../src/model/logger.js";
+import { BYTES, peerCall } from "../../src/peer/peer-call.js";
 import type { PeerLimits } from "../../src/peer/peer-calls.js";
 import { PeerNetwork } from "../../src/peer/peer-network.js";
 import { PEER_STREAM_HEADER } from "../../src/peer/peer-record.js";
@@ -16,6 +18,10 @@ interface Node {
   readonly streams: string[];
 }
 
+const READ = peerCall(2, "read", "plain", BYTES, BYTES);
+const SCAN = peerCall(3, "scan", "plain", BYTES, BYTES);
+const META = peerCall(8, "meta", "plain", BYTES, BYTES);
+const CHECKSUM = peerCall(10, "checksum", "plain", BYTES, BYTES);
 const LIMITS = { timeoutMs: 10_000 };
 const closing: (() => Promise<void>)[] = [];
 
@@ -36,7 +42,9 @@ async function startNodes(count: number, limits: Partial<PeerLimits> = {}, mayTr
     const peers = new PeerNetwork(deps, limits);
     const frames: string[] = [];
     const streams: string[] = [];
-    peers.serve("read", async (from, body) => Buffer.concat([Buffer.from(`${id}<${from}:`), body]));
+    peers.serve(READ, async (body, _limits, from) =>
+      Buffer.concat([Buffer.from(`${id}<${from}:`), body]),
+    );
     for (let other = 1; other <= count; other += 1) {
       if (other !== id) peers.transport.setPeer(toNodeId(other), "");
     }
@@ -69,14 +77,14 @@ function text(bytes: Uint8Array): string {
 test("calls go both ways, and their answers find them in whatever order they come", async () => {
   const { first, second } = await startNodes(2);
   const waiting: (() => void)[] = [];
-  second.peers.serve("scan", async (_from, body) => {
+  second.peers.serve(SCAN, async (body) => {
     await new Promise<void>((resolve) => waiting.push(resolve));
     return body;
   });
-  const slow = first.peers.call(2, "scan", Buffer.from("slow"), LIMITS);
+  const slow = first.peers.call(2, SCAN, Buffer.from("slow"), LIMITS);
   const answers = await Promise.all([
-    ...["a", "b"].map((body) => first.peers.call(2, "read", Buffer.from(body), LIMITS)),
-    second.peers.call(1, "read", Buffer.from("c"), LIMITS),
+    ...["a", "b"].map((body) => first.peers.call(2, READ, Buffer.from(body), LIMITS)),
+    second.peers.call(1, READ, Buffer.from("c"), LIMITS),
   ]);
   expect(answers.map(text)).toEqual(["2<1:a", "2<1:b", "1<2:c"]);
   waiting[0]?.();
@@ -91,23 +99,23 @@ test("a trace is sent only once all nodes can read it, and one that does not tra
   const limits = { ...LIMITS, trace: { begin: () => step } };
   const body = Buffer.from("x");
   // The refusal of a method that is not served shows its number on the wire.
-  await expect(first.peers.call(2, "scan", body, limits)).rejects.toThrow("method 3 ");
+  await expect(first.peers.call(2, SCAN, body, limits)).rejects.toThrow("method 3 ");
   mayTrace = true;
-  await expect(first.peers.call(2, "scan", body, limits)).rejects.toThrow("method 131 ");
-  expect(text(await first.peers.call(2, "read", body, limits))).toBe("2<1:x");
+  await expect(first.peers.call(2, SCAN, body, limits)).rejects.toThrow("method 131 ");
+  expect(text(await first.peers.call(2, READ, body, limits))).toBe("2<1:x");
 });
 
 test("a silent peer counts as unreachable, can still be called, and recovers by responding", async () => {
   const { first } = await startNodes(2);
   first.peers.markSilent(2);
   expect(first.peers.isReachable(2)).toBe(false);
-  await first.peers.call(2, "read", Buffer.from("x"), LIMITS);
+  await first.peers.call(2, READ, Buffer.from("x"), LIMITS);
   expect(first.peers.isReachable(2)).toBe(true);
 });
 
 test("a node calls itself without a way", async () => {
   const { first } = await startNodes(2);
-  expect(text(await first.peers.call(1, "read", Buffer.from("x"), LIMITS))).toBe("1<1:x");
+  expect(text(await first.peers.call(1, READ, Buffer.from("x"), LIMITS))).toBe("1<1:x");
 });
 
 test("frames and other streams go through to the host", async () => {
@@ -123,9 +131,7 @@ test("frames and other streams go through to the host", async () => {
 test("bodies larger than a piece of the stream arrive whole", async () => {
   const { first } = await startNodes(2);
   const bodies = Array.from({ length: 5 }, (_, at) => Buffer.alloc(700_000, at + 1));
-  const answers = await Promise.all(
-    bodies.map((body) => first.peers.call(2, "read", body, LIMITS)),
-  );
+  const answers = await Promise.all(bodies.map((body) => first.peers.call(2, READ, body, LIMITS)));
   for (const [at, answer] of answers.entries()) {
     expect(Buffer.compare(answer.subarray(4), bodies[at] ?? Buffer.of())).toBe(0);
   }
@@ -142,29 +148,29 @@ test("a known error comes out with code, outcome, words and metadata; a defect o
     }),
     new Error("secret"),
   ];
-  second.peers.serve("scan", async () => {
+  second.peers.serve(SCAN, async () => {
     throw errors.shift();
   });
-  second.peers.serve("meta", () => {
+  second.peers.serve(META, () => {
     throw new KvError({ code: "CLUSTER_STATE", message: "at once" });
   });
-  const call = (method: "scan" | "meta") => first.peers.call(2, method, Buffer.of(), LIMITS);
-  await expect(call("scan")).rejects.toMatchObject({
+  const call = (method: typeof SCAN) => first.peers.call(2, method, Buffer.of(), LIMITS);
+  await expect(call(SCAN)).rejects.toMatchObject({
     code: "NOT_LEADER",
     outcome: "unknown",
     message: "ask another",
     metadata: { leader: "3" },
   });
-  const defect = await call("scan").catch((error: unknown) => error);
+  const defect = await call(SCAN).catch((error: unknown) => error);
   expect(defect).toMatchObject({ code: "INTERNAL", outcome: "unknown" });
   expect(String(defect)).not.toContain("secret");
   expect(second.errors).toHaveLength(1);
-  await expect(call("meta")).rejects.toMatchObject({ code: "CLUSTER_STATE" });
+  await expect(call(META)).rejects.toMatchObject({ code: "CLUSTER_STATE" });
 });
 
 test("a method that the peer does not serve is refused", async () => {
   const { first } = await startNodes(2);
-  await expect(first.peers.call(2, "checksum", Buffer.of(), LIMITS)).rejects.toMatchObject({
+  await expect(first.peers.call(2, CHECKSUM, Buffer.of(), LIMITS)).rejects.toMatchObject({
     code: "NOT_IMPLEMENTED",
     outcome: "not-applied",
   });
@@ -173,12 +179,12 @@ test("a method that the peer does not serve is refused", async () => {
 test("a call whose time is over fails, and the peer is told that nobody waits", async () => {
   const { first, second, clock } = await startNodes(2);
   const seen: AbortSignal[] = [];
-  second.peers.serve("scan", (_from, _body, { signal, timeoutMs }) => {
+  second.peers.serve(SCAN, (_body, { signal, timeoutMs }) => {
     expect(timeoutMs).toBe(100);
     if (signal !== undefined) seen.push(signal);
     return new Promise(() => undefined);
   });
-  const call = first.peers.call(2, "scan", Buffer.of(), { timeoutMs: 100 });
+  const call = first.peers.call(2, SCAN, Buffer.of(), { timeoutMs: 100 });
   await vi.waitFor(() => expect(seen).toHaveLength(1), 120_000);
   clock.advance(200);
   await expect(call).rejects.toMatchObject({ code: "TIMED_OUT", outcome: "unknown" });
@@ -188,23 +194,23 @@ test("a call whose time is over fails, and the peer is told that nobody waits", 
 test("a call that is taken back fails with the reason of its signal", async () => {
   const { first, second } = await startNodes(2);
   const seen: AbortSignal[] = [];
-  second.peers.serve("scan", (_from, _body, { signal }) => {
+  second.peers.serve(SCAN, (_body, { signal }) => {
     if (signal !== undefined) seen.push(signal);
     return new Promise(() => undefined);
   });
   const abort = new AbortController();
   const limits = { timeoutMs: 100, signal: abort.signal };
-  const call = first.peers.call(2, "scan", Buffer.of(), limits);
+  const call = first.peers.call(2, SCAN, Buffer.of(), limits);
   await vi.waitFor(() => expect(seen).toHaveLength(1), 120_000);
   abort.abort(new Error("enough"));
   await expect(call).rejects.toThrow("enough");
   await vi.waitFor(() => expect(seen[0]?.aborted).toBe(true), 120_000);
-  await expect(first.peers.call(2, "read", Buffer.of(), limits)).rejects.toThrow("enough");
+  await expect(first.peers.call(2, READ, Buffer.of(), limits)).rejects.toThrow("enough");
 });
 
 test("a call to a node that cannot be reached is certainly not applied", async () => {
   const { first } = await startNodes(2);
-  await expect(first.peers.call(9, "read", Buffer.of(), LIMITS)).rejects.toMatchObject({
+  await expect(first.peers.call(9, READ, Buffer.of(), LIMITS)).rejects.toMatchObject({
     code: "PEER_UNREACHABLE",
     outcome: "not-applied",
   });
@@ -212,8 +218,8 @@ test("a call to a node that cannot be reached is certainly not applied", async (
 
 test("a peer lost under a call leaves its outcome open; back again, it is called again", async () => {
   const { first, second, start } = await startNodes(2);
-  second.peers.serve("scan", () => new Promise(() => undefined));
-  const call = first.peers.call(2, "scan", Buffer.of(), LIMITS);
+  second.peers.serve(SCAN, () => new Promise(() => undefined));
+  const call = first.peers.call(2, SCAN, Buffer.of(), LIMITS);
   await vi.waitFor(() => expect(second.peers.stats.callsServed).toBe(1), 120_000);
   const lost = expect(call).rejects.toMatchObject({
     code: "PEER_UNREACHABLE",
@@ -224,21 +230,21 @@ test("a peer lost under a call leaves its outcome open; back again, it is called
   expect(first.peers.isReachable(2)).toBe(false);
   await start(2);
   await vi.waitFor(() => expect(first.peers.isReachable(2)).toBe(true), 120_000);
-  expect(text(await first.peers.call(2, "read", Buffer.of(), LIMITS))).toBe("2<1:");
+  expect(text(await first.peers.call(2, READ, Buffer.of(), LIMITS))).toBe("2<1:");
 });
 
 test("a node that stops answers what it was asked, and is asked no more", async () => {
   const { first, second, start } = await startNodes(2);
   const waiting: (() => void)[] = [];
-  second.peers.serve("scan", async (_from, body) => {
+  second.peers.serve(SCAN, async (body) => {
     await new Promise<void>((resolve) => waiting.push(resolve));
     return body;
   });
-  const called = first.peers.call(2, "scan", Buffer.from("slow"), LIMITS);
+  const called = first.peers.call(2, SCAN, Buffer.from("slow"), LIMITS);
   await vi.waitFor(() => expect(waiting).toHaveLength(1), 120_000);
   const drained = second.peers.drain(LIMITS.timeoutMs);
   await vi.waitFor(() => expect(first.peers.isReachable(2)).toBe(false), 120_000);
-  await expect(first.peers.call(2, "read", Buffer.of(), LIMITS)).rejects.toMatchObject({
+  await expect(first.peers.call(2, READ, Buffer.of(), LIMITS)).rejects.toMatchObject({
     code: "PEER_UNREACHABLE",
     outcome: "not-applied",
   });
@@ -250,13 +256,13 @@ test("a node that stops answers what it was asked, and is asked no more", async 
   await new Promise((resolve) => setImmediate(resolve));
   await start(2);
   await vi.waitFor(() => expect(first.peers.isReachable(2)).toBe(true), 120_000);
-  expect(text(await first.peers.call(2, "read", Buffer.from("x"), LIMITS))).toBe("2<1:x");
+  expect(text(await first.peers.call(2, READ, Buffer.from("x"), LIMITS))).toBe("2<1:x");
 });
 
 test("a node that stops does not wait for ever for what it was asked, nor for peers that are lost", async () => {
   const { first, second, clock } = await startNodes(2);
-  second.peers.serve("scan", () => new Promise(() => undefined));
-  const called = first.peers.call(2, "scan", Buffer.of(), LIMITS);
+  second.peers.serve(SCAN, () => new Promise(() => undefined));
+  const called = first.peers.call(2, SCAN, Buffer.of(), LIMITS);
   const refused = expect(called).rejects.toMatchObject({ outcome: "unknown" });
   const late = second.peers.drain(1_000);
   await vi.waitFor(() => expect(first.peers.isReachable(2)).toBe(false), 120_000);
@@ -269,7 +275,7 @@ test("a node that stops does not wait for ever for what it was asked, nor for pe
 
 test("a way that was cut opens again after a pause, within which calls are refused at once", async () => {
   const { first, clock } = await startNodes(2);
-  const call = () => first.peers.call(2, "read", Buffer.from("x"), LIMITS);
+  const call = () => first.peers.call(2, READ, Buffer.from("x"), LIMITS);
   await call();
   first.lossy.cut(toNodeId(2));
   await expect(call()).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
@@ -283,15 +289,15 @@ test("a way that was cut opens again after a pause, within which calls are refus
 
 test("answers that cannot be sent back fail the call with an open outcome", async () => {
   const { first, second } = await startNodes(2);
-  await first.peers.call(2, "read", Buffer.of(), LIMITS);
+  await first.peers.call(2, READ, Buffer.of(), LIMITS);
   let answer = (): void => undefined;
-  second.peers.serve("scan", async () => {
+  second.peers.serve(SCAN, async () => {
     await new Promise<void>((resolve) => {
       answer = resolve;
     });
     return Buffer.of();
   });
-  const call = first.peers.call(2, "scan", Buffer.of(), LIMITS);
+  const call = first.peers.call(2, SCAN, Buffer.of(), LIMITS);
   await vi.waitFor(() => expect(second.peers.stats.callsServed).toBe(2), 120_000);
   const lost = expect(call).rejects.toMatchObject({
     code: "PEER_UNREACHABLE",
@@ -305,12 +311,12 @@ test("answers that cannot be sent back fail the call with an open outcome", asyn
 test("too many calls to a peer are refused here, too many of a peer there; the others are served", async () => {
   const { first, second } = await startNodes(2, { calls: 3, incomingCalls: 2 });
   const waiting: (() => void)[] = [];
-  second.peers.serve("scan", async (_from, body) => {
+  second.peers.serve(SCAN, async (body) => {
     await new Promise<void>((resolve) => waiting.push(resolve));
     return body;
   });
   const calls = Array.from({ length: 4 }, () =>
-    first.peers.call(2, "scan", Buffer.of(), LIMITS).then(
+    first.peers.call(2, SCAN, Buffer.of(), LIMITS).then(
       () => "served",
       (error: KvError) => `${error.code} ${error.outcome}`,
     ),
@@ -324,7 +330,7 @@ test("too many calls to a peer are refused here, too many of a peer there; the o
     "served",
   ]);
   await vi.waitFor(async () => {
-    const late = first.peers.call(2, "scan", Buffer.from("again"), LIMITS);
+    const late = first.peers.call(2, SCAN, Buffer.from("again"), LIMITS);
     await vi.waitFor(() => expect(waiting.length).toBeGreaterThan(2), 120_000);
     for (const resolve of waiting) resolve();
     expect(text(await late)).toBe("again");
@@ -333,7 +339,7 @@ test("too many calls to a peer are refused here, too many of a peer there; the o
 
 test("more bytes than may wait are refused, but one call alone may be as large as it is", async () => {
   const { first } = await startNodes(2, { queuedBytes: 1_000 });
-  const call = (bytes: number) => first.peers.call(2, "read", Buffer.alloc(bytes), LIMITS);
+  const call = (bytes: number) => first.peers.call(2, READ, Buffer.alloc(bytes), LIMITS);
   const [large, refused] = [call(5_000), call(10)];
   await expect(refused).rejects.toMatchObject({ code: "OVERLOADED", outcome: "not-applied" });
   expect((await large).length).toBe(5_004);
@@ -362,7 +368,7 @@ test("bytes that are no call end the stream, are counted, and harm no other", as
     await expect(stream.end()).rejects.toMatchObject({ code: "RAFT_TRANSPORT_STREAM_REFUSED" });
   }
   expect(second.peers.stats.malformedStreams).toBe(hostile.length);
-  expect(text(await first.peers.call(2, "read", Buffer.from("x"), LIMITS))).toBe("2<1:x");
+  expect(text(await first.peers.call(2, READ, Buffer.from("x"), LIMITS))).toBe("2<1:x");
 });
 
 test("answers to nobody are counted and dropped", async () => {
@@ -375,4 +381,29 @@ test("answers to nobody are counted and dropped", async () => {
   await stream.write(answer);
   await vi.waitFor(() => expect(second.peers.stats.strayAnswers).toBe(1), 120_000);
   stream.abort();
+});
+
+const COUNT = struct({ count: varint });
+const ECHO = peerCall(70, "echo", "plain", COUNT, COUNT);
+
+test("a call is encoded for a peer, and not for this node", async () => {
+  const { first, second } = await startNodes(2);
+  for (const { peers } of [first, second]) peers.serve(ECHO, (request) => request);
+  const request = { count: 300 };
+  expect(await first.peers.call(2, ECHO, request, LIMITS)).toEqual(request);
+  expect(await first.peers.call(1, ECHO, request, LIMITS)).toBe(request);
+  expect(() => first.peers.serve({ ...ECHO, name: "other" }, (one) => one)).toThrow("method 70");
+});
+
+test("a malformed request or answer fails only its own call", async () => {
+  const { first, second } = await startNodes(2);
+  second.peers.serve(ECHO, (request) => request);
+  await expect(
+    first.peers.call(2, { ...ECHO, request: BYTES }, Buffer.of(), LIMITS),
+  ).rejects.toMatchObject({ code: "INTERNAL", outcome: "not-applied" });
+  await expect(
+    first.peers.call(2, { ...READ, answer: ECHO.answer }, Buffer.of(), LIMITS),
+  ).rejects.toMatchObject({ message: "node 2 sent a malformed response", outcome: "unknown" });
+  expect(await first.peers.call(2, ECHO, { count: 1 }, LIMITS)).toEqual({ count: 1 });
+  expect(first.peers.stats.malformedStreams).toBe(0);
 });

@@ -1,9 +1,11 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { MapSource } from "../../src/model/map/map-source.js";
+import { BYTES } from "../../src/peer/peer-call.js";
 import type { PeerHandler } from "../../src/peer/peer-calls.js";
-import { Epochs } from "../../src/quorum/replication/epochs.js";
+import { Epochs, fencedCall } from "../../src/quorum/replication/epochs.js";
 import { ToyCluster, toyNode } from "../balancer/support/toy-cluster.js";
+import { fakePeers } from "../support/fake-peers.js";
 import { SCOPE } from "../support/quorum-nodes.js";
 
 const MAX_WAITING = 256;
@@ -11,7 +13,7 @@ const MAX_WAITING = 256;
 test("only so many calls wait for the store to open, and a failed opening frees their places", async () => {
   const map = new MapSource(new ToyCluster([toyNode(1), toyNode(2)], 1, 1).map);
   const handlers = new Map<string, PeerHandler>();
-  const calls = { serve: (method: string, handler: PeerHandler) => handlers.set(method, handler) };
+  const calls = fakePeers({ serve: (method, handler) => handlers.set(method, handler) });
   const openings: { resolve: () => void; reject: (error: Error) => void }[] = [];
   const store = {
     isOpen: false,
@@ -19,7 +21,7 @@ test("only so many calls wait for the store to open, and a failed opening frees 
     open: () => new Promise<void>((resolve, reject) => openings.push({ resolve, reject })),
   };
   const epochs = new Epochs({ map, calls, clock: new ManualClock() } as never, store as never);
-  epochs.serve("quorumRead", async () => Uint8Array.of(7));
+  epochs.serve(fencedCall(61, "quorumRead", BYTES, BYTES), async () => Uint8Array.of(7));
   const call = () => handlers.get("quorumRead")!(2, Uint8Array.of(map.current.epoch), SCOPE);
 
   for (const outcome of ["rejected", "fulfilled"]) {

@@ -11,7 +11,7 @@ import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import { genesisMap } from "../../src/model/map/genesis.js";
 import type { MapCommand } from "../../src/model/map/map-command.js";
 import { MapSource } from "../../src/model/map/map-source.js";
-import type { PeerCalls, PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
+import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { END, fromHex, toHex } from "../../src/quorum/repair/key-range.js";
 import { QuorumRepair } from "../../src/quorum/repair/quorum-repair.js";
 import { Quorum } from "../../src/quorum/replication/quorum.js";
@@ -19,6 +19,7 @@ import type { QuorumRecord } from "../../src/quorum/replication/record-codec.js"
 import { AREA, inArea, recordKey } from "../../src/quorum/replication/store-keys.js";
 import type { KeyRange, ShardStore, StoreChange } from "../../src/shard/store/shard-store.js";
 import { toyNode } from "../balancer/support/toy-cluster.js";
+import { fakePeers } from "../support/fake-peers.js";
 
 export const HOLDERS = [1, 2, 3];
 export const PASS_MS = 10_000;
@@ -74,7 +75,7 @@ class Disk {
 export interface Message {
   readonly from: number;
   readonly to: number;
-  readonly method: PeerMethod;
+  readonly method: string;
   readonly body: Buffer;
 }
 
@@ -82,7 +83,7 @@ class Node {
   readonly map: MapSource;
   readonly quorum: Quorum;
   readonly repair: QuorumRepair;
-  readonly handlers = new Map<PeerMethod, PeerHandler>();
+  readonly handlers = new Map<string, PeerHandler>();
   readonly time: { isGuess: boolean; nowMs: () => number };
   isCrashed = false;
   isFull = false;
@@ -104,12 +105,12 @@ class Node {
       if (!this.isCrashed && isReachable(to)) return run();
       throw new KvError({ code: "PEER_UNREACHABLE", message: "unreachable" });
     };
-    const calls: PeerCalls = {
+    const calls = fakePeers({
       isReachable,
       serve: (method, handler) => this.handlers.set(method, handler),
       call: (to, method, body) =>
         whileUp(() => rig.send({ from: self, to, method, body: Buffer.from(body) }), to),
-    };
+    });
     const engine: Partial<ShardStore> = {
       getSync: (key) => disk.getSync(key),
       keysSync: (range) => disk.keysSync(range),

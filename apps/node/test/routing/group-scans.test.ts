@@ -4,13 +4,14 @@ import { afterEach, expect, test, vi } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { ScanRequest } from "../../src/model/kv/requests.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
-import type { PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
+import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import type { MergedPage } from "../../src/routing/merged-scan.js";
 import { LINEARIZABLE, type ReadLevel } from "../../src/routing/replication.js";
 import { Router } from "../../src/routing/router.js";
 import { servePeers } from "../../src/routing/shard-access.js";
 import { RowScan } from "../../src/shard/shard-scan.js";
 import { FakeCluster } from "../support/fake-cluster.js";
+import { fakePeers } from "../support/fake-peers.js";
 import { KV_LIMITS } from "../support/kv-limits.js";
 import { ShardWorld } from "../support/shard-world.js";
 import { finish, prepare, put } from "../support/transaction-commands.js";
@@ -32,11 +33,13 @@ async function open(here: number, featureLevel = 7) {
   for (const _ of map.shards) worlds.push(new ShardWorld());
   const replicas = (await Promise.all(worlds.map((world) => world.found(1)))).flat();
   const shards = map.shards.map((one) => ({ ...one, replicas: [one.shard < here ? 1 : 2] }));
-  const handlers = new Map<PeerMethod, PeerHandler>();
-  servePeers({ serve: handlers.set.bind(handlers) }, { replica: (shard) => replicas[shard] });
-  const calls: PeerMethod[] = [];
+  const handlers = new Map<string, PeerHandler>();
+  servePeers(fakePeers({ serve: handlers.set.bind(handlers) }), {
+    replica: (shard) => replicas[shard],
+  });
+  const calls: string[] = [];
   const peer: { failure?: KvError } = {};
-  const call = async (_to: number, method: PeerMethod, body: Uint8Array, limits: RequestScope) => {
+  const call = async (_to: number, method: string, body: Uint8Array, limits: RequestScope) => {
     calls.push(method);
     if (method === "scanGroup" && peer.failure !== undefined) throw peer.failure;
     return handlers.get(method)!(1, body, limits);
@@ -46,7 +49,7 @@ async function open(here: number, featureLevel = 7) {
     map: { ...map, shards, featureLevel },
     replica: (shard: number) => (shard < here ? replicas[shard] : undefined),
     raiseFeatureLevel: () => Promise.resolve(),
-    peers: { isReachable: () => true, call },
+    peers: fakePeers({ call }),
   };
   const { clock } = worlds[0]!;
   const router = new Router({ view, clock, random: new SeededRandom(1) }, KV_LIMITS);

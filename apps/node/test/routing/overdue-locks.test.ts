@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { MemoryBudget, Reservation } from "../../src/model/memory-budget.js";
+import type { RequestScope } from "../../src/model/request-scope.js";
+import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { ShardAccess, servePeers } from "../../src/routing/shard-access.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
+import { fakePeers } from "../support/fake-peers.js";
 import { bytes, withRoutedShard } from "../support/routed-shard.js";
 import { finish, prepare, put } from "../support/transaction-commands.js";
 
@@ -35,12 +38,12 @@ test("a forwarded cas returns to its coordinator when the lock is overdue, and n
   withRoutedShard(async ({ world }) => {
     const leader = await world.leader();
     const vote = await world.run1(prepare([put("k", "1")], { patienceMs: 250 }));
-    const handlers = new Map<string, (...args: unknown[]) => Promise<Uint8Array>>();
-    servePeers({ serve: handlers.set.bind(handlers) }, { replica: () => leader });
+    const handlers = new Map<string, PeerHandler>();
+    servePeers(fakePeers({ serve: handlers.set.bind(handlers) }), { replica: () => leader });
     const reservation = new Reservation(new MemoryBudget(8 * MIB, world.clock), "peer");
-    const call = (_node: number, method: string, body: Uint8Array, limits: object) =>
-      handlers.get(method)?.(2, body, { ...limits, reservation });
-    const access = new ShardAccess({ nodeNumber: 2, peers: { call } } as never);
+    const call = (_node: number, method: string, body: Uint8Array, limits: RequestScope) =>
+      handlers.get(method)!(2, body, { ...limits, reservation });
+    const access = new ShardAccess({ nodeNumber: 2, peers: fakePeers({ call }) } as never);
     const body = { type: "compare-and-set", keyspace: 1, ...SWAP } as const;
     let failure: unknown;
     access

@@ -32,9 +32,7 @@ const CODECS = [
   {
     name: "proposal",
     values: fc.record({ shard: small, command: bytes }),
-    encode: ({ shard, command }: { shard: number; command: Uint8Array }) =>
-      bodies.encodeProposal(shard, command),
-    decode: bodies.decodeProposal,
+    ...bodies.PROPOSE.request,
   },
   {
     name: "read",
@@ -69,8 +67,8 @@ const CODECS = [
       page: fc.record({ maxKeys: small, maxBytes: small, keysOnly: fc.boolean() }),
       freshness,
     }),
-    encode: bodies.encodeScan,
-    decode: bodies.decodeScan,
+    encode: bodies.SCAN.request.encode,
+    decode: bodies.SCAN.request.decode,
   },
   {
     name: "page",
@@ -80,8 +78,8 @@ const CODECS = [
       isMore: fc.boolean(),
       entries: fc.array(fc.tuple(bytes, entry).map(([key, one]) => ({ key, ...one }))),
     }),
-    encode: bodies.encodePage,
-    decode: bodies.decodePage,
+    encode: bodies.SCAN.answer.encode,
+    decode: bodies.SCAN.answer.decode,
   },
   {
     name: "question for changes",
@@ -90,8 +88,8 @@ const CODECS = [
       waitMs: small,
       from: fc.oneof(natural, fc.constant("now" as const)),
     }),
-    encode: bodies.encodeChangesCall,
-    decode: bodies.decodeChangesCall,
+    encode: bodies.CHANGES.request.encode,
+    decode: bodies.CHANGES.request.decode,
   },
   {
     name: "history",
@@ -103,8 +101,8 @@ const CODECS = [
         progress: natural,
       }),
     ),
-    encode: bodies.encodeHistory,
-    decode: bodies.decodeHistory,
+    encode: bodies.CHANGES.answer.encode,
+    decode: bodies.CHANGES.answer.decode,
   },
 ] as const;
 

@@ -8,7 +8,7 @@ import { KvError } from "../../src/model/kv/kv-error.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
 import type { PeerCalls } from "../../src/peer/peer-calls.js";
-import { decodeProposal } from "../../src/routing/peer-bodies.js";
+import { PROPOSE } from "../../src/routing/peer-bodies.js";
 import type { WriteCall } from "../../src/routing/replication.js";
 import { Router } from "../../src/routing/router.js";
 import { decodeCommand } from "../../src/shard/commands/command-codec.js";
@@ -96,10 +96,15 @@ export class RoutingRig extends TransactionRig {
   /** A router that keeps the map of this moment until a refusal makes it fetch a newer one. */
   remote(intercept: Intercept = (_step, send) => send()): Router {
     const { calls, map: source } = this.first;
-    const call: PeerCalls["call"] = (to, method, body, limits) =>
-      intercept(method === "propose" ? stepOf(body) : method, () =>
-        calls.call(to, method, Uint8Array.from(body), limits),
-      );
+    const call: PeerCalls["call"] = async (to, method, request, limits) => {
+      const body = method.request.encode(request);
+      const send = async () => {
+        const copy = method.request.decode(Uint8Array.from(body));
+        return method.answer.encode(await calls.call(to, method, copy, limits));
+      };
+      const step = method.name === "propose" ? stepOf(body) : method.name;
+      return method.answer.decode(await intercept(step, send));
+    };
     const fetchMap = async (): Promise<void> => void (view.map = source.current);
     const view = {
       nodeNumber: 99,
@@ -138,7 +143,7 @@ export class RoutingRig extends TransactionRig {
 }
 
 function stepOf(proposal: Uint8Array): string {
-  const { shard, command } = decodeProposal(proposal);
+  const { shard, command } = PROPOSE.request.decode(proposal);
   const { body } = decodeCommand(command);
   return `${body.type}${body.type === "take" ? `:${body.phase}` : ""} ${shard}`;
 }

@@ -63,7 +63,8 @@ async function cancellations({ drainMs = 0, ownCloneMs = 0, peerCloneMs = 0 }: D
     cluster.apply(command);
     if (command.type === "cancel-split") cluster.apply({ type: "begin-split", shard: 0 });
   };
-  const call = async (_to: number, _method: string, _body: Uint8Array, limits: RequestScope) => {
+  const call = async (to: number, _call: unknown, _request: unknown, limits: RequestScope) => {
+    if (to === 1) return replica.split.cloned();
     await Promise.race([cloned(peerCloneMs), sleep(clock, limits.timeoutMs)]);
     if (leftMs("seal", peerCloneMs) > 0) throw new KvError({ code: "TIMED_OUT", message: "slow" });
   };

@@ -8,7 +8,7 @@ import { TokenRanges } from "@titan/ring";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
-import type { PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
+import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { Router } from "../../src/routing/router.js";
 import { servePeers } from "../../src/routing/shard-access.js";
 import type { ClusterView } from "../../src/routing/shard-routes.js";
@@ -33,6 +33,7 @@ import type {
 import { BufferedStore } from "../../src/shard/state/buffered-store.js";
 import { ChangeHistory } from "../../src/shard/state/change-history.js";
 import { ShardState } from "../../src/shard/state/shard-state.js";
+import { fakePeers } from "./fake-peers.js";
 import { KV_LIMITS } from "./kv-limits.js";
 
 /** What befalls a proposal: before it is applied, after, or never answered. */
@@ -258,7 +259,7 @@ export class FakeCluster {
   /** Calls that were made, as `from>to method`. */
   readonly calls: string[] = [];
   readonly #concurrentRequests: number;
-  readonly #handlers = new Map<number, Map<PeerMethod, PeerHandler>>();
+  readonly #handlers = new Map<number, Map<string, PeerHandler>>();
 
   constructor({
     nodes = 3,
@@ -332,10 +333,12 @@ export class FakeCluster {
   }
 
   #start(node: number): void {
-    const handlers = new Map<PeerMethod, PeerHandler>();
+    const handlers = new Map<string, PeerHandler>();
     this.#handlers.set(node, handlers);
     const find = (shard: number) => this.shards[shard]?.replicas.get(node);
-    servePeers({ serve: (method, handler) => handlers.set(method, handler) }, { replica: find });
+    servePeers(fakePeers({ serve: (method, handler) => handlers.set(method, handler) }), {
+      replica: find,
+    });
     const currentMap = () => this.map;
     const view: ClusterView = {
       nodeNumber: node,
@@ -345,10 +348,10 @@ export class FakeCluster {
       },
       replica: find,
       raiseFeatureLevel: () => Promise.resolve(),
-      peers: {
+      peers: fakePeers({
         isReachable: (to) => !this.cuts.has(`${node}>${to}`),
         call: (to, method, body, limits) => this.#call(node, to, { method, body, limits }),
-      },
+      }),
     };
     const random = new SeededRandom(node);
     this.routers.set(node, new Router({ view, clock: this.clock, random }, KV_LIMITS));
@@ -357,7 +360,7 @@ export class FakeCluster {
   async #call(
     from: number,
     to: number,
-    call: { readonly method: PeerMethod; readonly body: Uint8Array; readonly limits: RequestScope },
+    call: { readonly method: string; readonly body: Uint8Array; readonly limits: RequestScope },
   ): Promise<Uint8Array> {
     const { method, body, limits } = call;
     if (this.cuts.has(`${from}>${to}`)) {

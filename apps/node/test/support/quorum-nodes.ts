@@ -15,6 +15,7 @@ import { recordKey } from "../../src/quorum/replication/store-keys.js";
 import { openQuorumEngine } from "../../src/quorum/replication/synced-store.js";
 import { VersionedCalls } from "../../src/quorum/replication/versioned-calls.js";
 import type { QuorumLevels } from "../../src/routing/replication.js";
+import { fakePeers } from "./fake-peers.js";
 import { KV_LIMITS } from "./kv-limits.js";
 
 export const SCOPE = { timeoutMs: 5_000 };
@@ -230,7 +231,7 @@ export class QuorumNodes {
     const isReachable = (to: number): boolean =>
       this.node(self).handlers === handlers &&
       this.isolated.includes(to) === this.isolated.includes(self);
-    return {
+    return fakePeers({
       isReachable,
       serve: (method, handler) => void handlers.set(method, handler),
       call: async (to, method, body, scope) => {
@@ -240,6 +241,6 @@ export class QuorumNodes {
         if (this.frozen.includes(to)) return new Promise(() => undefined);
         return (this.node(to).handlers.get(method) as PeerHandler)(self, body, scope);
       },
-    };
+    });
   }
 }

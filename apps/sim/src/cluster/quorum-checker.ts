@@ -2,6 +2,7 @@
 import type { Process } from "@titan/testkit/world";
 import {
   describeRecord,
+  type PeerCalls,
   type QuorumInternals,
   type QuorumRecord,
   userKeyOf,
@@ -25,8 +26,6 @@ const COUNTERS = [
 /** A call to this number fails as one to an unreachable node does. */
 const NO_NODE = 999;
 
-type Calls = QuorumInternals["quorum"]["parts"]["calls"];
-
 interface Watched extends QuorumInternals {
   readonly node: SimNode;
   readonly process: Process;
@@ -37,7 +36,7 @@ interface PeerCall {
   readonly to: SimNode | undefined;
   readonly method: string;
   readonly body: Buffer;
-  readonly send: (options?: { readonly isLost: boolean }) => Promise<Uint8Array>;
+  readonly send: (options?: { readonly isLost: boolean }) => Promise<unknown>;
   /** May be called from outside the sender's process. The answer is ignored. */
   readonly sendCopy: () => void;
   readonly sleep: (delayMs: number) => Promise<void>;
@@ -45,7 +44,7 @@ interface PeerCall {
 
 export class QuorumChecker {
   /** In a scripted run, every quorum call between nodes passes through this. */
-  intercept: (call: PeerCall) => Promise<Uint8Array> = ({ send }) => send();
+  intercept: (call: PeerCall) => Promise<unknown> = ({ send }) => send();
   readonly #cluster: SimCluster;
   readonly #watched: Watched[] = [];
   /** The value of each key and dot. */
@@ -147,30 +146,34 @@ export class QuorumChecker {
    * A request can time out, be repeated, and still arrive much later. Random delays almost never hit
    * the dangerous moment, so a copy of each replication request waits until its record is removed.
    */
-  #keepCopies(process: Process, calls: Calls): void {
+  #keepCopies(process: Process, calls: PeerCalls): void {
     const call = calls.call.bind(calls);
-    calls.call = (to, method, bytes, scope) => {
-      if (method === "quorumStore") {
-        const body = Buffer.from(bytes);
+    calls.call = (to, method, request, scope) => {
+      if (method.name === "quorumStore") {
+        const body = Buffer.from(method.request.encode(request));
         const send = () =>
-          process.post(() => call(to, method, body, { timeoutMs: 1_000 }).catch(() => undefined));
+          process.post(() =>
+            call(to, method, method.request.decode(body), { timeoutMs: 1_000 }).catch(
+              () => undefined,
+            ),
+          );
         this.#lateCopies.add({ to, body, send });
       }
-      return call(to, method, bytes, scope);
+      return call(to, method, request, scope);
     };
   }
 
-  #intercept(from: SimNode, process: Process, calls: Calls): void {
+  #intercept(from: SimNode, process: Process, calls: PeerCalls): void {
     const call = calls.call.bind(calls);
-    calls.call = (number, method, bytes, scope) => {
-      if (!method.startsWith("quorum")) return call(number, method, bytes, scope);
-      const body = Buffer.from(bytes);
+    calls.call = (number, method, request, scope) => {
+      if (!method.name.startsWith("quorum")) return call(number, method, request, scope);
+      const body = Buffer.from(method.request.encode(request));
       const send: PeerCall["send"] = (options) =>
-        call(options?.isLost ? NO_NODE : number, method, body, scope);
+        call(options?.isLost ? NO_NODE : number, method, method.request.decode(body), scope);
       return this.intercept({
         from,
         to: this.#cluster.nodes.find(({ raft }) => raft?.nodeId === number),
-        method,
+        method: method.name,
         body,
         send,
         sendCopy: () => process.post(() => send().catch(() => undefined)),

@@ -11,9 +11,7 @@ export interface QuorumInternals {
     readonly parts: {
       readonly self: number;
       readonly map: { readonly current: { readonly quorumFence?: number } };
-      readonly calls: {
-        call(to: number, method: string, body: Uint8Array, scope: object): Promise<Uint8Array>;
-      };
+      readonly calls: PeerCalls;
     };
     readonly store: {
       readonly isOpen: boolean;
@@ -42,4 +40,18 @@ export function describeRecord(record: QuorumRecord | undefined): string {
     ({ dot, value }) => `${dot.actor}:${dot.counter}=${Buffer.from(value.value).toString()}`,
   );
   return `{${context.join(" ")}} [${siblings.join(" ")}]`;
+}
+
+interface Codec {
+  encode(value: unknown): Uint8Array;
+  decode(body: Uint8Array): unknown;
+}
+
+export interface PeerCalls {
+  call(
+    to: number,
+    method: { readonly name: string; readonly request: Codec; readonly answer: Codec },
+    request: unknown,
+    scope: object,
+  ): Promise<unknown>;
 }

@@ -12,7 +12,7 @@ import { currentProcess, loadProgram, type Process } from "@titan/testkit/world"
 import { ROOT } from "../folders.js";
 import type * as Product from "../product.js";
 import type { Feed } from "../recovery/feed-internals.js";
-import type { QuorumInternals } from "./quorum-internals.js";
+import type { PeerCalls, QuorumInternals } from "./quorum-internals.js";
 import {
   type ClusterMap,
   FIRST_SHARD_GROUP,
@@ -41,11 +41,7 @@ export type Release = typeof Product & {
   readonly ReplicaCuts?: Steps;
   readonly ReadBarrier?: Steps;
   readonly verdictsIn?: (view: object, parts: unknown) => unknown;
-  readonly PeerNetwork: {
-    readonly prototype: {
-      call(to: number, method: string, body: Uint8Array, limits: object): Promise<Uint8Array>;
-    };
-  };
+  readonly PeerNetwork: { readonly prototype: PeerCalls };
   readonly ShardState?: {
     readonly prototype: Record<"put" | "remove", (key: Uint8Array, ...rest: unknown[]) => void>;
   };

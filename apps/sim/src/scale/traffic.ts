@@ -30,14 +30,17 @@ export class Traffic {
     const { prototype } = this.#cluster.releases.checkout.PeerNetwork;
     // oxlint-disable-next-line typescript/unbound-method
     const { call } = prototype;
-    const count = (answer: Uint8Array): Uint8Array => {
+    const count = (body: Uint8Array): void => {
       this.#add("reports", 1);
-      this.#add("report bytes", answer.length);
-      return answer;
+      this.#add("report bytes", body.length);
     };
-    prototype.call = function counted(to, method, body, limits) {
-      const answer = call.call(this, to, method, body, limits);
-      return method === "nodeStatus" ? answer.then(count) : answer;
+    prototype.call = function counted(to, method, request, limits) {
+      const answer = call.call(this, to, method, request, limits);
+      if (method.name !== "nodeStatus") return answer;
+      return answer.then((report) => {
+        count(method.answer.encode(report));
+        return report;
+      });
     };
     await run().finally(() => {
       prototype.call = call;

@@ -91,13 +91,13 @@ async function decideAcrossSplit(stage: Stage): Promise<void> {
     world.after(0, () => void requestShards(cluster, 4));
   });
   let isLost = false;
-  calls.call = async (to, method, body, scope) => {
-    const answer = await call(to, method, body, scope);
-    if (method !== "propose" || !isDecided || isLost) return answer;
+  calls.call = async (to, method, request, scope) => {
+    const answer = await call(to, method, request, scope);
+    if (method.name !== "propose" || !isDecided || isLost) return answer;
     isLost = true;
     while (!hasShards(cluster, 4)) await process.sleep(10);
     await process.sleep(50);
-    const error = await call(NO_NODE, method, body, scope).catch((failure: unknown) => failure);
+    const error = await call(NO_NODE, method, request, scope).catch((failure: unknown) => failure);
     throw Object.assign(error as Error, { outcome: "unknown" });
   };
   const [first = "", , , last = ""] = tagsOfRanges(cluster, 4);

@@ -1,7 +1,7 @@
 /** Takes changes of users, roles and the mode to the meta group, and on to every node. */
 
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
-import { ADMIN_CHANGE } from "../../cluster/admin/cluster-admin.js";
+import { ADMIN_CHANGE, SYNC_MAP } from "../../cluster/admin/cluster-admin.js";
 import { requireOperationsLevel } from "../../cluster/admin/raise-feature-level.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import {
@@ -20,7 +20,6 @@ import type { Authorizer } from "./authorizer.js";
 /** A node that takes longer learns of a change through Raft, or loses its lease. */
 const SPREAD_MS = 1_000;
 const SWITCH_ON_MS = 4_000;
-const NOTHING = new Uint8Array(0);
 
 /** @throws KvError `FIELD_INVALID` */
 export function toAccessChange(
@@ -44,9 +43,10 @@ export class AccessAdmin {
 
   /** Registers the peers' calls. It must be called before the transport starts. */
   servePeers({ calls }: Pick<ClusterParts, "calls">): void {
-    calls.serve("syncMap", async (_from, _body, { timeoutMs }) => {
-      await this.#syncHere(timeoutMs);
-      return NOTHING;
+    calls.serve(SYNC_MAP, async (_request, { timeoutMs }) => {
+      const { meta, map } = this.#authorizer.cluster;
+      await meta.refresh({ timeoutMs });
+      await this.#saveMap(map.current).catch(throwSaveFailure);
     });
   }
 
@@ -114,21 +114,11 @@ export class AccessAdmin {
 
   /** @returns the ids of the nodes that did not confirm that they have saved the latest map */
   async #syncAll(timeoutMs: number): Promise<string[]> {
-    const { map, calls, self } = this.#authorizer.cluster;
+    const { map, calls } = this.#authorizer.cluster;
     const nodes = presentNodes(map.current);
     const results = await Promise.allSettled(
-      nodes.map(async ({ number }) =>
-        number === self
-          ? this.#syncHere(timeoutMs)
-          : calls.call(number, "syncMap", NOTHING, { timeoutMs }),
-      ),
+      nodes.map(({ number }) => calls.call(number, SYNC_MAP, undefined, { timeoutMs })),
     );
     return nodes.filter((_, at) => results[at]?.status !== "fulfilled").map(({ id }) => id);
-  }
-
-  async #syncHere(timeoutMs: number): Promise<void> {
-    const { meta, map } = this.#authorizer.cluster;
-    await meta.refresh({ timeoutMs });
-    await this.#saveMap(map.current).catch(throwSaveFailure);
   }
 }

@@ -13,7 +13,8 @@ import type { Self } from "../../model/map/genesis.js";
 import { factsOf, type MapCommand } from "../../model/map/map-command.js";
 import { encodeMap } from "../../model/map/map-schema.js";
 import type { RequestScope } from "../../model/request-scope.js";
-import { encodeTransfer } from "../balancer/replica-change.js";
+import { EMPTY_BODY, peerCall } from "../../peer/peer-call.js";
+import { TRANSFER_LEADER } from "../balancer/replica-change.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "../join/cluster-dialer.js";
 import { assertNotDisplacing } from "../join/sole-holder.js";
 import type { ClusterParts } from "./cluster.js";
@@ -22,6 +23,9 @@ import type { ClusterParts } from "./cluster.js";
  * A change of the map takes one round of its group, so a longer wait means there is no majority.
  */
 export const ADMIN_CHANGE: RequestScope = { timeoutMs: 10_000 };
+
+/** Makes a node fetch the latest map and save it. */
+export const SYNC_MAP = peerCall(20, "syncMap", "plain", EMPTY_BODY, EMPTY_BODY);
 
 /** How long a change waits for a node to learn of it. */
 const SYNC_LIMITS = { timeoutMs: 1_000 };
@@ -34,7 +38,7 @@ export async function changeEverywhere(cluster: ClusterParts, command: MapComman
     presentNodes(map.current).map(async ({ number }) =>
       number === self
         ? meta.refresh(SYNC_LIMITS)
-        : calls.call(number, "syncMap", new Uint8Array(0), SYNC_LIMITS),
+        : calls.call(number, SYNC_MAP, undefined, SYNC_LIMITS),
     ),
   );
 }
@@ -100,9 +104,8 @@ export async function transferLeader(
     here.group.transferLeadership(number);
     return;
   }
-  const body = encodeTransfer(shard, number);
   const holders = place.replicas.filter((node) => node !== self && calls.isReachable(node));
-  await calls.call(holders[0] ?? number, "transferLeader", body, ADMIN_CHANGE);
+  await calls.call(holders[0] ?? number, TRANSFER_LEADER, { shard, to: number }, ADMIN_CHANGE);
 }
 
 /**

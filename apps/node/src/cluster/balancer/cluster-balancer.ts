@@ -2,7 +2,6 @@
  * Connects the balancer to a cluster: it reads the nodes' reports and calls the shards' leaders.
  */
 
-import { encodeJson } from "../../model/json.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { RequestScope } from "../../model/request-scope.js";
@@ -14,7 +13,7 @@ import type { WorkerDeps } from "../control/worker-deps.js";
 import type { BalancerPort, BalancerStatus } from "./balancer.js";
 import type { ClusterFacts, ShardFacts, Step, Transfer } from "./facts.js";
 import { hasQuorumKeyspaces } from "./quorum-gates.js";
-import { changeReplicas, encodeTransfer, type ReplicaChange } from "./replica-change.js";
+import { CHANGE_REPLICAS, type ReplicaChange, TRANSFER_LEADER } from "./replica-change.js";
 
 const PASSING: ReadonlySet<KvErrorCode> = new Set(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"]);
 const LIMITS: RequestScope = { timeoutMs: 5_000 };
@@ -139,10 +138,7 @@ export class ClusterPort implements BalancerPort {
   }
 
   async #change(change: ReplicaChange): Promise<void> {
-    const { self, calls, replicas } = this.#deps;
-    const leader = this.#leaderOf(change.shard);
-    if (leader === self) await changeReplicas(replicas, change, LIMITS);
-    else await calls.call(leader, "changeReplicas", encodeJson(change), LIMITS);
+    await this.#deps.calls.call(this.#leaderOf(change.shard), CHANGE_REPLICAS, change, LIMITS);
   }
 
   /** Attempts all transfers, and then throws the first failure. */
@@ -157,10 +153,7 @@ export class ClusterPort implements BalancerPort {
   }
 
   async #transfer(shard: number, to: number): Promise<void> {
-    const { self, calls, replicas } = this.#deps;
-    const leader = this.#leaderOf(shard);
-    if (leader === self) replicas.replica(shard)?.group.transferLeadership(to);
-    else await calls.call(leader, "transferLeader", encodeTransfer(shard, to), LIMITS);
+    await this.#deps.calls.call(this.#leaderOf(shard), TRANSFER_LEADER, { shard, to }, LIMITS);
   }
 
   #leaderOf(shard: number): number {

@@ -2,16 +2,15 @@
 
 import { isRaftError, type MemberChange, toNodeId } from "@titan/raft";
 import { z } from "zod";
-import { decodeCall } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import { type Codec, EMPTY_BODY, json, peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
 import type { ReplicaReconciler } from "../control/replica-reconciler.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 
-const NOTHING = new Uint8Array(0);
 const node = z.int().min(1);
 const changeSchema = z.object({
   shard: z.int().min(0),
@@ -22,17 +21,16 @@ const changeSchema = z.object({
 
 export type ReplicaChange = z.infer<typeof changeSchema>;
 
+const CHANGE = json(changeSchema, "malformed or unsupported replica change");
+export const CHANGE_REPLICAS = peerCall(6, "changeReplicas", "plain", CHANGE, EMPTY_BODY);
+
 /** Registers the peers' call. It must be called before the transport starts. */
 export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconciler): void {
-  calls.serve("changeReplicas", async (_from, body, limits) => {
-    const change = decodeCall(changeSchema, body, "malformed or unsupported replica change");
-    await changeReplicas(replicas, change, limits);
-    return NOTHING;
-  });
+  calls.serve(CHANGE_REPLICAS, (change, limits) => changeReplicas(replicas, change, limits));
 }
 
 /** Changes the members of a shard that this node leads, all at once. @throws KvError */
-export async function changeReplicas(
+async function changeReplicas(
   replicas: ReplicaReconciler,
   { shard, addVoter, addLearner, remove }: ReplicaChange,
   limits: RequestScope,
@@ -70,24 +68,24 @@ function leading(replicas: ReplicaReconciler, shard: number): OpenShardReplica {
 }
 
 const TRANSFER_BYTES = 8;
-
-export function encodeTransfer(shard: number, to: number): Uint8Array {
-  const body = Buffer.alloc(TRANSFER_BYTES);
-  body.writeUInt32BE(shard, 0);
-  body.writeUInt32BE(to, 4);
-  return body;
-}
+const TRANSFER: Codec<{ readonly shard: number; readonly to: number }> = {
+  encode({ shard, to }) {
+    const body = Buffer.alloc(TRANSFER_BYTES);
+    body.writeUInt32BE(shard, 0);
+    body.writeUInt32BE(to, 4);
+    return body;
+  },
+  decode(body) {
+    const message = "malformed leadership transfer request";
+    if (body.length !== TRANSFER_BYTES) throw new KvError({ code: "FIELD_INVALID", message });
+    const bytes = Buffer.from(body);
+    return { shard: bytes.readUInt32BE(0), to: bytes.readUInt32BE(4) };
+  },
+};
+export const TRANSFER_LEADER = peerCall(7, "transferLeader", "plain", TRANSFER, EMPTY_BODY);
 
 export function serveTransfers({ calls, replicas }: Pick<WorkerDeps, "calls" | "replicas">): void {
-  calls.serve("transferLeader", async (_from, body) => {
-    if (body.length !== TRANSFER_BYTES) {
-      throw new KvError({
-        code: "FIELD_INVALID",
-        message: "malformed leadership transfer request",
-      });
-    }
-    const bytes = Buffer.from(body);
-    const shard = bytes.readUInt32BE(0);
+  calls.serve(TRANSFER_LEADER, ({ shard, to }) => {
     const replica = replicas.replica(shard);
     if (replica?.leader === undefined) {
       throw new KvError({
@@ -95,7 +93,6 @@ export function serveTransfers({ calls, replicas }: Pick<WorkerDeps, "calls" | "
         message: `shard ${shard} has no leader on this node`,
       });
     }
-    replica.group.transferLeadership(bytes.readUInt32BE(4));
-    return NOTHING;
+    replica.group.transferLeadership(to);
   });
 }

@@ -17,7 +17,7 @@ function mapOf(count: number, featureLevel: number): ClusterMap {
 function startReports(featureLevel: number) {
   const clock = new ManualClock();
   const map = { current: mapOf(NODES, featureLevel) };
-  const handlers = new Map<number, (from: number, body: Uint8Array) => Promise<Uint8Array>>();
+  const handlers = new Map<number, (request: object, limits: object, from: number) => unknown>();
   const asked: number[] = [];
   const second = { isFull: false };
   const create = (self: number) =>
@@ -38,9 +38,9 @@ function startReports(featureLevel: number) {
       wallClocks: { take() {}, keepOnly() {} },
       calls: {
         serve: (_: string, handler: never) => handlers.set(self, handler),
-        call: (to: number, _: string, body: Uint8Array) => {
+        call: (to: number, _: unknown, request: object) => {
           if (self === 1) asked.push(to);
-          return (handlers.get(to) ?? handlers.get(3))?.(self, body);
+          return (handlers.get(to) ?? handlers.get(3))?.(request, {}, self);
         },
       },
     } as unknown as NodeReportsDeps);

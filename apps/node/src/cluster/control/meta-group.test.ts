@@ -43,6 +43,7 @@ function leadingMeta() {
   const deps = {
     self: 1,
     machine,
+    calls: { call: (_to: number, _call: unknown, body: Uint8Array) => meta.serve(body, LIMITS) },
     group: {
       role: "leader",
       leader: 1,
@@ -56,7 +57,8 @@ function leadingMeta() {
     clock: { monotonicMs: () => 0, wallMs: () => 0, schedule: () => () => undefined },
     random: { nextInt: () => 0 },
   } as unknown as MetaGroupDeps;
-  return { meta: new MetaGroup(deps), machine };
+  const meta: MetaGroup = new MetaGroup(deps);
+  return { meta, machine };
 }
 
 const LIMITS = { timeoutMs: 1_000 };

@@ -15,6 +15,7 @@ import { decodeMap, encodeMap, mapCommandSchema } from "../../model/map/map-sche
 import { forkedMap } from "../../model/map/map-source.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sharedController, sleep } from "../../model/waiting.js";
+import { BYTES, peerCall } from "../../peer/peer-call.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
 import type { WorkerDeps } from "./worker-deps.js";
 
@@ -23,6 +24,9 @@ export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls"
   readonly machine: Pick<MetaMachine, "map">;
   readonly random: Random;
 }
+
+/** A command and its result, as the log and the state machine have them. */
+export const CHANGE_MAP = peerCall(8, "meta", "plain", BYTES, BYTES);
 
 const RETRY_MS = { least: 25, spread: 75 };
 /** Quorum calls may wait for this, and must not depend on the meta group. */
@@ -130,9 +134,7 @@ export class MetaGroup {
       const to = this.isLeader ? self : (hint ?? this.leader);
       try {
         if (to === undefined) throw ofMap(notLeader(undefined));
-        return await (to === self
-          ? this.serve(body, limits)
-          : calls.call(to, "meta", body, limits));
+        return await calls.call(to, CHANGE_MAP, body, limits);
       } catch (error) {
         if (!(error instanceof KvError) || !PASSING.has(error.code)) throw error;
         const isLate = clock.monotonicMs() + RETRY_MS.least >= endMs;

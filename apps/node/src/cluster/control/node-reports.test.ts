@@ -3,6 +3,7 @@ import { expect, test, vi } from "vitest";
 import { ClusterClock } from "../../model/time/cluster-clock.js";
 import { encodeReport } from "./node-report.js";
 import { NodeReports, type NodeReportsDeps } from "./node-reports.js";
+import { NODE_STATUS } from "./report-calls.js";
 
 const HOUR = 3_600_000;
 
@@ -42,7 +43,7 @@ test("a node that has slept does not take its peers' times to be ahead by that",
     clusterClock,
     map: { current: { nodes: [] } },
     wallClocks: { take: () => undefined },
-    calls: { serve: () => undefined, call: async () => answer() },
+    calls: { serve: () => undefined, call: async () => NODE_STATUS.answer.decode(answer()) },
   } as unknown as NodeReportsDeps);
 
   sleptMs = 60_000;
@@ -59,7 +60,8 @@ test.each([
   async (epoch, looks) => {
     const clock = new ManualClock();
     const onSilence = vi.fn();
-    const call = async (peer: number) => (peer === 2 ? reportAt(0, epoch) : new Uint8Array(0));
+    const call = async (peer: number) =>
+      NODE_STATUS.answer.decode(peer === 2 ? reportAt(0, epoch) : new Uint8Array(0));
     const reports = new NodeReports({
       self: 1,
       clock,

@@ -5,8 +5,6 @@
  * that is short of memory or disk space tells all others instead.
  */
 
-import { z } from "zod";
-import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { holdersOf, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
@@ -18,22 +16,16 @@ import { sharedController } from "../../model/waiting.js";
 import type { DataKeys } from "../../security/encryption/data-keys.js";
 import { writesNothing } from "../../shard/commands/command-codec.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
-import type { FailureDetector } from "./gossip/failure-detector.js";
 import { FAN_OUT, isLargeCluster } from "./large-cluster.js";
 import type { LeaderReporter } from "./leader-report.js";
-import {
-  encodeReport,
-  type NodeReport,
-  type ReportKind,
-  reportRequestSchema,
-  reportSchema,
-} from "./node-report.js";
+import type { NodeReport, ReportKind } from "./node-report.js";
+import { NODE_STATUS, type Pressure } from "./report-calls.js";
 import type { WorkerDeps } from "./worker-deps.js";
 
 export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "map" | "clock"> {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
-  readonly detector: Pick<FailureDetector, "silences">;
+  readonly detector: { silences(): NodeReport["silent"] };
   readonly shards: () => readonly ShardStatus[];
   readonly isMemoryFull: () => boolean;
   readonly isDiskLow?: () => boolean;
@@ -72,11 +64,6 @@ const ROUND_MS = { usual: 10_000, often: 1_000, untilAgreed: 100 };
 const FIRST_ROUNDS = 5;
 const LONG_SILENCE_MS = 25_000;
 
-const pressureSchema = reportSchema.pick({ isMemoryFull: true, isDiskLow: true, writeRate: true });
-type Pressure = z.output<typeof pressureSchema>;
-/** In a large cluster, a request carries the pressure on the node that asks. */
-const requestSchema = z.object({ ...reportRequestSchema.shape, asker: pressureSchema.optional() });
-
 export class NodeReports {
   readonly #deps: NodeReportsDeps;
   #cancel: () => void = () => undefined;
@@ -101,12 +88,11 @@ export class NodeReports {
 
   constructor(deps: NodeReportsDeps) {
     this.#deps = deps;
-    deps.calls.serve("nodeStatus", async (from, body) => {
-      const { kind, asker } = decodeCall(requestSchema, body, "malformed report request");
+    deps.calls.serve(NODE_STATUS, ({ kind, asker }, _limits, from) => {
       if (asker !== undefined) this.#notePressure(from, asker);
       // The balancer asks as soon as the map has changed.
       this.#tellIfLarge();
-      return encodeReport(this.#own(kind, from));
+      return this.#own(kind, from);
     });
   }
 
@@ -226,9 +212,8 @@ export class NodeReports {
     clusterClock.noticeSleep();
     const askedMs = clusterClock.steadyMs();
     try {
-      const request = encodeJson({ kind, asker: this.#isLarge ? this.#pressure() : undefined });
-      const answer = await calls.call(peer, "nodeStatus", request, { timeoutMs });
-      const report = decodeJson(reportSchema, answer);
+      const request = { kind, asker: this.#isLarge ? this.#pressure() : undefined };
+      const report = await calls.call(peer, NODE_STATUS, request, { timeoutMs });
       const { wallMs, time } = report;
       clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
       wallClocks.take(peer, wallMs - clock.wallMs() + (clusterClock.steadyMs() - askedMs) / 2);

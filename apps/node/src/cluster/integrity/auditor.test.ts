@@ -46,7 +46,7 @@ async function changesFor(
           expect(limits.timeoutMs).toBe(10_000);
           const failure = node === DAMAGED ? failures.shift() : undefined;
           if (failure !== undefined) throw failure;
-          if (reachable.includes(node)) return Buffer.from(JSON.stringify(answerOf(node)));
+          if (reachable.includes(node)) return answerOf(node);
           throw new KvError({ code: "PEER_UNREACHABLE", message: "it does not answer" });
         },
       },

@@ -9,11 +9,11 @@
 
 import { z } from "zod";
 import { addTo } from "../../model/collections.js";
-import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { nodeOf } from "../../model/map/cluster-map.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { BackgroundLoop, sharedController } from "../../model/waiting.js";
+import { EMPTY_BODY, json, peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import { decodeResult, encodeCommand } from "../../shard/commands/command-codec.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
@@ -37,13 +37,16 @@ const askSchema = z.object({
   /** The replica is about to be replaced. Releases up to 0.2.0 ignore this. */
   isDivergent: z.boolean().optional(),
 });
-const requestSchema = z.object({ shard: z.int().min(0) });
 const answerSchema = z.object({
   sha256: z.string().optional(),
   /** The replica cannot read all of its state. */
   isDamaged: z.boolean().optional(),
 });
 type Answer = z.output<typeof answerSchema>;
+const QUESTION = json(askSchema, NOT_A_QUESTION);
+const CHECKSUM = peerCall(10, "checksum", "plain", QUESTION, json(answerSchema));
+const SHARD = json(askSchema.pick({ shard: true }), NOT_A_QUESTION);
+export const AUDIT = peerCall(11, "audit", "plain", SHARD, EMPTY_BODY);
 
 /** Records durably that this node must keep a replica's data when the replica is removed. */
 type MarkDivergent = (shard: number) => Promise<void>;
@@ -164,11 +167,9 @@ export class Auditor {
   async #ask(node: number, shard: number, index: number, limits: RequestScope): Promise<Answer> {
     const { calls, clock } = this.#deps;
     const deadline = new Deadline(clock, limits);
-    const body = encodeJson({ shard, index });
     while (deadline.leftMs > 0) {
       try {
-        const answer = await calls.call(node, "checksum", body, deadline.limits(ASK_MS));
-        return decodeJson(answerSchema, answer);
+        return await calls.call(node, CHECKSUM, { shard, index }, deadline.limits(ASK_MS));
       } catch (error) {
         const isAtWork = error instanceof KvError && AT_WORK.has(error.code);
         if (!isAtWork || !calls.isReachable(node)) break;
@@ -195,8 +196,7 @@ export class Auditor {
     if (node === undefined) return;
     // After a fork that Raft could not detect, it is the majority that has lost writes.
     if (node === self) await markDivergent(shard);
-    else
-      await calls.call(node, "checksum", encodeJson({ shard, index, isDivergent: true }), CHANGE);
+    else await calls.call(node, CHECKSUM, { shard, index, isDivergent: true }, CHANGE);
     await this.#takeOut(shard, node);
   }
 
@@ -268,17 +268,12 @@ export function serveAudits(
   request: (shard: number) => void,
   markDivergent: MarkDivergent,
 ): void {
-  calls.serve("checksum", async (_from, body, limits) => {
-    const { shard, index, isDivergent } = decodeCall(askSchema, body, NOT_A_QUESTION);
+  calls.serve(CHECKSUM, async ({ shard, index, isDivergent }, limits) => {
     const replica = replicas.replica(shard);
     if (isDivergent === true && replica !== undefined) await markDivergent(shard);
-    const answer = replica === undefined ? {} : await digestHere(replica, index, limits);
-    return encodeJson(answer);
+    return replica === undefined ? {} : await digestHere(replica, index, limits);
   });
-  calls.serve("audit", async (_from, body) => {
-    request(decodeCall(requestSchema, body, NOT_A_QUESTION).shard);
-    return Buffer.alloc(0);
-  });
+  calls.serve(AUDIT, ({ shard }) => request(shard));
 }
 
 type Verdict =

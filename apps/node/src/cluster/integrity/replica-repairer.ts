@@ -3,10 +3,10 @@
  * bounded, so a disk that keeps damaging data is not given new copies indefinitely.
  */
 
-import { encodeJson } from "../../model/json.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import { isDamage } from "../../shard/replica-errors.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
+import { AUDIT } from "./auditor.js";
 
 export interface RepairerDeps extends WorkerDeps {
   /** Asks for an audit of a shard that this node leads. */
@@ -83,10 +83,9 @@ export class ReplicaRepairer {
   #ask({ shard, isLeader }: OpenShardReplica, others: readonly number[]): void {
     const { calls, request } = this.#deps;
     if (isLeader) request(shard);
-    const body = encodeJson({ shard });
     for (const node of others) {
       // A node that is unreachable, or does not know this call, is asked again later.
-      calls.call(node, "audit", body, ASK).catch(() => undefined);
+      calls.call(node, AUDIT, { shard }, ASK).catch(() => undefined);
     }
   }
 }

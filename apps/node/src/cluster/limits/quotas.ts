@@ -5,7 +5,6 @@
  */
 
 import type { TokenRanges } from "@titan/ring";
-import { decodeJson, encodeJson } from "../../model/json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { MapKeyspace, MapShard, Quota } from "../../model/map/cluster-map.js";
@@ -24,12 +23,11 @@ import type { QuorumUsage } from "./quorum-usage.js";
 import { add, excess, type GatedWrite, NO_USAGE, QuotaGate, subtract } from "./quota-gate.js";
 import { KeyspaceRate } from "./rates.js";
 import {
-  EVERYTHING,
   largestSamples,
-  ONLY_DEMAND,
   type Report,
-  reportSchema,
+  type ReportExtent,
   type Sample,
+  USAGE,
 } from "./usage-report.js";
 
 interface QuotasDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "replicas" | "clock"> {
@@ -73,7 +71,7 @@ export class Quotas {
   constructor(deps: QuotasDeps) {
     this.#deps = deps;
     this.#rotation = new PeerRotation(deps.self);
-    deps.calls.serve("usage", async (_from, body) => encodeJson(this.#report(body.length === 0)));
+    deps.calls.serve(USAGE, (extent) => this.#report(extent === "everything"));
   }
 
   start(): void {
@@ -332,7 +330,7 @@ export class Quotas {
 
   /** Leaves the peer's claims alone, which are valid only with the samples of the same moment. */
   async #refreshDemand(peer: number): Promise<void> {
-    for (const { keyspace, demand } of await this.#ask(peer, ONLY_DEMAND))
+    for (const { keyspace, demand } of await this.#ask(peer, "demand"))
       this.#byNumber.get(keyspace)?.demands.set(peer, demand);
   }
 
@@ -343,17 +341,17 @@ export class Quotas {
     const peers = map.current.nodes.filter(({ number }) => number !== self && !except?.has(number));
     await Promise.all(
       peers.map(async ({ number, state }) => {
-        this.#learn(number, state === "left" ? [] : await this.#ask(number, EVERYTHING));
+        this.#learn(number, state === "left" ? [] : await this.#ask(number, "everything"));
       }),
     );
   }
 
-  async #ask(peer: number, request: Uint8Array): Promise<Report> {
+  async #ask(peer: number, extent: ReportExtent): Promise<Report> {
     const { calls, askMs } = this.#deps;
     try {
-      const answer = await calls.call(peer, "usage", request, { timeoutMs: askMs });
+      const answer = await calls.call(peer, USAGE, extent, { timeoutMs: askMs });
       this.#silent.delete(peer);
-      return decodeJson(reportSchema, answer);
+      return answer;
     } catch {
       this.#silent.add(peer);
       // The peer's last samples stand until another replica reports newer ones.

@@ -1,10 +1,7 @@
 /** What nodes tell each other about the keyspaces that have quotas. */
 
 import { z } from "zod";
-
-/** A request for a report without samples. Older releases ignore it, and send everything. */
-export const ONLY_DEMAND: Uint8Array = Uint8Array.of(1);
-export const EVERYTHING: Uint8Array = new Uint8Array(0);
+import { type Codec, json, peerCall } from "../../peer/peer-call.js";
 
 /** A replica's complete count as of an index of its log. */
 const sampleSchema = z.object({
@@ -16,7 +13,7 @@ const sampleSchema = z.object({
   generation: z.int().optional(),
 });
 const usageSchema = z.object({ keys: z.int(), bytes: z.int() });
-export const reportSchema = z.array(
+const reportSchema = z.array(
   z.object({
     keyspace: z.int(),
     demand: z.number().min(0),
@@ -27,6 +24,14 @@ export const reportSchema = z.array(
 );
 export type Sample = z.output<typeof sampleSchema>;
 export type Report = z.output<typeof reportSchema>;
+
+/** A report of the `demand` has no samples. Older releases ignore that, and send everything. */
+export type ReportExtent = "everything" | "demand";
+const EXTENT: Codec<ReportExtent> = {
+  encode: (extent) => (extent === "demand" ? Uint8Array.of(1) : new Uint8Array(0)),
+  decode: (body) => (body.length > 0 ? "demand" : "everything"),
+};
+export const USAGE = peerCall(30, "usage", "plain", EXTENT, json(reportSchema));
 
 /** A replica that was asked before a write reached it must not hide the write. */
 export function largestSamples(byPeer: ReadonlyMap<number, readonly Sample[]>): Iterable<Sample> {

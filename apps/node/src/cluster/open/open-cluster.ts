@@ -7,7 +7,7 @@ import { type Cluster, runningCluster } from "../admin/cluster.js";
 import { describeBalancer } from "../balancer/cluster-balancer.js";
 import { serveReplicaChanges, serveTransfers } from "../balancer/replica-change.js";
 import { campaignEarly } from "../control/first-leader.js";
-import { MetaGroup, MetaMachine } from "../control/meta-group.js";
+import { CHANGE_MAP, MetaGroup, MetaMachine } from "../control/meta-group.js";
 import { metaFounders } from "../control/meta-reconciler.js";
 import { serveAudits } from "../integrity/auditor.js";
 import { serveClones } from "../split/split-driver.js";
@@ -42,7 +42,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   const parts = { ...network, ...storage };
   const { self, map, calls, clock, replicas, forks } = parts;
   await forks.load();
-  calls.serve("meta", (_from, body, limits) => started(meta).serve(body, limits));
+  calls.serve(CHANGE_MAP, (body, limits) => started(meta).serve(body, limits));
   serveReplicaChanges(calls, replicas);
   serveTransfers(parts);
   serveClones(calls, replicas);

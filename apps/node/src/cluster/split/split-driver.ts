@@ -6,13 +6,13 @@
 
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
-import { decodeCall, encodeJson } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { MapShard } from "../../model/map/cluster-map.js";
 import { layoutOf, parseToken } from "../../model/map/shard-layout.js";
 import { splittingShard } from "../../model/map/splits.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { BackgroundLoop, sharedController, waitFor } from "../../model/waiting.js";
+import { EMPTY_BODY, json, peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import {
   type CommandBody,
@@ -39,20 +39,20 @@ const CLONE = { firstMs: 15_000, mostMs: 3_600_000, rounds: 3 };
 const ABANDON = { firstMs: 60_000, mostMs: 3_600_000 };
 
 const cloneCall = z.object({ shard: z.int().min(0), revision: z.int().min(1) });
+const CLONE_CALL = json(cloneCall, "malformed request for a clone");
+const SPLIT_CLONE = peerCall(22, "splitClone", "plain", CLONE_CALL, EMPTY_BODY);
 
 /** Registers the peers' call. It must be called before the transport starts. */
 export function serveClones(calls: PeerCalls, replicas: ReplicaReconciler): void {
-  calls.serve("splitClone", async (_from, body, limits) => {
-    const { shard, revision } = decodeCall(cloneCall, body, "malformed request for a clone");
+  calls.serve(SPLIT_CLONE, ({ shard, revision }, limits) => {
     const replica = replicas.replica(shard);
     if (replica === undefined) throw notLeader(undefined);
-    await replica.split.cloned(revision, limits).catch((error: unknown) => {
+    return replica.split.cloned(revision, limits).catch((error: unknown) => {
       const known = toShardError(error, replica.leader);
       if (known instanceof KvError) throw known;
       // The disk's error has been logged here, and the leader needs it as the reason to cancel.
       throw new KvError({ code: "NOT_SERVING", message: reasonOf(error) }, { cause: error });
     });
-    return new Uint8Array(0);
   });
 }
 
@@ -224,23 +224,19 @@ export class SplitDriver {
 
   /** @returns why no majority of `founders` has a clone; undefined as soon as one has */
   async #cloneMajority(
-    { shard, split }: OpenShardReplica,
+    { shard }: OpenShardReplica,
     founders: readonly number[],
     { revision }: Seal,
     timeoutMs: number,
   ): Promise<string | undefined> {
-    const { self, calls, clock } = this.#deps;
+    const { calls, clock } = this.#deps;
     const limits = this.#limits(timeoutMs);
-    const body = encodeJson({ shard, revision });
     const majority = Math.floor(founders.length / 2) + 1;
     const count = { cloned: 0, failed: 0 };
     let failure = "it took too long";
     await waitFor(clock, timeoutMs, limits.signal, (wake) => {
       for (const node of founders) {
-        const asked =
-          node === self
-            ? split.cloned(revision, limits)
-            : calls.call(node, "splitClone", body, limits);
+        const asked = calls.call(node, SPLIT_CLONE, { shard, revision }, limits);
         const onFailure = (error: unknown): void => {
           failure = `node ${node}: ${reasonOf(error)}`;
           count.failed += 1;

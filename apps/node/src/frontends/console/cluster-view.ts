@@ -4,9 +4,8 @@ import type { NodeStatus } from "@titan/client";
 import { diagnose, nodeStatus } from "@titan/client/doctor";
 import type { Clock } from "@titan/platform";
 import { GetStatusResponse } from "@titan/proto";
-import { z } from "zod";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
-import { decodeJson } from "../../model/json.js";
+import { ACTIVITY, type NodeActivity } from "../../cluster/control/report-calls.js";
 import { started } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { type MapNode, presentNodes } from "../../model/map/cluster-map.js";
@@ -18,20 +17,7 @@ const PEER_TIMEOUT_MS = 1_500;
 const MAX_SAMPLES = 300;
 const MAX_SLOW_CALLS = 50;
 
-const callsSchema = z.object({
-  total: z.number(),
-  medianMicros: z.number(),
-  p99Micros: z.number(),
-});
-const activitySchema = z.object({
-  status: z.string(),
-  reads: callsSchema,
-  writes: callsSchema,
-  transactions: z.object({ committed: z.number(), conflicts: z.number() }).optional(),
-  slowCalls: z.array(z.looseObject({ atMs: z.number() })),
-});
-
-interface Activity extends Omit<z.output<typeof activitySchema>, "status"> {
+interface Activity extends Omit<NodeActivity, "status"> {
   readonly status: NodeStatus;
   readonly receivedMs: number;
 }
@@ -133,8 +119,7 @@ export class ClusterView {
     const { clock, cluster } = this.#deps;
     try {
       const scope = { timeoutMs: PEER_TIMEOUT_MS };
-      const body = await cluster().calls.call(number, "activity", new Uint8Array(0), scope);
-      const answer = decodeJson(activitySchema, body);
+      const answer = await cluster().calls.call(number, ACTIVITY, undefined, scope);
       const message = GetStatusResponse.decode(Buffer.from(answer.status, "base64"));
       return { ...answer, status: nodeStatus(grpcAddr, message), receivedMs: clock.monotonicMs() };
     } catch {

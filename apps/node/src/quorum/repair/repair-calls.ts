@@ -4,6 +4,8 @@ import { z } from "zod";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { decodeStart, encode, list, sizedBytes, struct } from "../../model/layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import { BYTES } from "../../peer/peer-call.js";
+import { fencedCall } from "../replication/epochs.js";
 import type { Quorum } from "../replication/quorum.js";
 
 const count = z.int().min(0);
@@ -69,13 +71,15 @@ interface RepairCallsDeps {
 
 const TIMEOUT_MS = 5_000;
 const BODY = struct({ header: sizedBytes, records: list(sizedBytes, 1) });
+/** `RepairCalls` encodes the bodies, since it counts their bytes and picks the answer's schema. */
+const QUORUM_REPAIR = fencedCall(69, "quorumRepair", BYTES, BYTES);
 
 export class RepairCalls {
   readonly #deps: RepairCallsDeps;
 
   constructor(deps: RepairCallsDeps) {
     this.#deps = deps;
-    deps.epochs.serve("quorumRepair", async (_from, body, scope, epoch) => {
+    deps.epochs.serve(QUORUM_REPAIR, async (body, scope, epoch) => {
       const { header, records } = decodeStart(BODY, body);
       const request = decodeCall(requestSchema, header, "malformed repair request");
       const answer = encodeJson(await deps.handle({ scope, epoch, request, records }));
@@ -98,7 +102,7 @@ export class RepairCalls {
     if (to === self) return (await handle({ scope, epoch, request, records })) as Answer;
     const body = encode(BODY, { header: encodeJson(request), records });
     counters.bytesSent += body.length;
-    const answer = await epochs.call(to, "quorumRepair", epoch, body, scope);
+    const answer = await epochs.call(to, QUORUM_REPAIR, epoch, body, scope);
     return decodeJson<RepairAnswer>(ANSWERS[request.type], answer) as Answer;
   }
 }

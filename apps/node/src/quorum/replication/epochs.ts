@@ -12,8 +12,8 @@ import { forkedMap, type MapSource } from "../../model/map/map-source.js";
 import { throwSaveFailure } from "../../model/map/save-failure.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
-import type { PeerCalls, PeerMethod } from "../../peer/peer-calls.js";
-import { NO_BYTES } from "./record-codec.js";
+import { type Codec, EMPTY_BODY, type PeerCall, peerCall } from "../../peer/peer-call.js";
+import type { PeerCalls } from "../../peer/peer-calls.js";
 import { AREA, inArea } from "./store-keys.js";
 import type { SyncedStore } from "./synced-store.js";
 
@@ -27,12 +27,33 @@ export interface EpochsDeps {
 /** Opening can take a whole index rebuild, and waiting calls hold slots that Raft shards need too. */
 const MAX_WAITING_CALLS = 256;
 
-type FencedHandler = (
-  from: number,
-  body: Uint8Array,
-  scope: RequestScope,
-  epoch: number,
-) => Promise<Uint8Array>;
+const MAP: Codec<ClusterMap> = { encode: encodeMap, decode: decodeMap };
+const QUORUM_MAP = peerCall(60, "quorumMap", "plain", EMPTY_BODY, MAP);
+
+type FencedCall<Request, Answer> = PeerCall<{ epoch: number; request: Request }, Answer>;
+
+/** Defines a call whose request follows an epoch. */
+export function fencedCall<Request, Answer>(
+  number: number,
+  name: string,
+  codec: Codec<Request>,
+  answer: Codec<Answer>,
+): FencedCall<Request, Answer> {
+  const fenced: FencedCall<Request, Answer>["request"] = {
+    encode({ epoch, request }) {
+      const body = codec.encode(request);
+      const writer = new ByteWriter(body.length + 8);
+      writer.varint(epoch);
+      writer.bytes(body);
+      return writer.finish();
+    },
+    decode(body) {
+      const reader = new ByteReader(body);
+      return { epoch: reader.varint(), request: codec.decode(reader.rest()) };
+    },
+  };
+  return peerCall(number, name, "plain", fenced, answer);
+}
 
 export function isStaleEpoch(error: unknown): boolean {
   return error instanceof KvError && error.metadata["fence"] !== undefined;
@@ -48,9 +69,9 @@ export class Epochs {
   constructor(deps: EpochsDeps, store: SyncedStore) {
     this.#deps = deps;
     this.#store = store;
-    deps.calls.serve("quorumMap", async () => {
+    deps.calls.serve(QUORUM_MAP, () => {
       if (deps.map.isForked) throw forkedMap();
-      return encodeMap(deps.map.current);
+      return deps.map.current;
     });
   }
 
@@ -90,18 +111,15 @@ export class Epochs {
   }
 
   /** If the peer refuses the epoch, this node has the newer map by the time the call rejects. */
-  async call(
+  async call<Request, Answer>(
     to: number,
-    method: PeerMethod,
+    call: FencedCall<Request, Answer>,
     epoch: number,
-    body: Uint8Array,
+    request: NoInfer<Request>,
     scope: RequestScope,
-  ): Promise<Uint8Array> {
-    const writer = new ByteWriter(body.length + 8);
-    writer.varint(epoch);
-    writer.bytes(body);
+  ): Promise<Answer> {
     try {
-      return await this.#deps.calls.call(to, method, writer.finish(), scope);
+      return await this.#deps.calls.call(to, call, { epoch, request }, scope);
     } catch (error) {
       const fence = error instanceof KvError ? Number(error.metadata["fence"] ?? 0) : 0;
       await this.#catchUp(to, fence, scope);
@@ -113,17 +131,14 @@ export class Epochs {
    * `handler` starts with the store open, in the tick in which the epoch was checked.
    * @param keysOf the record keys of a request, which are prefetched
    */
-  serve(
-    method: PeerMethod,
-    handler: FencedHandler,
-    keysOf: (body: Uint8Array) => Uint8Array[] = () => [],
+  serve<Request, Answer>(
+    call: FencedCall<Request, Answer>,
+    handler: (request: Request, scope: RequestScope, epoch: number) => Promise<NoInfer<Answer>>,
+    keysOf: (request: Request) => Uint8Array[] = () => [],
   ): void {
-    this.#deps.calls.serve(method, async (from, body, scope) => {
-      const reader = new ByteReader(body);
-      const epoch = reader.varint();
+    this.#deps.calls.serve(call, async ({ epoch, request }, scope, from) => {
       if (epoch > this.current) await this.#catchUp(from, epoch, scope);
       this.#assertReached(epoch);
-      const request = reader.rest();
       const loading = this.#store.prefetch(() =>
         keysOf(request).map((key) => inArea(AREA.records, key)),
       );
@@ -142,7 +157,7 @@ export class Epochs {
       if (nodeOf(this.#deps.map.current, from)?.state === "left") {
         throw new KvError({ code: "CLUSTER_STATE", message: `node ${from} has left the cluster` });
       }
-      return handler(from, request, scope, epoch);
+      return handler(request, scope, epoch);
     });
   }
 
@@ -164,8 +179,8 @@ export class Epochs {
     const fetch =
       this.#fetches.get(peer) ??
       calls
-        .call(peer, "quorumMap", NO_BYTES, { timeoutMs })
-        .then((bytes) => map.adopt(decodeMap(bytes)))
+        .call(peer, QUORUM_MAP, undefined, { timeoutMs })
+        .then((theirs) => map.adopt(theirs))
         .catch(() => undefined)
         .finally(() => this.#fetches.delete(peer));
     this.#fetches.set(peer, fetch);

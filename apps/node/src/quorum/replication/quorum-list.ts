@@ -5,21 +5,15 @@
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
-import {
-  decodeStart,
-  encode,
-  flag,
-  list,
-  struct,
-  type ValueOf,
-  varint,
-} from "../../model/layout.js";
+import { flag, list, struct, type ValueOf, varint } from "../../model/layout.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { noMemory, takeMemory } from "../../model/memory-budget.js";
 import type { Deadline } from "../../model/request-scope.js";
+import { BYTES, lenient } from "../../peer/peer-call.js";
 import { RANGE_FIELDS } from "../../shard/commands/fields.js";
 import { MAX_CALL_BYTES } from "./batched-calls.js";
+import { fencedCall } from "./epochs.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import {
   mergeRecords,
@@ -46,6 +40,8 @@ const REQUEST = struct({
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
   shards: list(varint, 1),
 });
+/** A page is encoded while its records are read, since its size in bytes ends it. */
+const QUORUM_LIST = fencedCall(64, "quorumList", lenient(REQUEST), BYTES);
 
 interface RecordPage {
   readonly records: readonly { readonly key: Uint8Array; readonly record: QuorumRecord }[];
@@ -65,7 +61,7 @@ export function listQuorum(
   const reachable = (nodes: readonly number[]) => nodes.filter((node) => calls.isReachable(node));
   return acrossEpochs(deadline, async () => {
     const shards = shardsOf(placement.table.layout);
-    const body = encode(REQUEST, { ...request, shards });
+    const body = { ...request, shards };
     const strict = shards.flatMap((shard) => requirementsOf(placement.ofShard(shard), r, w));
     // Hints are not in key order, so a sloppy quorum lists only the reachable holders.
     const requirements = sloppy && r !== "all" ? limitToReachable(strict, calls) : strict;
@@ -77,7 +73,7 @@ export function listQuorum(
     for (const node of asked) {
       const scope = { timeoutMs: Math.max(1, deadline.leftMs), memory };
       epochs
-        .call(node, "quorumList", epochs.current, body, scope)
+        .call(node, QUORUM_LIST, epochs.current, body, scope)
         .then((response) => {
           if (tally.isSettled) return;
           // This node's own page has taken its memory already.
@@ -113,8 +109,7 @@ function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage 
 
 export function serveLists(parts: QuorumParts): void {
   const { epochs, local, placement, salvage, self } = parts;
-  epochs.serve("quorumList", async (_from, body, { memory }) => {
-    const { range, page, shards } = decodeStart(REQUEST, body);
+  epochs.serve(QUORUM_LIST, async ({ range, page, shards }, { memory }) => {
     const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
     for (const shard of held) salvage.assertComplete(shard);
     const keys = local.keys(range, MAX_EXAMINED_KEYS);

@@ -4,8 +4,10 @@ import { ByteReader, ByteWriter } from "@titan/platform";
 import { compare, EMPTY } from "@titan/versions";
 import { KvError, type Outcome } from "../../model/kv/kv-error.js";
 import { noMemory, type ReadMemory } from "../../model/memory-budget.js";
+import { BYTES } from "../../peer/peer-call.js";
 import { DEFAULT_PEER_LIMITS } from "../../peer/peer-calls.js";
 import { BatchedCalls, MAX_CALL_BYTES, type Operation, writeFailure } from "./batched-calls.js";
+import { fencedCall } from "./epochs.js";
 import type { LocalReplica } from "./local-replica.js";
 import type { LocalParts } from "./quorum-parts.js";
 import {
@@ -16,6 +18,10 @@ import {
   writeRecord,
 } from "./record-codec.js";
 import { DEFERRAL_MS, WritePacer } from "./write-pacer.js";
+
+/** These carry batches, in which each operation writes its own request and reads its own result. */
+const QUORUM_READ = fencedCall(61, "quorumRead", BYTES, BYTES);
+const QUORUM_STORE = fencedCall(62, "quorumStore", BYTES, BYTES);
 
 const READ_KIND = { record: 0, versions: 1, probe: 2 } as const;
 const MAX_RECORD_BYTES = DEFAULT_PEER_LIMITS.recordBytes - 4 * MAX_CALL_BYTES;
@@ -91,23 +97,23 @@ export class ReplicaCalls {
     const { epochs, settings } = parts;
     const scope = { timeoutMs: settings.requestTimeout };
     this.#reads = new BatchedCalls((to, epoch, body) =>
-      epochs.call(to, "quorumRead", epoch, body, scope),
+      epochs.call(to, QUORUM_READ, epoch, body, scope),
     );
     const store = (to: number, epoch: number, body: Uint8Array) =>
-      epochs.call(to, "quorumStore", epoch, body, scope);
+      epochs.call(to, QUORUM_STORE, epoch, body, scope);
     this.#stores = new BatchedCalls(store);
     this.#deferredStores = new BatchedCalls(
       store,
       (run) => void parts.clock.schedule(DEFERRAL_MS, run),
     );
     epochs.serve(
-      "quorumRead",
-      async (_from, body, { memory }) => this.#serveReads(new ByteReader(body), memory),
+      QUORUM_READ,
+      async (body, { memory }) => this.#serveReads(new ByteReader(body), memory),
       keysOfReads,
     );
     epochs.serve(
-      "quorumStore",
-      (_from, body) => this.#serveStores(decodeStores(body)),
+      QUORUM_STORE,
+      (body) => this.#serveStores(decodeStores(body)),
       (body) => decodeStores(body).map(({ storeKey }) => storeKey),
     );
   }

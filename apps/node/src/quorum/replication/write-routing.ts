@@ -6,8 +6,6 @@
 import { KvError } from "../../model/kv/kv-error.js";
 import {
   converted,
-  decodeStart,
-  encode,
   flag,
   type Layout,
   list,
@@ -18,7 +16,8 @@ import {
 } from "../../model/layout.js";
 import type { QuorumLevel } from "../../model/map/cluster-map.js";
 import { Deadline } from "../../model/request-scope.js";
-import { isStaleEpoch } from "./epochs.js";
+import { lenient } from "../../peer/peer-call.js";
+import { fencedCall, isStaleEpoch } from "./epochs.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import { type QuorumWrite, type WriteResult, writeQuorum } from "./quorum-writes.js";
 import { RECORD, VALUE, VECTOR } from "./record-codec.js";
@@ -37,7 +36,9 @@ export const WRITE_REQUEST: Layout<QuorumWrite> = struct({
   seen: optional(VECTOR),
   values: list(VALUE, 4),
 });
-const WRITE_RESULT = struct({ existed: flag, record: RECORD });
+const WRITE_RESULT = lenient(struct({ existed: flag, record: RECORD }));
+const QUORUM_WRITE = fencedCall(63, "quorumWrite", lenient(WRITE_REQUEST), WRITE_RESULT);
+const QUORUM_RESTORE = fencedCall(65, "quorumRestore", lenient(WRITE_REQUEST), WRITE_RESULT);
 
 export function routeWrite(
   parts: QuorumParts,
@@ -50,26 +51,23 @@ export function routeWrite(
   }
   return acrossEpochs(deadline, async () => {
     const epoch = request.admittedAt ?? epochs.current;
-    const method = request.admittedAt === undefined ? "quorumWrite" : "quorumRestore";
+    const method = request.admittedAt === undefined ? QUORUM_WRITE : QUORUM_RESTORE;
     const holder = await chooseHolder(parts, placement.of(request.storeKey).holders, deadline);
-    const body = encode(WRITE_REQUEST, request);
-    const response = await epochs.call(holder, method, epoch, body, deadline.limits());
-    return decodeStart(WRITE_RESULT, response);
+    return await epochs.call(holder, method, epoch, request, deadline.limits());
   });
 }
 
 export function serveWrites(parts: QuorumParts): void {
-  for (const method of ["quorumWrite", "quorumRestore"] as const) {
+  for (const method of [QUORUM_WRITE, QUORUM_RESTORE]) {
     parts.epochs.serve(
       method,
-      async (_from, body, scope, epoch) => {
-        const sent = decodeStart(WRITE_REQUEST, body);
-        const request = method === "quorumWrite" ? sent : { ...sent, admittedAt: epoch };
+      async (sent, scope, epoch) => {
+        const request = method === QUORUM_WRITE ? sent : { ...sent, admittedAt: epoch };
         const result = await writeQuorum(parts, request, new Deadline(parts.clock, scope));
         checkRecordSize(result.record, "unknown");
-        return encode(WRITE_RESULT, result);
+        return result;
       },
-      (body) => [decodeStart(WRITE_REQUEST, body).storeKey],
+      ({ storeKey }) => [storeKey],
     );
   }
 }

@@ -16,6 +16,7 @@ import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js
 import { formatToken, layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { type Timers, waitFor } from "../../model/waiting.js";
+import { peerCall, protobuf } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import { forkedReplica } from "../../shard/replica-errors.js";
@@ -28,7 +29,6 @@ export type PageReader = (request: ReadPinRequest, scope: RequestScope) => Promi
 interface ClusterPinsDeps {
   readonly view: ClusterView;
   readonly local: LocalPins;
-  readonly read: PageReader;
   readonly cuts: BackupCuts;
   readonly clock: Timers;
 }
@@ -48,25 +48,20 @@ const GONE: ReadonlySet<KvErrorCode> = new Set([
   "CORRUPT",
 ]);
 
+const PIN_SHARD = peerCall(40, "pinShard", "plain", protobuf(PinShardsRequest), protobuf(ShardPin));
+const RENEWAL = protobuf(RenewPinsRequest);
+const RENEW_PINS = peerCall(41, "renewPins", "plain", RENEWAL, protobuf(RenewPinsResponse));
+const PAGE = protobuf(ReadPinResponse);
+const READ_PIN = peerCall(42, "readPin", "plain", protobuf(ReadPinRequest), PAGE);
+
 /** Registers the peers' calls. It must be called once, before the transport starts. */
-export function servePins(
-  peers: Pick<PeerCalls, "serve">,
-  local: LocalPins,
-  read: PageReader,
-): void {
-  peers.serve("pinShard", async (_from, body, limits) => {
-    const { backupId, shards, stale } = PinShardsRequest.decode(body);
-    if (local.isForked(shards[0]?.shard ?? 0)) throw forkedReplica();
-    const pin = await local.pin(backupId, shards[0] ?? { shard: 0 }, stale, limits);
-    return ShardPin.encode(pin).finish();
+export function servePins(peers: PeerCalls, local: LocalPins, read: PageReader): void {
+  peers.serve(PIN_SHARD, ({ backupId, shards: [wanted = { shard: 0 }], stale }, limits, from) => {
+    if (from !== peers.self && local.isForked(wanted.shard)) throw forkedReplica();
+    return local.pin(backupId, wanted, stale, limits);
   });
-  peers.serve("renewPins", async (_from, body) => {
-    const { backupId, fromShard } = RenewPinsRequest.decode(body);
-    return RenewPinsResponse.encode({ pins: local.renew(backupId, fromShard) }).finish();
-  });
-  peers.serve("readPin", async (_from, body, limits) =>
-    ReadPinResponse.encode(await read(ReadPinRequest.decode(body), limits)).finish(),
-  );
+  peers.serve(RENEW_PINS, (call) => ({ pins: local.renew(call.backupId, call.fromShard) }));
+  peers.serve(READ_PIN, (request, limits) => read(request, limits));
 }
 
 export class ClusterPins {
@@ -114,14 +109,11 @@ export class ClusterPins {
   }
 
   async read(request: ReadPinRequest, timeoutMs: number): Promise<ReadPinResponse> {
-    const { map, peers, nodeNumber } = this.#deps.view;
+    const { map, peers } = this.#deps.view;
     const node = map.nodes.find(({ number }) => number === request.pin?.node);
     if (node === undefined) throw invalidField("pin", "does not name a node of this cluster");
     try {
-      const limits = { timeoutMs: timeoutMs / 2 };
-      if (node.number === nodeNumber) return await this.#deps.read(request, limits);
-      const body = ReadPinRequest.encode(request).finish();
-      return ReadPinResponse.decode(await peers.call(node.number, "readPin", body, limits));
+      return await peers.call(node.number, READ_PIN, request, { timeoutMs: timeoutMs / 2 });
     } catch (error) {
       return lostPin(`${node.id}: ${goneOrThrow(error).message}`);
     }
@@ -134,16 +126,15 @@ export class ClusterPins {
   ): Promise<ShardPin[]> {
     const { map, peers, nodeNumber } = this.#deps.view;
     const limits = { timeoutMs: Math.min(timeoutMs, RENEW_MS) };
-    const body = RenewPinsRequest.encode(request).finish();
     const own = this.#deps.local.renew(request.backupId, request.fromShard);
     const others = presentNodes(map).filter(
       ({ number }) => number !== nodeNumber && isAsked(number),
     );
     const answers = await Promise.allSettled(
-      others.map(({ number }) => peers.call(number, "renewPins", body, limits)),
+      others.map(({ number }) => peers.call(number, RENEW_PINS, request, limits)),
     );
     const theirs = answers.flatMap((answer) =>
-      answer.status === "fulfilled" ? RenewPinsResponse.decode(answer.value).pins : [],
+      answer.status === "fulfilled" ? answer.value.pins : [],
     );
     return [...own, ...theirs];
   }
@@ -311,13 +302,9 @@ export class ClusterPins {
     return pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
   }
 
-  async #pinAt(node: number, shard: ShardToPin, request: PinShardsRequest, limits: RequestScope) {
-    const { nodeNumber, peers } = this.#deps.view;
+  #pinAt(node: number, shard: ShardToPin, request: PinShardsRequest, limits: RequestScope) {
     const wanted = needsMerging(request) ? { ...shard, merge: true } : shard;
-    if (node === nodeNumber)
-      return this.#deps.local.pin(request.backupId, wanted, request.stale, limits);
-    const body = PinShardsRequest.encode({ ...request, shards: [wanted] }).finish();
-    return ShardPin.decode(await peers.call(node, "pinShard", body, limits));
+    return this.#deps.view.peers.call(node, PIN_SHARD, { ...request, shards: [wanted] }, limits);
   }
 
   /** The nodes that keep a shard, best first. This node is best, because its pages save a hop. */

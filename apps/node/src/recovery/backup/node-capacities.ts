@@ -1,9 +1,8 @@
 /** Collects the limits and free space of every node, for backups and restores. */
 
 import { GetStatusResponse, type NodeCapacity } from "@titan/proto";
-import { z } from "zod";
 import type { Cluster } from "../../cluster/admin/cluster.js";
-import { decodeJson } from "../../model/json.js";
+import { ACTIVITY } from "../../cluster/control/report-calls.js";
 import { presentNodes } from "../../model/map/cluster-map.js";
 
 type Parts = Pick<Cluster, "map" | "calls">;
@@ -11,11 +10,6 @@ type Parts = Pick<Cluster, "map" | "calls">;
 const MAX_WAIT_MS = 5_000;
 /** Every backup waits for this check, half of this at most. */
 const DISK_CHECK_MS = 2_000;
-const activitySchema = z.object({
-  status: z.string(),
-  minFreeBytes: z.number().optional(),
-  compresses: z.boolean().optional(),
-});
 
 /**
  * Leaves out the nodes that do not answer.
@@ -29,12 +23,8 @@ export async function nodeCapacities(
   const limits = { timeoutMs: Math.min(MAX_WAIT_MS, timeoutMs / 2) };
   const answers = await Promise.allSettled(
     presentNodes(map.current).map(async ({ number }): Promise<NodeCapacity> => {
-      const body = await calls.call(number, "activity", new Uint8Array(0), limits);
-      const {
-        status,
-        minFreeBytes = ownMinFreeBytes,
-        compresses,
-      } = decodeJson(activitySchema, body);
+      const activity = await calls.call(number, ACTIVITY, undefined, limits);
+      const { status, minFreeBytes = ownMinFreeBytes, compresses } = activity;
       return {
         node: number,
         status: GetStatusResponse.decode(Buffer.from(status, "base64")),

@@ -10,7 +10,7 @@ import { list, struct, type ValueOf, varint } from "../../model/layout.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import { type Marked, SHARD_CUT, type ShardCut } from "../../shard/cut/cut-types.js";
 import type { PartName } from "../../shard/transaction-types.js";
-import { ABANDON, type CutDeps, callStep, MARK, probeShard, RELEASE } from "./cut-calls.js";
+import { ABANDON, type CutDeps, MARK, probeShard, RELEASE } from "./cut-calls.js";
 
 export const TAKEN_CUT = struct({ id: varint, atMs: varint, shards: list(SHARD_CUT, 4) });
 export type TakenCut = ValueOf<typeof TAKEN_CUT>;
@@ -87,7 +87,9 @@ export class CutAttempt {
     } catch (error) {
       for (const { node, shard } of leaders) {
         // A hold that this call misses ends by itself.
-        callStep(this.#deps, node, ABANDON, { shard, id }, { timeoutMs: stepMs }).catch(() => {});
+        this.#deps.view.peers
+          .call(node, ABANDON, { shard, id }, { timeoutMs: stepMs })
+          .catch(() => {});
       }
       throw error;
     } finally {
@@ -99,7 +101,10 @@ export class CutAttempt {
     const { id, forBackup } = this.#plan;
     const request = { shard, generation, id, holdMs, forBackup };
     this.unmarked.add(shard);
-    const marked = await naming(shard, callStep(this.#deps, node, MARK, request, { timeoutMs }));
+    const marked = await naming(
+      shard,
+      this.#deps.view.peers.call(node, MARK, request, { timeoutMs }),
+    );
     this.unmarked.delete(shard);
     return marked;
   }
@@ -119,7 +124,7 @@ export class CutAttempt {
     const release = async ({ node, shard: home }: Leader): Promise<void> => {
       const parts = byHome[home] as PartName[];
       const request = { shard: home, id, revision: (marks[home] as Marked).revision, parts };
-      const releasing = callStep(this.#deps, node, RELEASE, request, { timeoutMs: stepMs });
+      const releasing = this.#deps.view.peers.call(node, RELEASE, request, { timeoutMs: stepMs });
       const verdicts = await naming(home, releasing);
       for (const [at, { shard, ticket }] of parts.entries()) {
         const verdict = verdicts[at];

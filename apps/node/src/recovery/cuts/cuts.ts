@@ -1,20 +1,11 @@
 /** Consistent cuts of all shards, for callers on any node (docs/internals/snapshots.md). */
 
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
-import {
-  decode,
-  encode,
-  flag,
-  struct,
-  text,
-  trailing,
-  union,
-  type ValueOf,
-  varint,
-} from "../../model/layout.js";
+import { flag, struct, text, trailing, union, type ValueOf, varint } from "../../model/layout.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import { layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import { asNotApplied, runAttempts } from "../../routing/attempts.js";
 import { FeatureGate } from "../../routing/feature-gate.js";
@@ -54,6 +45,7 @@ const OUTCOME = union(
 type Outcome = ValueOf<typeof OUTCOME>;
 
 const REQUEST = struct({ forBackup: flag, awaited: trailing(varint) });
+const TAKE_CUT = peerCall<CutRequest, Outcome>(43, "takeCut", "plain", REQUEST, OUTCOME);
 /** A wait at the coordinator ends early, so that its answer arrives in time. */
 const WAIT_SHARE = 0.9;
 /** With less time left, another call could only replace the reason by a timeout. */
@@ -76,9 +68,7 @@ export class Cuts {
   /** It must be called once, before the transport starts. */
   serve(peers: Pick<PeerCalls, "serve">): void {
     serveSteps(peers, this.#deps);
-    peers.serve("takeCut", async (_from, body, limits) =>
-      encode(OUTCOME, await this.#coordinate(decode(REQUEST, body), limits)),
-    );
+    peers.serve(TAKE_CUT, (request, limits) => this.#coordinate(request, limits));
   }
 
   /**
@@ -149,11 +139,8 @@ export class Cuts {
   }
 
   #ask(request: CutRequest, limits: RequestScope): Promise<Outcome> {
-    const { view } = this.#deps;
-    const attempt = async (node: number, left: RequestScope): Promise<Outcome> =>
-      node === view.nodeNumber
-        ? this.#coordinate(request, left)
-        : decode(OUTCOME, await view.peers.call(node, "takeCut", encode(REQUEST, request), left));
+    const { peers } = this.#deps.view;
+    const attempt = (node: number, left: RequestScope) => peers.call(node, TAKE_CUT, request, left);
     const shard = COORDINATING_SHARD;
     return runAttempts(this.#deps, { shard, kind: "write", isRepeatable: true, attempt }, limits);
   }

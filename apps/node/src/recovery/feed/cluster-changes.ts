@@ -2,6 +2,7 @@
 
 import { ListChangesRequest, ListChangesResponse } from "@titan/proto";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { peerCall, protobuf } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import type { RoutingDeps } from "../../routing/attempts.js";
 import { HistoryReader } from "../../routing/watch/history-reader.js";
@@ -19,6 +20,8 @@ interface ClusterChangesDeps {
 }
 
 const LAG_PAUSE_MS = 20;
+const PAGE = protobuf(ListChangesResponse);
+const LIST_CHANGES = peerCall(55, "listChanges", "plain", protobuf(ListChangesRequest), PAGE);
 
 export class ClusterChanges {
   readonly #deps: ClusterChangesDeps;
@@ -31,20 +34,15 @@ export class ClusterChanges {
 
   /** Registers the peers' call. It must be called once, before the transport starts. */
   serve(peers: Pick<PeerCalls, "serve">): void {
-    peers.serve("listChanges", async (_from, body, limits) => {
-      const page = await this.#listHere(ListChangesRequest.decode(body), limits);
-      return ListChangesResponse.encode(page).finish();
-    });
+    peers.serve(LIST_CHANGES, (request, limits) => this.#listHere(request, limits));
   }
 
   list(request: ListChangesRequest, limits: RequestScope): Promise<ListChangesResponse> {
-    const { nodeNumber, peers } = this.#deps.routing.view;
+    const { peers } = this.#deps.routing.view;
     const { snapshotId, shard } = request;
-    return this.#deps.snapshots.atHolder(snapshotId, shard, limits, async (node, left) => {
-      if (node === nodeNumber) return this.#listHere(request, left);
-      const body = ListChangesRequest.encode(request).finish();
-      return ListChangesResponse.decode(await peers.call(node, "listChanges", body, left));
-    });
+    return this.#deps.snapshots.atHolder(snapshotId, shard, limits, (node, left) =>
+      peers.call(node, LIST_CHANGES, request, left),
+    );
   }
 
   async #listHere(request: ListChangesRequest, limits: RequestScope) {

@@ -4,29 +4,27 @@ import type { Random } from "@titan/platform";
 import { addTo } from "../../model/collections.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
-import { decode, encode } from "../../model/layout.js";
 import { layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import { takeMemory } from "../../model/memory-budget.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { type Timers, waitFor } from "../../model/waiting.js";
-import { decodeGroupAnswer } from "../../routing/group-bodies.js";
+import type { PeerCall } from "../../peer/peer-call.js";
 import type { FetchPage, MergedPage } from "../../routing/merged-scan.js";
-import { decodeReadEntries } from "../../routing/peer-bodies.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import { shardsOfRange } from "../../routing/shard-table.js";
 import type { PageSize, ReadEntry, ShardRange } from "../../shard/shard-replica.js";
 import type { Cuts } from "../cuts/cuts.js";
 import { catchUp, holdersIn, type OnNode, withFailover } from "./failover.js";
-import { fetcherOf, localFetchers, mergePage, readKeys, readPage, shareOf } from "./local-reads.js";
+import { fetcherOf, localFetchers, mergePage, readPage, shareOf } from "./local-reads.js";
 import {
-  HOLD_ANSWER,
-  HOLD_CALL,
-  type HoldAnswer,
+  HOLD_SNAPSHOT,
   type HoldCall,
-  KEYS_CALL,
   type KeysCall,
-  PAGE_CALL,
   type PageCall,
+  READ_SNAPSHOT,
+  RELEASE_SNAPSHOT,
+  RENEW_SNAPSHOT,
+  SCAN_SNAPSHOT,
 } from "./snapshot-bodies.js";
 import {
   isSnapshotLost,
@@ -109,13 +107,11 @@ export class ClusterSnapshots {
 
   /** Resolves once one node has renewed it. @throws KvError that it is lost, if all say so */
   async renew(id: Uint8Array): Promise<void> {
-    const { view, leases } = this.#deps;
+    const { view } = this.#deps;
     const renewAll = () =>
-      Promise.any(this.#tellHolders(id, "renewSnapshot", () => leases.renew(id))).catch(
-        ({ errors }: AggregateError) => {
-          throw errors.find((error) => !isSnapshotLost(error)) ?? errors[0];
-        },
-      );
+      Promise.any(this.#tellHolders(id, RENEW_SNAPSHOT)).catch(({ errors }: AggregateError) => {
+        throw errors.find((error) => !isSnapshotLost(error)) ?? errors[0];
+      });
     await renewAll().catch(async (error: unknown) => {
       if (!isSnapshotLost(error)) throw error;
       await catchUp(view, LEASE_CALL_MS);
@@ -125,7 +121,7 @@ export class ClusterSnapshots {
 
   /** A node that misses it releases the snapshot when the lease ends. */
   async release(id: Uint8Array): Promise<void> {
-    const releases = this.#tellHolders(id, "releaseSnapshot", () => this.#deps.leases.release(id));
+    const releases = this.#tellHolders(id, RELEASE_SNAPSHOT);
     await waitFor(this.#deps.clock, RELEASE_WAIT_MS, undefined, (wake) => {
       void Promise.allSettled(releases).then(wake);
     });
@@ -136,6 +132,7 @@ export class ClusterSnapshots {
     call: Omit<KeysCall, "keys"> & { readonly keys: readonly Uint8Array[] },
     limits: RequestScope,
   ): Promise<(ReadEntry & { readonly shard: number })[]> {
+    const { peers } = this.#deps.view;
     const layout = await this.#layoutOf(call.id, limits);
     const keys = call.keys.map((key) => ({ key, shard: layout.shardOf(key) }));
     const shards = [...new Set(keys.map(({ shard }) => shard))];
@@ -146,7 +143,8 @@ export class ClusterSnapshots {
         const own = keys.filter(({ shard }) => held.includes(shard));
         const maxBytes = Math.ceil((call.maxBytes * own.length) / keys.length);
         const part = { ...call, keys: own, maxBytes };
-        const reads = (await onNode(node, (left) => this.#readOn(node, part, left))).values();
+        const answer = await onNode(node, (left) => peers.call(node, READ_SNAPSHOT, part, left));
+        const reads = answer.values();
         for (const shard of held) found.set(shard, reads);
       };
       await Promise.all([...plan].map(readOn));
@@ -203,20 +201,11 @@ export class ClusterSnapshots {
     });
   }
 
-  async #readOn(node: number, call: KeysCall, limits: RequestScope) {
-    const { view, leases } = this.#deps;
-    if (node === view.nodeNumber) return readKeys(leases, call, limits);
-    const answer = await view.peers.call(node, "readSnapshot", encode(KEYS_CALL, call), limits);
-    takeMemory(limits.memory, answer.length);
-    return decodeReadEntries(answer);
-  }
-
   #peerFetcher(node: number, call: Omit<PageCall, "range">, onNode: OnNode): FetchPage {
     const { peers } = this.#deps.view;
     return fetcherOf(call.page, async (range, page, memory) => {
-      const body = encode(PAGE_CALL, { ...call, range, page });
-      const answer = await onNode(node, (left) => peers.call(node, "scanSnapshot", body, left));
-      const fetched = decodeGroupAnswer(answer);
+      const request = { ...call, range, page };
+      const fetched = await onNode(node, (left) => peers.call(node, SCAN_SNAPSHOT, request, left));
       if (fetched.type !== "page") throw new Error("assertion: expected a page of a snapshot");
       const lastBytes = fetched.entries.at(-1)?.value.length ?? 0;
       if (lastBytes > page.maxBytes) takeMemory(memory, lastBytes);
@@ -231,12 +220,15 @@ export class ClusterSnapshots {
     shardCount: number,
     deadline: Deadline,
   ): Promise<number[]> {
+    const { peers } = this.#deps.view;
     const revisions: number[] = [];
     let missing = shardCount;
     return new Promise((resolve, reject) => {
       const holdOn = async ([node, call]: readonly [number, HoldCall]): Promise<void> => {
         for (let isPending = true; isPending && missing > 0 && deadline.leftMs > 0; ) {
-          const answer = await this.#hold(node, call, { timeoutMs: deadline.leftMs });
+          const answer = await peers.call(node, HOLD_SNAPSHOT, call, {
+            timeoutMs: deadline.leftMs,
+          });
           for (const { shard, revision } of answer.held) {
             if (revisions[shard] === undefined) missing -= 1;
             revisions[shard] = revision;
@@ -251,19 +243,11 @@ export class ClusterSnapshots {
     });
   }
 
-  async #hold(node: number, call: HoldCall, limits: RequestScope): Promise<HoldAnswer> {
-    const { view, leases } = this.#deps;
-    if (node === view.nodeNumber) return leases.hold(call);
-    const answer = await view.peers.call(node, "holdSnapshot", encode(HOLD_CALL, call), limits);
-    return decode(HOLD_ANSWER, answer);
-  }
-
-  #tellHolders(id: Uint8Array, method: "renewSnapshot" | "releaseSnapshot", here: () => void) {
-    const { nodeNumber, peers } = this.#deps.view;
-    return [...this.#holders(scopeOf(id).shardCount).keys()].map(async (node) => {
-      if (node === nodeNumber) here();
-      else await peers.call(node, method, id, { timeoutMs: LEASE_CALL_MS });
-    });
+  #tellHolders(id: Uint8Array, call: PeerCall<Uint8Array, void>): Promise<void>[] {
+    const nodes = [...this.#holders(scopeOf(id).shardCount).keys()];
+    return nodes.map((node) =>
+      this.#deps.view.peers.call(node, call, id, { timeoutMs: LEASE_CALL_MS }),
+    );
   }
 
   /** The first `shardCount` shards, by the nodes that keep them now. */

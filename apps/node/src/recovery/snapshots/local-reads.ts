@@ -1,24 +1,22 @@
 /** Reads of the snapshots that this node holds, for itself and for its peers. */
 
-import { decode, encode } from "../../model/layout.js";
 import { takeMemory } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
-import { encodeGroupAnswer } from "../../routing/group-bodies.js";
 import { GroupReader } from "../../routing/group-reader.js";
 import { type FetchPage, type MergedPage, mergeScan } from "../../routing/merged-scan.js";
-import { encodeReadEntries } from "../../routing/peer-bodies.js";
 import { encodeCursor } from "../../routing/scan-range.js";
 import { isViewLost } from "../../shard/cut/cut-types.js";
 import type { CutView } from "../../shard/cut/cut-view.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "../../shard/shard-replica.js";
 import {
-  HOLD_ANSWER,
-  HOLD_CALL,
-  KEYS_CALL,
+  HOLD_SNAPSHOT,
   type KeysCall,
-  PAGE_CALL,
   type PageCall,
+  READ_SNAPSHOT,
+  RELEASE_SNAPSHOT,
+  RENEW_SNAPSHOT,
+  SCAN_SNAPSHOT,
 } from "./snapshot-bodies.js";
 import type { SnapshotLeases } from "./snapshot-leases.js";
 
@@ -30,31 +28,18 @@ const FIRST_KEY: PageSize = { maxKeys: 1, maxBytes: MIN_PAGE_BYTES, keysOnly: tr
 
 /** Registers the peers' calls. It must be called once, before the transport starts. */
 export function serveSnapshots(peers: Pick<PeerCalls, "serve">, leases: SnapshotLeases): void {
-  peers.serve("holdSnapshot", async (_from, body) =>
-    encode(HOLD_ANSWER, await leases.hold(decode(HOLD_CALL, body))),
-  );
-  peers.serve("renewSnapshot", async (_from, id) => {
-    leases.renew(id);
-    return NOTHING;
-  });
-  peers.serve("releaseSnapshot", async (_from, id) => {
-    leases.release(id);
-    return NOTHING;
-  });
-  peers.serve("readSnapshot", async (_from, body, limits) =>
-    encodeReadEntries(readKeys(leases, decode(KEYS_CALL, body), limits)),
-  );
-  peers.serve("scanSnapshot", async (_from, body, { timeoutMs, reservation: stream }) => {
-    const { entries, cursor } = await readPage(leases, decode(PAGE_CALL, body), {
-      timeoutMs,
-      stream,
-    });
-    return encodeGroupAnswer({ type: "page", revisions: [], isMore: cursor.length > 0, entries });
+  peers.serve(HOLD_SNAPSHOT, (call) => leases.hold(call));
+  peers.serve(RENEW_SNAPSHOT, (id) => leases.renew(id));
+  peers.serve(RELEASE_SNAPSHOT, (id) => leases.release(id));
+  peers.serve(READ_SNAPSHOT, (call, limits) => readKeys(leases, call, limits));
+  peers.serve(SCAN_SNAPSHOT, async (call, { timeoutMs, reservation: stream }) => {
+    const { entries, cursor } = await readPage(leases, call, { timeoutMs, stream });
+    return { type: "page", revisions: [], isMore: cursor.length > 0, entries } as const;
   });
 }
 
 /** Reads at least one key, and stops on reaching `maxBytes`. */
-export function readKeys(
+function readKeys(
   leases: SnapshotLeases,
   { id, keyspace, keys, maxBytes, keysOnly }: KeysCall,
   { memory }: RequestScope,

@@ -1,4 +1,4 @@
-/** The bodies of the peer calls on snapshots (docs/formats/peer-calls.md). */
+/** The peer calls on snapshots, and their bodies (docs/formats/peer-calls.md). */
 
 import {
   flag,
@@ -10,6 +10,9 @@ import {
   union,
   varint,
 } from "../../model/layout.js";
+import { BYTES, counted, EMPTY_BODY, peerCall } from "../../peer/peer-call.js";
+import { GROUP_ANSWER } from "../../routing/group-bodies.js";
+import { decodeReadEntries, encodeReadEntries } from "../../routing/peer-bodies.js";
 import { KEYSPACE, RANGE } from "../../shard/commands/fields.js";
 import { SHARD_CUT, type ShardCut } from "../../shard/cut/cut-types.js";
 import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
@@ -48,7 +51,7 @@ export interface PageCall {
   readonly page: Pick<PageSize, "maxKeys" | "maxBytes" | "keysOnly">;
 }
 
-export const HOLD_CALL: Layout<HoldCall> = struct({
+const HOLD_CALL: Layout<HoldCall> = struct({
   id: sizedBytes,
   owner: text,
   forBackup: flag,
@@ -61,12 +64,12 @@ export const HOLD_CALL: Layout<HoldCall> = struct({
   ),
 });
 
-export const HOLD_ANSWER: Layout<HoldAnswer> = struct({
+const HOLD_ANSWER: Layout<HoldAnswer> = struct({
   held: list(struct({ shard: varint, revision: varint }), 2),
   isPending: flag,
 });
 
-export const KEYS_CALL: Layout<KeysCall> = struct({
+const KEYS_CALL: Layout<KeysCall> = struct({
   id: sizedBytes,
   keyspace: KEYSPACE,
   keys: list(struct({ shard: varint, key: sizedBytes }), 2),
@@ -74,9 +77,17 @@ export const KEYS_CALL: Layout<KeysCall> = struct({
   keysOnly: flag,
 });
 
-export const PAGE_CALL: Layout<PageCall> = struct({
+const PAGE_CALL: Layout<PageCall> = struct({
   id: sizedBytes,
   shards: list(varint, 1),
   range: RANGE,
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
 });
+
+const ENTRIES = counted({ encode: encodeReadEntries, decode: decodeReadEntries });
+
+export const HOLD_SNAPSHOT = peerCall(50, "holdSnapshot", "plain", HOLD_CALL, HOLD_ANSWER);
+export const RENEW_SNAPSHOT = peerCall(51, "renewSnapshot", "plain", BYTES, EMPTY_BODY);
+export const RELEASE_SNAPSHOT = peerCall(52, "releaseSnapshot", "plain", BYTES, EMPTY_BODY);
+export const READ_SNAPSHOT = peerCall(53, "readSnapshot", "plain", KEYS_CALL, ENTRIES);
+export const SCAN_SNAPSHOT = peerCall(54, "scanSnapshot", "plain", PAGE_CALL, GROUP_ANSWER);

@@ -1,12 +1,13 @@
 /** Runs SWIM over the nodes of the cluster map, by calls between peers. It needs no leader. */
 import type { Random } from "@titan/platform";
-import { decodeCall, decodeJson, encodeJson } from "../../../model/json.js";
 import type { Logger } from "../../../model/logger.js";
 import { type ClusterMap, nodeOf, presentNodes } from "../../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../../model/map/feature-level.js";
 import type { MapView } from "../../../model/map/map-source.js";
 import type { Timers } from "../../../model/waiting.js";
+import { EMPTY_BODY, json, peerCall } from "../../../peer/peer-call.js";
 import type { PeerNetwork } from "../../../peer/peer-network.js";
+import { NODE_STATUS } from "../report-calls.js";
 import { type Message, messageSchema, refutationOf } from "./messages.js";
 import { type Health, Swim, type SwimOptions } from "./swim.js";
 
@@ -26,7 +27,11 @@ interface MemberStatus {
   readonly lastSeenAgoMs: number | undefined;
 }
 
-const NO_RESPONSE = new Uint8Array(0);
+const MESSAGE = json<Message>(messageSchema, "malformed gossip message");
+const GOSSIP = peerCall<Message, Message | undefined>(13, "gossip", "plain", MESSAGE, {
+  encode: (response) => (response === undefined ? EMPTY_BODY.encode() : MESSAGE.encode(response)),
+  decode: (body) => (body.length === 0 ? undefined : MESSAGE.decode(body)),
+});
 
 export class FailureDetector {
   readonly #deps: FailureDetectorDeps;
@@ -43,12 +48,10 @@ export class FailureDetector {
     this.#callTimeoutMs = options.suspicionTimeoutMs;
     this.#onMap(deps.map.current);
     deps.map.onChange((map) => this.#onMap(map));
-    deps.calls.serve("gossip", async (from, body) => {
-      const message = decodeCall(messageSchema, body, "malformed gossip message");
+    deps.calls.serve(GOSSIP, (message, _limits, from) => {
       // The sender has seen the feature level, even if this node's map is behind.
       this.#canGossip = true;
-      const response = this.#receive(from, message);
-      return response === undefined ? NO_RESPONSE : encodeJson(response);
+      return this.#receive(from, message);
     });
   }
 
@@ -136,13 +139,10 @@ export class FailureDetector {
   async #exchange(to: number, message: Message): Promise<Message | undefined> {
     const { calls } = this.#deps;
     const scope = { timeoutMs: this.#callTimeoutMs };
-    if (this.#canGossip) {
-      const body = await calls.call(to, "gossip", encodeJson(message), scope);
-      return body.length === 0 ? undefined : decodeJson(messageSchema, body);
-    }
+    if (this.#canGossip) return await calls.call(to, GOSSIP, message, scope);
     // Older releases can only be probed directly, by a call that all of them serve.
     if (message.type !== "ping") return undefined;
-    await calls.call(to, "nodeStatus", encodeJson({ kind: "clock" }), scope);
+    await calls.call(to, NODE_STATUS, { kind: "clock" }, scope);
     return { type: "ack", subject: refutationOf(message.subject), news: [] };
   }
 }

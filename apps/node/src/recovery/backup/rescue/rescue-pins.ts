@@ -5,8 +5,6 @@ import { toKvError } from "../../../model/kv/engine-failure.js";
 import { invalidField, KvError } from "../../../model/kv/kv-error.js";
 import {
   converted,
-  decode,
-  encode,
   sizedBytes,
   struct,
   text,
@@ -16,6 +14,7 @@ import {
 import { FEATURE_LEVELS, featureLevelOf } from "../../../model/map/feature-level.js";
 import { Deadline, type RequestScope } from "../../../model/request-scope.js";
 import type { Timers } from "../../../model/waiting.js";
+import { peerCall } from "../../../peer/peer-call.js";
 import type { PeerCalls } from "../../../peer/peer-calls.js";
 import type { ClusterView } from "../../../routing/shard-routes.js";
 import type { OpenShardReplica } from "../../../shard/open-shard-replica.js";
@@ -46,27 +45,22 @@ const PIN = converted(
 const SURVEY_CALL = struct({ backupId: text, pin: PIN, request: SURVEY_REQUEST, waitMs: varint });
 const SETTLE_CALL = struct({ backupId: text, pin: PIN, request: SETTLE_REQUEST });
 const SETTLED = struct({ pin: PIN, findings: FINDINGS });
+const SURVEY_PIN = peerCall(57, "surveyPin", "plain", SURVEY_CALL, SURVEY);
+const SETTLE_PIN = peerCall(58, "settlePin", "plain", SETTLE_CALL, SETTLED);
 /** How long a whole rescue may wait for replicas that lag behind their leaders. */
 const MAX_CATCH_UP_MS = 5_000;
 const NO_REPORT = { transactions: [], ranges: [], completedParts: 0, unconfirmedEntries: 0 };
 
 export class RescuePins {
   readonly #deps: RescuePinsDeps;
-  readonly #steps = {
-    surveyPin: async (body: Uint8Array) => {
-      const { backupId, pin, request, waitMs } = decode(SURVEY_CALL, body);
-      return encode(SURVEY, await survey(this.#survivor(backupId, pin, waitMs), request));
-    },
-    settlePin: async (body: Uint8Array) =>
-      encode(SETTLED, await this.#settle(decode(SETTLE_CALL, body))),
-  };
 
   /** It registers the peers' calls, so it must be made before the transport starts. */
   constructor(deps: RescuePinsDeps, peers: Pick<PeerCalls, "serve">) {
     this.#deps = deps;
-    for (const step of ["surveyPin", "settlePin"] as const) {
-      peers.serve(step, (_from, body) => this.#run(step, body));
-    }
+    peers.serve(SURVEY_PIN, ({ backupId, pin, request, waitMs }) =>
+      survey(this.#survivor(backupId, pin, waitMs), request),
+    );
+    peers.serve(SETTLE_PIN, (call) => this.#settle(call));
   }
 
   async reconcile(
@@ -83,23 +77,19 @@ export class RescuePins {
     const reservedMs = Math.max(limits.timeoutMs / 2, limits.timeoutMs - MAX_CATCH_UP_MS);
     const byShard = new Map(pins.map((pin) => [pin.shard, pin]));
     const pinOf = (shard: number) => byShard.get(shard) as ShardPin;
-    const call = (shard: number, step: "surveyPin" | "settlePin", body: Uint8Array) => {
-      const { node } = pinOf(shard);
-      if (node === view.nodeNumber) return this.#run(step, body);
-      return view.peers.call(node, step, body, deadline.limits());
-    };
     const report = await reconcile({
       map: view.map,
       shardCount,
       shards: [...byShard.keys()],
-      async survey(shard, request) {
+      survey(shard, request) {
         const waitMs = Math.max(0, Math.floor(deadline.leftMs - reservedMs));
-        const body = encode(SURVEY_CALL, { backupId, pin: pinOf(shard), request, waitMs });
-        return decode(SURVEY, await call(shard, "surveyPin", body));
+        const call = { backupId, pin: pinOf(shard), request, waitMs };
+        return view.peers.call(call.pin.node, SURVEY_PIN, call, deadline.limits()).catch(rethrow);
       },
       async settle(shard, request) {
-        const body = encode(SETTLE_CALL, { backupId, pin: pinOf(shard), request });
-        const { pin, findings } = decode(SETTLED, await call(shard, "settlePin", body));
+        const call = { backupId, pin: pinOf(shard), request };
+        const settling = view.peers.call(call.pin.node, SETTLE_PIN, call, deadline.limits());
+        const { pin, findings } = await settling.catch(rethrow);
         byShard.set(shard, pin);
         return findings;
       },
@@ -121,14 +111,6 @@ export class RescuePins {
     if (count <= shards.length) return count;
     // The client may then ask the node that took the pins.
     throw new KvError({ code: "NOT_SERVING", message: "this node does not know all shards yet" });
-  }
-
-  async #run(step: "surveyPin" | "settlePin", body: Uint8Array): Promise<Uint8Array> {
-    try {
-      return await this.#steps[step](body);
-    } catch (error) {
-      throw toKvError(error) ?? error;
-    }
   }
 
   async #settle({ backupId, pin, request }: ValueOf<typeof SETTLE_CALL>) {
@@ -164,6 +146,11 @@ export class RescuePins {
     };
     return { shard: pin.shard, shardCount: pin.shardCount ?? 0, ...store, log };
   }
+}
+
+/** Converts an error of this node's store, as a peer does with its own. */
+function rethrow(error: unknown): never {
+  throw toKvError(error) ?? error;
 }
 
 function notHeld({ shard }: ShardPin): KvError {
