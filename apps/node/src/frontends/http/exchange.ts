@@ -113,7 +113,7 @@ export abstract class Exchange implements UnaryContext {
   /** Makes a unary call. @throws CallError */
   call<Name extends MethodName>(name: Name, request: RequestOf<Name>): Promise<ResponseOf<Name>> {
     this.method = name;
-    return (this.#deps.handlers[name] as Unary<unknown, never>)(request, this);
+    return (this.#deps.handlers[name] as unknown as Unary<unknown, never>)(request, this);
   }
 
   /** Opens a stream, each of whose messages needs one {@link Exchange.writeMessage}. */
