@@ -14,6 +14,7 @@ import { ROOT, TSC } from "./toolchain.mjs";
 const PER_FILE = ".declarations";
 /** The entry points of the private packages that are bundled into the published ones. */
 const BUNDLED = Object.entries({
+  "@titan/backup": "packages/backup/src/index",
   "@titan/kv-common": "packages/kv-common/src/index",
   "@titan/platform": "packages/platform/src/index",
   "@titan/platform/testing": "packages/platform/src/testing/index",

@@ -22,7 +22,7 @@ const BUDGETS = {
   "@titan/ring": 110_000,
   "@titan/versions": 90_000,
 };
-const PRIVATE = /\b(from|require|import)\s*\(?\s*["']@titan\/(kv-common|platform|testkit)\b/;
+const PRIVATE = /\b(from|require|import)\s*\(?\s*["']@titan\/(backup|kv-common|platform|testkit)\b/;
 
 /** What publint finds, warnings and suggestions too, one sentence each. */
 async function lint(tarball) {
