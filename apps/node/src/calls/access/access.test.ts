@@ -14,9 +14,10 @@ import { MapSource } from "../../model/map/map-source.js";
 import { exposureWarning } from "./access-control.js";
 import { Authorizer } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
-import { hashToken, KeySet } from "./policy.js";
-import { RULES } from "./rules.js";
+import { hashToken } from "./policy.js";
+import { RULES } from "../rpc/access-rules.js";
 import { readTokenFile } from "./token-file.js";
+import  { KeySet } from "../rpc/rights.js";
 
 test("every method in the contract's files has a rule of its own", async () => {
   const folder = new URL("../../../../../proto/titan/v1/", import.meta.url);

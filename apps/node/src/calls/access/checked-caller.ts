@@ -12,7 +12,7 @@ import type { Caller, MethodName, RequestContext } from "../rpc/calls.js";
 import type { AuditEntry } from "./audit-log.js";
 import type { Authorizer } from "./authorizer.js";
 import { hashToken, type Identity, type Policy } from "./policy.js";
-import { RULES, type Rule, type UserRule } from "./rules.js";
+import { RULES, type Rule, type UserRule } from "../rpc/access-rules.js";
 
 interface Denial {
   readonly code: "UNAUTHENTICATED" | "PERMISSION_DENIED";

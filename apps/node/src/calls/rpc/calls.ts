@@ -9,7 +9,7 @@ import { Reservation, SMALL_BYTES, UNCOUNTED_BYTES } from "../../model/memory-bu
 import { type RequestScope, timedOut } from "../../model/request-scope.js";
 import { endOf } from "../../model/waiting.js";
 import { type Admission, clientOf } from "./admission.js";
-import { answerSizeOf } from "./answer-sizes.js";
+import { answerSizeOf } from "./response-sizes.js";
 import { timeoutWithin } from "./call-deadline.js";
 import { beginCall, type CallMonitor, withTrace } from "./call-monitor.js";
 import type { KvCall } from "./kv-calls.js";

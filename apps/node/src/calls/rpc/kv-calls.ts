@@ -16,7 +16,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
 import type { WriteCall } from "../../routing/replication.js";
 import type { Router } from "../../routing/router.js";
-import { answerSizeOf } from "./answer-sizes.js";
+import { answerSizeOf } from "./response-sizes.js";
 import type { RequestOf, ResponseOf } from "./calls.js";
 import {
   checkSessionId,

@@ -2,9 +2,9 @@
 
 import type { KeyRange, TxnOperation } from "@titan/proto";
 import { toKeySpan } from "../../routing/scan-range.js";
-import type { MethodName, RequestOf } from "../rpc/calls.js";
-import { toBounds } from "../rpc/kv-codec.js";
-import type { KeyRights, KeySet, Rights } from "./policy.js";
+import type { MethodName, RequestOf } from "./calls.js";
+import { toBounds } from "./kv-codec.js";
+import type { KeyRights, KeySet, Rights } from "./rights.js";
 
 export interface UserRule<Request> {
   readonly callers: "users";
