@@ -4,6 +4,7 @@ import { reasonOf } from "@titan/platform";
 import type { NodeLogLevels } from "@titan/proto";
 import { z } from "zod";
 import { timeoutWithin } from "../calls/rpc/call-deadline.js";
+import { ADMIN_CALL } from "../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers, UnaryContext } from "../calls/rpc/calls.js";
 import type { ClusterParts } from "../cluster/admin/cluster.js";
 import { invalidField, KvError } from "../model/kv/kv-error.js";
@@ -56,8 +57,8 @@ export function createMonitoringService(
     return { nodes: await Promise.all(answers) };
   };
   return {
-    getLogLevels: calls.read(({ nodeId }, context) => ask(nodeId, [], context)),
-    setLogLevel: calls.write(({ nodeId, ...change }, context) => {
+    getLogLevels: calls.read(ADMIN_CALL, ({ nodeId }, context) => ask(nodeId, [], context)),
+    setLogLevel: calls.write(ADMIN_CALL, ({ nodeId, ...change }, context) => {
       toChange(change);
       return ask(nodeId, [change], context);
     }),

@@ -1,8 +1,9 @@
 /** Writes with W = 1 while a shard's replicas change. */
 
 import { describe, expect, it } from "vitest";
+import type { UnaryCall } from "../../src/calls/rpc/call-definition.js";
 import type { UnaryContext } from "../../src/calls/rpc/calls.js";
-import { type KvCall, KvCalls } from "../../src/calls/rpc/kv-calls.js";
+import { KvCalls } from "../../src/calls/rpc/kv-calls.js";
 import type { CallPath } from "../../src/frontends/node-extension.js";
 import { Gateway } from "../../src/wiring/compat/gateway.js";
 import { keyOf, PASS_MS, Rig, VALUE } from "../repair/rig.js";
@@ -38,7 +39,8 @@ describe("a compatibility mode with R = 3 and W = 1", () => {
     const router = { keyspace: () => world.keyspace, quorum: calls };
     const path = {
       calls: {
-        unary: (work: KvCall<unknown, unknown>) => (request: unknown) => work.serve(request, SCOPE),
+        unary: (work: UnaryCall<unknown, unknown>) => (request: unknown) =>
+          work.serve(request, SCOPE),
       },
       kvCalls: new KvCalls(() => ({ router }) as never),
       cluster: () => ({ map, quorum, router }),

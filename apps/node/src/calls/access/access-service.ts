@@ -23,6 +23,8 @@ import {
 } from "../../model/map/access-state.js";
 import { lockoutReason } from "../../model/map/admin-lockout.js";
 import { followAccess } from "../../model/map/standby.js";
+import { ANY_USER } from "../rpc/access-rules.js";
+import { ADMIN_CALL } from "../rpc/call-definition.js";
 import type { Calls, RequestContext, ServiceHandlers } from "../rpc/calls.js";
 import { type AccessAdmin, toAccessChange } from "./access-admin.js";
 import type { Authorizer } from "./authorizer.js";
@@ -31,6 +33,7 @@ import { CheckedCaller } from "./checked-caller.js";
 const EXPORT_VERSION = 1;
 const exportSchema = accessSchema.extend({ version: z.literal(EXPORT_VERSION) });
 
+/** A standby serves all of these, since it has users of its own, such as the restorer's. */
 export function createAccessService(
   authorizer: Authorizer,
   admin: AccessAdmin,
@@ -43,17 +46,17 @@ export function createAccessService(
   };
   const state = (): AccessState => authorizer.cluster.map.current.access ?? authorizer.policy.state;
   return {
-    whoAmI: calls.read((_request, context) => {
+    whoAmI: calls.read({ access: ANY_USER, onStandby: "allow" }, (_request, context) => {
       const identity = callerOf(context).authenticate();
       const { roles = [], isAdmin = false } = identity?.rights() ?? {};
       return { user: identity?.user, roles: roles.map(fromRole), isAdmin, mode: authorizer.mode };
     }),
-    getAccess: calls.read(() => ({
+    getAccess: calls.read(ADMIN_CALL, () => ({
       mode: authorizer.mode,
       users: state().users.map(fromUser),
       roles: allRoles(state()).map(fromRole),
     })),
-    setAccessMode: calls.write(async ({ mode, adminToken, force }, context) => {
+    setAccessMode: calls.write(ADMIN_CALL, async ({ mode, adminToken, force }, context) => {
       await admin.requireLevel();
       const caller = callerOf(context);
       if (mode === "on") await requireAdmin(authorizer, caller, adminToken);
@@ -61,11 +64,13 @@ export function createAccessService(
       else await change(context, { kind: "set-mode", mode });
       return {};
     }),
-    changeUser: calls.write((request, context) =>
+    changeUser: calls.write(ADMIN_CALL, (request, context) =>
       change(context, { ...request, kind: "change-user" }),
     ),
-    deleteUser: calls.write(({ name }, context) => change(context, { kind: "delete-user", name })),
-    changeRole: calls.write(({ name, grant, revoke }, context) =>
+    deleteUser: calls.write(ADMIN_CALL, ({ name }, context) =>
+      change(context, { kind: "delete-user", name }),
+    ),
+    changeRole: calls.write(ADMIN_CALL, ({ name, grant, revoke }, context) =>
       change(context, {
         kind: "change-role",
         name,
@@ -73,8 +78,10 @@ export function createAccessService(
         revoke: revoke.map(toGrant),
       }),
     ),
-    deleteRole: calls.write(({ name }, context) => change(context, { kind: "delete-role", name })),
-    addToken: calls.write(async ({ user, tokenHash, ttlMs }, context) => {
+    deleteRole: calls.write(ADMIN_CALL, ({ name }, context) =>
+      change(context, { kind: "delete-role", name }),
+    ),
+    addToken: calls.write(ADMIN_CALL, async ({ user, tokenHash, ttlMs }, context) => {
       const hash = Buffer.from(tokenHash).toString("hex");
       const createdAtMs = authorizer.cluster.clusterClock.nowMs();
       const token = {
@@ -87,9 +94,11 @@ export function createAccessService(
       const { expiresAtMs } = authorizer.policy.byTokenHash(hash) ?? token;
       return { id: tokenIdOf(hash), expiresAtMs };
     }),
-    revokeToken: calls.write(({ id }, context) => change(context, { kind: "revoke-token", id })),
-    exportAccess: calls.read(() => ({ rules: encodeRules(state()) })),
-    importAccess: calls.write((request, context) =>
+    revokeToken: calls.write(ADMIN_CALL, ({ id }, context) =>
+      change(context, { kind: "revoke-token", id }),
+    ),
+    exportAccess: calls.read(ADMIN_CALL, () => ({ rules: encodeRules(state()) })),
+    importAccess: calls.write(ADMIN_CALL, (request, context) =>
       importRules(authorizer, admin, callerOf(context), request),
     ),
   };

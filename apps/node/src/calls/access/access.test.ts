@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { METHODS } from "@titan/proto";
+import { GetRequest, METHODS, WatchRequest } from "@titan/proto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import { silentLogger } from "../../model/logger.js";
@@ -11,15 +11,16 @@ import { applyMapCommand } from "../../model/map/apply-map-command.js";
 import { genesisMap } from "../../model/map/genesis.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import { MapSource } from "../../model/map/map-source.js";
+import { KvCalls } from "../rpc/kv-calls.js";
+import { WATCH } from "../rpc/kv-service.js";
+import { KeySet } from "../rpc/rights.js";
 import { exposureWarning } from "./access-control.js";
 import { Authorizer } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
 import { hashToken } from "./policy.js";
-import { RULES } from "../rpc/access-rules.js";
 import { readTokenFile } from "./token-file.js";
-import  { KeySet } from "../rpc/rights.js";
 
-test("every method in the contract's files has a rule of its own", async () => {
+test("every method in the contract's files has a name of its own, and so needs its own definition", async () => {
   const folder = new URL("../../../../../proto/titan/v1/", import.meta.url);
   const declared: string[] = [];
   for (const file of await readdir(folder)) {
@@ -27,8 +28,8 @@ test("every method in the contract's files has a rule of its own", async () => {
       ...((await readFile(new URL(file, folder), "utf8")).match(/(?<=^\s*rpc )\w+/gm) ?? []),
     );
   }
-  const ruled = Object.keys(RULES).map((name) => METHODS[name as keyof typeof RULES].name);
-  expect(ruled.sort()).toEqual(declared.sort());
+  const named = Object.values(METHODS).map(({ name }) => name);
+  expect(named.sort()).toEqual(declared.sort());
 });
 
 test("a union of prefixes holds exactly the keys and ranges that a plain search finds", () => {
@@ -52,7 +53,8 @@ test("a union of prefixes holds exactly the keys and ranges that a plain search 
   }
 });
 
-const GET = { keyspace: "app", key: Buffer.from("k") };
+const { get, deleteRange } = new KvCalls(() => assert.fail("no call is served"));
+const GET = GetRequest.create({ keyspace: "app", key: Buffer.from("k") });
 const READ_APP = { permission: "read", keyspace: "app", prefix: "" } as const;
 
 /** An authorizer whose node learns of changes only when it asks. A user's token is its name. */
@@ -120,23 +122,27 @@ async function rig() {
 test("a node that is behind catches up before it refuses a token", async () => {
   const { addUser, caller } = await rig();
   addUser("new", "app");
-  await expect(caller("new").authorize("get", GET)).resolves.toBeUndefined();
+  await expect(caller("new").authorize("get", get, GET)).resolves.toBeUndefined();
 });
 
 test("a node that is cut off trusts its rules for exactly the time that is set", async () => {
   const { caller, meta } = await rig();
   meta.refresh = () => Promise.reject(new Error("no leader"));
   await vi.advanceTimersByTimeAsync(9_999);
-  expect(caller("boss").authorize("get", GET)).toBeUndefined();
+  expect(caller("boss").authorize("get", get, GET)).toBeUndefined();
   await vi.advanceTimersByTimeAsync(1);
-  await expect(caller("boss").authorize("get", GET)).rejects.toMatchObject({ code: "NOT_SERVING" });
+  await expect(caller("boss").authorize("get", get, GET)).rejects.toMatchObject({
+    code: "NOT_SERVING",
+  });
 });
 
 test("a quiet watch ends when its token expires", async () => {
   const { addUser, caller } = await rig();
   addUser("brief", "app", 5_000);
   const ends: string[] = [];
-  caller("brief").supervise("watch", { keyspace: "app" }, (error) => ends.push(String(error)));
+  caller("brief").supervise("watch", WATCH, WatchRequest.create({ keyspace: "app" }), (error) =>
+    ends.push(String(error)),
+  );
   await vi.advanceTimersByTimeAsync(4_999);
   expect(ends).toEqual([]);
   await vi.advanceTimersByTimeAsync(3_000);
@@ -149,7 +155,7 @@ test("a keyspace that is dropped and made again is closed to its former users", 
   const create = { type: "create-keyspace", name: "app", defaultTtlMs: 0 } as const;
   for (const command of [create, { type: "drop-keyspace", name: "app" } as const, create])
     apply(command);
-  await expect(caller("former").authorize("get", GET)).rejects.toThrow("may not call get");
+  await expect(caller("former").authorize("get", get, GET)).rejects.toThrow("may not call get");
 });
 
 test("changes that lock out, miss their target or take a reserved name are refused", async () => {
@@ -171,7 +177,7 @@ test("changes that lock out, miss their target or take a reserved name are refus
 test("a flood of denials is counted rather than logged", async () => {
   const { caller, warnings } = await rig();
   await Promise.allSettled(
-    Array.from({ length: 300 }, async () => caller("x").authorize("get", GET)),
+    Array.from({ length: 300 }, async () => caller("x").authorize("get", get, GET)),
   );
   await vi.advanceTimersByTimeAsync(1_000);
   expect(warnings.slice(100)).toEqual([{ audit: "omitted", count: 200 }]);
@@ -183,8 +189,8 @@ test("each step of a bulk delete is logged with its user, range and counts", asy
   const range = { prefix: Buffer.from("a/"), start: Buffer.of(0xff), end: none };
   const step = async (cursor: Buffer, code: string, result: object) => {
     const [boss, request] = [caller("boss"), { keyspace: "", range, cursor }];
-    await boss.authorize("deleteRange", request);
-    boss.audit("deleteRange", request, code, result);
+    await boss.authorize("deleteRange", deleteRange, request);
+    boss.audit("deleteRange", deleteRange, request, code, result);
   };
   const failure = { reason: "TIMED_OUT", metadata: { outcome: "unknown", deleted: "2" } };
   await step(none, "OK", { deleted: 5, cursor: Buffer.of(1) });

@@ -8,11 +8,12 @@ import type { KeyCount } from "../../cluster/admin/count-keys.js";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { ROOT_USER } from "../../model/map/access-state.js";
+import type { AccessRule, UserRule } from "../rpc/access-rules.js";
+import type { AnyRules } from "../rpc/call-definition.js";
 import type { Caller, MethodName, RequestContext } from "../rpc/calls.js";
 import type { AuditEntry } from "./audit-log.js";
 import type { Authorizer } from "./authorizer.js";
 import { hashToken, type Identity, type Policy } from "./policy.js";
-import { RULES, type Rule, type UserRule } from "../rpc/access-rules.js";
 
 interface Denial {
   readonly code: "UNAUTHENTICATED" | "PERMISSION_DENIED";
@@ -81,9 +82,10 @@ export class CheckedCaller implements Caller {
     return identity === undefined || this.#authorizer.hasExpired(identity) ? undefined : identity;
   }
 
-  authorize(method: MethodName, request: unknown): Promise<void> | undefined {
-    const rule = RULES[method] as Rule<unknown>;
-    if (rule.callers === "nodes") return this.#authorizeNode(method, request);
+  authorize(method: MethodName, rules: AnyRules, request: unknown): Promise<void> | undefined {
+    const rule = rules.access as AccessRule<unknown>;
+    if (rule.callers !== "users" && rule.callers !== "anybody")
+      return this.#authorizeNode(method, rules, request);
     if (rule.callers === "users" && this.#authorizer.mode !== "off") {
       const denial = this.#judge(method, rule, request);
       if (this.#authorizer.mode === "permissive") this.#conclude(method, denial);
@@ -95,11 +97,16 @@ export class CheckedCaller implements Caller {
     return undefined;
   }
 
-  supervise(method: MethodName, request: unknown, onDenied: (error: unknown) => void): () => void {
+  supervise(
+    method: MethodName,
+    rules: AnyRules,
+    request: unknown,
+    onDenied: (error: unknown) => void,
+  ): () => void {
     let isJudging = false;
     const judge = async (): Promise<void> => {
       isJudging = true;
-      await this.authorize(method, request);
+      await this.authorize(method, rules, request);
       isJudging = false;
     };
     return this.#authorizer.supervise(() => {
@@ -107,15 +114,22 @@ export class CheckedCaller implements Caller {
     });
   }
 
-  audit(method: MethodName, request: unknown, code: string, result?: unknown): void {
-    if (!this.#wasAllowed) return;
+  audit(
+    method: MethodName,
+    rules: AnyRules,
+    request: unknown,
+    code: string,
+    result?: unknown,
+  ): void {
+    const record = rules.access.audit;
+    if (record === undefined || !this.#wasAllowed) return;
     const { audit } = this.#authorizer;
-    if (method === "deleteRange") {
+    if (record === "bulkDelete") {
       // With access control off, nothing has looked at the credentials yet.
       if (this.#policy === undefined) this.authenticate();
       audit.deletedRange(this.#entry(method, code), request as never, result as never);
-    } else if (RULES[method].isAudited === true) {
-      const dropped = method === "dropKeyspace" && code === "OK" ? (result as KeyCount) : undefined;
+    } else {
+      const dropped = record === "drop" && code === "OK" ? (result as KeyCount) : undefined;
       audit.administered(this.#entry(method, code), request, dropped);
     }
   }
@@ -169,7 +183,7 @@ export class CheckedCaller implements Caller {
   }
 
   /** Without TLS anybody may say Hello, which gives the map only to those who are in it. */
-  async #authorizeNode(method: MethodName, request: unknown): Promise<void> {
+  async #authorizeNode(method: MethodName, { access }: AnyRules, request: unknown): Promise<void> {
     const authorizer = this.#authorizer;
     const isNode = authorizer.tls?.clientCertificateOf(this.address)?.isNode === true;
     const refusal = authorizer.tls?.grpcConnections.get(this.address)?.nodeRefusal;
@@ -180,7 +194,7 @@ export class CheckedCaller implements Caller {
     const isAllowed =
       isNode ||
       authorizer.mode !== "on" ||
-      method === "hello" ||
+      access.callers === "nodes" ||
       (await this.#mayJoin(request as JoinRequest));
     this.#conclude(method, isAllowed ? undefined : MAY_NOT_JOIN);
   }

@@ -11,6 +11,8 @@ import { checkTtl } from "../../model/kv/limits.js";
 import type { QuorumLevel } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import type { MapCommand } from "../../model/map/map-command.js";
+import { keyspaceAdmin } from "./access-rules.js";
+import { ADMIN_CALL, ADMIN_STEP_CALL } from "./call-definition.js";
 import type { Calls, ServiceHandlers } from "./calls.js";
 
 /** As for `--replication-factor`. */
@@ -30,41 +32,44 @@ export function createAlterService(
     return {};
   };
   return {
-    alterKeyspace: calls.write(({ name, defaultTtlMs, r, w, force }) => {
-      if (name.length > MAX_NAME_LENGTH)
-        throw invalidField("name", `has at most ${MAX_NAME_LENGTH} characters`);
-      checkTtl(defaultTtlMs ?? 0, "default_ttl_ms");
-      return change("altering a keyspace needs", {
-        type: "alter-keyspace",
-        name: name || DEFAULT_KEYSPACE,
-        defaultTtlMs,
-        r: toLevel(r),
-        w: toLevel(w),
-        isForced: force,
-      });
-    }),
-    setReplicationFactor: calls.write(({ replicationFactor: factor, force }) => {
+    alterKeyspace: calls.write(
+      { access: keyspaceAdmin(({ name }) => name), onStandby: "refuse" },
+      ({ name, defaultTtlMs, r, w, force }) => {
+        if (name.length > MAX_NAME_LENGTH)
+          throw invalidField("name", `has at most ${MAX_NAME_LENGTH} characters`);
+        checkTtl(defaultTtlMs ?? 0, "default_ttl_ms");
+        return change("altering a keyspace needs", {
+          type: "alter-keyspace",
+          name: name || DEFAULT_KEYSPACE,
+          defaultTtlMs,
+          r: toLevel(r),
+          w: toLevel(w),
+          isForced: force,
+        });
+      },
+    ),
+    setReplicationFactor: calls.write(ADMIN_CALL, ({ replicationFactor: factor, force }) => {
       if (factor < 1 || factor > MAX_FACTOR)
         throw invalidField("replication_factor", `must be from 1 to ${MAX_FACTOR}, not ${factor}`);
       const command = { type: "set-replication-factor", factor, isForced: force } as const;
       return change("changing the replication factor needs", command);
     }),
-    growShards: calls.write(async ({ count }) => {
+    growShards: calls.write(ADMIN_CALL, async ({ count }) => {
       await growShards(cluster(), count);
       return {};
     }),
-    setAutoSplit: calls.write(({ enabled: isOn, stopGrowth: stopsGrowth }) =>
+    setAutoSplit: calls.write(ADMIN_CALL, ({ enabled: isOn, stopGrowth: stopsGrowth }) =>
       change("splitting shards needs", { type: "set-auto-split", isOn, stopsGrowth }),
     ),
     // Nobody reads a report back, so it does not wait for the other nodes, one of which may hang.
-    reportBackup: calls.write(async (request) => {
+    reportBackup: calls.write(ADMIN_STEP_CALL, async (request) => {
       const { meta, clusterClock } = cluster();
       const report = toReport(request, Math.floor(clusterClock.nowMs()));
       await requireFeatureLevel(cluster(), FEATURE_LEVELS.corrections, RECORD);
       await meta.change(report, ADMIN_CHANGE);
       return {};
     }),
-    forgetBackups: calls.write(({ target }) => {
+    forgetBackups: calls.write(ADMIN_CALL, ({ target }) => {
       if (target !== "") checkTarget(target, "target");
       return change(RECORD, { type: "forget-backups", target });
     }),

@@ -5,6 +5,7 @@ import type { CallTrace, StepName, TraceStep } from "../../model/call-trace.js";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import type { Logger } from "../../model/logger.js";
 import { groupOfShard } from "../../model/map/cluster-map.js";
+import type { AnyRules } from "./call-definition.js";
 import type { Caller, MethodName } from "./calls.js";
 import type { OpenSpan, Spans } from "./spans.js";
 
@@ -21,6 +22,9 @@ interface CallMonitorDeps {
   readonly slowLog: SlowLog | undefined;
   readonly spans: Spans | undefined;
 }
+
+/** No keyspace has a longer name, but a request that is refused may. */
+const MAX_NAME_LENGTH = 64;
 
 export class CallMonitor {
   readonly deps: CallMonitorDeps;
@@ -39,6 +43,24 @@ export class CallMonitor {
   begin(method: string, kind: CallKind, traceparent: string | undefined): MonitoredCall {
     this.open[kind] += 1;
     return new MonitoredCall(this, method, kind, traceparent);
+  }
+
+  /** @param given the limits or the context of the call; a pipelined call has its own traceparent */
+  beginCall(
+    method: MethodName,
+    { pacing }: AnyRules,
+    caller: Caller,
+    request: unknown,
+    given: unknown,
+  ): MonitoredCall {
+    const own = (given as { readonly traceparent?: string }).traceparent;
+    const traceparent = this.deps.spans && (own ?? caller.metadata.get("traceparent"));
+    const call = this.begin(method, pacing ?? "unary", traceparent);
+    const { keyspace } = request as { readonly keyspace?: unknown };
+    if (typeof keyspace === "string")
+      call.keyspace = keyspace.slice(0, MAX_NAME_LENGTH) || "default";
+    call.caller = caller;
+    return call;
   }
 
   /** Learns from Raft how long the log and the store take, and passes everything on to `next`. */
@@ -161,32 +183,6 @@ function codeOf(error: unknown): string {
   if (error === undefined) return "OK";
   if (error instanceof Error && error.name === "AbortError") return "CANCELLED";
   return toKvError(error)?.code ?? "INTERNAL";
-}
-
-const KINDS: Readonly<Partial<Record<MethodName, CallKind>>> = {
-  scan: "scan",
-  watch: "watch",
-  getClusterMap: "poll",
-};
-/** No keyspace has a longer name, but a request that is refused may. */
-const MAX_NAME_LENGTH = 64;
-
-/** @param given the limits or the context of the call; a pipelined call has its own traceparent */
-export function beginCall(
-  monitor: CallMonitor | undefined,
-  method: MethodName,
-  caller: Caller,
-  request: unknown,
-  given: unknown,
-): MonitoredCall | undefined {
-  if (monitor === undefined) return undefined;
-  const own = (given as { readonly traceparent?: string }).traceparent;
-  const traceparent = monitor.deps.spans && (own ?? caller.metadata.get("traceparent"));
-  const call = monitor.begin(method, KINDS[method] ?? "unary", traceparent);
-  const { keyspace } = request as { readonly keyspace?: unknown };
-  if (typeof keyspace === "string") call.keyspace = keyspace.slice(0, MAX_NAME_LENGTH) || "default";
-  call.caller = caller;
-  return call;
 }
 
 /** Puts the trace of a call into its limits or its context. */

@@ -2,6 +2,10 @@ import { expect, test } from "vitest";
 import { CLIENT, unrestrictedCalls } from "../../../test/support/calls.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { Admission } from "./admission.js";
+import { PUBLIC_CALL } from "./call-definition.js";
+import { SMALL } from "./response-sizes.js";
+
+const RULES = { ...PUBLIC_CALL, responseBytes: SMALL };
 
 function newStream() {
   const incidents: string[] = [];
@@ -24,7 +28,8 @@ function newStream() {
       freed.push("pages");
     }
   }
-  const pages = unrestrictedCalls(admission, nextIncident).pages(serve)({}, context);
+  const scan = { ...RULES, pacing: "scan" } as const;
+  const pages = unrestrictedCalls(admission, nextIncident).pages(scan, serve)({}, context);
   return { pages, client, admission, incidents, freed };
 }
 
@@ -55,7 +60,7 @@ test("memory pressure refuses writes of keys, but no administrative write", asyn
   const calls = unrestrictedCalls(admission);
   const context = { ...CLIENT, method: "put" } as const;
   const serve = async () => "done";
-  const put = calls.unary({ kind: "write", weigh: () => 1, serve }, 1_000);
+  const put = calls.unary({ ...RULES, kind: "write", requestBytes: () => 1, serve }, 1_000);
   await expect(put({}, context)).rejects.toThrow("near the limit");
-  expect(await calls.write(serve)({}, context)).toBe("done");
+  expect(await calls.write(RULES, serve)({}, context)).toBe("done");
 });

@@ -9,11 +9,11 @@ import { Reservation, SMALL_BYTES, UNCOUNTED_BYTES } from "../../model/memory-bu
 import { type RequestScope, timedOut } from "../../model/request-scope.js";
 import { endOf } from "../../model/waiting.js";
 import { type Admission, clientOf } from "./admission.js";
-import { answerSizeOf } from "./response-sizes.js";
 import { timeoutWithin } from "./call-deadline.js";
-import { beginCall, type CallMonitor, withTrace } from "./call-monitor.js";
-import type { KvCall } from "./kv-calls.js";
+import type { AnyRules, CallRules, StreamCall, UnaryCall } from "./call-definition.js";
+import { type CallMonitor, withTrace } from "./call-monitor.js";
 import type { RecentCalls } from "./recent-calls.js";
+import { SMALL } from "./response-sizes.js";
 import { CallError, type FailureStatus, type RpcErrors } from "./rpc-error.js";
 
 /** A method of the contract, such as `"compareAndSet"`. */
@@ -67,19 +67,30 @@ export interface Caller {
    * Judges a request by the current access rules.
    * @returns undefined if it is allowed at once; otherwise a promise that rejects if it is denied
    */
-  authorize(method: MethodName, request: unknown): Promise<void> | undefined;
+  authorize(method: MethodName, rules: AnyRules, request: unknown): Promise<void> | undefined;
   /**
    * Calls `onDenied` when a running stream is no longer allowed.
    * @returns a function to call when the stream ends
    */
-  supervise(method: MethodName, request: unknown, onDenied: (error: unknown) => void): () => void;
+  supervise(
+    method: MethodName,
+    rules: AnyRules,
+    request: unknown,
+    onDenied: (error: unknown) => void,
+  ): () => void;
   /**
    * Records how an allowed call ended, if it is administrative or a bulk delete.
    * @param code "OK", with the answer as `result`, or a reason, with the `FailureStatus`
    */
-  audit(method: MethodName, request: unknown, code: string, result?: unknown): void;
+  audit(
+    method: MethodName,
+    rules: AnyRules,
+    request: unknown,
+    code: string,
+    result?: unknown,
+  ): void;
   /** Changes how an allowed call is served. */
-  adapt?<Served>(method: MethodName, work: Served): Served;
+  adapt?<Served extends AnyRules>(work: Served): Served;
 }
 
 export type RequestOf<Name extends MethodName> = ReturnType<Methods[Name]["requestType"]["decode"]>;
@@ -101,8 +112,11 @@ type Streaming<Request, Response, Context = StreamContext> = (
 /** A response in which fields with default values may be left out. */
 type Answer<Name extends MethodName> = Parameters<Methods[Name]["responseType"]["fromPartial"]>[0];
 
+/** {@link Calls} marks each handler with the rules that it enforces, which a bare function lacks. */
+type Enforcing = { readonly rules: AnyRules };
+
 /** A handler for each method of the contract. All must be made by {@link Calls}. */
-export type ContractHandlers = {
+export type ContractHandlers = Record<MethodName, Enforcing> & {
   [Name in MethodName]: Methods[Name]["requestStream"] extends true
     ? Streaming<AsyncIterable<RequestOf<Name>>, Answer<Name>>
     : Methods[Name]["responseStream"] extends true
@@ -146,10 +160,10 @@ export interface PipelineOutput {
   readonly outlet: StreamOutlet | undefined;
 }
 
-/** How a call with one answer is served. Without `weigh` it does not count as work in flight. */
-interface Work<Request, Response, Given> {
-  readonly kind: "read" | "write";
-  weigh?(request: Request): number;
+/** A call that is served with `Given`. Without `requestBytes` it does not count as work in flight. */
+interface Work<Request, Response, Given>
+  extends Omit<UnaryCall<Request, Response>, "requestBytes" | "serve"> {
+  requestBytes?(request: Request): number;
   serve(request: Request, given: Given): Response | Promise<Response>;
 }
 
@@ -181,25 +195,29 @@ export class Calls {
     return answers && new Reservation(answers.budget, address);
   }
 
-  /** A read that is answered almost at once, and so does not count as work in flight. */
+  /** An administrative read, which is small and quick, and so does not count as work in flight. */
   read<Request, Response>(
+    rules: CallRules<NoInfer<Request>>,
     serve: (request: Request, context: UnaryContext) => Response | Promise<Response>,
-  ): Unary<Request, Response> {
-    return this.#unary({ kind: "read", serve }, (context) => context);
+  ): Enforcing & Unary<Request, Response> {
+    const work = { ...rules, kind: "read", responseBytes: SMALL, serve } as const;
+    return this.#unary(work, (context) => context);
   }
 
-  /** An administrative write, whose request is too small to be weighed. */
+  /** An administrative write, whose request and response are too small to be counted. */
   write<Request, Response>(
+    rules: CallRules<NoInfer<Request>>,
     serve: (request: Request, context: UnaryContext) => Promise<Response>,
-  ): Unary<Request, Response> {
-    return this.#unary({ kind: "write", weigh: () => 0, serve }, (context) => context);
+  ): Enforcing & Unary<Request, Response> {
+    const work = { ...rules, requestBytes: () => 0, responseBytes: SMALL, serve };
+    return this.#unary({ ...work, kind: "write" }, (context) => context);
   }
 
   /** A call on keys. @param maxMs the longest that it may take, whatever its client allows */
   unary<Request, Response>(
-    call: KvCall<Request, Response>,
+    call: UnaryCall<Request, Response>,
     maxMs: number,
-  ): Unary<Request, Response> {
+  ): Enforcing & Unary<Request, Response> {
     return this.#unary(
       call,
       (context, memory, caller) => ({
@@ -224,31 +242,35 @@ export class Calls {
 
   /** A stream of pages. If the client goes away it fails, and what the pages hold is freed. */
   pages<Request, Response>(
+    rules: StreamCall<Request, Response>,
     serve: Streaming<Request, Response, StreamScope>,
-  ): Streaming<Request, Response> {
-    return (request, context) => this.#stream("scan", serve, request, context);
+  ): Enforcing & Streaming<Request, Response> {
+    const handle: Streaming<Request, Response> = (request, context) =>
+      this.#stream(rules, serve, request, context);
+    return Object.assign(handle, { rules });
   }
 
   /** One page of a scan, for {@link Calls.run}. It is admitted and authorized as in a stream. */
   page<Request, Response>(
+    rules: StreamCall<Request, Response>,
     caller: Caller,
     read: (request: Request, limits: RequestScope) => Promise<Response | undefined>,
-  ): Work<Request, Response | object, RequestScope> {
+  ): Work<Request, Response, RequestScope> {
     const serve = async (request: Request, { timeoutMs, trace, memory }: RequestScope) => {
       const client = clientOf(caller);
       const stream = memory instanceof Reservation ? memory : undefined;
       this.#admission.enterStream("page", client, request);
       try {
         const page = await read(request, { timeoutMs, trace, stream });
-        const verdict = caller.authorize("scan", request);
+        const verdict = caller.authorize("scan", rules, request);
         if (verdict !== undefined) await verdict;
         this.#admission.expectRest(client, request, page);
-        return page ?? TOO_LARGE;
+        return page ?? (TOO_LARGE as Response);
       } finally {
         this.#admission.leaveStream("scan", client);
       }
     };
-    return { kind: "read", serve };
+    return { ...rules, kind: "read", serve };
   }
 
   /**
@@ -256,8 +278,9 @@ export class Calls {
    * must end when its signal aborts.
    */
   watch<Request, Response>(
+    rules: StreamCall<Request, Response>,
     serve: Streaming<Request, Response, StreamScope>,
-  ): Streaming<Request, Response> {
+  ): Enforcing & Streaming<Request, Response> {
     const { stopping } = this.#admission;
     const untilStopped = async function* untilStopped(request: Request, scope: StreamScope) {
       const end = endOf(scope.signal);
@@ -272,7 +295,7 @@ export class Calls {
       }
       stopping.throwIfAborted();
     };
-    return (request, context) => this.#stream("watch", untilStopped, request, context);
+    return this.pages(rules, untilStopped);
   }
 
   /**
@@ -280,29 +303,27 @@ export class Calls {
    * {@link Calls.run}, and ends when its signal aborts.
    */
   duplex<Request, Response>(
+    rules: CallRules,
     serve: (
       requests: AsyncIterable<Request>,
       signal: AbortSignal,
       caller: Caller,
       output: PipelineOutput,
     ) => AsyncGenerator<Response, void, undefined>,
-  ): Streaming<AsyncIterable<Request>, Response> {
-    return async function* duplex(
-      this: Calls,
-      requests: AsyncIterable<Request>,
-      context: StreamContext,
-    ) {
+  ): Enforcing & Streaming<AsyncIterable<Request>, Response> {
+    async function* duplex(this: Calls, requests: AsyncIterable<Request>, context: StreamContext) {
       const output = this.#openStream(context);
       try {
         const caller = this.#callerOf(context);
-        await caller.authorize(context.method, undefined);
+        await caller.authorize(context.method, rules, undefined);
         yield* serve(requests, context.signal, caller, output);
       } catch (error) {
         throw this.#streamError(error, context);
       } finally {
         if (output.outlet === undefined) output.memory?.release();
       }
-    }.bind(this);
+    }
+    return Object.assign(duplex.bind(this), { rules });
   }
 
   #openStream(context: StreamContext): PipelineOutput {
@@ -321,8 +342,8 @@ export class Calls {
     work: Work<Request, Response, Given>,
     givenBy: (context: UnaryContext, memory: Reservation | undefined, caller: Caller) => Given,
     isOnKeys = false,
-  ): Unary<Request, Response> {
-    return async (request, context) => {
+  ): Enforcing & Unary<Request, Response> {
+    const handle: Unary<Request, Response> = async (request, context) => {
       const { method } = context;
       const caller = this.#callerOf(context);
       const memory = isOnKeys ? this.reserve(context.peer) : undefined;
@@ -330,20 +351,21 @@ export class Calls {
       const result = await this.run(method, caller, work, request, given);
       if (result.type === "failure") {
         memory?.release();
-        caller.audit(method, request, result.failure.reason, result.failure);
+        caller.audit(method, work, request, result.failure.reason, result.failure);
         throw new CallError(result.failure);
       }
-      const bytes = answerSizeOf(method)?.of(result.answer) ?? 0;
+      const bytes = work.responseBytes.of(result.answer);
       const outlet = bytes > UNCOUNTED_BYTES ? context.outlet : undefined;
       if (memory === undefined || outlet === undefined) memory?.release();
       else {
         // Front ends keep the request for as long as the call.
-        memory.resize(bytes + (work.weigh?.(request) ?? 0));
+        memory.resize(bytes + (work.requestBytes?.(request) ?? 0));
         outlet.holdUntilClosed(memory);
       }
-      caller.audit(method, request, "OK", result.answer);
+      caller.audit(method, work, request, "OK", result.answer);
       return result.answer;
     };
+    return Object.assign(handle, { rules: work });
   }
 
   /** Runs one call, such as one of a pipeline, whose caller releases its memory. Never rejects. */
@@ -354,16 +376,16 @@ export class Calls {
     request: Request,
     given: Given,
   ): Promise<CallResult<Response>> {
-    const call = beginCall(this.#monitor, method, caller, request, given);
-    const recent = method === "scan" ? undefined : this.#recent?.[work.kind];
+    const call = this.#monitor?.beginCall(method, work, caller, request, given);
+    const recent = work.pacing === "scan" ? undefined : this.#recent?.[work.kind];
     const startMs = recent?.nowMs() ?? 0;
     try {
       checkForm(request);
-      const verdict = caller.authorize(method, request);
+      const verdict = caller.authorize(method, work, request);
       if (verdict !== undefined) await verdict;
-      if (caller.adapt !== undefined) work = caller.adapt(method, work);
+      if (caller.adapt !== undefined) work = caller.adapt(work);
       const client = clientOf(caller);
-      const bytes = work.weigh?.(request);
+      const bytes = work.requestBytes?.(request);
       if (bytes === undefined) this.#admission.check();
       else this.#admission.enter(bytes, client, request);
       try {
@@ -371,17 +393,7 @@ export class Calls {
         const delay =
           work.kind === "write" && bytes ? this.#admission.memory?.pace(bytes) : undefined;
         if (delay !== undefined) await delay;
-        const scope = withTrace(given, call);
-        const { memory } = scope as Partial<RequestScope>;
-        const answer = await (!(memory instanceof Reservation)
-          ? work.serve(request, scope)
-          : this.#serveWithin(
-              memory,
-              method,
-              work as KvCall<Request, Response>,
-              request,
-              scope as RequestScope,
-            ));
+        const answer = await this.#serve(work, request, withTrace(given, call));
         call?.end();
         recent?.record(startMs, false);
         return { type: "answer", answer };
@@ -396,36 +408,37 @@ export class Calls {
   }
 
   /** Starts at once unless the answer must be reserved first, and waits if memory runs out. */
-  #serveWithin<Request, Response>(
-    memory: Reservation,
-    method: MethodName,
-    work: KvCall<Request, Response>,
+  #serve<Request, Response>(
+    work: Work<Request, Response, unknown>,
     request: Request,
-    scope: CallScope,
-  ): Promise<Response> {
-    const size = answerSizeOf(method);
+    given: unknown,
+  ): Response | Promise<Response> {
+    const scope = given as CallScope;
+    const { memory } = scope;
+    if (!(memory instanceof Reservation)) return work.serve(request, given);
+    const { responseBytes: size, serve } = work as UnaryCall<Request, Response>;
     const limits = this.#admission.answers as NonNullable<Admission["answers"]>;
-    const before = size?.before?.(request, limits) ?? 0;
+    const before = size.before?.(request, limits) ?? 0;
     const attempt = (timeoutMs: number): Promise<Response> => {
       if (scope.client?.isGone === true) throw timedOut("not-applied");
-      return work.serve(request, { ...scope, timeoutMs });
+      return serve(request, { ...scope, timeoutMs });
     };
     if (before > 0) {
       return memory.run(before, scope, attempt);
     }
     const { clock } = memory.budget;
     const startMs = clock.monotonicMs();
-    return work.serve(request, scope).catch((error: unknown) => {
+    return serve(request, scope).catch((error: unknown) => {
       if (!memory.mayRetry(error)) throw error;
       if (memory.wanted > (scope.largestReadBytes ?? Infinity)) return TOO_LARGE as Response;
-      const bytes = Math.max(memory.wanted, size?.atMost?.(request, limits) ?? 0);
+      const bytes = Math.max(memory.wanted, size.atMost?.(request, limits) ?? 0);
       const left = { timeoutMs: scope.timeoutMs - (clock.monotonicMs() - startMs) };
       return memory.run(bytes, left, attempt);
     });
   }
 
   async *#stream<Request, Response>(
-    kind: "scan" | "watch",
+    rules: StreamCall<Request, Response>,
     serve: Streaming<Request, Response, StreamScope>,
     request: Request,
     context: StreamContext,
@@ -434,15 +447,15 @@ export class Calls {
     const caller = this.#callerOf(context);
     const end = endOf(context.signal);
     let denial: unknown;
-    const call = beginCall(this.#monitor, method, caller, request, context);
+    const call = this.#monitor?.beginCall(method, rules, caller, request, context);
     let failure: unknown;
     const { memory, outlet } = this.#openStream(context);
     try {
       checkForm(request);
-      await caller.authorize(method, request);
+      await caller.authorize(method, rules, request);
       const client = clientOf(caller);
-      this.#admission.enterStream(kind, client, request);
-      const release = caller.supervise(method, request, (error) => {
+      this.#admission.enterStream(rules.pacing, client, request);
+      const release = caller.supervise(method, rules, request, (error) => {
         denial = error;
         end.abort();
       });
@@ -452,10 +465,10 @@ export class Calls {
           memory,
           trace: call?.trace,
         })) {
-          const verdict = caller.authorize(method, request);
+          const verdict = caller.authorize(method, rules, request);
           if (verdict !== undefined) await verdict;
           end.signal.throwIfAborted();
-          outlet?.sending(answerSizeOf(method)?.of(page) ?? 0);
+          outlet?.sending(rules.responseBytes.of(page));
           yield page;
           if (outlet !== undefined && outlet.unsentBytes > UNSENT_BYTES)
             await outlet.drained(UNSENT_BYTES);
@@ -463,7 +476,7 @@ export class Calls {
         end.signal.throwIfAborted();
       } finally {
         release();
-        this.#admission.leaveStream(kind, client);
+        this.#admission.leaveStream(rules.pacing, client);
       }
     } catch (error) {
       failure = denial ?? error;

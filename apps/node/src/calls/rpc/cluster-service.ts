@@ -15,11 +15,28 @@ import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import type { Router } from "../../routing/router.js";
+import { ANY_USER, keyspaceAdmin, STATUS } from "./access-rules.js";
 import { createAlterService } from "./alter-service.js";
-import type { Calls, ServiceHandlers } from "./calls.js";
+import { ADMIN_CALL, type CallRules } from "./call-definition.js";
+import type { Calls, RequestOf, ServiceHandlers } from "./calls.js";
 import { fromClusterNode, toMapResponse, toProbeResponse } from "./cluster-codec.js";
 
 const MAX_WAIT_MS = 60_000;
+
+export const MAP_POLL: CallRules = { access: STATUS, onStandby: "allow", pacing: "poll" };
+const JOIN: CallRules = { access: { callers: "joiningNodes", audit: "admin" }, onStandby: "allow" };
+const CREATE = keyspaceAdmin<RequestOf<"createKeyspace">>(({ keyspace }) => keyspace?.name ?? "");
+const CREATE_QUORUM: CallRules<RequestOf<"createQuorumKeyspace">> = {
+  access: {
+    callers: "users",
+    needs: "admin on the whole keyspace, and for saved rules the role admin",
+    allows: (rights, { keyspace }) =>
+      keyspace?.quorum?.savedRules ? rights.isAdmin : rights.in(keyspace?.name ?? "").admin.isAll,
+    audit: "admin",
+  },
+  onStandby: "refuse",
+};
+const DROP = keyspaceAdmin<RequestOf<"dropKeyspace">>(({ name }) => name, "drop");
 
 interface ClusterServiceDeps {
   readonly status: () => Promise<GetStatusResponse>;
@@ -41,42 +58,46 @@ export function createClusterService(
   };
   return {
     ...createAlterService(cluster, calls),
-    getStatus: calls.read(status),
-    listKeyspaces: calls.read(() => ({ keyspaces: toMapResponse(cluster()).keyspaces })),
-    createKeyspace: calls.write(({ keyspace }) => {
+    getStatus: calls.read({ access: STATUS, onStandby: "allow" }, status),
+    listKeyspaces: calls.read({ access: ANY_USER, onStandby: "allow" }, () => ({
+      keyspaces: toMapResponse(cluster()).keyspaces,
+    })),
+    createKeyspace: calls.write({ access: CREATE, onStandby: "refuse" }, ({ keyspace }) => {
       const { name = "", defaultTtlMs = 0 } = keyspace ?? {};
       if (keyspace?.quorum) throw invalidField("keyspace.quorum", "use CreateQuorumKeyspace");
       checkTtl(defaultTtlMs);
       return change({ type: "create-keyspace", name, defaultTtlMs });
     }),
-    createQuorumKeyspace: calls.write(async ({ keyspace }) => {
+    createQuorumKeyspace: calls.write(CREATE_QUORUM, async ({ keyspace }) => {
       const { name = "", defaultTtlMs = 0, quorum } = keyspace ?? {};
       const levels = { r: quorum?.r || undefined, w: quorum?.w || undefined };
       await createQuorumKeyspace(cluster(), { name, defaultTtlMs, ...quorum, ...levels });
       return {};
     }),
-    dropKeyspace: calls.write(async ({ name }) => {
+    dropKeyspace: calls.write({ access: DROP, onStandby: "refuse" }, async ({ name }) => {
       const count = await countKeys(cluster(), name);
       await change({ type: "drop-keyspace", name });
       // Only the audit log sees the count.
       return count;
     }),
-    getClusterMap: calls.write(async ({ knownEpoch, waitMs, probe }) => {
+    getClusterMap: calls.write(MAP_POLL, async ({ knownEpoch, waitMs, probe }) => {
       const { map, clock } = cluster();
       if (waitMs > 0)
         await map.reach(knownEpoch + 1, clock, Math.min(waitMs, MAX_WAIT_MS), stopping);
       return probe === true ? toProbeResponse(cluster(), knownEpoch) : toMapResponse(cluster());
     }),
-    leave: calls.write(async ({ nodeId, cancel, force }) => ({
+    leave: calls.write(ADMIN_CALL, async ({ nodeId, cancel, force }) => ({
       replicas: await leave(cluster(), nodeId, cancel, force),
     })),
-    setBalancer: calls.write(({ paused }) => change({ type: "pause-balancer", isPaused: paused })),
-    transferLeader: calls.write(async ({ shard, nodeId }) => {
+    setBalancer: calls.write(ADMIN_CALL, ({ paused }) =>
+      change({ type: "pause-balancer", isPaused: paused }),
+    ),
+    transferLeader: calls.write(ADMIN_CALL, async ({ shard, nodeId }) => {
       await transferLeader(cluster(), shard, nodeId);
       return {};
     }),
-    hello: calls.read(hello),
-    join: calls.write(async ({ joinToken, node, clusterId, featureLevel, replace }) => {
+    hello: calls.read({ access: { callers: "nodes" }, onStandby: "allow" }, hello),
+    join: calls.write(JOIN, async ({ joinToken, node, clusterId, featureLevel, replace }) => {
       const parts = cluster();
       const joiner = fromClusterNode(node, joinToken);
       if (replace && clusterId === "") await removePredecessor(parts, dialer, joiner, featureLevel);

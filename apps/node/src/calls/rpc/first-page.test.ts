@@ -1,11 +1,13 @@
 /** A scan's page in a pipeline is authorized and admitted as its stream would be. */
+import { ScanRequest } from "@titan/proto";
 import { expect, test, vi } from "vitest";
 import { CLIENT, unrestrictedCalls } from "../../../test/support/calls.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { Admission } from "./admission.js";
 import type { Caller } from "./calls.js";
+import { SCAN } from "./kv-service.js";
 
-const REQUEST = { keyspace: "", limit: 0 };
+const REQUEST = ScanRequest.create();
 const PAGE = { entries: [], cursor: new Uint8Array(0) };
 const DENIED = { type: "failure", failure: { reason: "PERMISSION_DENIED" } };
 
@@ -24,14 +26,14 @@ function rig() {
     supervise: () => () => undefined,
     audit: () => undefined,
   };
-  const run = (read: () => Promise<object>) =>
-    calls.run("scan", caller, calls.page(caller, read), REQUEST, { timeoutMs: 1_000 });
+  const run = (read: () => Promise<typeof PAGE>) =>
+    calls.run("scan", caller, calls.page(SCAN, caller, read), REQUEST, { timeoutMs: 1_000 });
   return { admission, rules, run };
 }
 
 test("a page is not read without permission, and not sent if that ends meanwhile", async () => {
   const { admission, rules, run } = rig();
-  const read = vi.fn<() => Promise<object>>(async () => {
+  const read = vi.fn<() => Promise<typeof PAGE>>(async () => {
     rules.allowScans = false;
     return PAGE;
   });

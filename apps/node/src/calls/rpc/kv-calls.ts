@@ -1,23 +1,32 @@
-/** Serves the calls on keys that have one request and one answer, alone or in a pipeline. */
+/** Defines the calls on keys that have one request and one answer, alone or in a pipeline. */
 
 import { fromEntry, fromRead } from "@titan/kv-common";
 import type {
+  CALLS,
   CommitRequest,
   CompareAndSetRequest,
-  GetResponse,
   KeyRange,
-  PipelineAnswer,
   PutRequest,
-  SERVICES,
   TxnRequest,
 } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
+import { MAX_TAKE_BYTES } from "../../model/kv/limits.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
 import type { WriteCall } from "../../routing/replication.js";
 import type { Router } from "../../routing/router.js";
-import { answerSizeOf } from "./response-sizes.js";
-import type { RequestOf, ResponseOf } from "./calls.js";
+import {
+  allowsAll,
+  covers,
+  onKeys,
+  READ_KEY,
+  SESSION,
+  UPDATE_KEY,
+  UPDATE_RANGE,
+  WRITE_KEY,
+} from "./access-rules.js";
+import type { UnaryCall } from "./call-definition.js";
+import type { MethodName, RequestOf, ResponseOf } from "./calls.js";
 import {
   checkSessionId,
   fromTxnAnswer,
@@ -30,6 +39,16 @@ import {
 } from "./kv-codec.js";
 import { quorumDelete, quorumPut } from "./quorum-calls.js";
 import { fromQuorumRead, needsRaft, toKeyspaceLevel, toLevels } from "./quorum-codec.js";
+import {
+  bytesOfEntry,
+  bytesOfValues,
+  ENTRIES,
+  mostOfGets,
+  RESULTS,
+  SMALL,
+  sum,
+  TXN_RESULTS,
+} from "./response-sizes.js";
 import { firstPage } from "./scan-pages.js";
 
 /** The way to the shards, once the node is part of a cluster. */
@@ -38,37 +57,13 @@ export interface Shards {
   readonly clusterClock: Pick<ClusterTime, "nowMs">;
 }
 
-/** How a call is served. It fails with a `KvError`. */
-export interface KvCall<Request, Response> {
-  readonly kind: "read" | "write";
-  /** Bytes that the request holds while it is in flight. */
-  weigh(request: Request): number;
-  serve(request: Request, limits: RequestScope): Promise<Response>;
-}
-
-/** A service that is added to the contract counts as one on keys until it is named here. */
-type KeyServices = Omit<
-  typeof SERVICES,
-  | "access"
-  | "alter"
-  | "backup"
-  | "cluster"
-  | "feed"
-  | "monitoring"
-  | "pipeline"
-  | "quorum"
-  | "quota"
-  | "snapshot"
-  | "rescue"
-  | "restore"
-  | "standby"
->;
-type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;
-export type KvMethod = Exclude<
-  MethodsOf<KeyServices[keyof KeyServices]>,
-  "scan" | "watch" | "watchMany"
->;
-type Call<Name extends KvMethod> = KvCall<RequestOf<Name>, ResponseOf<Name>>;
+type UnaryOnKeys = {
+  [Name in MethodName]: (typeof CALLS)[Name] extends { isOnKeys: true; isUnary: true }
+    ? Name
+    : never;
+}[MethodName];
+export type KvMethod = UnaryOnKeys | "openSession" | "closeSession";
+type Call<Name extends KvMethod> = UnaryCall<RequestOf<Name>, ResponseOf<Name>>;
 export type KvCallTable = { readonly [Name in KvMethod]: Call<Name> };
 
 /** What a result takes beside its value. */
@@ -88,7 +83,10 @@ export class KvCalls implements KvCallTable {
 
   readonly put: Call<"put"> = {
     kind: "write",
-    weigh: ({ key, value }) => key.length + value.length,
+    access: WRITE_KEY,
+    onStandby: "refuse",
+    requestBytes: ({ key, value }) => key.length + value.length,
+    responseBytes: SMALL,
     serve: async (request, limits) => {
       const call = this.#call("put", request, limits);
       if (call.keyspace.quorum) return quorumPut(this.#router, request, call);
@@ -99,7 +97,10 @@ export class KvCalls implements KvCallTable {
 
   readonly get: Call<"get"> = {
     kind: "read",
-    weigh: () => 0,
+    access: READ_KEY,
+    onStandby: "read",
+    requestBytes: () => 0,
+    responseBytes: { of: bytesOfEntry, inPipeline: bytesOfValues },
     serve: async (request, limits) => {
       const router = this.#router;
       const keyspace = router.keyspace(request.keyspace);
@@ -122,7 +123,10 @@ export class KvCalls implements KvCallTable {
 
   readonly delete: Call<"delete"> = {
     kind: "write",
-    weigh: bytesOfKey,
+    access: WRITE_KEY,
+    onStandby: "refuse",
+    requestBytes: bytesOfKey,
+    responseBytes: SMALL,
     serve: async (request, limits) => {
       const call = this.#call("delete", request, limits);
       if (call.keyspace.quorum) return quorumDelete(this.#router, request, call);
@@ -133,7 +137,13 @@ export class KvCalls implements KvCallTable {
 
   readonly batch: Call<"batch"> = {
     kind: "write",
-    weigh: ({ operations }) => bytesOfSteps(operations),
+    access: onKeys(
+      "write on every key",
+      (keys, { operations }) => !keys.write.isEmpty && allowsAll(keys, operations),
+    ),
+    onStandby: "refuse",
+    requestBytes: ({ operations }) => bytesOfSteps(operations),
+    responseBytes: SMALL,
     serve: async (request, limits) => {
       refuseContext(request.quorum);
       const operations = request.operations.map(toWriteOperation);
@@ -145,7 +155,14 @@ export class KvCalls implements KvCallTable {
 
   readonly compareAndSet: Call<"compareAndSet"> = {
     kind: "write",
-    weigh: bytesOfCas,
+    access: UPDATE_KEY,
+    onStandby: "refuse",
+    requestBytes: bytesOfCas,
+    responseBytes: {
+      of: ({ current }) => bytesOfEntry(current),
+      inPipeline: ({ current }) => current?.value.length ?? 0,
+      before: (_request, { valueBytes }) => valueBytes,
+    },
     serve: async (request, limits) => {
       const call = this.#call("compareAndSet", request, limits);
       const { skipDefaultTtl: skippedDefaultTtl } = request;
@@ -163,7 +180,10 @@ export class KvCalls implements KvCallTable {
 
   readonly increment: Call<"increment"> = {
     kind: "write",
-    weigh: bytesOfKey,
+    access: UPDATE_KEY,
+    onStandby: "refuse",
+    requestBytes: bytesOfKey,
+    responseBytes: SMALL,
     serve: async (request, limits) => {
       const call = this.#call("increment", request, limits);
       const { value, revision, shard } = await this.#router.increment(request, call);
@@ -173,7 +193,10 @@ export class KvCalls implements KvCallTable {
 
   readonly expire: Call<"expire"> = {
     kind: "write",
-    weigh: bytesOfKey,
+    access: WRITE_KEY,
+    onStandby: "refuse",
+    requestBytes: bytesOfKey,
+    responseBytes: SMALL,
     serve: async (request, limits) => {
       const call = this.#call("expire", request, limits);
       const { existed, revision, shard } = await this.#router.expire(request, call);
@@ -183,7 +206,20 @@ export class KvCalls implements KvCallTable {
 
   readonly txn: Call<"txn"> = {
     kind: "write",
-    weigh: bytesOfTxn,
+    access: onKeys(
+      "read on every key that it compares or gets, and write on every key that it may change",
+      (keys, { compares, then, otherwise }) =>
+        !(keys.read.isEmpty && keys.write.isEmpty) &&
+        compares.every(({ key }) => keys.read.has(key)) &&
+        allowsAll(keys, then) &&
+        allowsAll(keys, otherwise),
+    ),
+    onStandby: ({ then, otherwise }) =>
+      [...then, ...otherwise].every(({ operation }) => operation?.$case === "get")
+        ? "consistentRead"
+        : "refuse",
+    requestBytes: bytesOfTxn,
+    responseBytes: TXN_RESULTS,
     serve: async (request, limits) => {
       const result = await this.#router.txn(toTxn(request), this.#call("txn", request, limits));
       return fromTxnAnswer(result, this.#later(result.nowMs));
@@ -192,7 +228,21 @@ export class KvCalls implements KvCallTable {
 
   readonly commit: Call<"commit"> = {
     kind: "write",
-    weigh: bytesOfCommit,
+    access: onKeys(
+      "read on every key and range that it has read, and write on every key that it changes",
+      (keys, { reads, ranges, operations }) =>
+        !(keys.read.isEmpty && keys.write.isEmpty) &&
+        reads.every(({ key }) => keys.read.has(key)) &&
+        operations.every(
+          ({ putKeepingTtl: put }) => put === undefined || keys.write.has(put.key),
+        ) &&
+        // Routing refuses entries that lie outside their range.
+        ranges.every(({ range }) => covers(keys.read, range)) &&
+        allowsAll(keys, operations),
+    ),
+    onStandby: ({ operations }) => (operations.length === 0 ? "consistentRead" : "refuse"),
+    requestBytes: bytesOfCommit,
+    responseBytes: { of: ({ conflicts }) => sum(conflicts, ({ length }) => length) },
     serve: (request, limits) => {
       // A quorum keyspace should refuse the transaction, not its write id.
       const keyspace = this.#router.keyspace(request.keyspace);
@@ -204,8 +254,21 @@ export class KvCalls implements KvCallTable {
 
   readonly getMany: Call<"getMany"> = {
     kind: "read",
-    weigh: ({ gets, ranges }) =>
-      ranges.reduce((bytes, range) => bytes + bytesOfRange({ range }), bytesOfKeys(gets)),
+    access: onKeys(
+      "read on every key and range",
+      ({ read }, { gets, ranges }) =>
+        !read.isEmpty &&
+        ranges.every((range) => covers(read, range)) &&
+        gets.every(({ key }) => read.has(key)),
+    ),
+    onStandby: "consistentRead",
+    requestBytes: ({ gets, ranges }) =>
+      sum(gets, bytesOfKey) + sum(ranges, (range) => bytesOfRange({ range })),
+    responseBytes: {
+      of: RESULTS.of,
+      inPipeline: ({ results }) => sum(results, ({ value }) => value.length + RESULT_BYTES),
+      atMost: ({ gets }, limits) => mostOfGets(gets.length, limits),
+    },
     serve: async ({ keyspace, gets, ranges }, limits) => {
       const router = this.#router;
       const request = { keys: gets.map(({ key }) => key), ranges: ranges.map(toBounds) };
@@ -221,7 +284,13 @@ export class KvCalls implements KvCallTable {
 
   readonly take: Call<"take"> = {
     kind: "write",
-    weigh: bytesOfRange,
+    access: UPDATE_RANGE,
+    onStandby: "refuse",
+    requestBytes: bytesOfRange,
+    responseBytes: {
+      ...ENTRIES,
+      before: (_, limits) => Math.max(MAX_TAKE_BYTES, limits.valueBytes),
+    },
     serve: async (request, limits) => {
       const { range, reverse, limit, holdMs } = request;
       const take = { ...toBounds(range), reverse, limit, holdMs };
@@ -232,7 +301,11 @@ export class KvCalls implements KvCallTable {
 
   readonly deleteRange: Call<"deleteRange"> = {
     kind: "write",
-    weigh: bytesOfRange,
+    // The cursor in its answer reveals a key.
+    access: { ...UPDATE_RANGE, audit: "bulkDelete" },
+    onStandby: "refuse",
+    requestBytes: bytesOfRange,
+    responseBytes: SMALL,
     serve: ({ range, cursor, keyspace, quorum }, limits) => {
       refuseContext(quorum);
       const call = this.#call("deleteRange", { keyspace, writeId: undefined, quorum }, limits);
@@ -242,7 +315,10 @@ export class KvCalls implements KvCallTable {
 
   readonly openSession: Call<"openSession"> = {
     kind: "write",
-    weigh: () => 0,
+    access: SESSION,
+    onStandby: "allow",
+    requestBytes: () => 0,
+    responseBytes: SMALL,
     serve: async (request, limits) => {
       const idleTimeoutMs = toIdleTimeout(request.idleTimeoutMs);
       const router = this.#router;
@@ -267,7 +343,10 @@ export class KvCalls implements KvCallTable {
 
   readonly closeSession: Call<"closeSession"> = {
     kind: "write",
-    weigh: () => 0,
+    access: SESSION,
+    onStandby: "allow",
+    requestBytes: () => 0,
+    responseBytes: SMALL,
     serve: async ({ sessionId }, limits) => {
       checkSessionId("session_id", sessionId);
       await this.#router.closeSession(sessionId, limits);
@@ -312,38 +391,6 @@ export class KvCalls implements KvCallTable {
   }
 }
 
-/** The bytes of the values in an answer of a pipeline; everything else in it is small. */
-export function bytesOfAnswer(reply: PipelineAnswer): number {
-  const { answer, commit, getMany } = reply;
-  if (reply.firstPage) return answerSizeOf("scan")?.of(reply.firstPage) ?? 0;
-  if (commit) return commit.conflicts.reduce((bytes, key) => bytes + key.length, 0);
-  if (getMany)
-    return getMany.results.reduce((bytes, { value }) => bytes + value.length + RESULT_BYTES, 0);
-  switch (answer?.$case) {
-    case "get":
-      return answer.value.value.length + bytesOfSiblings(answer.value);
-    case "compareAndSet":
-      return answer.value.current?.value.length ?? 0;
-    case "txn":
-      return answer.value.results.reduce(
-        (bytes, { result }) => bytes + (result?.$case === "get" ? result.value.value.length : 0),
-        0,
-      );
-    case "put":
-    case "delete":
-    case "batch":
-    case "increment":
-    case "failure":
-    case "tooLarge":
-    case undefined:
-      return 0;
-  }
-}
-
-function bytesOfSiblings({ versions }: GetResponse): number {
-  return versions?.siblings.reduce((bytes, { value }) => bytes + value.length, 0) ?? 0;
-}
-
 /** Ignoring it would replace values that the caller meant to keep. */
 function refuseContext(quorum: PutRequest["quorum"]): void {
   if (quorum?.context) throw invalidField("quorum.context", "applies only to Put and Delete");
@@ -360,15 +407,11 @@ function bytesOfKey(request: { readonly key: Uint8Array }): number {
   return request.key.length;
 }
 
-function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
-  return items.reduce((bytes, { key }) => bytes + key.length, 0);
-}
-
 function bytesOfCommit({ reads, ranges, operations }: CommitRequest): number {
-  let bytes = bytesOfKeys(reads) + bytesOfSteps(operations);
+  let bytes = sum(reads, bytesOfKey) + bytesOfSteps(operations);
   for (const { putKeepingTtl: put } of operations)
     if (put) bytes += put.key.length + put.value.length;
-  for (const range of ranges) bytes += bytesOfRange(range) + bytesOfKeys(range.entries);
+  for (const range of ranges) bytes += bytesOfRange(range) + sum(range.entries, bytesOfKey);
   return bytes;
 }
 

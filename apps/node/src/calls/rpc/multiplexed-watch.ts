@@ -7,8 +7,9 @@ import { WatchRequest, type WatchStart } from "@titan/proto";
 import type { Reservation, Stallable } from "../../model/memory-budget.js";
 import type { Polled } from "../../routing/watch/polled.js";
 import { type Admission, clientOf } from "./admission.js";
-import { beginCall, type CallMonitor } from "./call-monitor.js";
+import type { CallMonitor } from "./call-monitor.js";
 import type { Caller, Calls } from "./calls.js";
+import { WATCH } from "./kv-service.js";
 import type { WatchFrame } from "./watch-frames.js";
 
 export interface WatchDeps {
@@ -34,7 +35,7 @@ export class MultiplexedWatch implements Stallable {
   readonly #deps: WatchDeps;
   readonly #carrier: WatchCarrier;
   readonly #request: WatchRequest;
-  readonly #call: ReturnType<typeof beginCall>;
+  readonly #call: ReturnType<CallMonitor["beginCall"]> | undefined;
   readonly #memory: Reservation | undefined;
   #creditBytes: number;
   #frames: Polled<WatchFrame> | undefined;
@@ -51,7 +52,7 @@ export class MultiplexedWatch implements Stallable {
     this.#carrier = carrier;
     this.#request = start.request ?? WatchRequest.create();
     this.#creditBytes = start.creditBytes || Infinity;
-    this.#call = beginCall(deps.monitor, "watch", caller, this.#request, start);
+    this.#call = deps.monitor?.beginCall("watch", WATCH, caller, this.#request, start);
     this.#memory = deps.calls.reserve(caller.address);
   }
 
@@ -65,12 +66,12 @@ export class MultiplexedWatch implements Stallable {
     const { caller } = this.#carrier;
     const request = this.#request;
     try {
-      const verdict = caller.authorize("watch", request);
+      const verdict = caller.authorize("watch", WATCH, request);
       if (verdict !== undefined) await verdict;
       if (this.#hasEnded) return;
       const client = clientOf(caller);
       admission.enterStream("watch", client, request);
-      const release = caller.supervise("watch", request, (error) => this.end(error));
+      const release = caller.supervise("watch", WATCH, request, (error) => this.end(error));
       this.#leave = () => {
         release();
         admission.leaveStream("watch", client);
@@ -131,7 +132,7 @@ export class MultiplexedWatch implements Stallable {
     try {
       this.#frame = this.#frames?.poll();
       if (this.#frame === undefined) return;
-      const verdict = this.#carrier.caller.authorize("watch", this.#request);
+      const verdict = this.#carrier.caller.authorize("watch", WATCH, this.#request);
       if (verdict === undefined) return;
       this.#isAuthorizing = true;
       const resume = (): void => {

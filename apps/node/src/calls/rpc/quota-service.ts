@@ -7,6 +7,8 @@ import { requireOperationsLevel } from "../../cluster/admin/raise-feature-level.
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { setQuotaSchema } from "../../model/map/map-schema.js";
+import { ADMIN } from "./access-rules.js";
+import { ADMIN_CALL } from "./call-definition.js";
 import type { Calls, ServiceHandlers } from "./calls.js";
 
 export function createQuotaService(
@@ -14,11 +16,11 @@ export function createQuotaService(
   calls: Calls,
 ): ServiceHandlers<"quota"> {
   return {
-    setQuota: calls.write(async (request: SetQuotaRequest) => {
+    setQuota: calls.write({ access: ADMIN, onStandby: "refuse" }, async (request) => {
       await changeQuota(cluster(), request);
       return {};
     }),
-    listQuotas: calls.read(async () => {
+    listQuotas: calls.read(ADMIN_CALL, async () => {
       const { quotas } = cluster();
       await quotas.refresh();
       return { quotas: quotas.list() };

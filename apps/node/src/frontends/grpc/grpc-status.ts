@@ -47,3 +47,9 @@ export async function toServerError(
     .catch(() => undefined);
   return error;
 }
+
+/** The failure of one call inside a stream that carries many. */
+export function toCallFailure({ status, message, reason, metadata, retryMs = 0 }: FailureStatus) {
+  const details = Object.entries(metadata).map(([name, value]) => ({ name, value }));
+  return { status: Status[status], message, reason, metadata: details, retryAfterMs: retryMs };
+}

@@ -3,7 +3,7 @@ import { Status } from "nice-grpc";
 import { describe, expect, test } from "vitest";
 import { CLIENT, unrestrictedCalls } from "../../../test/support/calls.js";
 import { Admission } from "../../calls/rpc/admission.js";
-import type { KvCalls } from "../../calls/rpc/kv-calls.js";
+import { KvCalls } from "../../calls/rpc/kv-calls.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { MemoryBudget, Reservation, takeMemory } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
@@ -22,8 +22,7 @@ function rig(
   const state = { begun: 0, isOpen: true, leader: undefined as number | undefined };
   const kvCalls = {
     get: {
-      kind: "read",
-      weigh: () => 0,
+      ...new KvCalls(() => expect.unreachable()).get,
       serve: async ({ key }: { key: Uint8Array }, scope: RequestScope) => {
         state.begun += 1;
         return { found: true, shard: 4, value: await get(Buffer.from(key).toString(), scope) };

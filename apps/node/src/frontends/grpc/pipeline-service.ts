@@ -8,11 +8,10 @@ import type {
   PipelineCall,
   PipelineRequest,
   PipelineResponse,
-  ScanRequest,
   ShardLeader,
 } from "@titan/proto";
-import { Status } from "nice-grpc";
 import { timeoutWithin } from "../../calls/rpc/call-deadline.js";
+import { PUBLIC_CALL, type UnaryCall } from "../../calls/rpc/call-definition.js";
 import {
   type Caller,
   type Calls,
@@ -21,17 +20,13 @@ import {
   type ServiceHandlers,
   TOO_LARGE,
 } from "../../calls/rpc/calls.js";
-import {
-  bytesOfAnswer,
-  type KvCall,
-  type KvCalls,
-  type KvCallTable,
-  type KvMethod,
-} from "../../calls/rpc/kv-calls.js";
+import type { KvCalls, KvCallTable, KvMethod } from "../../calls/rpc/kv-calls.js";
+import { SCAN } from "../../calls/rpc/kv-service.js";
 import type { FailureStatus } from "../../calls/rpc/rpc-error.js";
 import { invalidField, starting } from "../../model/kv/kv-error.js";
 import type { Reservation } from "../../model/memory-budget.js";
 import type { Router } from "../../routing/router.js";
+import { toCallFailure } from "./grpc-status.js";
 
 type Answer = NonNullable<PipelineAnswer["answer"]>;
 
@@ -58,7 +53,8 @@ export function createPipelineService(
   requestTimeoutMs: number,
 ): ServiceHandlers<"pipeline"> {
   return {
-    pipeline: calls.duplex((requests, signal, caller, output) =>
+    // Each call in a pipeline is judged by its own rules.
+    pipeline: calls.duplex(PUBLIC_CALL, (requests, signal, caller, output) =>
       new PipelineStream({ current, calls, caller, requestTimeoutMs, ...output }).serve(
         requests,
         signal,
@@ -79,6 +75,8 @@ class PipelineStream {
   /** For the answers that are not in a frame yet. */
   readonly #memory: Reservation | undefined;
   #answers: PipelineAnswer[] = [];
+  /** The bytes of the values in each of `#answers`; everything else in them is small. */
+  #sizes: number[] = [];
   /** The leaders to report with the next answers, by the shard's position in token order. */
   #leaders = new Map<number, number>();
   #waitingBytes = 0;
@@ -168,29 +166,33 @@ class PipelineStream {
       this.#finish({ id, answer: toFailure(calls.describe(error)) });
       return;
     }
+    const call = (asked.$case === "scan"
+      ? calls.page(SCAN, caller, (request, scope) => shards.kvCalls.firstPage(request, scope))
+      : shards.kvCalls[asked.$case]) as unknown as UnaryCall<unknown, object>;
+    const size = call.responseBytes;
+    // Only a read can be asked for again.
+    const mostBytes = call.kind === "read" ? LARGEST_ANSWER_BYTES : Infinity;
     const memory = calls.reserve(caller.address);
-    // It would otherwise read all its values, only to be asked for again.
-    if (memory !== undefined && asked.$case === "getMany")
-      memory.mostBytes = 2 * LARGEST_ANSWER_BYTES;
+    // A read of many keys would otherwise read all its values, only to be asked for again.
+    if (memory !== undefined && size.atMost !== undefined) memory.mostBytes = 2 * mostBytes;
     const limits = {
       timeoutMs: timeoutWithin(timeoutMs || undefined, requestTimeoutMs),
       traceparent,
       memory,
       client: this.#client,
-      largestReadBytes:
-        asked.$case === "get" || asked.$case === "getMany" ? LARGEST_ANSWER_BYTES : Infinity,
+      largestReadBytes: call.pacing === "scan" ? Infinity : mostBytes,
     };
-    const call = (asked.$case === "scan"
-      ? calls.page(caller, (request: ScanRequest, scope) =>
-          shards.kvCalls.firstPage(request, scope),
-        )
-      : shards.kvCalls[asked.$case]) as unknown as KvCall<unknown, object>;
     void calls.run(asked.$case, caller, call, asked.value, limits).then((result) => {
       if (result.type === "failure") this.#finish({ id, answer: toFailure(result.failure) });
       else {
-        const reply = toReply(id, asked.$case, result.answer);
-        this.#tellLeader(shardOf(reply), shards);
-        this.#finish(reply);
+        const { answer } = result;
+        const bytes = answer === TOO_LARGE ? Infinity : (size.inPipeline ?? size.of)(answer);
+        if (bytes > mostBytes) this.#finish({ id, answer: { $case: "tooLarge", value: true } });
+        else {
+          const reply = toReply(id, asked.$case, answer);
+          this.#tellLeader(shardOf(reply), shards);
+          this.#finish(reply, bytes);
+        }
       }
       memory?.release();
     });
@@ -209,12 +211,12 @@ class PipelineStream {
     return leaders;
   }
 
-  #finish(answer: PipelineAnswer): void {
+  #finish(answer: PipelineAnswer, bytes = 0): void {
     this.#calls -= 1;
     // Nobody would read or count the answers of a closed stream.
     if (this.#client.isGone) return;
     this.#answers.push(answer);
-    const bytes = bytesOfAnswer(answer);
+    this.#sizes.push(bytes);
     this.#waitingBytes += bytes;
     // Small answers are counted once per turn.
     if (bytes > ANSWER_BYTES) this.#count();
@@ -236,12 +238,13 @@ class PipelineStream {
   #takeFrame(): PipelineAnswer[] {
     let count = 0;
     let bytes = 0;
-    for (const answer of this.#answers) {
+    for (const size of this.#sizes) {
       if (count >= FRAME_ANSWERS || bytes >= FRAME_BYTES) break;
       count += 1;
-      bytes += bytesOfAnswer(answer);
+      bytes += size;
     }
     this.#waitingBytes -= bytes;
+    this.#sizes = this.#sizes.slice(count);
     let frame = this.#answers;
     if (count === frame.length) this.#answers = [];
     else frame = frame.splice(0, count);
@@ -276,25 +279,11 @@ function shardOf({ answer, commit }: PipelineAnswer): number | undefined {
 }
 
 function toReply(id: number, method: KvMethod | "scan", value: object): PipelineAnswer {
-  const reply: PipelineAnswer =
-    method === "commit" || method === "getMany" || method === "scan"
-      ? { id, answer: undefined, [method === "scan" ? "firstPage" : method]: value }
-      : { id, answer: { $case: method, value } as Answer };
-  const isRead = method === "get" || method === "getMany" || method === "scan";
-  const isTooLarge = isRead && (value === TOO_LARGE || bytesOfAnswer(reply) > LARGEST_ANSWER_BYTES);
-  return isTooLarge ? { id, answer: { $case: "tooLarge", value: true } } : reply;
+  return method === "commit" || method === "getMany" || method === "scan"
+    ? { id, answer: undefined, [method === "scan" ? "firstPage" : method]: value }
+    : { id, answer: { $case: method, value } as Answer };
 }
 
-function toFailure({ status, message, reason, metadata, retryMs }: FailureStatus): Answer {
-  const details = Object.entries(metadata).map(([name, value]) => ({ name, value }));
-  return {
-    $case: "failure",
-    value: {
-      status: Status[status],
-      message,
-      reason,
-      metadata: details,
-      retryAfterMs: retryMs ?? 0,
-    },
-  };
+function toFailure(failure: FailureStatus): Answer {
+  return { $case: "failure", value: toCallFailure(failure) };
 }

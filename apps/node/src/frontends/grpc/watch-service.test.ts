@@ -57,7 +57,7 @@ function startServer({ concurrentWatches = 100, budgetBytes = 2 ** 30 } = {}) {
   const errors = new RpcErrors({ logger: console, nextIncident: () => "" });
   const supervised = new Set<(error: unknown) => void>();
   const authorize = vi.fn<Caller["authorize"]>();
-  const supervise: Caller["supervise"] = (_method, _request, onDenied) => {
+  const supervise: Caller["supervise"] = (_method, _rules, _request, onDenied) => {
     supervised.add(onDenied);
     return () => supervised.delete(onDenied);
   };

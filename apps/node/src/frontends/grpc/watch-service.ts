@@ -5,7 +5,7 @@
 
 import { turnOfEventLoop } from "@titan/platform";
 import type { WatchEnd, WatchManyRequest, WatchManyResponse, WatchStart } from "@titan/proto";
-import { Status } from "nice-grpc";
+import { PUBLIC_CALL } from "../../calls/rpc/call-definition.js";
 import {
   type Caller,
   type Calls,
@@ -22,6 +22,7 @@ import {
 import type { RpcErrors } from "../../calls/rpc/rpc-error.js";
 import { FrameEncoder, WatchFrames } from "../../calls/rpc/watch-frames.js";
 import { invalidField } from "../../model/kv/kv-error.js";
+import { toCallFailure } from "./grpc-status.js";
 
 /** A response takes no further frame once it has this many bytes. */
 const RESPONSE_BYTES = 128 * 1024;
@@ -51,7 +52,8 @@ export function createWatchService(
     open: (request, memory) => new WatchFrames(shards(), request, frameBytes, memory),
   };
   return {
-    watchMany: deps.calls.duplex((requests, signal, caller, { outlet }) =>
+    // Each watch of the stream is judged by its own rules.
+    watchMany: deps.calls.duplex(PUBLIC_CALL, (requests, signal, caller, { outlet }) =>
       new WatchStream(deps, caller, outlet).serve(requests, signal),
     ),
   };
@@ -115,7 +117,8 @@ class WatchStream implements WatchCarrier {
   onEnd({ id }: MultiplexedWatch, error: unknown): void {
     this.#watches.delete(id);
     if (error !== CANCELLED && !this.#isClosed) {
-      this.#ends.push({ id, failure: error === undefined ? undefined : this.#toFailure(error) });
+      const failure = error === undefined ? undefined : this.#deps.errors.describe(error, "read");
+      this.#ends.push({ id, failure: failure && toCallFailure(failure) });
     }
     this.#wake();
   }
@@ -217,16 +220,5 @@ class WatchStream implements WatchCarrier {
     for (const watch of this.#watches.values()) watch.end(error);
     this.#wake();
     this.#onRoom();
-  }
-
-  #toFailure(error: unknown): WatchEnd["failure"] {
-    const failure = this.#deps.errors.describe(error, "read");
-    return {
-      status: Status[failure.status],
-      message: failure.message,
-      reason: failure.reason,
-      metadata: Object.entries(failure.metadata).map(([name, value]) => ({ name, value })),
-      retryAfterMs: failure.retryMs ?? 0,
-    };
   }
 }

@@ -9,8 +9,11 @@ import type {
   RenewPinsRequest,
   RestoreEntriesRequest,
 } from "@titan/proto";
+import { ADMIN, ADMIN_STEP } from "../../calls/rpc/access-rules.js";
+import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
 import { toKeyspaceMessage } from "../../calls/rpc/quorum-codec.js";
+import { BACKUP_PAGE_BYTES, ENTRIES, SMALL } from "../../calls/rpc/response-sizes.js";
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
@@ -27,6 +30,19 @@ import { createRestoreService, type RestoreParts } from "./restore-service.js";
 /** What a request with one key may take beside the key and its values. */
 const ENCODING_BYTES = 64 * 1024;
 
+/** A call of a running backup that carries no keys or values. */
+export const BACKUP_STEP = {
+  kind: "read",
+  access: ADMIN_STEP,
+  onStandby: "refuseBackup",
+  requestBytes: () => 0,
+  responseBytes: SMALL,
+} as const;
+const START = { ...BACKUP_STEP, access: ADMIN };
+const PAGE_STEP = { ...BACKUP_STEP, requestBytes: () => PAGE_BYTES };
+const READ_PAGE = { ...PAGE_STEP, responseBytes: { ...ENTRIES, before: () => BACKUP_PAGE_BYTES } };
+const RESTORE = { kind: "write", access: ADMIN_STEP, onStandby: "refuseRestore" } as const;
+
 type Parts = RestoreParts & {
   pins: ClusterPins;
   rescue: RescuePins;
@@ -41,14 +57,14 @@ export function createBackupService(
   const requestTimeoutMs = settings.requestTimeout;
   const maxSiblingBytes = maxMessageBytes(settings) - ENCODING_BYTES;
   const read = <Request extends { readonly backupId: string }, Response>(
-    bytes: number,
+    call: NoInfer<Omit<UnaryCall<Request, Response>, "serve">>,
     answer: (request: Request, limits: RequestScope) => Promise<Response>,
   ) => {
     const serve = async (request: Request, limits: RequestScope) => {
       if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, limits);
       throw invalidField("backup_id", "must be 32 hex digits");
     };
-    return calls.unary({ kind: "read", weigh: () => bytes, serve }, requestTimeoutMs);
+    return calls.unary({ ...call, serve }, requestTimeoutMs);
   };
   const restore = async (request: RestoreEntriesRequest, limits: RequestScope) => ({
     ...(await restoreEntries(parts(), request, limits)),
@@ -58,7 +74,7 @@ export function createBackupService(
   });
   return {
     ...createRestoreService(parts, calls, requestTimeoutMs),
-    pinShards: read(0, async (request: PinShardsRequest, limits) => {
+    pinShards: read(START, async (request: PinShardsRequest, limits) => {
       const { pins, map, meta, router } = parts();
       const { timeoutMs } = limits;
       const { shards, shardCount } = request;
@@ -79,13 +95,13 @@ export function createBackupService(
       if (!request.stale) await meta.refresh({ timeoutMs });
       return { pins: taken, keyspaces: pinnedKeyspaces(mapOfData(map)) };
     }),
-    reconcilePins: read(PAGE_BYTES, (request: ReconcilePinsRequest, limits) =>
+    reconcilePins: read(PAGE_STEP, (request: ReconcilePinsRequest, limits) =>
       parts().rescue.reconcile(request, limits),
     ),
-    renewPins: read(0, async (request: RenewPinsRequest, { timeoutMs }) => ({
+    renewPins: read(BACKUP_STEP, async (request: RenewPinsRequest, { timeoutMs }) => ({
       pins: await parts().pins.renew(request, timeoutMs),
     })),
-    readPin: read(PAGE_BYTES, async (request: ReadPinRequest, { timeoutMs }) => {
+    readPin: read(READ_PAGE, async (request: ReadPinRequest, { timeoutMs }: RequestScope) => {
       const { keyspaceId } = request;
       if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
         throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
@@ -96,7 +112,7 @@ export function createBackupService(
       return parts().pins.read(request, timeoutMs);
     }),
     restoreEntries: calls.unary(
-      { kind: "write", weigh: bytesOf, serve: restore },
+      { ...RESTORE, requestBytes: bytesOf, responseBytes: SMALL, serve: restore },
       requestTimeoutMs,
     ),
   };

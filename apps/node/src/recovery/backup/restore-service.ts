@@ -1,7 +1,9 @@
 /** RestoreService: the stepped writes of a standby and of a restore into a live cluster. */
 
 import type { FenceStepsRequest, KeyValue, RestoredKey, WriteStepRequest } from "@titan/proto";
+import { ADMIN_STEP_CALL } from "../../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
+import { SMALL } from "../../calls/rpc/response-sizes.js";
 import type { Cluster } from "../../cluster/admin/cluster.js";
 import { admitStep, STANDBY_RESTORE } from "../../cluster/admin/standby-term.js";
 import { invalidField } from "../../model/kv/kv-error.js";
@@ -33,9 +35,11 @@ export function createRestoreService(
     if (request.quorum === true) await fenceQuorumWrites(parts(), deadline.limits());
     return { highestRun };
   };
+  // A standby allows both, because they check the caller's term.
+  const step = { ...ADMIN_STEP_CALL, kind: "write", responseBytes: SMALL } as const;
   return {
-    writeStep: calls.unary({ kind: "write", weigh: bytesOf, serve: write }, timeoutMs),
-    fenceSteps: calls.unary({ kind: "write", weigh: () => 0, serve: fence }, timeoutMs),
+    writeStep: calls.unary({ ...step, requestBytes: bytesOf, serve: write }, timeoutMs),
+    fenceSteps: calls.unary({ ...step, requestBytes: () => 0, serve: fence }, timeoutMs),
   };
 }
 

@@ -3,13 +3,14 @@
 import type { ListChangesRequest, TakeCutRequest, TakeCutResponse } from "@titan/proto";
 import { clientOf } from "../../calls/rpc/admission.js";
 import type { CallScope, Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
+import { BACKUP_PAGE_BYTES } from "../../calls/rpc/response-sizes.js";
 import type { Cluster } from "../../cluster/admin/cluster.js";
 import { SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
-import { pinnedKeyspaces } from "../backup/backup-service.js";
+import { BACKUP_STEP, pinnedKeyspaces } from "../backup/backup-service.js";
 import type { Cuts } from "../cuts/cuts.js";
 import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
 import { scopeOf } from "../snapshots/snapshot-id.js";
@@ -43,8 +44,16 @@ export function createFeedService(
     return parts().changes.list(request, scope);
   };
   return {
-    takeCut: calls.unary({ kind: "read", weigh: () => 0, serve: take }, timeoutMs),
-    listChanges: calls.unary({ kind: "read", weigh: () => PAGE_BYTES, serve: list }, timeoutMs),
+    takeCut: calls.unary({ ...BACKUP_STEP, serve: take }, timeoutMs),
+    listChanges: calls.unary(
+      {
+        ...BACKUP_STEP,
+        requestBytes: () => PAGE_BYTES,
+        responseBytes: { of: ({ changes }) => changes.length, before: () => BACKUP_PAGE_BYTES },
+        serve: list,
+      },
+      timeoutMs,
+    ),
   };
 }
 

@@ -1,16 +1,14 @@
 /** SnapshotService. */
 
 import { fromEntry, fromRead } from "@titan/kv-common";
-import type {
-  OpenSnapshotRequest,
-  ReadSnapshotRequest,
-  RenewSnapshotRequest,
-  ScanSnapshotRequest,
-} from "@titan/proto";
+import type { OpenSnapshotRequest, ReadSnapshotRequest, ScanSnapshotRequest } from "@titan/proto";
+import { onKeys, READ_RANGE, SESSION, users } from "../../calls/rpc/access-rules.js";
 import { clientOf } from "../../calls/rpc/admission.js";
+import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { CallScope, Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
 import { toBounds } from "../../calls/rpc/kv-codec.js";
 import { needsRaft } from "../../calls/rpc/quorum-codec.js";
+import { ENTRIES, RESULTS, SMALL, sum } from "../../calls/rpc/response-sizes.js";
 import type { Cluster } from "../../cluster/admin/cluster.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { checkKey, type KvLimits } from "../../model/kv/limits.js";
@@ -39,29 +37,55 @@ export function createSnapshotService(
   { requestTimeout, maxSnapshotAge }: Settings,
   sizes: KvLimits,
 ): ServiceHandlers<"snapshot"> {
-  const handler = <Request, Response>(
-    serve: (request: Request, limits: CallScope) => Promise<Response>,
-    weigh: (request: Request) => number = () => 0,
-  ) => calls.unary({ kind: "read", weigh, serve }, requestTimeout);
+  const handler = <Request, Response>(call: UnaryCall<Request, Response>) =>
+    calls.unary(call, requestTimeout);
+  // A snapshot that is open keeps its state, also while a standby reloads.
+  const whileOpen = { kind: "read", onStandby: "allow", requestBytes: () => 0 } as const;
+  const onLease = (action: "renew" | "release") =>
+    handler({
+      ...whileOpen,
+      access: SESSION,
+      responseBytes: SMALL,
+      serve: async ({ snapshotId }: { readonly snapshotId: Uint8Array }) => {
+        await supported(parts()).snapshots[action](snapshotId);
+        return {};
+      },
+    });
   return {
-    openSnapshot: handler((request: OpenSnapshotRequest, limits) =>
-      open(parts(), request, maxSnapshotAge, limits),
-    ),
-    renewSnapshot: handler(async ({ snapshotId }: RenewSnapshotRequest) => {
-      await supported(parts()).snapshots.renew(snapshotId);
-      return {};
+    openSnapshot: handler({
+      kind: "read",
+      access: users(
+        "read on some keys, in the keyspace that it names if any, and for a backup the role admin",
+        (rights, { forBackup, keyspace }) => {
+          if (forBackup) return rights.isAdmin;
+          return keyspace === undefined ? rights.mayRead : !rights.in(keyspace).read.isEmpty;
+        },
+      ),
+      onStandby: ({ forBackup }) => (forBackup ? "refuseBackup" : "snapshot"),
+      requestBytes: () => 0,
+      responseBytes: SMALL,
+      serve: (request, limits) => open(parts(), request, maxSnapshotAge, limits),
     }),
-    releaseSnapshot: handler(async ({ snapshotId }: RenewSnapshotRequest) => {
-      await supported(parts()).snapshots.release(snapshotId);
-      return {};
+    renewSnapshot: onLease("renew"),
+    releaseSnapshot: onLease("release"),
+    readSnapshot: handler({
+      ...whileOpen,
+      access: onKeys(
+        "read on every key",
+        ({ read }, { keys }) => !read.isEmpty && keys.every((key) => read.has(key)),
+      ),
+      requestBytes: ({ keys }) => sum(keys, ({ length }) => length),
+      responseBytes: RESULTS,
+      serve: (request: ReadSnapshotRequest, limits: RequestScope) =>
+        read(supported(parts()), request, sizes, limits),
     }),
-    readSnapshot: handler(
-      (request: ReadSnapshotRequest, limits) => read(supported(parts()), request, sizes, limits),
-      ({ keys }) => keys.reduce((bytes, { length }) => bytes + length, 0),
-    ),
-    scanSnapshot: handler((request: ScanSnapshotRequest, limits) =>
-      scan(supported(parts()), request, sizes, limits),
-    ),
+    scanSnapshot: handler({
+      ...whileOpen,
+      access: READ_RANGE,
+      responseBytes: ENTRIES,
+      serve: (request: ScanSnapshotRequest, limits: RequestScope) =>
+        scan(supported(parts()), request, sizes, limits),
+    }),
   };
 }
 

@@ -8,6 +8,7 @@ import type {
   UpdateStandbyRequest,
 } from "@titan/proto";
 import type { AccessControl } from "../../calls/access/access-control.js";
+import { ADMIN_CALL, ADMIN_STEP_CALL, PUBLIC_CALL } from "../../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import { ADMIN_CHANGE, changeEverywhere } from "../../cluster/admin/cluster-admin.js";
@@ -51,14 +52,15 @@ export function createStandbyService(
   calls: Calls,
 ): ServiceHandlers<"standby"> {
   return {
-    listStandbyKeys: calls.read((request) => listKeys(parts(), request)),
-    getStandby: calls.read((request) => describe(parts(), request)),
-    claimStandby: calls.write((request) => claim(parts(), request)),
-    updateStandby: calls.write((request, context) =>
+    listStandbyKeys: calls.read(ADMIN_STEP_CALL, (request) => listKeys(parts(), request)),
+    getStandby: calls.read(ADMIN_STEP_CALL, (request) => describe(parts(), request)),
+    claimStandby: calls.write(ADMIN_CALL, (request) => claim(parts(), request)),
+    updateStandby: calls.write(ADMIN_STEP_CALL, (request, context) =>
       update(parts(), request, (rules) => access.adminIn(rules, context)),
     ),
-    promoteStandby: calls.write((request) => promote(parts(), request)),
-    probeCluster: calls.read(async ({ clusterId }) => ({
+    promoteStandby: calls.write(ADMIN_CALL, (request) => promote(parts(), request)),
+    // It only confirms a random ID that the caller knows already.
+    probeCluster: calls.read(PUBLIC_CALL, async ({ clusterId }) => ({
       isMember: parts().map.current.clusterId === clusterId,
     })),
   };

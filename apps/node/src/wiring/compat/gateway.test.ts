@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
+import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { UnaryContext } from "../../calls/rpc/calls.js";
-import type { KvCall } from "../../calls/rpc/kv-calls.js";
 import type { CallPath } from "../../frontends/node-extension.js";
 import { Gateway } from "./gateway.js";
 
 test("a write's clock counts toward the bytes in flight", async () => {
   const weights: number[] = [];
-  const call = { weigh: () => 7 };
+  const call = { requestBytes: () => 7 };
   const path = {
     calls: {
-      unary: (work: KvCall<unknown, unknown>) => async (request: unknown) =>
-        weights.push(work.weigh(request)),
+      unary: (work: UnaryCall<unknown, unknown>) => async (request: unknown) =>
+        weights.push(work.requestBytes(request)),
     },
     kvCalls: { put: call, delete: call, get: call },
     settings: {},

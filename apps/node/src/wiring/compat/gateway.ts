@@ -16,8 +16,9 @@ import {
   type Versions,
 } from "@titan/proto";
 import { EMPTY_CONTEXT, type VersionVector } from "@titan/versions";
+import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { Unary, UnaryContext } from "../../calls/rpc/calls.js";
-import type { KvCall } from "../../calls/rpc/kv-calls.js";
+import { MAP_POLL } from "../../calls/rpc/cluster-service.js";
 import type { CallPath } from "../../frontends/node-extension.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type MapNode, presentNodes } from "../../model/map/cluster-map.js";
@@ -177,7 +178,7 @@ export class Gateway {
         replicationFactor: map.current.replicationFactor,
       };
     };
-    return this.path.adminCalls.read(view)({}, { ...context, method: "getClusterMap" });
+    return this.path.adminCalls.read(MAP_POLL, view)({}, { ...context, method: "getClusterMap" });
   }
 
   status(context: UnaryContext): Promise<DeepPartial<GetStatusResponse>> {
@@ -198,7 +199,7 @@ export class Gateway {
   }
 
   #writer<Request extends ContractWrite, Response extends Written>(
-    call: KvCall<Request, Response>,
+    call: UnaryCall<Request, Response>,
   ): Unary<Pending<Request>, Response & { readonly clock: VersionVector }> {
     const serve = async (request: Pending<Request>, scope: RequestScope) => {
       const { key, given } = request;
@@ -231,12 +232,15 @@ export class Gateway {
         return write(w);
       });
     };
-    const weigh = (request: Pending<Request>): number =>
+    const requestBytes = (request: Pending<Request>): number =>
       (request.given.clock ?? []).reduce(
         (bytes, [actor]) => bytes + CLOCK_ENTRY_BYTES + actor.length,
-        call.weigh(request),
+        call.requestBytes(request),
       );
-    return this.path.calls.unary({ ...call, weigh, serve }, this.path.settings.requestTimeout);
+    return this.path.calls.unary(
+      { ...call, requestBytes, serve },
+      this.path.settings.requestTimeout,
+    );
   }
 
   /**
