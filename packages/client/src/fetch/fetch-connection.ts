@@ -35,8 +35,9 @@ import {
   proxyFailure,
   wrongCluster,
 } from "./failures.js";
-import type { Fetch, ResolvedFetchOptions } from "./fetch-options.js";
+import type { ResolvedFetchOptions } from "./fetch-options.js";
 import { discard, messagesOf, toFrame } from "./frames.js";
+import { GlobalFetch } from "./global-fetch.js";
 import { Liveness } from "./liveness.js";
 import { SharedWatches } from "./shared-watches.js";
 
@@ -76,11 +77,10 @@ const SHOWN_BY: Partial<Record<Method, "listKeyspaces" | "getAccess">> = {
   setAccessMode: "getAccess",
 };
 
-const globalFetch: Fetch = (url, init) => fetch(url, init);
-
 export class FetchConnection implements Connection {
   readonly #options: ResolvedFetchOptions;
   readonly #clock: Clock;
+  readonly #globalFetch: GlobalFetch;
   readonly #token: BearerToken;
   readonly #watches: SharedWatches | undefined;
   #streamedScans = 0;
@@ -94,6 +94,7 @@ export class FetchConnection implements Connection {
   constructor(options: ResolvedFetchOptions, clock: Clock) {
     this.#options = options;
     this.#clock = clock;
+    this.#globalFetch = new GlobalFetch(options.url);
     this.#liveness = new Liveness(options, clock);
     this.#token = new BearerToken(options);
     if (!options.multiplexing) return;
@@ -167,7 +168,9 @@ export class FetchConnection implements Connection {
   }
 
   /** Each request ends with the signal of its call. */
-  close(): void {}
+  close(): void {
+    this.#globalFetch.close();
+  }
 
   /**
    * Keeps a write back while nothing answers. Few failures of `fetch` say whether the request was
@@ -186,7 +189,12 @@ export class FetchConnection implements Connection {
   async #check(signal: AbortSignal): Promise<RpcFailure | "late" | undefined> {
     await this.#token.prepare(signal);
     const endMs = this.#clock.monotonicMs() + this.#options.timeoutMs;
-    const probe = (end: AbortSignal) => this.#callOnce("getClusterMap", PROBE, end, endMs);
+    let probes = 0;
+    const probe = (end: AbortSignal) => {
+      if (++probes === 2 && this.#options.fetch === undefined)
+        this.#globalFetch.onUnansweredProbe();
+      return this.#callOnce("getClusterMap", PROBE, end, endMs);
+    };
     return this.#liveness.check(probe, signal, () => this.isAnswering());
   }
 
@@ -197,7 +205,7 @@ export class FetchConnection implements Connection {
   async #protectPreflight(method: Method, signal: AbortSignal): Promise<void> {
     const sinceMs = this.#clock.monotonicMs() - (this.#answeredAtMs.get(method) ?? -Infinity);
     if (!this.#liveness.isIdle || this.#liveness.isInDoubt || sinceMs < PREFLIGHT_MS) return;
-    const { url, fetch: send = globalFetch } = this.#options;
+    const { url, fetch: send = this.#globalFetch.send } = this.#options;
     const ping = async (end: AbortSignal): Promise<void> => {
       const init = { method: "HEAD", cache: "no-store", redirect: "manual", signal: end } as const;
       try {
@@ -361,7 +369,7 @@ export class FetchConnection implements Connection {
     message: Uint8Array,
     signal: AbortSignal,
   ): Promise<Response["body"]> {
-    const { url, maxMessageBytes, uncached, fetch: send = globalFetch } = this.#options;
+    const { url, maxMessageBytes, uncached, fetch: send = this.#globalFetch.send } = this.#options;
     if (message.length > maxMessageBytes) {
       const problem = `the request has ${message.length} bytes, and the limit is ${maxMessageBytes}`;
       throw bareFailure(STATUS.RESOURCE_EXHAUSTED, problem, true);
