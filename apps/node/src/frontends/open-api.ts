@@ -1,6 +1,7 @@
 /** The port at `--api-addr` and its protocols. This module is loaded only with that flag. */
 
 import type { Logger } from "../model/logger.js";
+import { featureLevelOf } from "../model/map/feature-level.js";
 import type { MemoryBudget } from "../model/memory-budget.js";
 import { hostOf } from "../model/settings/host-port.js";
 import { maxMessageBytes } from "../model/settings/settings.js";
@@ -30,7 +31,11 @@ export async function openApi(address: string, path: CallPath, parts: ApiParts):
       () => path.cluster().router.clusterId,
       (peer) => parts.tls?.clientCertificateOf(peer)?.names,
     ),
-    new RestApi({ settings, health: parts.health }),
+    new RestApi({
+      settings,
+      health: parts.health,
+      featureLevel: () => featureLevelOf(path.cluster().map.current),
+    }),
   ];
   const port = new ApiPort(protocols, {
     ...parts,

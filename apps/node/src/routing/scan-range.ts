@@ -59,7 +59,8 @@ export function encodeCursor(lastKey: Uint8Array, reverse: boolean): Uint8Array 
   return cursor;
 }
 
-function decodeCursor(cursor: Uint8Array, reverse: boolean): Uint8Array {
+/** @returns the last key of the page @throws KvError `FIELD_INVALID` */
+export function decodeCursor(cursor: Uint8Array, reverse: boolean): Uint8Array {
   const key = cursor.subarray(CURSOR_HEADER_BYTES);
   if (cursor[0] !== CURSOR_VERSION || key.length === 0 || key.length > MAX_KEY_BYTES) {
     throw invalidField("cursor", "was not issued by this server");

@@ -459,3 +459,27 @@ describe("a connection", () => {
     expect((await connection.closed()).match(/HTTP\/1.1 \d+/g)).toEqual(["HTTP/1.1 200"]);
   });
 });
+
+test("a cursor continues its own listing without the other parameters", async () => {
+  await client.admin.createKeyspace("paged");
+  for (const key of ["a", "b1", "b2", "b3", "c"])
+    await api.send(`PUT /v1/kv/${key}?keyspace=paged`, "v");
+  const { snapshot } = (await api.send("POST /v1/snapshots")).json;
+  await api.send("PUT /v1/kv/b4?keyspace=paged", "v");
+  const list = async (first: string, later = ""): Promise<string> => {
+    const keys: string[] = [];
+    for (let query = `keyspace=paged&${first}`; ; ) {
+      const { json } = await api.send(`GET /v1/kv?limit=1&${query}&${later}`);
+      keys.push(...json.entries.map(({ key }: { key: string }) => key));
+      if (json.cursor === undefined) return keys.join(" ");
+      query = `cursor=${json.cursor}`;
+    }
+  };
+  expect(await list("prefix=b")).toBe("b1 b2 b3 b4");
+  expect(await list("start=b&end=b4")).toBe("b1 b2 b3");
+  expect(await list("start=b&end=b4", "reverse")).toBe("b3 b2 b1");
+  expect(await list(`prefix=b&snapshot=${snapshot}`)).toBe("b1 b2 b3");
+  // The cursor that 0.2.0 gives after "b1".
+  expect(await list("prefix=b&cursor=AQBiMQ")).toBe("b2 b3 b4");
+  expect((await api.send("GET /v1/kv?cursor=AgkA")).status).toBe(400);
+});

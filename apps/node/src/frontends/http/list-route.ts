@@ -1,8 +1,10 @@
 /** `GET /v1/kv`. The pages of a scan are sent as they come, and together form one JSON object. */
 
 import { z } from "zod";
-import { fromBase64, toBase64Url } from "./byte-fields.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import { toBase64Url } from "./byte-fields.js";
 import { ENTRY, toEntry } from "./entries.js";
+import { resumeListing, toListCursor } from "./list-cursor.js";
 import {
   BASE64,
   count,
@@ -17,7 +19,7 @@ import {
 } from "./parameters.js";
 import { answerIfNotModified } from "./preconditions.js";
 import { json, route } from "./route.js";
-import { SNAPSHOT, snapshotIdOf } from "./snapshot-routes.js";
+import { refuseReadOptions, SNAPSHOT, snapshotIdOf } from "./snapshot-routes.js";
 
 const DEFAULT_LIMIT = 1000;
 const MAX_LIMIT = 100_000;
@@ -48,21 +50,22 @@ export const LIST_KEYS = route({
     ...BASE64,
   },
   responses: { 200: { description: "A page of entries.", content: json(PAGE) } },
-  async serve(exchange, query) {
-    const { limit = DEFAULT_LIMIT } = query;
-    const snapshotId = snapshotIdOf(query);
-    const scan = {
-      range: toRange(query),
-      keyspace: query.keyspace ?? "",
-      reverse: query.reverse ?? false,
-      keysOnly: query.keysOnly ?? false,
-      cursor: fromBase64("cursor", query.cursor ?? ""),
-    };
+  async serve(exchange, query, _rest, context) {
+    const { limit = DEFAULT_LIMIT, keyspace = "", reverse = false, keysOnly = false } = query;
+    const given = { snapshotId: snapshotIdOf(query), range: toRange(query), keyspace, reverse };
+    const listing = resumeListing(given, query.cursor);
+    const { snapshotId, ...scan } = { ...listing, keysOnly };
+    // The next request may reach a node of an older release.
+    const cursorAt = (position: Uint8Array): string =>
+      context.featureLevel() >= FEATURE_LEVELS.listCursors
+        ? toListCursor(position, listing)
+        : toBase64Url(position);
     if (snapshotId !== undefined) {
+      refuseReadOptions(query);
       const page = await exchange.call("scanSnapshot", { ...scan, snapshotId, pageSize: limit });
       if (answerIfNotModified(exchange)) return;
       const entries = page.entries.map((one) => toEntry(one, query));
-      return exchange.sendJson(200, { entries, cursor: toBase64Url(page.cursor) || undefined });
+      return exchange.sendJson(200, { entries, cursor: cursorAt(page.cursor) || undefined });
     }
     const levels = { read: toReadOptions(query), quorum: toQuorumOptions(query) };
     const pages = exchange.stream("scan", { ...scan, ...levels, limit, pageSize: 0 });
@@ -78,7 +81,7 @@ export const LIST_KEYS = route({
           before = '{"entries":[';
         }
         exchange.writeMessage(before + items);
-        cursor = toBase64Url(page.cursor);
+        cursor = cursorAt(page.cursor);
         length += items.length;
         if (length >= RESPONSE_BYTES) break;
       }

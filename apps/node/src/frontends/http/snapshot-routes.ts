@@ -15,9 +15,13 @@ export function snapshotIdOf(
   query: QueryOf<typeof SNAPSHOT & typeof READ>,
 ): Uint8Array | undefined {
   if (query.snapshot === undefined) return undefined;
+  refuseReadOptions(query);
+  return keyOfUrl("snapshot", query.snapshot, "hex");
+}
+
+export function refuseReadOptions(query: QueryOf<typeof READ>): void {
   const other = Object.keys(READ).find((name) => name in query);
   if (other !== undefined) throw invalidField(other, "cannot be combined with snapshot");
-  return keyOfUrl("snapshot", query.snapshot, "hex");
 }
 
 export const OPEN_SNAPSHOT = route({

@@ -28,6 +28,8 @@ export const FEATURE_LEVELS = {
   exactRequests: 8,
   /** Every node states its Raft history, so a replica is checked for a fork before it is deleted. */
   forkDetection: 8,
+  /** The HTTP API reads cursors that name their listing. */
+  listCursors: 8,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
