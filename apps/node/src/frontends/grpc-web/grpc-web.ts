@@ -14,7 +14,7 @@ import type { ApiProtocol } from "../http/api-port.js";
 import type { Exchange, HeaderList, RequestHead } from "../http/exchange.js";
 import { refusePreconditions } from "../http/preconditions.js";
 import { fromText, HEADER_BYTES, splitMessages, toFrames } from "./frames.js";
-import { type Reply, ResentWrites } from "./resent-writes.js";
+import { type Reply, ResentWrites } from "../../calls/rpc/resent-writes.js";
 
 interface Route {
   readonly method: MethodName;
