@@ -1,10 +1,10 @@
 /** The port at `--api-addr` and its protocols. This module is loaded only with that flag. */
 
+import type { ResentWrites } from "../calls/rpc/resent-writes.js";
 import type { Logger } from "../model/logger.js";
 import { featureLevelOf } from "../model/map/feature-level.js";
 import type { MemoryBudget } from "../model/memory-budget.js";
 import { hostOf } from "../model/settings/host-port.js";
-import { maxMessageBytes } from "../model/settings/settings.js";
 import type { NodeTls } from "../security/tls/node-tls.js";
 import type { HealthState } from "./grpc/health-service.js";
 import { GrpcWeb } from "./grpc-web/grpc-web.js";
@@ -16,6 +16,7 @@ interface ApiParts {
   readonly tls: NodeTls | undefined;
   readonly logger: Logger;
   readonly uploads: MemoryBudget;
+  readonly resent: ResentWrites;
   readonly health: HealthState;
   /** The advertised address, whose host name the API answers to. */
   readonly grpcAddr: string;
@@ -27,7 +28,8 @@ export async function openApi(address: string, path: CallPath, parts: ApiParts):
   // The first one that accepts a request serves it.
   const protocols: ApiProtocol[] = [
     new GrpcWeb(
-      maxMessageBytes(settings),
+      settings,
+      parts.resent,
       () => path.cluster().router.clusterId,
       (peer) => parts.tls?.clientCertificateOf(peer)?.names,
     ),

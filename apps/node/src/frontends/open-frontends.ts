@@ -2,6 +2,7 @@
 
 import { hostname } from "node:os";
 import type { HelloRequest, HelloResponse } from "@titan/proto";
+import type { ResentWrites } from "../calls/rpc/resent-writes.js";
 import type { StoreFailure } from "../cluster/control/store-failure.js";
 import type { NodeIdentity } from "../cluster/join/node-identity.js";
 import type { ReservedPort } from "../cluster/join/reserved-port.js";
@@ -24,6 +25,7 @@ export interface FrontendSetup extends Omit<HandlerSetup, "hello"> {
   readonly identity: NodeIdentity;
   readonly tls: NodeTls | undefined;
   readonly raftPort: ReservedPort;
+  readonly resent: ResentWrites;
   readonly failure: StoreFailure;
   readonly extension?: NodeExtension | undefined;
   readonly hello: (request: HelloRequest, self: Self) => HelloResponse;
@@ -42,7 +44,7 @@ const MAX_HEALTH_WATCHERS = 1024;
 
 /** @throws NodeError, and then leaves no port open */
 export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
-  const { settings, identity, raftPort, tls, logger, extension } = setup;
+  const { settings, identity, raftPort, tls, extension } = setup;
   const { uploads } = setup.budgets;
   const names = [...SERVED_NAMES, ...(extension?.schema.serviceNames ?? [])];
   const health = new HealthState(names, MAX_HEALTH_WATCHERS);
@@ -62,7 +64,7 @@ export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
     const { id: nodeId, grpcAddr } = self;
     if (settings.apiAddr !== undefined) {
       const { openApi } = await import("./open-api.js");
-      api = await openApi(settings.apiAddr, path, { tls, logger, uploads, health, grpcAddr });
+      api = await openApi(settings.apiAddr, path, { ...setup, uploads, health, grpcAddr });
     }
     if (settings.consoleAddr !== undefined) {
       const { WebConsole } = await import("./console/web-console.js");

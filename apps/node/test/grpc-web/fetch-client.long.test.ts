@@ -76,8 +76,9 @@ test("a transaction whose commit loses its answer is applied once", async () => 
 });
 
 /** A client in a runtime that sends each write twice, and reports the second answer. */
-function resending(between?: () => Promise<unknown>): TitanClient {
+function resending(between?: () => Promise<unknown>, keepsId = true): TitanClient {
   const twice = async (to: string, init: RequestInit): Promise<Response> => {
+    if (!keepsId) Reflect.deleteProperty(init.headers!, "titan-request-id");
     if (!/\/(Get|List)/.test(to)) {
       await (await fetch(to, init)).arrayBuffer();
       await between?.();
@@ -92,8 +93,8 @@ function resending(between?: () => Promise<unknown>): TitanClient {
   }
 }
 
-test("a node answers a resent quorum or administrative write without running it", async () => {
-  balancer.targets = addressesOf(cluster).slice(0, 1);
+test.each([1, 3])("a write that is resent among %i nodes runs once", async (nodes) => {
+  balancer.targets = addressesOf(cluster).slice(0, nodes);
   await using client = resending();
   await client.admin.createKeyspace("resent", { quorum: true });
   await using overtaken = resending(() => client.quorum("resent").put("k", "newer"));
@@ -101,10 +102,13 @@ test("a node answers a resent quorum or administrative write without running it"
   expect((await client.quorum("resent").get("k")).values).toEqual(["newer"]);
   expect((await client.quorum("resent").delete("k")).existed).toBe(true);
   await client.admin.dropKeyspace("resent");
+  await using overlapped = resending(() => client.put(`resent-${nodes}/later`, "v"));
+  await overlapped.deleteRange({ prefix: `resent-${nodes}/` });
+  expect(await client.get(`resent-${nodes}/later`)).toBe("v");
 });
 
-test("a copy that reaches another node adds no sibling, and its refusal is unknown", async () => {
-  await using client = resending();
+test("a copy that is not recognized adds no sibling, and its refusal is unknown", async () => {
+  await using client = resending(undefined, false);
   const create = () => client.admin.createKeyspace("copied", { quorum: true });
   await expect(create()).rejects.toMatchObject({ reason: "KEYSPACE_EXISTS", outcome: "unknown" });
   await client.quorum("copied").put("k", "v", { context: "" });

@@ -6,15 +6,16 @@
 import { reasonOf } from "@titan/platform";
 import { CALLS, type MessageType, SERVICES } from "@titan/proto";
 import type { MethodName } from "../../calls/rpc/calls.js";
+import type { Reply, ResentWrites } from "../../calls/rpc/resent-writes.js";
 import type { FailureStatus } from "../../calls/rpc/rpc-error.js";
 import { HttpError, type HttpFailure, requestTooLarge } from "../../http-server/http-failure.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import { toGrpcStatus } from "../grpc/grpc-status.js";
 import type { ApiProtocol } from "../http/api-port.js";
 import type { Exchange, HeaderList, RequestHead } from "../http/exchange.js";
 import { refusePreconditions } from "../http/preconditions.js";
 import { fromText, HEADER_BYTES, splitMessages, toFrames } from "./frames.js";
-import { type Reply, ResentWrites } from "../../calls/rpc/resent-writes.js";
 
 interface Route {
   readonly method: MethodName;
@@ -50,17 +51,21 @@ export class GrpcWeb implements ApiProtocol {
   readonly #maxMessageBytes: number;
   readonly #clusterId: () => string;
   readonly #certificateNames: (peer: string) => readonly string[] | undefined;
-  readonly #resent = new ResentWrites();
+  readonly #resent: ResentWrites;
+  readonly #timeoutMs: number;
 
   /** @param clusterId throws `NOT_SERVING` until the node belongs to a cluster */
   constructor(
-    maxMessageBytes: number,
+    settings: Settings,
+    resent: ResentWrites,
     clusterId: () => string,
     certificateNames: (peer: string) => readonly string[] | undefined,
   ) {
     this.#certificateNames = certificateNames;
     this.#clusterId = clusterId;
-    this.#maxMessageBytes = maxMessageBytes;
+    this.#maxMessageBytes = maxMessageBytes(settings);
+    this.#timeoutMs = settings.requestTimeout;
+    this.#resent = resent;
   }
 
   accepts({ method, url = "", headers }: RequestHead): boolean {
@@ -125,7 +130,11 @@ export class GrpcWeb implements ApiProtocol {
     if (id === undefined || CALLS[route.method].kind === "read") return run();
     // A copy skips access control, so it must have the credentials of its original.
     const credentials = [authorization, this.#certificateNames(exchange.peer)];
-    return this.#resent.once([id, route.method, credentials], message, run);
+    const timeoutMs = exchange.timeLeftMs ?? this.#timeoutMs;
+    return this.#resent.once([id, route.method, credentials], message, timeoutMs, (leftMs) => {
+      if (exchange.timeLeftMs !== undefined) exchange.timeLeftMs = leftMs;
+      return run();
+    });
   }
 
   async #read(exchange: Exchange): Promise<Buffer[]> {

@@ -30,6 +30,8 @@ export const FEATURE_LEVELS = {
   forkDetection: 8,
   /** The HTTP API reads cursors that name their listing. */
   listCursors: 8,
+  /** Peers know the calls that keep a resent write from running on a second node. */
+  writeClaims: 8,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
