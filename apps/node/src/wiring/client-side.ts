@@ -3,6 +3,7 @@
 import type { HelloRequest } from "@titan/proto";
 import { type OpenCalls, openCalls } from "../calls/open-calls.js";
 import type { Shards } from "../calls/rpc/kv-calls.js";
+import { ResentWrites } from "../calls/rpc/resent-writes.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import { raiseFeatureLevel, whileFounding } from "../cluster/admin/raise-feature-level.js";
 import { ACTIVITY } from "../cluster/control/report-calls.js";
@@ -45,6 +46,7 @@ export class ClientSide {
   onHello: ((request: HelloRequest) => void) | undefined;
   readonly #deps: ClientSideDeps;
   readonly #calls: OpenCalls;
+  readonly #resent = new ResentWrites();
   readonly #stopping = sharedController();
   #frontends: Frontends | undefined;
   #routing: (Recovery & Pick<Shards, "router">) | undefined;
@@ -73,6 +75,7 @@ export class ClientSide {
     this.#frontends = await openFrontends({
       ...this.#deps,
       ...this.#calls,
+      resent: this.#resent,
       stopping: this.#stopping.signal,
       cluster: () => this.#open,
       status: () => this.status.read(),
@@ -116,6 +119,7 @@ export class ClientSide {
       },
     };
     access.servePeers(parts);
+    this.#resent.servePeers(parts);
     parts.calls.serve(ACTIVITY, () => this.status.activity(this.router));
     // A peer may forward all its writes at once, beside its reads.
     const peerBytes = Math.max(MIN_PEER_BYTES, 1.5 * memoryPlanOf(settings).requestBytes);
