@@ -61,4 +61,5 @@ export interface ClusterSetup {
 }
 
 /** What is there before the host starts. */
-export type PeerServices = Pick<Cluster, "calls" | "replicas" | "map" | "self"> & OpenQuorum;
+export type PeerServices = Pick<Cluster, "calls" | "replicas" | "map" | "self" | "clock"> &
+  OpenQuorum;
