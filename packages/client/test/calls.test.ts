@@ -106,7 +106,7 @@ describe("batches", () => {
       { type: "put", key: "b", value: "2", ttlMs: 500 },
       { type: "delete", key: "a" },
     ]);
-    expect(result).toEqual({ revisions: [{ shard: 0, revision: 3 }] });
+    expect(result).toEqual({ revisions: [{ shard: 0, revision: 1 }] });
     expect(await client.get("a")).toBeUndefined();
     expect(await client.getEntry("b")).toMatchObject({ value: "2", ttlMs: 500 });
   });

@@ -50,7 +50,7 @@ describe("a write", () => {
     const node = await startNode();
     const client = clientOf([node.endpoint], ONCE);
     await client.increment("n");
-    node.sessions.clear();
+    node.forgetSessions();
     expect(await client.increment("n")).toMatchObject({ value: 2 });
     expect(node.count("openSession")).toBe(2);
   });
@@ -61,7 +61,7 @@ describe("a write", () => {
     await client.increment("n");
     node.misbehaveAfter = (method) => {
       if (method !== "increment") return;
-      node.sessions.clear();
+      node.forgetSessions();
       throw new ServerError(Status.UNAVAILABLE, "cut");
     };
     expect(await failureOf(client.increment("n"))).toMatchObject({

@@ -79,7 +79,8 @@ describe(`with TITAN_SEED=${SEED}`, () => {
     }
     expect(told).toHaveLength(ROUNDS * CALLS);
     for (const { key, outcome } of told) {
-      const isThere = nodes.some((node) => node.read(Buffer.from(key)) !== undefined);
+      const stored = await Promise.all(nodes.map((node) => node.read(Buffer.from(key))));
+      const isThere = stored.some((entry) => entry !== undefined);
       if (outcome === "applied") expect(isThere, key).toBe(true);
       else if (outcome === "not-applied") expect(isThere, key).toBe(false);
       else expect(outcome, key).toBe("unknown");
@@ -104,7 +105,7 @@ describe(`with TITAN_SEED=${SEED}`, () => {
     node.misbehave = lose;
     node.misbehaveAfter = lose;
     await Promise.all(Array.from({ length: 200 }, () => client.increment("n", 1)));
-    expect(Buffer.from(node.read(Buffer.from("n"))?.value ?? []).toString()).toBe("201");
+    expect(Buffer.from((await node.read(Buffer.from("n")))?.value ?? []).toString()).toBe("201");
   });
 });
 
@@ -115,5 +116,5 @@ test("a write that was applied is in doubt when its answer is too large to be ta
   const error = await failureOf(client.batch([{ type: "put", key: "k", value: "v" }]));
   expect(error).toMatchObject({ code: "CLIENT_RESOURCE_EXHAUSTED", outcome: "unknown" });
   expect(error.message).toContain("the response is too large");
-  expect(node.read(Buffer.from("k"))).toBeDefined();
+  expect(await node.read(Buffer.from("k"))).toBeDefined();
 });

@@ -228,7 +228,7 @@ describe("a stream that breaks goes on after its last page", () => {
   });
 
   test("and a stream that never gets anywhere is refused", async () => {
-    vi.spyOn(node, "pages").mockImplementation(function* () {
+    vi.spyOn(node, "pages").mockImplementation(async function* () {
       yield { entries: [], cursor: Buffer.from("same") };
     });
     await expect(keysOf()).rejects.toMatchObject({ code: "CLIENT_PROTOCOL" });
@@ -236,7 +236,7 @@ describe("a stream that breaks goes on after its last page", () => {
 
   test("and one that ends well without a single page is not taken for an empty range", async () => {
     // eslint-disable-next-line require-yield -- that is the defect
-    vi.spyOn(node, "pages").mockImplementation(function* () {});
+    vi.spyOn(node, "pages").mockImplementation(async function* () {});
     await expect(keysOf()).rejects.toMatchObject({
       code: "CLIENT_PROTOCOL",
       outcome: "not-applied",
@@ -250,9 +250,9 @@ describe("a stream that breaks goes on after its last page", () => {
     async (limit) => {
       const pages = node.pages.bind(node);
       let streams = 0;
-      vi.spyOn(node, "pages").mockImplementation(function* (request) {
+      vi.spyOn(node, "pages").mockImplementation(async function* (request) {
         streams += 1;
-        const first = pages(request).next();
+        const first = await pages(request).next();
         if (first.done !== true) yield first.value;
       });
       expect(await keysOf(limit === undefined ? {} : { limit })).toEqual(KEYS.slice(0, limit));

@@ -1,26 +1,27 @@
-/** A node on a real port that keeps its keys in a Map and misbehaves when told to. */
+/** The published test server behind a real gRPC port, with hooks that make calls fail or wait. */
 import {
-  type BatchRequest,
   ClusterServiceDefinition,
   type ClusterServiceImplementation,
   type ClusterStatus,
-  type CompareAndSetRequest,
+  GetRequest,
   KvServiceDefinition,
   type KvServiceImplementation,
   PipelineServiceDefinition,
+  PutRequest,
   type ScanRequest,
-  type WriteId,
+  type ScanResponse,
 } from "@titan/proto";
 import { type CallContext, createServer, ServerError, Status } from "nice-grpc";
 import { errorDetailsServerMiddleware } from "nice-grpc-error-details";
+import type { UnaryCalls } from "../../src/gen/unary-calls.js";
+import { type Connection, RpcFailure } from "../../src/index.js";
+import { createTestServer } from "../../src/testing/index.js";
 import { pipelineOf } from "./fake-pipeline.js";
 import { titanError } from "./titan-error.js";
 
-interface Stored {
-  readonly value: Uint8Array;
-  readonly revision: number;
-  readonly ttlMs: number | undefined;
-}
+const NEVER = new AbortController().signal;
+/** High enough that tests reach the limits of gRPC and of the client first. */
+const LIMITS = { maxValueBytes: 2 ** 26, maxBatchBytes: 2 ** 26 };
 
 /** Runs before each call; may throw, wait, or do nothing. */
 export type Misbehaviour = (method: string, context: CallContext) => Promise<void> | void;
@@ -44,21 +45,22 @@ export class FakeNode {
   misbehave: Misbehaviour = () => {};
   /** Runs when the work is done: the answer may be lost. */
   misbehaveAfter: Misbehaviour = () => {};
-  /** Answers by sequence, of each open session by its id in hex. */
-  readonly sessions = new Map<string, Map<number, unknown>>();
+  /** The ids of the open sessions, in hex. */
+  readonly sessions = new Set<string>();
   /** Runs before each page of a scan, with its number in the stream. */
   beforePage: (page: number) => Promise<void> | void = () => {};
   pageSize = 3;
   /** Positions in the answer to a batch: many make it a large one. */
   batchPositions = 1;
-  readonly #stored = new Map<string, Stored>();
-  #revision = 0;
+  readonly #memory: Connection;
   #running = 0;
 
   private constructor(
     server: ReturnType<typeof createServer>,
+    memory: Connection,
     readonly port: number,
   ) {
+    this.#memory = memory;
     this.#server = server;
   }
 
@@ -68,6 +70,12 @@ export class FakeNode {
 
   /** @param pipelines false: as a server that knows none */
   static async start(port = 0, pipelines = true): Promise<FakeNode> {
+    const { ports, endpoint: address } = createTestServer({
+      clock: "stopped",
+      shards: 1,
+      ...LIMITS,
+    });
+    const memory = await ports.transport.connect({ host: "", port, address }, NEVER, () => {});
     const server = createServer().use(errorDetailsServerMiddleware);
     let node: FakeNode | undefined;
     const self = (): FakeNode => {
@@ -78,7 +86,7 @@ export class FakeNode {
     server.add(KvServiceDefinition, kv);
     if (pipelines) server.add(PipelineServiceDefinition, { pipeline: pipelineOf(kv, self) });
     server.add(ClusterServiceDefinition, clusterService(self));
-    node = new FakeNode(server, await server.listen(`127.0.0.1:${port}`));
+    node = new FakeNode(server, memory, await server.listen(`127.0.0.1:${port}`));
     return node;
   }
 
@@ -96,13 +104,13 @@ export class FakeNode {
     return this.calls.filter((each) => each === method).length;
   }
 
-  async enter<T>(method: string, context: CallContext, work: () => T): Promise<T> {
+  async enter<T>(method: string, context: CallContext, work: () => T | Promise<T>): Promise<T> {
     this.calls.push(method);
     this.#running += 1;
     this.peak = Math.max(this.peak, this.#running);
     try {
       await this.misbehave(method, context);
-      const answer = work();
+      const answer = await work();
       await this.misbehaveAfter(method, context);
       return answer;
     } finally {
@@ -110,138 +118,65 @@ export class FakeNode {
     }
   }
 
-  openSession(): Uint8Array {
-    const id = Buffer.from(`session-${this.count("openSession")}`);
-    this.sessions.set(hex(id), new Map());
-    return id;
-  }
-
-  /** A write with an id is done once. */
-  once<T>(writeId: WriteId | undefined, work: () => T): T {
-    if (writeId === undefined) return work();
-    const answers = this.sessions.get(hex(writeId.sessionId));
-    if (answers === undefined) {
-      const gone = { outcome: "not-applied" };
-      throw titanError(Status.FAILED_PRECONDITION, "SESSION_EXPIRED", gone);
+  /** Calls the test server without the hooks. The call takes effect before this returns. */
+  async call<M extends keyof UnaryCalls>(
+    method: M,
+    request: UnaryCalls[M][0],
+  ): Promise<UnaryCalls[M][1]> {
+    try {
+      return await this.#memory.call(method, request, NEVER, Infinity);
+    } catch (error) {
+      if (!(error instanceof RpcFailure) || error.info === undefined) throw error;
+      throw titanError(error.status, error.info.reason, error.info);
     }
-    if (!answers.has(writeId.sequence)) answers.set(writeId.sequence, work());
-    return answers.get(writeId.sequence) as T;
   }
 
-  put(key: Uint8Array, value: Uint8Array, ttlMs: number): number {
-    this.#revision += 1;
-    const ttl = ttlMs === 0 ? undefined : ttlMs;
-    this.#stored.set(hex(key), {
-      value: Uint8Array.from(value),
-      revision: this.#revision,
-      ttlMs: ttl,
-    });
-    return this.#revision;
+  put(key: Uint8Array, value: Uint8Array, ttlMs: number): void {
+    void this.call("put", PutRequest.fromPartial({ key, value, ttlMs }));
   }
 
-  read(key: Uint8Array): Stored | undefined {
-    return this.#stored.get(hex(key));
+  async read(key: Uint8Array): Promise<{ readonly value: Uint8Array } | undefined> {
+    const answer = await this.call("get", GetRequest.fromPartial({ key }));
+    return answer.found ? answer : undefined;
   }
 
-  remove(key: Uint8Array): boolean {
-    this.#revision += 1;
-    return this.#stored.delete(hex(key));
+  forgetSessions(): void {
+    for (const id of this.sessions)
+      void this.call("closeSession", { sessionId: Buffer.from(id, "hex") });
+    this.sessions.clear();
   }
 
-  batch(request: BatchRequest): number {
-    for (const { operation } of request.operations) {
-      if (operation?.$case === "put") {
-        this.put(operation.value.key, operation.value.value, operation.value.ttlMs);
-      } else if (operation?.$case === "delete") this.remove(operation.value.key);
-    }
-    return this.#revision;
-  }
-
-  compareAndSet(request: CompareAndSetRequest) {
-    const found = this.read(request.key);
-    const { expected, update } = request;
-    const matches =
-      expected?.$case === "absent"
-        ? expected.value === (found === undefined)
-        : expected?.$case === "revision"
-          ? found?.revision === expected.value
-          : found !== undefined && hex(found.value) === hex(expected?.value ?? new Uint8Array());
-    if (!matches) {
-      const current = found === undefined ? undefined : { key: request.key, ...found };
-      return { applied: false, revision: 0, current, shard: 0 };
-    }
-    if (update?.$case === "newValue") this.put(request.key, update.value, request.ttlMs);
-    else this.remove(request.key);
-    return { applied: true, revision: this.#revision, current: undefined, shard: 0 };
-  }
-
-  /** Pages of a scan, its cursor being the hex of the next key. */
-  *pages(request: ScanRequest) {
-    const { prefix, start, end } = request.range ?? {};
-    let keys = [...this.#stored.keys()].sort().filter((key) => {
-      const inPrefix = key.startsWith(hex(prefix ?? new Uint8Array()));
-      return inPrefix && key >= hex(start ?? new Uint8Array()) && (!end?.length || key < hex(end));
-    });
-    if (request.reverse) keys.reverse();
-    const from = Buffer.from(request.cursor).toString();
-    if (from !== "") keys = keys.slice(keys.indexOf(from));
-    if (request.limit > 0) keys = keys.slice(0, request.limit);
-    for (let at = 0; at === 0 || at < keys.length; at += this.pageSize) {
-      const entries = keys.slice(at, at + this.pageSize).map((key) => {
-        const found = this.#stored.get(key)!;
-        const value = request.keysOnly ? new Uint8Array() : found.value;
-        return {
-          key: Buffer.from(key, "hex"),
-          value,
-          revision: found.revision,
-          ttlMs: found.ttlMs,
-        };
-      });
-      yield { entries, cursor: Buffer.from(keys[at + this.pageSize] ?? "") };
-    }
+  async *pages(request: ScanRequest): AsyncGenerator<ScanResponse, void> {
+    yield* this.#memory.scan({ ...request, pageSize: this.pageSize }, NEVER);
   }
 }
 
+function missing(): never {
+  throw new ServerError(Status.UNIMPLEMENTED, "not in the fake");
+}
+
 function kvService(self: () => FakeNode): KvServiceImplementation {
-  const missing = (): never => {
-    throw new ServerError(Status.UNIMPLEMENTED, "not in the fake");
-  };
+  const forward =
+    <M extends keyof UnaryCalls>(method: M) =>
+    (request: UnaryCalls[M][0], context: CallContext) =>
+      self().enter(method, context, () => self().call(method, request));
   return {
-    put: (request, context) =>
-      self().enter("put", context, () =>
-        self().once(request.writeId, () => ({
-          revision: self().put(request.key, request.value, request.ttlMs),
-        })),
-      ),
-    get: (request, context) =>
-      self().enter("get", context, () => {
-        const found = self().read(request.key);
-        return found === undefined ? { found: false } : { found: true, ...found };
-      }),
-    delete: (request, context) =>
-      self().enter("delete", context, () => ({ existed: self().remove(request.key) })),
-    batch: (request, context) =>
-      self().enter("batch", context, () => {
-        const revision = self().batch(request);
-        return { revisions: Array(self().batchPositions).fill({ shard: 0, revision }) };
-      }),
-    compareAndSet: (request, context) =>
-      self().enter("compareAndSet", context, () => self().compareAndSet(request)),
-    increment: (request, context) =>
-      self().enter("increment", context, () =>
-        self().once(request.writeId, () => {
-          const found = self().read(request.key);
-          const value = Number(found === undefined ? 0 : Buffer.from(found.value)) + request.delta;
-          return { value, revision: self().put(request.key, Buffer.from(String(value)), 0) };
-        }),
-      ),
+    put: forward("put"),
+    get: forward("get"),
+    delete: forward("delete"),
+    compareAndSet: forward("compareAndSet"),
+    increment: forward("increment"),
+    async batch(request, context) {
+      const { revisions } = await forward("batch")(request, context);
+      return { revisions: Array(self().batchPositions).fill(revisions).flat() };
+    },
     async *scan(request, context) {
       const node = self();
       node.openScans += 1;
       try {
         await node.enter("scan", context, () => {});
         let page = 0;
-        for (const answer of node.pages(request)) {
+        for await (const answer of node.pages(request)) {
           await node.beforePage(page++);
           if (context.signal.aborted) return;
           yield answer;
@@ -252,20 +187,21 @@ function kvService(self: () => FakeNode): KvServiceImplementation {
     },
     txn: missing,
     watch: missing,
-    openSession: (_request, context) =>
-      self().enter("openSession", context, () => ({ sessionId: self().openSession() })),
+    openSession: (request, context) =>
+      self().enter("openSession", context, async () => {
+        const answer = await self().call("openSession", request);
+        self().sessions.add(hex(answer.sessionId));
+        return answer;
+      }),
     closeSession: ({ sessionId }, context) =>
       self().enter("closeSession", context, () => {
         self().sessions.delete(hex(sessionId));
-        return {};
+        return self().call("closeSession", { sessionId });
       }),
   };
 }
 
 function clusterService(self: () => FakeNode): ClusterServiceImplementation {
-  const missing = (): never => {
-    throw new ServerError(Status.UNIMPLEMENTED, "not in the fake");
-  };
   return {
     getStatus: (_request, context) =>
       self().enter("getStatus", context, () => ({

@@ -11,7 +11,7 @@ test("an adapter of options has a client of its own, which disconnect closes", a
   const keyv = new Keyv({ store: adapter, namespace: "users" });
   await keyv.set("ada", { born: 1815 });
   expect(await keyv.get("ada")).toEqual({ born: 1815 });
-  expect(node.read(Buffer.from("users:ada"))).toBeDefined();
+  expect(await node.read(Buffer.from("users:ada"))).toBeDefined();
   await keyv.disconnect();
   await adapter.disconnect();
   expect(await failureOf(adapter.get("a"))).toMatchObject({ code: "CLIENT_CLOSED" });
