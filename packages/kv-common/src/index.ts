@@ -62,11 +62,11 @@ export type {
 export { Priority } from "./transaction/priority.js";
 export { TransactionRunner } from "./transaction/runner.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
+export { applyChange, isThenable, retryConflicts, type UpdateCoding } from "./update.js";
 export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./value-changes.js";
 export {
   bytesValues,
   type Change,
-  checkUntouched,
   type InputOf,
   type JsonInput,
   type JsonValue,

@@ -9,7 +9,7 @@
  */
 
 import { AsyncResource } from "node:async_hooks";
-import { REMOVE, type Remove } from "@titan/kv-common";
+import { REMOVE, type Remove, retryConflicts } from "@titan/kv-common";
 import { ChurnMap } from "@titan/platform";
 import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
 import type { CallScope } from "../model/call-scope.js";
@@ -190,21 +190,23 @@ class KeyQueue {
     let open = updates;
     try {
       let stored = await this.#read(open);
-      while (open.length > 0) {
+      // The queue already keeps the updates of this client from competing, so they take no turns.
+      await retryConflicts(async () => {
         const round = await this.#propose(open, stored?.value);
         open = round.members.map(({ update }) => update);
         // One that has ended meanwhile was told "not-applied", so its change must not be written.
-        if (!open.every(isLive)) continue;
+        if (!open.every(isLive)) return undefined;
         const result = round.hasChanged ? await this.#write(round, stored) : undefined;
         if (result?.applied !== false) {
           const isTtlFinal = Boolean(round.ttlMs || result?.skippedDefaultTtl);
           if (result) for (const update of open) update.onWritten?.(result.revision, isTtlFinal);
           for (const { answer } of round.members) answer();
-          return;
+          return round;
         }
         for (const update of open) update.phase = "waiting";
         stored = result.current;
-      }
+        return undefined;
+      });
     } catch (error) {
       const isInvalid = isClientError(error) && error.code === "CLIENT_INVALID_ARGUMENT";
       if (open.length > 1 && isInvalid && error.outcome === "not-applied") {

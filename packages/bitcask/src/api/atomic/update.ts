@@ -5,13 +5,15 @@
  * happens before the call returns, which is why nothing here is awaited unless it is a promise.
  */
 import {
+  applyChange,
   type Change,
-  checkUntouched,
-  completeUpdate,
+  isThenable,
   type KeyTurns,
   REMOVE,
+  retryConflicts,
+  type UpdateCoding,
 } from "@titan/kv-common";
-import { checkOptions, Deadline, type OptionNames, turnOfEventLoop } from "@titan/platform";
+import { checkOptions, Deadline, type OptionNames } from "@titan/platform";
 import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../../engine/call-arguments.js";
 import { keyBytes, valueBytes } from "../../model/bytes.js";
 import type { Coding } from "../../model/coding.js";
@@ -37,7 +39,7 @@ interface Finished<V> {
 
 export class Update<V, W> {
   readonly #state: LatestState;
-  readonly #coding: Coding<V, Key, W>;
+  readonly #coding: UpdateCoding<V, W>;
   readonly #key: Uint8Array;
   readonly #keyText: string;
   readonly #change: Change<V, W>;
@@ -61,8 +63,8 @@ export class Update<V, W> {
     checkDuration(timeoutMs, "timeoutMs");
     checkSignal(signal);
     this.#state = state;
-    this.#coding = coding;
     this.#key = keyBytes(key, settings.maxKeyBytes);
+    this.#coding = updateCoding(coding, this.#key, settings.maxValueBytes);
     this.#keyText = toKeyText(this.#key);
     this.#change = change;
     this.#ttlMs = ttlMs;
@@ -72,22 +74,9 @@ export class Update<V, W> {
 
   async run(turns: KeyTurns): Promise<V | undefined> {
     const { clock } = this.#state.store.options;
-    let finished: Finished<V> | undefined;
-    let tookMs = 0;
-    for (let conflicts = 0; finished === undefined; conflicts++) {
-      // Repeated conflicts must not keep timers and I/O from running.
-      if (conflicts > 1) await turnOfEventLoop();
-      const isContended = conflicts > 0 || turns.isContended(this.#keyText);
-      const turn = isContended ? turns.join([this.#keyText], tookMs) : undefined;
-      try {
-        if (turn !== undefined) await this.#deadline.race(turn.begun);
-        const startMs = clock.monotonicMs();
-        finished = await this.#attempt();
-        tookMs = clock.monotonicMs() - startMs;
-      } finally {
-        turn?.end();
-      }
-    }
+    const keys = [this.#keyText];
+    const contention = { turns, keys, clock, deadline: this.#deadline, isExpected: false };
+    const finished = await retryConflicts(() => this.#attempt(), contention);
     await (finished.stored ?? this.#state.pause());
     return finished.answer();
   }
@@ -106,18 +95,11 @@ export class Update<V, W> {
     let value: Uint8Array | undefined;
     let result: V | undefined;
     try {
-      const argument = this.#decode(old);
-      const returned = this.#change(argument);
-      const next = isThenable(returned) ? await deadline.race(returned) : returned;
-      if (next === undefined) {
-        checkUntouched(argument, () => this.#decode(old));
-        return { stored, answer: () => this.#decode(old) };
-      }
-      if (next !== REMOVE) {
-        const bytes = completeUpdate(this.#coding.codec, old, this.#coding.encode(next as W));
-        value = valueBytes(bytes, state.store.options.maxValueBytes);
-        result = this.#decode(value);
-      }
+      const changing = applyChange(this.#coding, old, this.#change);
+      const changed = isThenable(changing) ? await deadline.race(changing) : changing;
+      result = changed.result;
+      if (changed.next === undefined) return { stored, answer: () => result };
+      if (changed.next !== REMOVE) value = changed.next as Uint8Array;
     } catch (error) {
       deadline.check();
       // The error may be about a queued value, so it stands only if that value is stored.
@@ -149,17 +131,19 @@ export class Update<V, W> {
     this.#deadline.lift();
     return { stored, answer: () => result };
   }
-
-  /** Decodes a copy, which the caller's function may change. */
-  #decode(bytes: Uint8Array | undefined): V | undefined {
-    return (
-      bytes && this.#coding.value(new Uint8Array(bytes), this.#key, { outcome: "not-applied" })
-    );
-  }
 }
 
-function isThenable<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
-  return typeof (value as Partial<PromiseLike<T>> | undefined)?.then === "function";
+export function updateCoding<V, W>(
+  coding: Coding<V, Key, W>,
+  key: Uint8Array,
+  maxValueBytes: number,
+): UpdateCoding<V, W> {
+  return {
+    codec: coding.codec,
+    decode: (bytes) => coding.value(bytes, key, { outcome: "not-applied" }),
+    encode: (value) => coding.encode(value),
+    accept: (bytes) => valueBytes(bytes, maxValueBytes),
+  };
 }
 
 /** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */

@@ -1,12 +1,11 @@
 /** `update` and `increment`. Both check their result before they write it. */
 import {
+  applyChange,
   type Change,
   checkCounter,
-  checkUntouched,
-  completeUpdate,
   constrainsCounters,
   counterSum,
-  REMOVE,
+  type UpdateCoding,
 } from "@titan/kv-common";
 import type { UpdateTarget } from "../../call/updater.js";
 import { afterCall, notApplied } from "../../model/errors.js";
@@ -25,22 +24,16 @@ export async function update<V>(
 ): Promise<V | undefined> {
   if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
   const key = keyToBytes(givenKey);
-  // This decodes a copy, since the updates of a round share their bytes.
-  const decode = (value: Uint8Array | undefined) =>
-    value && codec.decode(new Uint8Array(value), key);
+  const coding: UpdateCoding<V, V> = {
+    codec: codec.values,
+    decode: (bytes) => codec.decode(bytes, key),
+    encode: (value) => codec.value(value),
+  };
   let result: V | undefined;
   const changeBytes = async (old: Uint8Array | undefined) => {
-    const argument = decode(old);
-    const next = await change(argument);
-    if (next === undefined) {
-      checkUntouched(argument, () => decode(old));
-      result = decode(old);
-      return undefined;
-    }
-    const bytes =
-      next === REMOVE ? undefined : completeUpdate(codec.values, old, codec.value(next as V));
-    result = decode(bytes);
-    return bytes ?? REMOVE;
+    const changed = await applyChange(coding, old, change);
+    result = changed.result;
+    return changed.next;
   };
   const ttlMs = checkOptional(options?.ttlMs, "ttlMs");
   await updater.update({ key, keyspace, ttlMs, change: changeBytes, target }, options);
