@@ -8,5 +8,4 @@ export default preset({
     "test/outcomes.test.ts",
     "test/waiting-in-line.test.ts",
   ],
-  isolated: ["test/storage/no-hard-links.test.ts"],
 });

@@ -1,10 +1,11 @@
+import { OWNER_MARK } from "@titan/kv-common";
 import type { KeyValue } from "@titan/proto";
 import { expect, test } from "vitest";
 import { ClusterCalls } from "../../backup/src/model/cluster-calls.js";
 import { type Comparison, differences } from "../../backup/src/restore/live-comparison.js";
 import type { RestoreSource } from "../../backup/src/restore/restore-source.js";
+import { connectionOf } from "../src/backup/connection.js";
 import type { TitanClient } from "../src/features/client/api.js";
-import { OWNER_MARK } from "../src/features/locks/lock.js";
 import { createTestServer } from "../src/testing/index.js";
 
 const HOUR_MS = 3_600_000;
@@ -19,7 +20,7 @@ const entry = (key: string, value: string, ttlMs?: number): KeyValue => ({
 
 /** @returns what a replace would do to each key, sorted, and how often it read the backup */
 async function compare(client: TitanClient, entries: KeyValue[], more: Partial<Comparison> = {}) {
-  const calls = new ClusterCalls(client, {});
+  const calls = new ClusterCalls(connectionOf(client), {});
   let passes = 0;
   async function* pages() {
     passes += 1;

@@ -1,3 +1,11 @@
+export {
+  boundToBytes,
+  CLIENT_ERROR_MARK,
+  copyOf,
+  MAX_KEY_BYTES,
+  OWNER_DIGITS,
+  OWNER_MARK,
+} from "./client-rules.js";
 export { type ConditionContext, casCondition, parseCondition } from "./condition-arguments.js";
 export {
   type ComparedEntry,

@@ -50,7 +50,7 @@ export type {
   Uptime,
 } from "./ports.js";
 export { randomBytes, randomHex } from "./random-values.js";
-export { isAbortSignal, onAbort } from "./shared-abort.js";
+export { isAbortSignal, onAbort, throwIfAborted } from "./shared-abort.js";
 export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";
 export { AddressPool, freeAddress, freeAddresses } from "./system/free-addresses.js";

@@ -148,7 +148,7 @@ export class BaseKeeper {
     if (!more.resume || !(await this.#isPresent(base.name))) {
       const own = { ...options, ...more, onProgress };
       const mayResume = (error: unknown): boolean => isWorthResuming(base, error);
-      const manifest = await takeBackup(calls.client, storage, own, mayResume);
+      const manifest = await takeBackup(calls.connection, storage, own, mayResume);
       if (!more.resume) return manifest;
     }
     // The follower that began it may only have been paused, and have written to it since.

@@ -5,13 +5,12 @@
 
 import { randomHex } from "@titan/platform";
 import type { TakeCutResponse } from "@titan/proto";
-import { WITHOUT_WAITING } from "../../../client/src/routing/cluster-identity.js";
 import { IDLE_FILE, MAX_ENDPOINTS } from "../format/feed-names.js";
 import { type ClusterCalls, readSettings } from "../model/cluster-calls.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
 import { DeltaWriter } from "./delta-writer.js";
-import { type CutRecord, type FeedStore, type IdleRecord, type Writer } from "./feed-store.js";
+import type { CutRecord, FeedStore, IdleRecord, Writer } from "./feed-store.js";
 import { isoOf } from "./timeline.js";
 import type { FeedCatalog } from "./types.js";
 
@@ -271,8 +270,8 @@ export class CutWriter {
 
 /** The follower's own endpoints may be a load balancer, and the only ones that other sites reach. */
 async function endpointsOf(calls: ClusterCalls): Promise<string[]> {
-  const { nodes } = await calls.read("getClusterMap", WITHOUT_WAITING);
-  const given = calls.endpoints.slice(0, MAX_ENDPOINTS / 2);
+  const { nodes } = await calls.readMap();
+  const given = calls.connection.endpoints.slice(0, MAX_ENDPOINTS / 2);
   return [...new Set([...given, ...nodes.map(({ grpcAddr }) => grpcAddr)])].slice(0, MAX_ENDPOINTS);
 }
 

@@ -1,8 +1,7 @@
 /** Reads a continuous backup. A follower may be adding to it meanwhile. */
 
-import { checkOptions } from "@titan/platform";
+import { checkOptions, throwIfAborted } from "@titan/platform";
 import { ChangeSet } from "@titan/proto";
-import { throwIfAborted } from "../../../client/src/model/call-scope.js";
 import { DELTAS, deltaName, parseDeltaName, partName } from "../format/feed-names.js";
 import { type Chain, openChain } from "../format/verify.js";
 import { BackupError, corrupt } from "../model/errors.js";

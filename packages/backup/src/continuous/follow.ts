@@ -1,18 +1,12 @@
 /** Starts or resumes a continuous backup. */
 
 import { checkOptions, onAbort, randomHex } from "@titan/platform";
-import { WITHOUT_WAITING } from "../../../client/src/routing/cluster-identity.js";
 import { FEED_FILE } from "../format/feed-names.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
+import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
-import {
-  type BackupClient,
-  isEverything,
-  selectKeyspaces,
-  TRANSFER_OPTIONS,
-  toSelection,
-} from "../model/options.js";
+import { isEverything, selectKeyspaces, TRANSFER_OPTIONS, toSelection } from "../model/options.js";
 import { type BackupStorage, listNames } from "../model/storage.js";
 import { checkCluster } from "./cut-writer.js";
 import { FeedStore } from "./feed-store.js";
@@ -41,15 +35,9 @@ const MIN_INTERVAL_MS = 100;
 /** How long the last cut may take after the signal. */
 const STOP_MS = 5_000;
 
-/**
- * Keeps a continuous backup, from which any moment can be restored. It continues one that exists,
- * and once it has saved a cut, it retries while the cluster or the target fails.
- * @param destination a directory or an `s3://` URL
- * @returns the last progress, once `signal` has stopped it
- * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
- */
+/** Documented where `@titan/client/backup` exports it. */
 export async function followBackup(
-  client: BackupClient,
+  connection: ClusterConnection,
   destination: string | BackupStorage,
   options: FollowOptions = {},
 ): Promise<FollowProgress> {
@@ -57,7 +45,7 @@ export async function followBackup(
   const timing = timingOf(options);
   const { signal, timeoutMs } = options;
   const end = new AbortController();
-  const calls = new ClusterCalls(client, { timeoutMs, signal: end.signal });
+  const calls = new ClusterCalls(connection, { timeoutMs, signal: end.signal });
   const storage = toStorage(destination, end.signal);
   let cancel: (() => void) | undefined;
   const stop = (): void => {
@@ -103,7 +91,7 @@ async function openOrCreate(
     store = await FeedStore.open(storage, encryptionKey);
     if (store === undefined) throw new BackupError("BACKUP_IO", `${storage.location} lost a file`);
   }
-  checkCluster(store, (await calls.read("getClusterMap", WITHOUT_WAITING)).clusterId);
+  checkCluster(store, (await calls.readMap()).clusterId);
   const { identity } = store;
   const advice = "use the same options as before, or another target";
   if (JSON.stringify(identity.selection) !== JSON.stringify(selection)) {

@@ -1,10 +1,10 @@
 /** The follower's loop. It saves a cut at each interval, and starts bases and retention beside it. */
 
 import { backoffMs, reasonOf, waitFor } from "@titan/platform";
-import { isClientError } from "../../../client/src/model/errors.js";
 import { reportFeed } from "../create/status-report.js";
 import { FEED_FILE } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import { isClientError } from "../model/connection.js";
 import { isBackupError, mismatch } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
 import { anotherWriter, locationOf } from "../model/storage.js";

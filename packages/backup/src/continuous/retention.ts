@@ -3,7 +3,7 @@
  * whose data is going, and a removal that was interrupted is completed by the next.
  */
 
-import { throwIfAborted } from "../../../client/src/model/call-scope.js";
+import { throwIfAborted } from "@titan/platform";
 import {
   type BaseEntry,
   DELTAS,

@@ -3,7 +3,6 @@
 import { randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
-import { WITHOUT_WAITING } from "../../../client/src/routing/cluster-identity.js";
 import { Frames } from "../format/frames.js";
 import { BackupWriter, incompleteWarning, SPLIT_TRANSACTIONS } from "../format/records.js";
 import { checkPins, inDoubtWarning } from "../format/rescue.js";
@@ -11,11 +10,11 @@ import { openDirectorySink, streamSink } from "../format/sinks.js";
 import { findManifest } from "../format/sources.js";
 import { verifyBackup } from "../format/verify.js";
 import { ClusterCalls, readSettings } from "../model/cluster-calls.js";
+import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import { awaitHints } from "../model/hints.js";
 import { type BackupManifest, type BackupPlan, checkManifest } from "../model/manifest.js";
 import {
-  type BackupClient,
   type BackupOptions,
   type BackupStream,
   isEverything,
@@ -53,23 +52,18 @@ interface Copy extends Job {
   readonly partlyRead: Set<string>;
 }
 
-/**
- * Backs up a cluster while it serves, with each shard at exactly one revision. Unless it is
- * stale, the backup has all of a transaction or none of it.
- * @param destination a new or empty directory, which is synced to disk, an `s3://` URL, or a stream
- * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
- */
+/** Documented where `@titan/client/backup` exports it. */
 export function backup(
-  client: BackupClient,
+  connection: ClusterConnection,
   destination: string | BackupStream | BackupStorage,
   options: BackupOptions = {},
 ): Promise<BackupManifest> {
-  return takeBackup(client, destination, options, () => true);
+  return takeBackup(connection, destination, options, () => true);
 }
 
 /** @param mayResume whether the nodes should keep their snapshots after that failure */
 export async function takeBackup(
-  client: BackupClient,
+  connection: ClusterConnection,
   destination: string | BackupStream | BackupStorage,
   options: BackupOptions,
   mayResume: (error: unknown) => boolean,
@@ -86,7 +80,7 @@ export async function takeBackup(
   if (options.series !== undefined && typeof options.series !== "string") {
     throw new TypeError("series must be the path of a directory");
   }
-  const calls = new ClusterCalls(client, options);
+  const calls = new ClusterCalls(connection, options);
   const base = await loadBase(options);
   for (let starts = 1; ; starts += 1) {
     const sink = isDirectory
@@ -129,7 +123,7 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
   const { calls, writer, base, options } = job;
   const { stale = false, allowMissingShards = false, series } = options;
   const selection = toSelection(options);
-  const { clusterId, shards } = await calls.read("getClusterMap", WITHOUT_WAITING);
+  const { clusterId, shards } = await calls.readMap();
   const wanted = { clusterId, baseId: base?.id ?? null, stale, selection };
   let plan = writer.tally.start?.plan;
   checkSame(base, { clusterId, selection }, "the base");

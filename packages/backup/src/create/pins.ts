@@ -1,9 +1,9 @@
 /** The snapshots that the nodes hold for one backup. */
 
 import type { PinShardsRequest, ShardPin } from "@titan/proto";
-import { type ClientError, isClientError, notApplied } from "../../../client/src/model/errors.js";
 import { isSamePin } from "../format/rescue.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import { type ClientError, isClientError } from "../model/connection.js";
 import { BackupError } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 
@@ -93,7 +93,7 @@ export class Pins {
     if ((lost ?? begun)?.unrecorded === true) {
       const message =
         "the snapshots that were taken on full disks cannot be replaced: start a new backup";
-      throw notApplied("CLIENT_FAILED_PRECONDITION", message, { metadata: { snapshot: "lost" } });
+      throw this.#calls.connection.failedPrecondition(message, { snapshot: "lost" });
     }
     const { pins } = await this.#renew();
     this.#pins.clear();

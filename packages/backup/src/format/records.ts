@@ -1,7 +1,7 @@
 /** Reads and writes the records in a backup's frames, and counts what they hold. */
 
+import { throwIfAborted } from "@titan/platform";
 import { type KeyValue, ReadPinResponse, type ShardPin } from "@titan/proto";
-import { throwIfAborted } from "../../../client/src/model/call-scope.js";
 import type { ClusterSettings } from "../model/cluster-calls.js";
 import { hasValues, sizeOf } from "../model/entries.js";
 import { corrupt, isBackupError } from "../model/errors.js";

@@ -1,8 +1,8 @@
 /** Checks the pins of a stale backup for partial transactions, and keeps the verdict. */
 
 import { type RescueReport, type ShardPin, WriteState } from "@titan/proto";
-import { isClientError } from "../../../client/src/model/errors.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import { isClientError } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import {
   countDoubts,

@@ -1,5 +1,5 @@
 /** Writes the bytes of a backup to a directory or a stream. */
-import { throwIfAborted } from "../../../client/src/model/call-scope.js";
+import { throwIfAborted } from "@titan/platform";
 import { BackupError, io } from "../model/errors.js";
 import type { BackupManifest } from "../model/manifest.js";
 import type { BackupStream } from "../model/options.js";

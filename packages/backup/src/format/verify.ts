@@ -5,9 +5,8 @@
  * decides which keys there are, and a merge with its base supplies the values that it left out.
  */
 
-import { checkOptions } from "@titan/platform";
+import { checkOptions, throwIfAborted } from "@titan/platform";
 import type { KeyValue, ShardPin } from "@titan/proto";
-import { throwIfAborted } from "../../../client/src/model/call-scope.js";
 import type { ClusterSettings } from "../model/cluster-calls.js";
 import { hasValues, sizeOf } from "../model/entries.js";
 import { corrupt, mismatch } from "../model/errors.js";

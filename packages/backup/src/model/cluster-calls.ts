@@ -2,66 +2,55 @@
 
 import { sleep } from "@titan/platform";
 import type { GetStatusResponse } from "@titan/proto";
-import type { Caller } from "../../../client/src/call/caller.js";
-import { READ, REPEATABLE_WRITE } from "../../../client/src/call/natures.js";
-import type { TitanClient } from "../../../client/src/features/client/api.js";
-import type { KvClient } from "../../../client/src/features/client/kv-client.js";
-import type { UnaryCalls } from "../../../client/src/gen/unary-calls.js";
-import { isClientError } from "../../../client/src/model/errors.js";
-import type { Clock, Random, Transport } from "../../../client/src/model/ports.js";
-import type { CallOptions } from "../../../client/src/model/requests.js";
+import {
+  type CallOptions,
+  type ClusterConnection,
+  isClientError,
+  type Method,
+  type RequestOf,
+  type ResponseOf,
+} from "./connection.js";
 import type { BackupKeyspace, BackupPlan } from "./manifest.js";
-import type { BackupClient, TransferOptions } from "./options.js";
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const KEYSPACE_RETRY_MS = 50;
 
 export class ClusterCalls {
-  readonly client: TitanClient;
-  readonly clock: Clock;
-  readonly random: Random;
+  readonly connection: ClusterConnection;
+  readonly clock: ClusterConnection["clock"];
+  readonly random: ClusterConnection["random"];
   readonly options: CallOptions & { readonly timeoutMs: number };
-  readonly #caller: Caller;
 
-  constructor(client: BackupClient, { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: TransferOptions) {
-    // The CommonJS build has a copy of the class in each entry point, which rules out instanceof.
-    const caller = (client as KvClient<string, string> | undefined)?.["shared"]?.caller;
-    if (caller === undefined) throw new TypeError("the first argument must be a TitanClient");
-    this.client = client as TitanClient;
-    this.clock = caller.context.clock;
-    this.random = caller.context.random;
+  constructor(
+    connection: ClusterConnection,
+    { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions,
+  ) {
+    this.connection = connection;
+    this.clock = connection.clock;
+    this.random = connection.random;
     this.options = { timeoutMs, signal };
-    this.#caller = caller;
-  }
-
-  /** The addresses that the user gave. */
-  get endpoints(): string[] {
-    return this.#caller.options.endpoints.map(({ address }) => address);
-  }
-
-  get transport(): Transport {
-    return this.#caller.ports.transport;
   }
 
   wallMs(): number {
     return Math.floor(this.clock.wallMs?.() ?? Date.now());
   }
 
-  async read<M extends keyof UnaryCalls>(
+  read<M extends Method>(
     method: M,
-    request: UnaryCalls[M][0],
+    request: RequestOf<M>,
     options: CallOptions = this.options,
-  ): Promise<UnaryCalls[M][1]> {
-    return (await this.#caller.call(method, request, options, READ)).answer;
+  ): Promise<ResponseOf<M>> {
+    return this.connection.call(method, request, options, "read");
   }
 
   /** Makes a write that may safely happen twice. */
-  async write<M extends keyof UnaryCalls>(
-    method: M,
-    request: UnaryCalls[M][0],
-  ): Promise<UnaryCalls[M][1]> {
-    const call = () => this.#caller.call(method, request, this.options, REPEATABLE_WRITE);
-    return (await this.onNewKeyspace(call)).answer;
+  write<M extends Method>(method: M, request: RequestOf<M>): Promise<ResponseOf<M>> {
+    return this.onNewKeyspace(() => this.connection.call(method, request, this.options, "write"));
+  }
+
+  /** The cluster map as it is, without waiting for a newer one. */
+  readMap(): Promise<ResponseOf<"getClusterMap">> {
+    return this.read("getClusterMap", { knownEpoch: 0, waitMs: 0 });
   }
 
   /** Repeats a call while it reaches nodes that have not heard of its keyspace yet. */

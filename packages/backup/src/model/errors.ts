@@ -1,7 +1,7 @@
 /** Failures of a backup itself. A failed call to the cluster is a `ClientError`. */
+
 import { posixCode, reasonOf } from "@titan/platform";
-import type { Outcome } from "../../../client/src/model/errors.js";
-import { asUncertain } from "../../../client/src/model/outcomes.js";
+import type { ClusterConnection } from "./connection.js";
 
 export type BackupErrorCode =
   /** The backup is truncated or unfinished. */
@@ -22,6 +22,8 @@ export type BackupErrorCode =
   | "BACKUP_DISK_FULL"
   /** A file, a stream or object storage failed, or its URL or settings are invalid. */
   | "BACKUP_IO";
+
+type Outcome = "not-applied" | "unknown";
 
 export class BackupError extends Error {
   override readonly name: string = "BackupError";
@@ -60,10 +62,10 @@ export function mismatch(message: string): BackupError {
 }
 
 /** The failure of a restore that has begun to write. */
-export function partlyRestored(cause: unknown): unknown {
+export function partlyRestored(connection: ClusterConnection, cause: unknown): unknown {
   const outcome = "unknown";
   if (isBackupError(cause)) return new BackupError(cause.code, cause.message, { cause, outcome });
-  return asUncertain(cause, "the restore is incomplete");
+  return connection.asUncertain(cause, "the restore is incomplete");
 }
 
 const NO_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);

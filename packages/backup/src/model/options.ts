@@ -1,14 +1,10 @@
 /** What the functions of `@titan/client/backup` take and return. */
 
-import type { TitanClient } from "../../../client/src/features/client/api.js";
-import { boundToBytes, type Key } from "../../../client/src/model/keys.js";
+import { boundToBytes } from "@titan/kv-common";
 import { mismatch } from "./errors.js";
 import type { InDoubt } from "./in-doubt.js";
 import type { BackupKeyspace, BackupManifest, BackupPlan } from "./manifest.js";
 import type { BackupStorage } from "./storage.js";
-
-/** Any `TitanClient`. Its keyspace and its kinds of keys and values do not matter. */
-export type BackupClient = Pick<TitanClient, "admin" | "status">;
 
 /** A writable stream of Node.js. A backup does not end it. */
 export interface BackupStream {
@@ -44,7 +40,7 @@ export interface TransferOptions extends VerifyOptions {
   /** Only these keyspaces. @default all */
   readonly keyspaces?: readonly string[] | undefined;
   /** Only keys that begin with this. @default all */
-  readonly prefix?: Key | undefined;
+  readonly prefix?: string | Uint8Array | undefined;
   /**
    * Includes users, roles and the access mode. `false` also allows restoring protected keys into a
    * cluster without access control. @default true, unless keyspaces or a prefix are chosen

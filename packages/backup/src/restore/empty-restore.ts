@@ -88,7 +88,7 @@ export async function restoreIntoEmpty(
   const prepared = await prepare(job, maxSiblingBytes);
   if (options.dryRun) return { ...resultOf(job, prepared, prepared.expected, []), dryRun: true };
   return run(job, prepared).catch((error: unknown) => {
-    throw partlyRestored(error);
+    throw partlyRestored(calls.connection, error);
   });
 }
 

@@ -1,8 +1,8 @@
 /** Compares a backup with the keys of a live cluster. It writes nothing. */
 
 import { createHash } from "node:crypto";
+import { OWNER_DIGITS, OWNER_MARK } from "@titan/kv-common";
 import type { KeyValue, RestoredKey } from "@titan/proto";
-import { OWNER_DIGITS, OWNER_MARK } from "../../../client/src/features/locks/lock.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { aged } from "../model/entries.js";
 import type { BackupKeyspace } from "../model/manifest.js";
@@ -161,24 +161,22 @@ async function* liveKeys(
   { calls, prefix, replaces }: Comparison,
   { name: keyspace, saved, isDegraded }: LiveTarget,
 ): AsyncGenerator<readonly [Uint8Array, LiveKey]> {
-  const view = calls.client.view({ keyspace, keys: "bytes", values: "bytes" });
+  const { connection } = calls;
   // At the keyspace's own R, a listing could miss keys.
   const level = saved.quorum && ({ consistency: isDegraded ? "quorum" : "all" } as const);
   const whole = { ...calls.options, ...level, prefix };
   const deadline = (ttlMs?: number) => (ttlMs === undefined ? 0 : calls.wallMs() + ttlMs);
   // The listing ends at the last key so far, since applications may append faster than it reads.
-  for await (const lte of view.keys({ ...whole, reverse: true, limit: 1 })) {
+  for await (const lte of connection.keys(keyspace, { ...whole, reverse: true, limit: 1 })) {
     const range = { ...whole, lte };
-    if (!replaces) for await (const key of view.keys(range)) yield [key, UNREAD];
+    if (!replaces) for await (const key of connection.keys(keyspace, range)) yield [key, UNREAD];
     else if (saved.quorum === undefined) {
-      for await (const { key, value, ttlMs } of view.entries(range)) {
+      for await (const { key, value, ttlMs } of connection.entries(keyspace, range)) {
         const values = [{ value, writtenAtMs: 0, expiresAtMs: deadline(ttlMs) }];
         yield [key, summarize(values, key.length, lockIn(value, ttlMs))];
       }
     } else {
-      for await (const { key, siblings } of view
-        .quorum(keyspace, { values: "bytes" })
-        .entries(range)) {
+      for await (const { key, siblings } of connection.quorumEntries(keyspace, range)) {
         const values = siblings.map((one) => ({ ...one, expiresAtMs: deadline(one.ttlMs) }));
         yield [key, summarize(values, key.length)];
       }

@@ -130,7 +130,7 @@ export async function restoreLive(
     if (counts.locks > planned.locks) await warn(locksWarning(counts));
     return resultOf(counts);
   } catch (error) {
-    throw partlyRestored(error);
+    throw partlyRestored(calls.connection, error);
   }
 }
 

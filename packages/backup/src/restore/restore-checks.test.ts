@@ -87,7 +87,7 @@ test("existing, restored and progress keyspaces count once towards the maximum",
     Array.from({ length }, (_, at) => ({ id: at, name: `k${from + at}`, defaultTtlMs: 0 }));
   const calls = {
     read: async () => ({ keyspaces: range(0, 1000) }),
-    client: { view: () => ({ keys: () => [] }) },
+    connection: { keys: () => [] },
   };
   const check = (restored: number, exemptsProgress = false) =>
     new RestoreTarget(calls as unknown as ClusterCalls, {

@@ -3,9 +3,8 @@
  * base, so each key is written once, with its final value, and deleted keys never appear.
  */
 
-import { sleep } from "@titan/platform";
+import { sleep, throwIfAborted } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
-import { throwIfAborted } from "../../../client/src/model/call-scope.js";
 import type { Feed } from "../continuous/feed.js";
 import type { DeltaPage, FeedPlan } from "../continuous/types.js";
 import type { Page } from "../format/verify.js";

@@ -2,8 +2,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { GetStatusResponse, Keyspace } from "@titan/proto";
-import type { QuorumLevel } from "../../../client/src/model/requests.js";
 import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
+import type { QuorumLevel } from "../model/connection.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import { type BackupKeyspace, checksumOf } from "../model/manifest.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
@@ -164,8 +164,8 @@ export class RestoreTarget {
   }
 
   async finish(): Promise<void> {
-    const { client, options } = this.#calls;
-    await client.admin.dropKeyspace(this.#name, options).catch(unless("KEYSPACE_UNKNOWN"));
+    const { connection, options } = this.#calls;
+    await connection.dropKeyspace(this.#name, options).catch(unless("KEYSPACE_UNKNOWN"));
   }
 
   async #checkEmpty(keyspace: string, consistency: QuorumLevel | undefined): Promise<void> {
@@ -184,9 +184,10 @@ export function progressKeyspaceOf(identity: object): string {
 }
 
 export async function loadCheckpoint(calls: ClusterCalls, keyspace: string): Promise<Checkpoint> {
-  const progress = calls.client.view<Checkpoint>({ keyspace, values: "json" });
-  const saved = await calls.onNewKeyspace(() => progress.get(CHECKPOINT_KEY, calls.options));
-  return saved ?? NO_PROGRESS;
+  const saved = await calls.onNewKeyspace(() =>
+    calls.connection.getJson(keyspace, CHECKPOINT_KEY, calls.options),
+  );
+  return (saved as Checkpoint | undefined) ?? NO_PROGRESS;
 }
 
 type Named = readonly { readonly name: string }[];
@@ -234,13 +235,13 @@ export async function checkUndropped(
 
 /** @returns the start of a refusal, if the keyspace has a key with the prefix */
 export async function notEmpty(
-  { client, options }: ClusterCalls,
+  { connection, options }: ClusterCalls,
   keyspace: string,
   prefix: Buffer,
   consistency: QuorumLevel | undefined,
 ): Promise<string | undefined> {
-  const view = client.view({ keyspace, keys: "bytes" });
-  for await (const _key of view.keys({ ...options, prefix, consistency, limit: 1 })) {
+  const range = { ...options, prefix, consistency, limit: 1 };
+  for await (const _key of connection.keys(keyspace, range)) {
     return `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}`;
   }
   return undefined;

@@ -5,9 +5,9 @@ import { type Feed, isFeed, openFeed } from "../continuous/feed.js";
 import { findManifest } from "../format/sources.js";
 import { openChain } from "../format/verify.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
+import type { ClusterConnection } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import {
-  type BackupClient,
   type BackupInput,
   type RestoreOptions,
   type RestoreResult,
@@ -38,20 +38,14 @@ const OPTIONS = {
   onChange: true,
 } as const;
 
-/**
- * Restores a full backup with its incremental ones in any order, or a moment of a continuous backup,
- * into a cluster of any shape. Nothing is written until all of it is verified and the cluster is
- * found to have room for it, access control if the original had it, and, without `existing`, no keys
- * where it belongs. After an error with the outcome `"unknown"`, call it again with `resume`.
- * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
- */
+/** Documented where `@titan/client/backup` exports it. */
 export async function restore(
-  client: BackupClient,
+  connection: ClusterConnection,
   sources: BackupInput | readonly BackupInput[],
   options: RestoreOptions = {},
 ): Promise<RestoreResult> {
   checkRestoreOptions(options);
-  const calls = new ClusterCalls(client, options);
+  const calls = new ClusterCalls(connection, options);
   const { at, agoMs } = options;
   const nowMs = calls.wallMs();
   const asked = agoMs === undefined ? at && Number(at) : nowMs - agoMs;

@@ -1,8 +1,8 @@
 /** Writes and deletes keys in steps, so that no delayed or repeated call undoes a later step. */
 
 import type { NodeCapacity, RestoredKey, RestoreStep } from "@titan/proto";
-import { isClientError } from "../../../client/src/model/errors.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import { isClientError } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import { checksumOf } from "../model/manifest.js";
 

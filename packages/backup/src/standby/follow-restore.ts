@@ -2,13 +2,13 @@
 
 import { backoffMs, checkOptions, onTimeoutOrAbort, reasonOf } from "@titan/platform";
 import type { GetStandbyResponse } from "@titan/proto";
-import { type ClientErrorCode, isClientError } from "../../../client/src/model/errors.js";
 import { type Feed, openFeed } from "../continuous/feed.js";
 import { isDamage } from "../continuous/feed-store.js";
 import { isFeed } from "../continuous/location.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
+import { type ClusterConnection, isClientError } from "../model/connection.js";
 import { isBackupError, mismatch } from "../model/errors.js";
-import type { BackupClient, TransferOptions } from "../model/options.js";
+import type { TransferOptions } from "../model/options.js";
 import type { BackupStorage } from "../model/storage.js";
 import { isSuperseded } from "../restore/stepped-writer.js";
 import { StandbyLoader } from "./standby-loader.js";
@@ -63,23 +63,16 @@ const REPEAT_WARNING_MS = 60_000;
 const MAX_REMEMBERED_WARNINGS = 64;
 const ROLLED_BACK =
   "the standby has gone back to an earlier state: the restorer continues from there";
-const TRANSIENT: readonly ClientErrorCode[] = [
+const TRANSIENT: readonly string[] = [
   "CLIENT_UNAVAILABLE",
   "CLIENT_TIMEOUT",
   "CLIENT_OVERLOADED",
   "CLIENT_RESOURCE_EXHAUSTED",
 ];
 
-/**
- * Loads a continuous backup into a standby cluster and applies its changes as they arrive. It continues
- * where any earlier call has stopped, and takes over from one that is still running. Once it has begun,
- * it waits out failures of the cluster and the storage, and reports them to `onWarning`.
- * @param location a directory, an `s3://` URL or a storage
- * @returns "stopped" when `signal` aborts, or "promoted" once the cluster is no longer a standby
- * @throws BackupError, also `BACKUP_MISMATCH` when another restorer takes over; ClientError
- */
+/** Documented where `@titan/client/backup` exports it. */
 export async function followRestore(
-  client: BackupClient,
+  connection: ClusterConnection,
   location: string | BackupStorage,
   options: FollowRestoreOptions = {},
 ): Promise<"stopped" | "promoted"> {
@@ -87,7 +80,7 @@ export async function followRestore(
   const { pollMs = DEFAULT_POLL_MS, signal } = options;
   if (!Number.isInteger(pollMs) || pollMs < 1 || pollMs > MAX_POLL_MS)
     throw new RangeError(`pollMs must be an integer from 1 to ${MAX_POLL_MS}`);
-  const calls = new ClusterCalls(client, { timeoutMs: options.timeoutMs, signal });
+  const calls = new ClusterCalls(connection, { timeoutMs: options.timeoutMs, signal });
   const restorer = new Restorer(calls, location, options, pollMs);
   try {
     return await restorer.run();

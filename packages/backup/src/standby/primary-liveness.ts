@@ -1,11 +1,10 @@
 /** Tells whether a primary is still running: by its backup, and by asking its nodes. */
 
 import { onTimeoutOrAbort, reasonOf } from "@titan/platform";
-import { parseEndpoint } from "../../../client/src/model/endpoint-address.js";
-import type { Transport } from "../../../client/src/model/ports.js";
 import type { Feed } from "../continuous/feed.js";
 import { DELTAS, deltaName, IDLE_FILE, MAX_ENDPOINTS } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import type { Probe } from "../model/connection.js";
 import { isBackupError, mismatch } from "../model/errors.js";
 import { type BackupStorage, readObject } from "../model/storage.js";
 import { pause } from "./follow-restore.js";
@@ -30,9 +29,9 @@ interface Primary {
 export async function checkSilent(calls: ClusterCalls, primary: Primary): Promise<string> {
   const { clusterId } = primary;
   const endpoints = primary.endpoints.slice(0, MAX_ENDPOINTS);
-  const transport = calls.transport.withoutToken?.();
+  const probe = calls.connection.openProbe(PROBE_MS);
   const advice = "make sure that it is stopped, or that no client can reach it";
-  if (transport === undefined || endpoints.length === 0)
+  if (probe === undefined || endpoints.length === 0)
     return `the primary could not be asked whether it is running: ${advice}`;
   const { signal } = calls.options;
   const end = new AbortController();
@@ -40,7 +39,7 @@ export async function checkSilent(calls: ClusterCalls, primary: Primary): Promis
   // A node that refuses this site's certificate must not pass for one that is down.
   const failures = endpoints.map((address) => `${address}: no answer`);
   const ask = (address: string, at: number): Promise<string> =>
-    askNode(transport, address, clusterId, end.signal).catch((error: unknown) => {
+    askNode(probe, address, clusterId, end.signal).catch((error: unknown) => {
       if (!end.signal.aborted) failures[at] = `${address}: ${reasonOf(error)}`;
       throw error;
     });
@@ -57,19 +56,13 @@ export async function checkSilent(calls: ClusterCalls, primary: Primary): Promis
 
 /** @returns the address. It rejects unless a node of that cluster answers there. */
 async function askNode(
-  transport: Transport,
+  probe: Probe,
   address: string,
   clusterId: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const connection = await transport.connect(parseEndpoint(address), signal, () => {});
-  try {
-    const { isMember } = await connection.call("probeCluster", { clusterId }, signal, PROBE_MS);
-    if (isMember) return address;
-    throw new Error("it belongs to another cluster");
-  } finally {
-    connection.close();
-  }
+  if (await probe(address, clusterId, signal)) return address;
+  throw new Error("it belongs to another cluster");
 }
 
 /**

@@ -5,8 +5,8 @@ import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/prot
 import { type Feed, openFeed } from "../continuous/feed.js";
 import { toStorage } from "../continuous/location.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
+import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, isBackupError, mismatch } from "../model/errors.js";
-import type { BackupClient } from "../model/options.js";
 import type { BackupStorage } from "../model/storage.js";
 import { latestNodeTime, MAX_MIN_TOKEN, revisionFloorOf } from "../restore/restore-revisions.js";
 import { isSuperseded } from "../restore/stepped-writer.js";
@@ -48,15 +48,9 @@ const STALE_MS = 60_000;
 const FINISH = { withinMs: 2_000, pollMs: 50 };
 const CLAIMS = 3;
 
-/**
- * Applies what is left of the continuous backup, stops all restorers, raises the revisions above the
- * primary's, and lets the cluster accept writes. Stop the primary first. After a failure, call it again.
- * @param location undefined if the backup is lost: the cluster keeps what it has
- * @throws BackupError `BACKUP_MISMATCH` if the primary seems alive or the standby is incomplete, and
- *   others for an unreadable backup; ClientError
- */
+/** Documented where `@titan/client/backup` exports it. */
 export async function promote(
-  client: BackupClient,
+  connection: ClusterConnection,
   location: string | BackupStorage | undefined,
   options: PromoteOptions = {},
 ): Promise<PromoteResult> {
@@ -68,7 +62,7 @@ export async function promote(
     if (![undefined, true, false].includes(options[name]))
       throw new TypeError(`${name} must be true or false`);
   }
-  const calls = new ClusterCalls(client, options);
+  const calls = new ClusterCalls(connection, options);
   const warnings: string[] = [];
   const warn = async (message: string): Promise<void> => {
     if (warnings.includes(message)) return;

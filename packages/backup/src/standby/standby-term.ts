@@ -2,9 +2,9 @@
 
 import { randomHex } from "@titan/platform";
 import type { GetStandbyResponse, StandbyCatalog, StandbyProgress } from "@titan/proto";
-import { isClientError } from "../../../client/src/model/errors.js";
 import type { FeedIdentity } from "../continuous/types.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import { isClientError } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import { isEverything } from "../model/options.js";
 import { type KeyChanges, SteppedWriter } from "../restore/stepped-writer.js";

@@ -3,9 +3,15 @@
 import { createHash, getFips } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
-import { type Clock, equalJitterMs, type Random, turnOfEventLoop, waitFor } from "@titan/platform";
+import {
+  type Clock,
+  equalJitterMs,
+  type Random,
+  throwIfAborted,
+  turnOfEventLoop,
+  waitFor,
+} from "@titan/platform";
 import { AwsV4Signer } from "aws4fetch";
-import { throwIfAborted } from "../../../client/src/model/call-scope.js";
 import { BackupError, io } from "../model/errors.js";
 import { exchange, RequestFailure, readXml, textOf } from "./s3-http.js";
 import {

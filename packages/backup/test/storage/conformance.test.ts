@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { memoryStorage, openStorage } from "../../../client/src/backup/index.js";
 import { openSource } from "../../src/format/sources.js";
+import { memoryStorage, openStorage } from "../../src/index.js";
 import { deleteAll, listNames, readObject } from "../../src/model/storage.js";
 import { MockS3 } from "./mock-s3.js";
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { openStorage } from "../../../client/src/backup/index.js";
+import { openStorage } from "../../src/index.js";
 import { listNames, readObject } from "../../src/model/storage.js";
 import { RequestFailure } from "../../src/storage/s3-http.js";
 import { bucketUrl, readS3Settings } from "../../src/storage/s3-settings.js";

@@ -1,7 +1,7 @@
 /** Uploads in parts of their real size. */
 import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { ObjectWriter } from "../../../client/src/backup/index.js";
+import type { ObjectWriter } from "../../src/index.js";
 import { type Call, failure, MockS3 } from "./mock-s3.js";
 
 const PART = 16 * 2 ** 20;

@@ -5,7 +5,7 @@
 
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { reasonOf, unlessAborted } from "@titan/platform";
+import { reasonOf, throwIfAborted, unlessAborted } from "@titan/platform";
 import {
   CALLS,
   type MessageType,
@@ -18,7 +18,7 @@ import {
   type WatchResponse,
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { nothing, throwIfAborted, wholeMs } from "../model/call-scope.js";
+import { nothing, wholeMs } from "../model/call-scope.js";
 import { traceparentOf } from "../model/interceptors.js";
 import { type Clock, type Connection, RpcFailure } from "../model/ports.js";
 import { probeRequest } from "../routing/cluster-identity.js";

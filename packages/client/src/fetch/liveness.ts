@@ -4,8 +4,7 @@
  * do that, in growing numbers, until one is answered.
  */
 
-import { onAbort, within } from "@titan/platform";
-import { throwIfAborted } from "../model/call-scope.js";
+import { onAbort, throwIfAborted, within } from "@titan/platform";
 import { type Clock, RpcFailure } from "../model/ports.js";
 import { connectionLost } from "../transport/failure-mapping.js";
 import { isNetworkFailure, isSilence } from "./failures.js";

@@ -7,14 +7,14 @@
  * caught up, so its queue stays bounded and it holds up nobody else.
  */
 
-import { onAbort } from "@titan/platform";
+import { onAbort, throwIfAborted } from "@titan/platform";
 import {
   type WatchManyRequest,
   type WatchManyResponse,
   type WatchRequest,
   WatchResponse,
 } from "@titan/proto";
-import { nothing, throwIfAborted } from "../model/call-scope.js";
+import { nothing } from "../model/call-scope.js";
 import { traceparentOf } from "../model/interceptors.js";
 import { type Clock, RpcFailure } from "../model/ports.js";
 import { connectionLost, STATUS } from "../transport/failure-mapping.js";

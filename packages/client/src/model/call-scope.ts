@@ -1,6 +1,13 @@
 /** Joins a call's deadline, its caller's signal and the client's close into one end. */
 
-import { type ChurnSet, Deadline, onAbort, unlessAborted, waitFor } from "@titan/platform";
+import {
+  type ChurnSet,
+  Deadline,
+  onAbort,
+  throwIfAborted,
+  unlessAborted,
+  waitFor,
+} from "@titan/platform";
 import type { ScanRequest, ScanResponse } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock, Connection } from "./ports.js";
@@ -195,11 +202,6 @@ export type CallEnd = AbortSignal | CallScope;
 /** Rounds the time that is left up to a valid timeout, which is a whole number of at least 1. */
 export function wholeMs(leftMs: number): number {
   return Math.max(1, Math.ceil(leftMs));
-}
-
-/** Replaces the signal's own method, which the DOM of some test environments lacks. */
-export function throwIfAborted(signal: AbortSignal | undefined): void {
-  if (signal?.aborted === true) throw signal.reason as Error;
 }
 
 /**

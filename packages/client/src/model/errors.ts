@@ -1,6 +1,6 @@
 /** A wrong argument rejects with `TypeError` or `RangeError`, all else with {@link ClientError}. */
 
-import type { RawEntry } from "@titan/kv-common";
+import { CLIENT_ERROR_MARK, type RawEntry } from "@titan/kv-common";
 import type { TxnResult } from "./requests.js";
 
 /** Codes may be added, but never change. */
@@ -72,8 +72,6 @@ export interface DecodeOptions {
   readonly onError?: ((error: ClientError, entry: RawEntry) => unknown) | undefined;
 }
 
-const MARK = Symbol.for("@titan/client:ClientError");
-
 /** A call failed for a reason other than its arguments. Recognise it by {@link isClientError}. */
 export class ClientError extends Error {
   override readonly name: string = "ClientError";
@@ -126,7 +124,7 @@ export class ClientError extends Error {
   static {
     // Marks instances for `isClientError`, also across two installed copies of this package. A
     // declared member would make the types of those copies incompatible.
-    Object.defineProperty(ClientError.prototype, MARK, { value: true });
+    Object.defineProperty(ClientError.prototype, CLIENT_ERROR_MARK, { value: true });
     // Each entry point and module format has its own copy of this class.
     Object.defineProperty(ClientError, Symbol.hasInstance, {
       value(this: object, error: unknown): boolean {
@@ -140,7 +138,9 @@ export class ClientError extends Error {
 /** Whether `error` is a {@link ClientError}, also one of another copy of this package. */
 export function isClientError(error: unknown): error is ClientError {
   return (
-    typeof error === "object" && error !== null && (error as { [MARK]?: unknown })[MARK] === true
+    typeof error === "object" &&
+    error !== null &&
+    (error as { [CLIENT_ERROR_MARK]?: unknown })[CLIENT_ERROR_MARK] === true
   );
 }
 

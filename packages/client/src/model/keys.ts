@@ -1,13 +1,19 @@
 /** Converts keys and ranges of keys between what callers say and what the contract carries. */
 
 import { TextDecoder } from "node:util";
-import { keyAfter, prefixEnd, toLatin1, utf8ToBytes } from "@titan/kv-common";
-import { isBytes } from "@titan/platform";
+import {
+  boundToBytes,
+  copyOf,
+  keyAfter,
+  MAX_KEY_BYTES,
+  prefixEnd,
+  toLatin1,
+} from "@titan/kv-common";
 import type { KeyRange } from "@titan/proto";
 import { notApplied } from "./errors.js";
 import type { Key } from "./requests.js";
 
-export { type Key, keyAfter, toLatin1 };
+export { boundToBytes, copyOf, type Key, keyAfter, MAX_KEY_BYTES, toLatin1 };
 
 /** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
 export type KeysOption = "string" | "bytes";
@@ -20,9 +26,6 @@ export function checkKeysOption(keys: KeysOption): KeysOption {
 /** The type of keys that a {@link KeysOption} stands for. */
 export type KeyOf<O extends KeysOption> = O extends "bytes" ? Uint8Array : string;
 
-/** The contract's limit on the length of a key (kv.proto). */
-export const MAX_KEY_BYTES = 65_535;
-
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -34,24 +37,6 @@ export function keyToBytes(key: Key): Uint8Array {
   const bytes = boundToBytes(key, "key");
   if (bytes.length === 0) throw new RangeError("a key must not be empty");
   return bytes;
-}
-
-/** As {@link keyToBytes} for a prefix or a bound of a range, which may be empty. */
-export function boundToBytes(bound: Key, what: string): Uint8Array {
-  if (typeof bound !== "string" && !isBytes(bound)) {
-    throw new TypeError(`a ${what} must be a string or a Uint8Array, not ${typeof bound}`);
-  }
-  const bytes = typeof bound === "string" ? utf8ToBytes(bound) : copyOf(bound);
-  if (bytes.length > MAX_KEY_BYTES) {
-    throw new RangeError(`a ${what} must have at most ${MAX_KEY_BYTES} bytes, got ${bytes.length}`);
-  }
-  return bytes;
-}
-
-/** A request is sent, and perhaps sent again, after the caller may have reused its buffers. */
-export function copyOf(bytes: Uint8Array): Uint8Array {
-  const copy = Buffer.from(bytes);
-  return Buffer.isBuffer(bytes) ? copy : new Uint8Array(copy.buffer, copy.byteOffset, copy.length);
 }
 
 /** @throws ClientError `CLIENT_DECODE_FAILED` if text is wanted and the key is not UTF-8 */

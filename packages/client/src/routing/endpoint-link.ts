@@ -1,6 +1,11 @@
 /** Keeps the connection to one endpoint, and backs off after it has failed. */
-import { type BackoffBounds, equalJitterMs, onTimeoutOrAbort, reasonOf } from "@titan/platform";
-import { throwIfAborted } from "../model/call-scope.js";
+import {
+  type BackoffBounds,
+  equalJitterMs,
+  onTimeoutOrAbort,
+  reasonOf,
+  throwIfAborted,
+} from "@titan/platform";
 import type {
   BalancedTransport,
   ClientPorts,

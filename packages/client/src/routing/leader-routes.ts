@@ -5,9 +5,9 @@
  * has failed, or a hint names a node that it lacks. Probes bring it when it has changed.
  */
 
+import { throwIfAborted } from "@titan/platform";
 import type { GetClusterMapResponse } from "@titan/proto";
 import { TokenRanges, toToken } from "@titan/ring";
-import { throwIfAborted } from "../model/call-scope.js";
 import { parseEndpoint } from "../model/endpoint-address.js";
 import type { ResolvedOptions } from "../model/options.js";
 import type { Clock, Endpoint } from "../model/ports.js";

@@ -1,6 +1,6 @@
 /** A connection from a client to a test server, within the process. */
 
-import { onAbort, waitFor } from "@titan/platform";
+import { onAbort, throwIfAborted, waitFor } from "@titan/platform";
 import {
   CALLS,
   METHODS,
@@ -11,7 +11,6 @@ import {
   type WatchResponse,
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { throwIfAborted } from "../model/call-scope.js";
 import type { Connection } from "../model/ports.js";
 import { isWrite, type TestMethod } from "./fault-plan.js";
 import { HANDLERS, type Handlers } from "./memory-calls.js";

@@ -3,7 +3,7 @@
 import "../../static/preload-grpc.cjs";
 import { readFileSync } from "node:fs";
 import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
-import { reasonOf, unlessAborted } from "@titan/platform";
+import { reasonOf, throwIfAborted, unlessAborted } from "@titan/platform";
 import {
   decodeText,
   type Pem,
@@ -14,7 +14,6 @@ import {
   trustOptions,
 } from "@titan/platform/tls";
 import { ChannelCredentials, type ChannelOptions } from "nice-grpc";
-import { throwIfAborted } from "../model/call-scope.js";
 import {
   type ResolvedCredentials,
   type TlsOptions,

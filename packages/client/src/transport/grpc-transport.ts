@@ -7,7 +7,7 @@
  */
 import "../../static/preload-grpc.cjs";
 import timers from "node:timers";
-import { onAbort } from "@titan/platform";
+import { onAbort, throwIfAborted } from "@titan/platform";
 import { connectionProblem, explainHandshake } from "@titan/platform/tls";
 import {
   CALLS,
@@ -27,7 +27,7 @@ import {
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../model/call-scope.js";
+import { type CallEnd, signalOf, wholeMs } from "../model/call-scope.js";
 import type { ResolvedCredentials } from "../model/credential-options.js";
 import { traceparentOf } from "../model/interceptors.js";
 import {

@@ -122,7 +122,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   readonly admin: ClusterAdmin;
   readonly alter: AlterAdmin;
   readonly quotas: QuotaAdmin;
-  private readonly shared: View<V, K>;
+  /** Not in the public API. The backup entry point reads it, also that of another release. */
+  readonly shared: View<V, K>;
   private readonly codec: MessageCodec<V, K>;
 
   constructor(

@@ -1,5 +1,6 @@
 /** An election is a lock whose holder has a name, and which anybody may observe. */
 
+import { OWNER_DIGITS } from "@titan/kv-common";
 import type { Caller } from "../../call/caller.js";
 import { isClientError } from "../../model/errors.js";
 import type { Key } from "../../model/keys.js";
@@ -7,7 +8,7 @@ import { MAX_TIMER_MS } from "../../model/options.js";
 import type { Entry, ReadOptions } from "../../model/requests.js";
 import type { WatchEvent, WatchOptions } from "../watch/watch.js";
 import { leaseTtlOf } from "./hold-timer.js";
-import { acquire, type HeldLock, type LockDeps, OWNER_DIGITS } from "./lock.js";
+import { acquire, type HeldLock, type LockDeps } from "./lock.js";
 
 interface ElectionCalls {
   getEntry(key: Key, options?: ReadOptions): Promise<Entry<string> | undefined>;

@@ -5,6 +5,7 @@
  * token, by which a resource refuses late holders (M. Kleppmann, "How to do distributed locking").
  */
 
+import { OWNER_DIGITS, OWNER_MARK } from "@titan/kv-common";
 import { outsideTransactions, randomHex, waitFor } from "@titan/platform";
 import type { Holding } from "../../call/caller.js";
 import { type CallScope, nothing, wholeMs } from "../../model/call-scope.js";
@@ -67,11 +68,6 @@ export interface LockRequest {
   /** The holder's name, which whoever reads the key can see. */
   readonly label?: string;
 }
-
-/** A lock's value begins with this many hex digits, which identify its holder. */
-export const OWNER_DIGITS = 32;
-/** The last of those digits, by which a restore tells a lock from a token. The others are random. */
-export const OWNER_MARK = "10c4ed01";
 
 /** These errors of a call only mean that the wait for the lock has ended. */
 const ENDINGS: ReadonlySet<string> = new Set(["CLIENT_TIMEOUT", "CLIENT_ABORTED"]);
