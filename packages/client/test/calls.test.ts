@@ -135,16 +135,16 @@ describe("compare and set", () => {
     });
     expect(await client.cas("k", { expected: "absent", value: "1" })).toEqual({
       applied: true,
-      revision: 1,
+      revision: 2,
     });
     expect(await client.cas("k", { expected: "absent", value: "2" })).toEqual({
       applied: false,
-      current: { key: "k", value: "1", revision: 1 },
+      current: { key: "k", value: "1", revision: 2 },
     });
     expect(await client.cas("k", { expected: { value: "1" }, value: "2" })).toMatchObject({
       applied: true,
     });
-    expect(await client.cas("k", { expected: { revision: 1 }, value: "3" })).toMatchObject({
+    expect(await client.cas("k", { expected: { revision: 2 }, value: "3" })).toMatchObject({
       applied: false,
     });
     expect(await client.cas("k", { expected: "present", remove: true })).toMatchObject({
