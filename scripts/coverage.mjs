@@ -1,11 +1,13 @@
 /**
- * `npm run coverage [PACKAGE...]`: runs the quick tests of the published packages and writes a report
- * into each one's coverage folder. Code that runs in child processes is not counted.
+ * `npm run coverage [PACKAGE...]`: runs the quick tests of the published packages and of backup, and
+ * writes a report into each one's coverage folder. Code that runs in child processes
+ * is not counted.
  */
 import { PUBLISHED } from "./published.mjs";
 import { pnpm } from "./toolchain.mjs";
 
-const names = process.argv.length > 2 ? process.argv.slice(2) : [...PUBLISHED.keys()];
+const names =
+  process.argv.length > 2 ? process.argv.slice(2) : [...PUBLISHED.keys(), "@titan/backup"];
 process.exitCode = await pnpm(
   ...names.map((name) => `--filter=${name}`),
   "--fail-if-no-match",
