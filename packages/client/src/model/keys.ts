@@ -13,7 +13,7 @@ import type { KeyRange } from "@titan/proto";
 import { notApplied } from "./errors.js";
 import type { Key } from "./requests.js";
 
-export { boundToBytes, copyOf, type Key, keyAfter, MAX_KEY_BYTES, toLatin1 };
+export { boundToBytes, copyOf, type Key, keyAfter, toLatin1 };
 
 /** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
 export type KeysOption = "string" | "bytes";
