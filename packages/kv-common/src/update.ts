@@ -1,6 +1,6 @@
 /** The steps of `update` that the embedded store, the shared store and the SDK have in common. */
 
-import { type Clock, turnOfEventLoop } from "@titan/platform";
+import type { Clock } from "@titan/platform";
 import type { KeyTurns } from "./key-turns.js";
 import { completeUpdate } from "./value-changes.js";
 import { type Change, checkUntouched, REMOVE, type Remove, type ResolvedCodec } from "./values.js";
@@ -11,6 +11,8 @@ interface Contention {
   readonly keys: readonly string[];
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly deadline: { race(wait: Promise<void>): Promise<void> };
+  /** Passed in, because this file also runs in browsers. */
+  readonly turnOfEventLoop: () => Promise<unknown>;
   /** Takes a turn before any conflict. It suits attempts that always overlap, as remote ones do. */
   readonly isExpected: boolean;
 }
@@ -27,7 +29,7 @@ export async function retryConflicts<T>(
   let tookMs = contention?.isExpected ? undefined : 0;
   for (let number = 1; ; number++) {
     // Repeated conflicts within a process must not keep timers and I/O from running.
-    if (contention && number > 2) await turnOfEventLoop();
+    if (contention && number > 2) await contention.turnOfEventLoop();
     const isQueued = contention?.keys.some((key) => contention.turns.isContended(key));
     const needsTurn = isQueued || number > 1 || contention?.isExpected;
     const turn = needsTurn ? contention?.turns.join(contention.keys, tookMs) : undefined;

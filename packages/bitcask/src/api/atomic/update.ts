@@ -13,7 +13,7 @@ import {
   retryConflicts,
   type UpdateCoding,
 } from "@titan/kv-common";
-import { checkOptions, Deadline, type OptionNames } from "@titan/platform";
+import { checkOptions, Deadline, type OptionNames, turnOfEventLoop } from "@titan/platform";
 import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../../engine/call-arguments.js";
 import { keyBytes, valueBytes } from "../../model/bytes.js";
 import type { Coding } from "../../model/coding.js";
@@ -75,7 +75,8 @@ export class Update<V, W> {
   async run(turns: KeyTurns): Promise<V | undefined> {
     const { clock } = this.#state.store.options;
     const keys = [this.#keyText];
-    const contention = { turns, keys, clock, deadline: this.#deadline, isExpected: false };
+    const deadline = this.#deadline;
+    const contention = { turns, keys, clock, deadline, turnOfEventLoop, isExpected: false };
     const finished = await retryConflicts(() => this.#attempt(), contention);
     await (finished.stored ?? this.#state.pause());
     return finished.answer();
