@@ -25,17 +25,12 @@ interface Route {
   readonly responseStream: boolean;
 }
 
-/** Nodes call these on each other's gRPC ports. This port may face networks that those do not. */
-const BETWEEN_NODES: ReadonlySet<string> = new Set<MethodName>(["hello", "join"]);
-
 /** By path. Prefixes are not skipped, since that would get around a proxy's rules on paths. */
 const ROUTES: ReadonlyMap<string, Route> = new Map(
   Object.values(SERVICES).flatMap(({ fullName, methods }) =>
-    Object.entries<Omit<Route, "method"> & { readonly name: string }>(methods as never)
-      .filter(([method]) => !BETWEEN_NODES.has(method))
-      .map(
-        ([method, rest]) => [`/${fullName}/${rest.name}`, { ...rest, method } as Route] as const,
-      ),
+    Object.entries<Omit<Route, "method"> & { readonly name: string }>(methods as never).map(
+      ([method, rest]) => [`/${fullName}/${rest.name}`, { ...rest, method } as Route] as const,
+    ),
   ),
 );
 
@@ -74,7 +69,7 @@ export class GrpcWeb implements ApiProtocol {
   }
 
   async serve(exchange: Exchange): Promise<void> {
-    const route = routeOf(exchange.request);
+    const route = routeOf(exchange);
     refusePreconditions(exchange.request.headers);
     exchange.timeLeftMs = timeoutOf(exchange.request);
     const messages = await this.#read(exchange);
@@ -148,7 +143,8 @@ export class GrpcWeb implements ApiProtocol {
   }
 }
 
-function routeOf({ method, url = "", headers }: RequestHead): Route {
+function routeOf(exchange: Exchange): Route {
+  const { method, url = "", headers } = exchange.request;
   if (method !== "POST") throw new HttpError("METHOD_NOT_ALLOWED", "gRPC-Web requires POST");
   if (!MEDIA_TYPE.test(headers["content-type"] ?? "")) {
     throw new HttpError(
@@ -158,7 +154,7 @@ function routeOf({ method, url = "", headers }: RequestHead): Route {
   }
   const [path = ""] = url.split("?", 1);
   const route = ROUTES.get(path);
-  if (route !== undefined) return route;
+  if (route !== undefined && exchange.offers(route.method)) return route;
   const advice =
     path.indexOf("/titan.v1.") > 0
       ? ": correct the client's URL, or the proxy must remove its path prefix"

@@ -110,6 +110,12 @@ export abstract class Exchange implements UnaryContext {
     return this.body.read(limit);
   }
 
+  /** Nodes make some calls on each other's gRPC ports. This port may face networks that those do not. */
+  offers(name: MethodName): boolean {
+    const { callers } = this.#deps.handlers[name].rules.access;
+    return callers === "users" || callers === "anybody";
+  }
+
   /** Makes a unary call. @throws CallError */
   call<Name extends MethodName>(name: Name, request: RequestOf<Name>): Promise<ResponseOf<Name>> {
     this.method = name;
