@@ -421,3 +421,17 @@ describe("moves", () => {
     expect(rig.values(KEY)).toEqual(["old", "old", "old", "old"]);
   });
 });
+
+test("hints and misplaced records outlast a drop that only a peer's map has", async () => {
+  const rig = new Rig();
+  const { map, quorum } = rig.node(4);
+  map.offer(rig.map);
+  await rig.node(1).quorum.peers.replicate(4, rig.map.epoch, KEY, VALUE, { hintFor: 2 });
+  await rig.store([4], [KEY], VALUE);
+  await map.adopt(rig.change({ type: "drop-keyspace", name: "carts" }));
+  await rig.run(3 * PASS_MS);
+  expect([quorum.hints.count, rig.counts()[3]]).toEqual([1, 1]);
+  map.offer(rig.map);
+  await rig.run(3 * PASS_MS);
+  expect([quorum.hints.count, rig.counts()[3]]).toEqual([0, 0]);
+});

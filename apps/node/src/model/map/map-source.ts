@@ -17,6 +17,32 @@ export function forkedMap(): KvError {
   return new KvError({ code: "NOT_SERVING", message });
 }
 
+/** Whether one history could have both maps: it never takes back a keyspace's number or a split. */
+export function canFollow(later: ClusterMap, earlier: ClusterMap): boolean {
+  const names = new Map(earlier.keyspaces.map(({ number, name }) => [number, name]));
+  return (
+    later.nextKeyspaceNumber >= earlier.nextKeyspaceNumber &&
+    later.keyspaces.every(
+      ({ number, name }) => number >= earlier.nextKeyspaceNumber || names.get(number) === name,
+    ) &&
+    earlier.shards.every(({ shard, origin }) => {
+      const other = later.shards[shard]?.origin;
+      return other?.parent === origin?.parent && other?.revision === origin?.revision;
+    })
+  );
+}
+
+/**
+ * Whether quorum records may be removed once they have been passed on. Those of a dropped keyspace
+ * are stored nowhere else, so the node's own log must confirm the drop first.
+ */
+export function mayHandOver({ isForked, current, applied = current }: MapView): boolean {
+  if (isForked === true) return false;
+  if (applied === current) return true;
+  const present = new Set(current.keyspaces.map(({ number }) => number));
+  return applied.keyspaces.every(({ number, quorum }) => !quorum || present.has(number));
+}
+
 export class MapSource implements MapView {
   /** Set if this node's map belongs to a forked history. It then neither changes nor is passed on. */
   isForked = false;
@@ -56,8 +82,8 @@ export class MapSource implements MapView {
 
   /** Takes a peer's map only if the log cannot be read, since that peer's history may have forked. */
   async adopt(map: ClusterMap, patienceMs = 0): Promise<void> {
-    if (map.epoch > this.#current.epoch && (await this.catchUp?.(patienceMs)) !== true)
-      this.#advance(map);
+    if (map.epoch <= this.#current.epoch || (await this.catchUp?.(patienceMs)) === true) return;
+    if (canFollow(map, this.#current)) this.#advance(map);
   }
 
   /** @returns a function that ends the calls */

@@ -2,6 +2,7 @@
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { type ClusterMap, holdersOf, type MapShard } from "../../model/map/cluster-map.js";
+import { mayHandOver } from "../../model/map/map-source.js";
 import { rangeOf } from "./key-range.js";
 import { push } from "./push.js";
 import type { RepairContext } from "./repair-context.js";
@@ -51,6 +52,10 @@ export async function handOver(
     for (const target of targets) await push(context, map, target, runs);
     // This node may have become a holder again.
     epochs.check(map.epoch);
+    if (!mayHandOver(context.map)) {
+      const message = "the node's log has not yet confirmed its cluster map";
+      throw new KvError({ code: "CLUSTER_STATE", message });
+    }
     const versions = runs.flat();
     const removed = await records.removeUnchanged(versions);
     counters.recordsHandedOver += removed;

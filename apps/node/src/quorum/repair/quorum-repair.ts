@@ -65,7 +65,17 @@ export class QuorumRepair {
     const index = new RecordIndex(map, records);
     const handle = (message: RepairMessage): Promise<RepairAnswer> => serve(message);
     const peers = new RepairCalls({ self, epochs, signal, counters, handle });
-    this.#context = { self, epochs, records, index, peers, counters, isReachable, maxMarkedBytes };
+    this.#context = {
+      self,
+      map,
+      epochs,
+      records,
+      index,
+      peers,
+      counters,
+      isReachable,
+      maxMarkedBytes,
+    };
     this.#tasks = new Tasks(clock);
     const serve = repairService(this.#context, { map, quorum, tasks: this.#tasks });
     this.#collector = new Collector(this.#context, deps);

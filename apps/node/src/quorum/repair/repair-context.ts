@@ -1,5 +1,6 @@
 /** What the parts of repair share on one node. */
 
+import type { MapView } from "../../model/map/map-source.js";
 import type { Quorum } from "../replication/quorum.js";
 import type { LocalRecords } from "./local-records.js";
 import type { RecordIndex } from "./record-index.js";
@@ -24,6 +25,7 @@ export const ZERO_COUNTERS = {
 
 export interface RepairContext {
   readonly self: number;
+  readonly map: MapView;
   readonly epochs: Quorum["epochs"];
   readonly records: LocalRecords;
   readonly index: RecordIndex;

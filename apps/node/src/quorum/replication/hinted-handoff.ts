@@ -1,5 +1,6 @@
 /** Delivers hints. A hint is removed only after its recipients have synced it. */
 
+import { mayHandOver } from "../../model/map/map-source.js";
 import { BackgroundLoop } from "../../model/waiting.js";
 import type { HintStore } from "./hint-store.js";
 import type { QuorumParts } from "./quorum-parts.js";
@@ -86,6 +87,7 @@ export class HintedHandoff {
         if (isBlocked) this.#blockedAt.set(target, startEpoch);
         return isComplete;
       }
+      if (!mayHandOver(this.#parts.map)) return false;
       for (const storeKey of keys) {
         if (bytes >= PAGE_BYTES) break;
         after = storeKey;
