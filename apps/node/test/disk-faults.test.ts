@@ -104,7 +104,9 @@ test("a failed read that stops the meta group ends the node, and is not called a
     });
     onTestFinished(() => apply.mockRestore());
     const change = { type: "pause-balancer", isPaused: true } as const;
-    await expect(partsOf(node).cluster.meta.change(change, { timeoutMs: 5_000 })).rejects.toThrow();
+    await expect(
+      partsOf(node).cluster.meta.change(change, { timeoutMs: 5_000 }),
+    ).rejects.toMatchObject({ code: "STORE_FAILED" });
     const { code, message } = await node.storeFailed;
     expect(code).toBe("NODE_STORE_FAILED");
     expect(message).toMatch(/^a disk error stopped the group that stores the cluster map/);

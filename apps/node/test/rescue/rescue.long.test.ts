@@ -62,7 +62,9 @@ test("a committed part is included after a lost majority and a restart, and on r
   const client = connect(cluster, ["n3"]);
   const options = { stale: true, prefix: "decided" };
   const onProgress = () => Promise.reject(new Error("interrupted"));
-  await expect(backup(client, at("parts"), { ...options, onProgress })).rejects.toThrow();
+  await expect(backup(client, at("parts"), { ...options, onProgress })).rejects.toThrow(
+    "interrupted",
+  );
   const { rescue, keys } = await backup(client, at("parts"), { ...options, resume: true });
   expect([rescue, keys]).toMatchObject([{ verdict: "proved", completedParts: 3 }, 4]);
   const other = await backup(client, at("none"), { stale: true, prefix: "undecided" });
