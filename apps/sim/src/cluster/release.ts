@@ -5,6 +5,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import type { BitcaskPorts, Clock } from "@titan/bitcask";
 import type * as Backups from "@titan/client/backup";
 import type { RunningNode } from "@titan/node";
 import type { HostObserver } from "@titan/raft";
@@ -63,6 +64,7 @@ export const NODES = new WeakMap<Process, SimNode>();
 
 const PURE_LIBRARIES =
   /^(zod|@grpc\/.*\/server-interceptors\.js|nice-grpc-.*|xxhash-wasm|@bufbuild\/.*|protobufjs.*)$/;
+const SLOW_READ_MS = 0.1;
 const USERS = ["apps/node", "packages/client", "packages/proto", "packages/ring"];
 const require = createRequire(import.meta.url);
 
@@ -112,7 +114,7 @@ function watchIndexes({ Bitcask }: Release): void {
   const openStore = Bitcask.open.bind(Bitcask);
   Bitcask.open = (async (
     path: string,
-    options: { index?: "disk"; onIndexDamage?: (error: Error) => void },
+    options: { index?: "disk"; ports: BitcaskPorts; onIndexDamage?: (error: Error) => void },
   ) => {
     if (options.index !== "disk") return openStore(path, options);
     const node = currentNode();
@@ -124,14 +126,20 @@ function watchIndexes({ Bitcask }: Release): void {
       options.onIndexDamage?.(error);
     };
     cluster.count("disk indexes opened");
-    return openStore(path, { ...options, onIndexDamage });
+    const { ports } = options;
+    const clock = node.machine.dice.chance(0.5) ? withSlowReads(ports.clock) : ports.clock;
+    return openStore(path, { ...options, onIndexDamage, ports: { ...ports, clock } });
   }) as typeof Bitcask.open;
-  // A store prefetches only after slow synchronous reads, and simulated ones take no time.
-  Bitcask.prototype.prefetch = () => {
-    const { dice } = currentNode().machine;
-    if (!dice.chance(0.2)) return undefined;
-    return new Promise((resolve) => currentProcess().post(resolve, dice.between(0, 20)));
-  };
+}
+
+/**
+ * A store prefetches only after slow synchronous reads, and simulated ones take no time. By this
+ * clock, a little time passes between any two readings.
+ */
+function withSlowReads(clock: Clock): Clock {
+  let lastMs = -Infinity;
+  const monotonicMs = (): number => (lastMs = Math.max(clock.monotonicMs(), lastMs + SLOW_READ_MS));
+  return { ...clock, monotonicMs };
 }
 
 function watchHosts({ RaftHost }: Release): void {
