@@ -187,7 +187,10 @@ async function serve(
   io.tellParent({ type: "listening", address, dataDir: settings.dataDir, ...api });
   const why = await Promise.race([stopAsked, node.storeFailed, node.left]);
   if (why === "left")
-    logger.info({}, "the node has left the cluster: its data is no longer needed");
+    logger.info(
+      {},
+      "the node has left the cluster: its data is no longer needed, unless other nodes were rolled back",
+    );
   try {
     await node.close();
   } catch (error) {

@@ -1,8 +1,8 @@
 /** What a node with `--auto-join` does after it has left its cluster. */
 
 import { once } from "node:events";
-import { syncNames } from "@titan/platform";
-import type { NodeDirectory } from "../cluster/join/node-identity.js";
+import { type FileSystem, readSmallFile, replaceFile, syncNames } from "@titan/platform";
+import { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import type { Settings } from "../model/settings/settings.js";
@@ -10,7 +10,7 @@ import type { StorePorts } from "../model/store-ports.js";
 import { holdProcess, waitFor } from "../model/waiting.js";
 import { probePages } from "../monitoring/probes.js";
 import { removeTree } from "../shard/store/shard-directory.js";
-import { lockDataDirectory } from "./reencrypt.js";
+import { lockDataDirectory, pathsIn } from "./reencrypt.js";
 
 interface DepartedDeps {
   readonly ports: StorePorts;
@@ -21,7 +21,7 @@ interface DepartedDeps {
 /** The time for a scale-down to stop a node that was restarted while it was draining. */
 const REJOIN_DELAY_MS = 30_000;
 
-/** Deletes a departed member's data. Its marker goes last, so a crash only repeats the work. */
+/** Clears a departed member's directory. Its marker goes last, so a crash only repeats the work. */
 export async function discardDepartedData(
   directory: NodeDirectory,
   { ports, logger }: DepartedDeps,
@@ -30,15 +30,24 @@ export async function discardDepartedData(
   if (await directory.has("forked")) {
     throw new NodeError(
       "NODE_CLUSTER_REFUSED",
-      `this node has left its cluster, but ${directory.path} may hold writes that the cluster has lost. To discard ` +
-        "them and join again, delete the file forked in that directory (docs/operate/runbooks.md#forked-history)",
+      `this node has left its cluster, but ${directory.path} may hold writes that the cluster has lost. To set ` +
+        "them aside and join again, delete the file forked in that directory (docs/operate/runbooks.md#forked-history)",
     );
   }
   const lock = await lockDataDirectory({ directory, ports });
   try {
     if (!(await directory.hasLeft())) return;
-    logger.info({}, "this node had left the cluster: deleting its old data to join again");
     await directory.mark("join-only", "This node must not create a cluster: it has left one.\n");
+    const kept = await keepReplicas(directory, ports.fileSystem);
+    if (kept === undefined) {
+      logger.info({}, "this node had left the cluster: deleting its old data to join again");
+    } else {
+      logger.warn(
+        { path: kept },
+        "this node had left the cluster: moving its old data aside to join again. Delete that directory, " +
+          "unless other nodes were rolled back (docs/operate/runbooks.md#forked-history)",
+      );
+    }
     for (const path of directory.memberPaths) {
       await removeTree(ports.fileSystem, path);
       await syncNames(ports.fileSystem, directory.path);
@@ -46,6 +55,42 @@ export async function discardDepartedData(
   } finally {
     await lock.release();
   }
+}
+
+/**
+ * A replica is deleted once its history is known to be the cluster's, so any that remain may hold
+ * lost writes. They move to the data directory `departed`, which replaces the previous one.
+ * @returns its path, if there was anything to keep
+ */
+async function keepReplicas(
+  directory: NodeDirectory,
+  fileSystem: FileSystem,
+): Promise<string | undefined> {
+  const kept = fileSystem.join(directory.path, "departed");
+  const next = new NodeDirectory(fileSystem, `${kept}.new`);
+  const isResumed = await next.hasLeft();
+  if (!isResumed && (await pathsIn(fileSystem, directory.shardsPath)).length === 0)
+    return undefined;
+  await next.mark("forked", "all groups\n");
+  await next.writeLeft();
+  await syncNames(fileSystem, directory.path);
+  for (const name of ["encryption.json", "disk-index"]) {
+    const bytes = await readSmallFile(fileSystem, fileSystem.join(directory.path, name));
+    if (bytes !== undefined) await replaceFile(fileSystem, next.path, name, bytes);
+  }
+  const move = async (from: string, to: string): Promise<void> => {
+    if ((await fileSystem.stat(from)) === undefined) return;
+    await removeTree(fileSystem, to);
+    await fileSystem.rename(from, to);
+    await syncNames(fileSystem, fileSystem.join(to, ".."));
+    await syncNames(fileSystem, directory.path);
+  };
+  // The marker of the departure stays until the end.
+  for (const [at, path] of directory.memberPaths.slice(0, -1).entries()) {
+    await move(path, next.memberPaths[at] as string);
+  }
+  await move(next.path, kept);
+  return kept;
 }
 
 /**

@@ -239,7 +239,9 @@ function departure(directory: NodeDirectory, logger: Logger) {
       .catch((error: unknown) =>
         logger.warn({ error }, "could not record on disk that this node left the cluster"),
       )
-      .finally(() => resolve("left"));
+      .then(() => directory.isForRescue().catch(() => false))
+      // A node that was started for a backup after it had left must keep running.
+      .then((isForRescue) => (isForRescue ? undefined : resolve("left")));
   };
   return { left, onLeft };
 }

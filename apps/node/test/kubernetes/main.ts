@@ -106,7 +106,7 @@ async function recover(platform: Platform): Promise<void> {
   await api.helm(["rollback", "titan", "3", "--wait"]);
   await step("rollback to 3 nodes", release.expectNodes(3));
   await step("3 to 4 nodes, on a retained volume", release.scale(4));
-  assert.match(release.pods.at(-1)?.output ?? "", /deleting its old data/);
+  assert.match(release.pods.at(-1)?.output ?? "", /(deleting|moving) its old data/);
   await until("the budget", () => api.call("POST", "pods/titan-1/eviction", eviction("titan-1")));
   await assert.rejects(api.call("POST", "pods/titan-2/eviction", eviction("titan-2")), /budget/);
   await until("the eviction", () => release.pods.some(({ isReady }) => !isReady));

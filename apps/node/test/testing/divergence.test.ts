@@ -1,4 +1,7 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
 import { Bitcask } from "@titan/bitcask";
+import { diagnose } from "@titan/client/doctor";
 import { Consistency } from "@titan/proto";
 import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
@@ -66,6 +69,19 @@ test("a replica whose data was changed is found by the audit, and gets the major
       if (Buffer.from(value).includes("wrong")) keptValues += 1;
     }
     expect(keptValues).toBe(changed);
+    await kept.close();
+
+    const client = cluster.client(leader);
+    const mentions = async () => {
+      const { findings } = diagnose([{ kind: "status", status: await client.status() }]);
+      return findings.filter(({ meaning }) => meaning.includes("shards/0.divergent"));
+    };
+    await cluster.until(
+      "doctor mentions it",
+      async () => (await mentions())[0]?.severity === "warning",
+    );
+    await rm(join(cluster.dataDir(victim), "shards", "0.divergent"), { recursive: true });
+    await cluster.until("doctor forgets it", async () => (await mentions()).length === 0);
   } finally {
     channel.close();
   }

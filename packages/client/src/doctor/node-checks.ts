@@ -214,6 +214,11 @@ export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
           const advice = "Check that disk's health, and what else is using it.";
           return found(advice, rootOf(diskCause(nodeId)));
         }
+        if (trouble.endsWith(".divergent")) {
+          const advice =
+            "If other nodes were rolled back, it may hold the only copy of acknowledged writes: read its store with `bitcask dump`. Otherwise check the disk. Then delete that directory.";
+          return warning("troubles", `${nodeId}: ${trouble}.`, advice);
+        }
         if (trouble.startsWith("its key memory")) {
           return found(
             "Delete keys, or restart it with --index disk or a higher --max-key-memory.",

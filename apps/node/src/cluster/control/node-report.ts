@@ -106,7 +106,8 @@ const FORKED = "has a forked history on this node";
 /** Only a replica's troubles begin with `shard N `, and `titan doctor --wait` relies on that. */
 export function troublesOf(
   host: HostStatus | undefined,
-  replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
+  replicas: Pick<ReplicaReconciler, "replicas" | "unopened"> &
+    Partial<Pick<ReplicaReconciler, "keptDivergent">>,
   keyMemory: Pick<KeyMemory, "isFull">,
   isMapForked = false,
 ): readonly string[] {
@@ -129,6 +130,9 @@ export function troublesOf(
   for (const [shard, failure] of replicas.unopened()) {
     const words = reasonOf(failure);
     troubles.push(`shard ${shard} cannot be opened on this node: ${words}`);
+  }
+  for (const shard of replicas.keptDivergent?.() ?? []) {
+    troubles.push(`it keeps a replica that the audit has replaced, in shards/${shard}.divergent`);
   }
   return troubles;
 }

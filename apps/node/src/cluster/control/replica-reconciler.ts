@@ -3,6 +3,7 @@
  * this node is no member. Work on one shard is serial, and failures are retried with back-off.
  */
 
+import { KeyTurns } from "@titan/kv-common";
 import { backoffMs, equalJitterMs, type Random } from "@titan/platform";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
@@ -28,6 +29,7 @@ interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock
   ) => Promise<OpenShardReplica>;
   /** Whether the group's leader says that this node is no member; false when it cannot be asked. */
   readonly isExpelled: (shard: number) => Promise<boolean>;
+  readonly listDivergent: () => Promise<readonly number[]>;
   readonly onOpened: (replica: OpenShardReplica) => void;
 }
 
@@ -44,6 +46,8 @@ class Slot {
 const RETRY = { baseMs: 100, maxMs: 10_000 };
 /** Only so many replicas open or close at once, so that the first are not held up by the rest. */
 const AT_ONCE = 8;
+/** A replica that takes twice as long to open or close no longer holds up the next one. */
+const EXPECTED_MS = 30_000;
 /** The pause doubles while replicas keep stopping, until there was no stop for `calmMs`. */
 const REOPEN = { baseMs: 5_000, maxMs: 40_000, calmMs: 60_000 };
 
@@ -54,7 +58,9 @@ export class ReplicaReconciler {
   readonly #leftOver = new Set<number>();
   /** What cancels the timers of {@link ReplicaReconciler.reopen}, by shard. */
   readonly #reopenings = new Map<number, () => void>();
-  readonly #semaphore = new Semaphore(AT_ONCE);
+  readonly #queues: KeyTurns;
+  #queued = 0;
+  #divergent: readonly number[] = [];
   #endListening: () => void = () => undefined;
   #isStopped = false;
   #stopsInARow = 0;
@@ -63,6 +69,7 @@ export class ReplicaReconciler {
 
   constructor(deps: ReplicaReconcilerDeps) {
     this.#deps = deps;
+    this.#queues = new KeyTurns(deps.clock);
   }
 
   /** @param present the shards of which there is something on disk */
@@ -70,6 +77,7 @@ export class ReplicaReconciler {
     for (const shard of present) this.#leftOver.add(shard);
     this.#endListening = this.#deps.map.onChange((map) => this.#look(map));
     this.#look(this.#deps.map.current);
+    void this.#findDivergent();
   }
 
   /** The replica of a shard, if it is open here. */
@@ -135,6 +143,20 @@ export class ReplicaReconciler {
     return new Map(failed.map(([shard, { failure }]) => [shard, failure]));
   }
 
+  /** The shards with a directory `N.divergent`. The next call shows if an operator has deleted one. */
+  keptDivergent(): readonly number[] {
+    if (this.#divergent.length > 0) void this.#findDivergent();
+    return this.#divergent;
+  }
+
+  async #findDivergent(): Promise<void> {
+    try {
+      this.#divergent = await this.#deps.listDivergent();
+    } catch {
+      // A new node has no directory to list, and the replicas report a failing disk.
+    }
+  }
+
   async close(): Promise<void> {
     this.#isStopped = true;
     this.#endListening();
@@ -142,8 +164,14 @@ export class ReplicaReconciler {
     for (const slot of this.#slots.values()) slot.cancel?.();
     for (const slot of this.#slots.values()) await slot.turn;
     // Each replica syncs its own files, which a disk does best several at a time.
-    const close = (slot: Slot) => this.#semaphore.run(() => this.#closeReplica(slot));
+    const close = (slot: Slot) => this.#inQueue(() => this.#closeReplica(slot));
     await Promise.all([...this.#slots.values()].map(close));
+  }
+
+  /** Runs `work` in the next of {@link AT_ONCE} queues. */
+  #inQueue<Result>(work: () => Promise<Result>): Promise<Result> {
+    const turn = this.#queues.join([String(this.#queued++ % AT_ONCE)], EXPECTED_MS);
+    return turn.begun.then(work).finally(() => turn.end());
   }
 
   async #closeReplica(slot: Slot): Promise<void> {
@@ -193,7 +221,7 @@ export class ReplicaReconciler {
       const isFounder = origin
         ? await clones.claim(shard)
         : replicas.includes(self) && founders.includes(self);
-      const replica = await this.#semaphore.run(async () =>
+      const replica = await this.#inQueue(async () =>
         this.#isStopped ? undefined : open(shard, isFounder ? founders : undefined),
       );
       if (replica === undefined) return false;
@@ -218,6 +246,7 @@ export class ReplicaReconciler {
     const { replica } = slot;
     slot.replica = undefined;
     await replica.destroy();
+    void this.#findDivergent();
     this.#leftOver.delete(shard);
     logger.info({ shard }, "removed a replica that moved to another node");
     return true;
@@ -244,31 +273,5 @@ export class ReplicaReconciler {
     const place = this.#deps.map.current.shards[shard];
     if (place === undefined) throw new Error(`the map has no shard ${shard}`);
     return place;
-  }
-}
-
-/** Limits how many tasks run at once. */
-class Semaphore {
-  #free: number;
-  readonly #waiting: (() => void)[] = [];
-
-  constructor(places: number) {
-    this.#free = places;
-  }
-
-  async run<Result>(work: () => Promise<Result>): Promise<Result> {
-    if (this.#free > 0) this.#free -= 1;
-    else
-      await new Promise<void>((resolve) => {
-        this.#waiting.push(resolve);
-      });
-    try {
-      return await work();
-    } finally {
-      // The permit goes straight to the next waiter, if there is one.
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free += 1;
-      else next();
-    }
   }
 }

@@ -6,6 +6,8 @@
 
 import { isRaftHostError } from "@titan/raft";
 import type { Logger } from "../../model/logger.js";
+import { META_GROUP } from "../../model/map/cluster-map.js";
+import type { MapSource } from "../../model/map/map-source.js";
 import type { NodeDirectory } from "../join/node-identity.js";
 
 const NOTE =
@@ -16,8 +18,11 @@ export class Forks {
   readonly #directory: NodeDirectory;
   readonly #logger: Logger;
   readonly #groups = new Set<number>();
+  readonly #map: MapSource;
+  #isForRescue = false;
 
-  constructor(directory: NodeDirectory, logger: Logger) {
+  constructor(directory: NodeDirectory, map: MapSource, logger: Logger) {
+    this.#map = map;
     this.#directory = directory;
     this.#logger = logger;
   }
@@ -25,11 +30,12 @@ export class Forks {
   async load(): Promise<void> {
     const text = await this.#directory.textOf("forked");
     for (const [, group] of text.matchAll(/^group (\d+)$/gm)) this.#groups.add(Number(group));
+    this.#isForRescue = text !== "" && (await this.#directory.isForRescue());
     if (this.#groups.size > 0) this.#report();
   }
 
   has(group: number): boolean {
-    return this.#groups.has(group);
+    return this.#isForRescue || this.#groups.has(group);
   }
 
   /** Records a fork if that is why the group has stopped. @returns whether it is a new one */
@@ -38,7 +44,12 @@ export class Forks {
     if (!isFork || this.has(group)) return false;
     this.#groups.add(group);
     const lines = [...this.#groups].map((one) => `group ${one}\n`);
-    this.#directory.mark("forked", NOTE + lines.join("")).catch((cause: unknown) => {
+    const writes = [this.#directory.mark("forked", NOTE + lines.join(""))];
+    const { applied, current } = this.#map;
+    // The next start must not use a map that was adopted from the other history.
+    if (group === META_GROUP && applied.epoch < current.epoch)
+      writes.push(this.#directory.writeMap(applied));
+    Promise.all(writes).catch((cause: unknown) => {
       this.#logger.warn({ error: cause }, "could not record the fork in the data directory");
     });
     if (this.#groups.size === 1) this.#report();

@@ -63,7 +63,11 @@ export async function enterCluster(
 ): Promise<{ readonly member: Membership; readonly map: ClusterMap; readonly holding: Holding }> {
   const { member } = identity;
   if (member !== undefined) {
-    if (await directory.hasLeft()) throw hasLeft(identity.nodeId, member.clusterId);
+    if (await directory.hasLeft()) {
+      const map = (await directory.isForRescue()) ? await directory.readMap() : undefined;
+      if (map === undefined) throw hasLeft(identity.nodeId, member.clusterId);
+      return { member, map, holding: { claim: undefined, isRestart: false } };
+    }
     if (await directory.has("second-cluster")) throw hasWithdrawn(directory.path);
     const map = await directory.readMap();
     if (map !== undefined) {

@@ -63,6 +63,7 @@ export class NodeDirectory {
   readonly #fileSystem: FileSystem;
   #format = OLDEST_FORMAT;
   #isClosed = false;
+  #hasWrittenLeft = false;
   #latestMap: ClusterMap | undefined;
   /** The write of the map that has not begun yet. */
   #nextMapWrite: Promise<void> | undefined;
@@ -162,12 +163,20 @@ export class NodeDirectory {
   writeLeft(): Promise<void> {
     const text =
       "This node has left its cluster. The data in this directory is no longer needed, " +
-      "unless there is a file named forked.\n";
-    return this.mark("left-cluster", text);
+      "unless other nodes were rolled back: see docs/operate/runbooks.md#forked-history.\n";
+    return this.#inTurn(async () => {
+      await this.#replace("left-cluster", Buffer.from(text));
+      this.#hasWrittenLeft = true;
+    });
   }
 
   hasLeft(): Promise<boolean> {
     return this.has("left-cluster");
+  }
+
+  /** Whether all groups count as forked. Such a directory starts for a backup even after leaving. */
+  async isForRescue(): Promise<boolean> {
+    return /^all groups\s*$/m.test(await this.textOf("forked"));
   }
 
   mark(marker: Marker, text = ""): Promise<void> {
@@ -221,6 +230,8 @@ export class NodeDirectory {
     this.#nextMapWrite ??= this.#inTurn(async () => {
       const latest = this.#latestMap ?? map;
       this.#nextMapWrite = undefined;
+      // The map that describes the remaining replicas is needed to read them.
+      if (this.#hasWrittenLeft) return;
       // Release e77ed7d, which may still come back, refuses fields that it does not know.
       if (latest.featureLevel === undefined) return this.#replace(MAP_FILE, encodeMap(latest));
       await this.#raiseLayout();

@@ -10,12 +10,14 @@ import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, nodeById, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
 import { decodeMap, encodeMap } from "../../model/map/map-schema.js";
-import type { MapSource } from "../../model/map/map-source.js";
+import { canFollow, type MapSource } from "../../model/map/map-source.js";
 import { sharedController } from "../../model/waiting.js";
 import { type ClusterDialer, DialFailure, joinRequest, toClusterNode } from "./cluster-dialer.js";
 import type { PeerAddresses } from "./peer-addresses.js";
 
 export interface PeerFinderDeps {
+  /** Called when a map that cannot be adopted says that this node has left. */
+  readonly onLeft?: () => void;
   readonly self: Self;
   readonly number: number;
   readonly map: MapSource;
@@ -151,8 +153,15 @@ export class PeerFinder {
     }
     if (newer.epoch <= known.epoch) return;
     await map.adopt(newer, LEADER_MS);
-    if (map.current !== newer) return;
     const hasLeft = nodeOf(newer, number)?.state === "left";
+    if (hasLeft && !canFollow(newer, known) && !map.isForked && !this.#deps.hasLeader()) {
+      logger.error(
+        { from: nodeId },
+        "this node was removed from a cluster whose history has forked from its own: keep its data directory",
+      );
+      this.#deps.onLeft?.();
+    }
+    if (map.current !== newer) return;
     logger.info(
       { from: nodeId, epoch: newer.epoch, hasLeft },
       "no peer is responding, but a newer cluster map was received over gRPC",

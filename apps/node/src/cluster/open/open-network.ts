@@ -58,6 +58,7 @@ export async function openNetwork(
   const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
   const search = { self: setup.self, number: self, seeds };
   const finder: PeerFinder = new PeerFinder({
+    onLeft: setup.onLeft,
     ...search,
     hasLeader,
     map,
@@ -70,7 +71,7 @@ export async function openNetwork(
   const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
   const detector = new FailureDetector(probing, probeTimingOf(settings));
   const placement = settings.leaderPlacement;
-  const forks = new Forks(data.directory, loggerOf(logger, "integrity"));
+  const forks = new Forks(data.directory, map, loggerOf(logger, "integrity"));
   const shared = { self, placement, map, forks, calls, clock, clusterClock, wallClocks, detector };
   return { ...shared, addresses, finder };
 }

@@ -9,7 +9,7 @@ import { maxEntryBytes } from "../../model/settings/settings.js";
 import { openShardReplica } from "../../shard/open-shard-replica.js";
 import type { KeepClone } from "../../shard/split/store-cloner.js";
 import { progressLogger } from "../../shard/store/open-progress.js";
-import { ShardDirectory } from "../../shard/store/shard-directory.js";
+import { listDivergent, ShardDirectory } from "../../shard/store/shard-directory.js";
 import { leadWhenPreferred } from "../control/first-leader.js";
 import type { NodeReports } from "../control/node-reports.js";
 import { ReplicaReconciler } from "../control/replica-reconciler.js";
@@ -76,6 +76,7 @@ export function openReplicas(
         quotas: later.quotas(),
         keepClone: keepCloneOf(shard),
       }),
+    listDivergent: () => listDivergent(data.ports.fileSystem, data.directory.shardsPath),
     isExpelled: (shard) =>
       isExpelled(later.reports(), map.current, shard, self, replicas.replica(shard)?.group),
     onOpened: (replica) => {
@@ -119,7 +120,9 @@ function replicaInit(
     time: clusterClock,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     isForked: () => forks.has(group),
-    droppedKeyspaces: () => (map.isForked === true ? [] : map.current.droppedKeyspaces),
+    // A drop in a peer's map may belong to another history.
+    droppedKeyspaces: () =>
+      map.isForked === true ? [] : (map.applied ?? map.current).droppedKeyspaces,
     isStandby: () => map.current.standby !== undefined,
     successors: () => campaignOrder(map.current, shard, settings.leaderPlacement),
     isAlone: () => map.current.shards[shard]?.replicas.every((node) => node === self) ?? true,

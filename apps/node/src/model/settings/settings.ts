@@ -92,7 +92,7 @@ const CLUSTER_SETTINGS = {
   autoJoin: setting(
     yesOrNo().default(false),
     "",
-    "Manage the membership of a node with a fixed ID and address, such as a pod of a StatefulSet. With an empty --data-dir, it joins the cluster of any node in --peers or --join and replaces its own previous member, or creates a cluster if all nodes of --peers are empty. After leaving, its next start deletes its data and joins again.",
+    "Manage the membership of a node with a fixed ID and address, such as a pod of a StatefulSet. With an empty --data-dir, it joins the cluster of any node in --peers or --join and replaces its own previous member, or creates a cluster if all nodes of --peers are empty. After leaving, its next start sets any remaining data aside and joins again.",
   ),
   standby: setting(
     yesOrNo().default(false),

@@ -166,6 +166,14 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
   await removeTree(fileSystem, path);
 }
 
+/** The shards of which {@link removeShardDirectory} has kept a divergent replica. */
+export async function listDivergent(fileSystem: FileSystem, shardsPath: string): Promise<number[]> {
+  const names = await fileSystem.list(shardsPath);
+  return names
+    .filter((name) => /^\d+\.divergent$/u.test(name))
+    .map((name) => Number.parseInt(name, 10));
+}
+
 export async function removeTree(fileSystem: FileSystem, path: string): Promise<void> {
   const stat = await fileSystem.stat(path);
   if (stat === undefined) return;
