@@ -31,6 +31,8 @@ export interface ListRequest extends QuorumLevels {
   readonly shardCount?: number | undefined;
   /** Also lists values that may have expired while this machine was off. */
   readonly isForDeletion?: boolean;
+  /** Also reads the nodes whose map has forked, which may have the only copy of a write. */
+  readonly forBackup?: boolean;
 }
 
 export type WrittenVersions = Promise<

@@ -59,6 +59,10 @@ export function isStaleEpoch(error: unknown): boolean {
   return error instanceof KvError && error.metadata["fence"] !== undefined;
 }
 
+export function isForkRefusal(error: unknown): boolean {
+  return error instanceof KvError && error.metadata["forked"] !== undefined;
+}
+
 export class Epochs {
   readonly #deps: EpochsDeps;
   readonly #store: SyncedStore;
@@ -130,13 +134,16 @@ export class Epochs {
   /**
    * `handler` starts with the store open, in the tick in which the epoch was checked.
    * @param keysOf the record keys of a request, which are prefetched
+   * @param isRescue whether a request is served even if this node's map has forked
    */
   serve<Request, Answer>(
     call: FencedCall<Request, Answer>,
     handler: (request: Request, scope: RequestScope, epoch: number) => Promise<NoInfer<Answer>>,
     keysOf: (request: Request) => Uint8Array[] = () => [],
+    isRescue?: (request: Request) => boolean,
   ): void {
     this.#deps.calls.serve(call, async ({ epoch, request }, scope, from) => {
+      this.#refuseIfForked(request, isRescue);
       if (epoch > this.current) await this.#catchUp(from, epoch, scope);
       this.#assertReached(epoch);
       const loading = this.#store.prefetch(() =>
@@ -153,12 +160,20 @@ export class Epochs {
           this.#waitingCalls -= 1;
         }
       }
+      this.#refuseIfForked(request, isRescue);
       this.check(epoch);
       if (nodeOf(this.#deps.map.current, from)?.state === "left") {
         throw new KvError({ code: "CLUSTER_STATE", message: `node ${from} has left the cluster` });
       }
       return handler(request, scope, epoch);
     });
+  }
+
+  /** Keyspace numbers, holders and epochs may have another meaning in a forked map. */
+  #refuseIfForked<Request>(request: Request, isRescue?: (request: Request) => boolean): void {
+    if (!this.#deps.map.isForked || isRescue?.(request) === true) return;
+    const message = "the cluster map has forked on a replica's node: run titan doctor";
+    throw new KvError({ code: "QUORUM_UNAVAILABLE", message, metadata: { forked: "true" } });
   }
 
   #assertReached(epoch: number): void {

@@ -9,11 +9,11 @@ import { flag, list, struct, type ValueOf, varint } from "../../model/layout.js"
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { noMemory, takeMemory } from "../../model/memory-budget.js";
-import type { Deadline } from "../../model/request-scope.js";
+import type { Deadline, RequestScope } from "../../model/request-scope.js";
 import { BYTES, lenient } from "../../peer/peer-call.js";
-import { RANGE_FIELDS } from "../../shard/commands/fields.js";
+import { lastFlag, RANGE_FIELDS } from "../../shard/commands/fields.js";
 import { MAX_CALL_BYTES } from "./batched-calls.js";
-import { fencedCall } from "./epochs.js";
+import { fencedCall, isForkRefusal } from "./epochs.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import {
   mergeRecords,
@@ -39,6 +39,8 @@ const REQUEST = struct({
   range: struct({ keyspace: varint, ...RANGE_FIELDS }),
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
   shards: list(varint, 1),
+  /** It is sent only to a node that has refused the request because its map has forked. */
+  isRescue: lastFlag(),
 });
 /** A page is encoded while its records are read, since its size in bytes ends it. */
 const QUORUM_LIST = fencedCall(64, "quorumList", lenient(REQUEST), BYTES);
@@ -61,7 +63,7 @@ export function listQuorum(
   const reachable = (nodes: readonly number[]) => nodes.filter((node) => calls.isReachable(node));
   return acrossEpochs(deadline, async () => {
     const shards = shardsOf(placement.table.layout);
-    const body = { ...request, shards };
+    const body = { ...request, shards, isRescue: undefined };
     const strict = shards.flatMap((shard) => requirementsOf(placement.ofShard(shard), r, w));
     // Hints are not in key order, so a sloppy quorum lists only the reachable holders.
     const requirements = sloppy && r !== "all" ? limitToReachable(strict, calls) : strict;
@@ -72,8 +74,13 @@ export function listQuorum(
     let isShort = false;
     for (const node of asked) {
       const scope = { timeoutMs: Math.max(1, deadline.leftMs), memory };
-      epochs
-        .call(node, QUORUM_LIST, epochs.current, body, scope)
+      const epoch = epochs.current;
+      const askAgain = (error: unknown) => {
+        if (!isForkRefusal(error)) throw error;
+        return epochs.call(node, QUORUM_LIST, epoch, { ...body, isRescue: true }, scope);
+      };
+      const answer = epochs.call(node, QUORUM_LIST, epoch, body, scope);
+      (request.isRescue === true ? answer.catch(askAgain) : answer)
         .then((response) => {
           if (tally.isSettled) return;
           // This node's own page has taken its memory already.
@@ -109,7 +116,10 @@ function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage 
 
 export function serveLists(parts: QuorumParts): void {
   const { epochs, local, placement, salvage, self } = parts;
-  epochs.serve(QUORUM_LIST, async ({ range, page, shards }, { memory }) => {
+  const serve = async (
+    { range, page, shards }: ValueOf<typeof REQUEST>,
+    { memory }: RequestScope,
+  ) => {
     const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
     for (const shard of held) salvage.assertComplete(shard);
     const keys = local.keys(range, MAX_EXAMINED_KEYS);
@@ -140,7 +150,8 @@ export function serveLists(parts: QuorumParts): void {
     writer.flag(false);
     writer.bytes(through ?? NO_BYTES);
     return writer.finish();
-  });
+  };
+  epochs.serve(QUORUM_LIST, serve, undefined, ({ isRescue }) => isRescue === true);
 }
 
 function decodePage(response: Uint8Array): RecordPage {

@@ -72,7 +72,8 @@ export async function readQuorumPage(
   const isEnough = quorum?.stale === true || places.every((one) => one.reachable > one.unread);
   const r = unreadReplicas === 0 ? "all" : isEnough ? Math.max(1, reachable) : "quorum";
   const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
-  const page = await router.quorum.list(strict, { range, page: PAGE, shard, shardCount }, scope);
+  const listing = { range, page: PAGE, shard, shardCount, forBackup: true };
+  const page = await router.quorum.list(strict, listing, scope);
   const pinAgeMs = Math.floor(clock.wallMs()) - pin.pinnedAtMs;
   const entries = page.entries.map(({ key, siblings: values, nowMs }): KeyValue => {
     const siblings = values.map(({ value, writtenAtMs, expiresAtMs }) => ({
