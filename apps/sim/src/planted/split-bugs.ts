@@ -114,7 +114,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   },
   {
     name: "quorum-listing-keeps-old-shards",
-    file: `${ROUTING}/quorum/quorum-list.ts`,
+    file: "apps/node/src/quorum/replication/quorum-list.ts",
     before:
       "return acrossEpochs(deadline, async () => {\n    const shards = shardsOf(placement.table.layout);",
     after:
