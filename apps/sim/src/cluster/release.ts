@@ -128,7 +128,14 @@ function watchIndexes({ Bitcask }: Release): void {
     cluster.count("disk indexes opened");
     const { ports } = options;
     const clock = node.machine.dice.chance(0.5) ? withSlowReads(ports.clock) : ports.clock;
-    return openStore(path, { ...options, onIndexDamage, ports: { ...ports, clock } });
+    const store = await openStore(path, { ...options, onIndexDamage, ports: { ...ports, clock } });
+    // A run's few keys are nearly always cached, so callers would seldom wait without these delays.
+    const { dice } = node.machine;
+    const prefetch = store.prefetch.bind(store);
+    store.prefetch = (keys) =>
+      prefetch(keys) ??
+      (dice.chance(0.2) ? currentProcess().sleep(dice.between(0, 20)) : undefined);
+    return store;
   }) as typeof Bitcask.open;
 }
 
