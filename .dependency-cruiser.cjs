@@ -16,6 +16,25 @@ const SERVER_LAYERS = {
   frontends: ["console", "grpc", "http", "grpc-web"],
   wiring: [],
 };
+const SDK_LAYERS = {
+  gen: [],
+  model: [],
+  transport: [],
+  routing: [],
+  call: [],
+  features: [
+    "admin",
+    "snapshot",
+    "transaction",
+    "view",
+    "watch",
+    "locks",
+    "operations",
+    "quorum",
+    "client",
+  ],
+};
+const BACKUP_LAYERS = ["model", "storage", "format", "create", "continuous", "restore", "standby"];
 const STORE_LAYERS = ["model", "files", "index", "engine", "api"];
 const SERVER = "^apps/node/src/";
 const GRPC = "node_modules/(@grpc/|nice-grpc)";
@@ -31,12 +50,25 @@ function ordered(root, folders) {
   }));
 }
 
+/** Orders the layers, and the folders within each. */
+function layered(root, layers) {
+  const inner = Object.entries(layers).flatMap(([name, parts]) =>
+    ordered(`${root}${name}/`, parts),
+  );
+  return [...ordered(root, Object.keys(layers)), ...inner];
+}
+
 module.exports = {
   forbidden: [
-    ...ordered(SERVER, Object.keys(SERVER_LAYERS)),
-    ...Object.entries(SERVER_LAYERS).flatMap(([layer, parts]) =>
-      ordered(`${SERVER}${layer}/`, parts),
-    ),
+    ...layered(SERVER, SERVER_LAYERS),
+    ...layered("^packages/client/src/", SDK_LAYERS),
+    ...ordered("^packages/backup/src/", BACKUP_LAYERS),
+    {
+      name: "backup-without-the-sdk",
+      severity: "error",
+      from: { path: "^packages/backup/" },
+      to: { path: "^packages/client/" },
+    },
     {
       // The path of a call serves every protocol. The exceptions are gRPC clients and schemas.
       name: "no-grpc-outside-its-front-end",

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -14,6 +14,8 @@ const IMPORTS = {
   "apps/node/src/shard/downward": ["../model/base"],
   "apps/node/src/cluster/control/upward": ["../admin/downward"],
   "apps/node/src/cluster/admin/downward": ["../../shard/downward"],
+  "packages/client/src/call/base": [],
+  "packages/client/src/model/upward": ["../call/base"],
   "packages/any/src/outer": ["./folder/inner"],
   "packages/any/src/folder/inner": ["../outer"],
   "packages/any/src/left": ["./right"],
@@ -37,6 +39,18 @@ test("the layer check fails for upward type imports and for cycles across folder
     "no-cycle-across-folders: packages/any/src/folder/inner.ts",
     "no-upward-import: apps/node/src/cluster/control/upward.ts",
     "no-upward-import: apps/node/src/model/upward.ts",
+    "no-upward-import: packages/client/src/model/upward.ts",
   ]);
-  expect(status).toBe(3);
+  expect(status).toBe(4);
+});
+
+test("no file that wires the server together has more than 25 imports", () => {
+  const source = join(ROOT, "apps/node/src");
+  const wiring = readdirSync(source, { recursive: true, encoding: "utf8" }).filter((path) =>
+    /\b(wiring|open|contract-handlers)\b.*(?<!\.test)\.ts$/.test(path),
+  );
+  const importsOf = (path: string) =>
+    readFileSync(join(source, path), "utf8").match(/^import /gm) ?? [];
+  expect(wiring.length).toBeGreaterThan(20);
+  expect(wiring.filter((path) => importsOf(path).length > 25)).toEqual([]);
 });
