@@ -1,6 +1,6 @@
 /** The conditions that a test cluster waits for, read from inside its nodes. */
 import { holdersOf } from "../model/map/cluster-map.js";
-import type { OpenShardReplica } from "../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../shard/running-replica.js";
 import type { RunningNodeParts } from "../wiring/running-node.js";
 
 type Parts = readonly RunningNodeParts[];

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { Quotas } from "../../src/cluster/limits/quotas.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
-import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../src/shard/running-replica.js";
 import { ShardWorld } from "../support/shard-world.js";
 import { put } from "../support/transaction-commands.js";
 

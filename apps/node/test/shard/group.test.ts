@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { decodeResult, encodeCommand } from "../../src/shard/commands/command-codec.js";
-import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../src/shard/running-replica.js";
 import { failure, newWorld, nodeOf, others, putCommand, read } from "../support/shard-calls.js";
 import { LIMITS, LINEARIZABLE } from "../support/shard-world.js";
 

@@ -7,7 +7,7 @@ import {
   type ShardAnswer,
 } from "../../src/shard/commands/command-codec.js";
 import { MAX_WAITING } from "../../src/shard/lock-waits.js";
-import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../src/shard/running-replica.js";
 import { failure, newWorld, nodeOf, others, read } from "../support/shard-calls.js";
 import { LIMITS, LINEARIZABLE, type ShardWorld } from "../support/shard-world.js";
 import {

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { ClusterClock } from "../../src/model/time/cluster-clock.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
-import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../src/shard/running-replica.js";
 import { newWorld, nodeOf, read } from "../support/shard-calls.js";
 import { LIMITS, LINEARIZABLE, type ShardWorld } from "../support/shard-world.js";
 

@@ -3,7 +3,7 @@
 import { onTestFinished } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
-import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../src/shard/running-replica.js";
 import type { Freshness } from "../../src/shard/shard-replica.js";
 import { ShardWorld, type ShardWorldOptions } from "./shard-world.js";
 

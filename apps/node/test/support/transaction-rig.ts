@@ -7,7 +7,7 @@ import type { PutOperation } from "../../src/model/kv/requests.js";
 import { LINEARIZABLE, type WriteCall } from "../../src/routing/replication.js";
 import { Router } from "../../src/routing/router.js";
 import { decodeCommand } from "../../src/shard/commands/command-codec.js";
-import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../src/shard/running-replica.js";
 import type { ShardReplica } from "../../src/shard/shard-replica.js";
 import type { TestCluster } from "../../src/testing/index.js";
 import { partsOf } from "../../src/wiring/running-node.js";

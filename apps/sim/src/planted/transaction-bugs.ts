@@ -14,7 +14,7 @@ const stalls =
 const BUGS: readonly Omit<PlantedBug, "part">[] = [
   {
     name: "get-ignores-locks",
-    file: `${SHARD}/open-shard-replica.ts`,
+    file: `${SHARD}/running-replica.ts`,
     before: "const footprint = keysFootprint(keyspace, keys, false);",
     after: "const footprint = keysFootprint(keyspace, [], false);",
     suits: stalls("append"),

@@ -8,7 +8,7 @@ import type { RaftGroup } from "@titan/raft";
 import { campaignOrder, type LeaderPlacement } from "../../model/map/leader-order.js";
 import type { MapView } from "../../model/map/map-source.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 
 const POLL_MS = 50;
 /** Peers may take 30 seconds to start. After that, election timeouts decide. */

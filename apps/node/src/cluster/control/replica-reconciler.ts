@@ -6,7 +6,7 @@
 import { KeyTurns } from "@titan/kv-common";
 import { backoffMs, equalJitterMs, type Random } from "@titan/platform";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { WorkerDeps } from "./worker-deps.js";
 

@@ -3,7 +3,7 @@
 import type { Clock } from "@titan/platform";
 import { z } from "zod";
 import type { TransactionStats } from "../../routing/transactions/transaction-stats.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 
 const count = z.int().min(0);
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import { troublesOf } from "./node-report.js";
 
 test("troubles of a replica begin with its shard, by which doctor knows them", () => {

@@ -16,7 +16,7 @@ import { BackgroundLoop, sharedController } from "../../model/waiting.js";
 import { EMPTY_BODY, json, peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import { decodeResult, encodeCommand } from "../../shard/commands/command-codec.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import { isDamage } from "../../shard/replica-errors.js";
 import type { NodeReport } from "../control/node-report.js";
 import type { ReplicaReconciler } from "../control/replica-reconciler.js";

@@ -3,7 +3,7 @@
  * bounded, so a disk that keeps damaging data is not given new copies indefinitely.
  */
 
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import { isDamage } from "../../shard/replica-errors.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 import { AUDIT } from "./auditor.js";

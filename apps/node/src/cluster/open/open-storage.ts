@@ -7,7 +7,7 @@ import { askTimeoutOf } from "../../model/settings/timing-settings.js";
 import { type OpenQuorum, openQuorum } from "../../quorum/open-quorum.js";
 import type { QuorumRepair } from "../../quorum/repair/quorum-repair.js";
 import type { Quorum } from "../../quorum/replication/quorum.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { Cluster } from "../admin/cluster.js";
 import { KeyMemory } from "../control/key-memory.js";
 import { LeaderReporter } from "../control/leader-report.js";

@@ -10,7 +10,7 @@ import { z } from "zod";
 import { decodeJson, encodeJson } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { Seal } from "../../shard/state/layout-record.js";
 import { removeShardDirectory, ShardDirectory } from "../../shard/store/shard-directory.js";
 import type { StoreFailure } from "../control/store-failure.js";

@@ -10,7 +10,7 @@ import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { noReplica } from "../../routing/shard-access.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
 import { readShardHead } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";

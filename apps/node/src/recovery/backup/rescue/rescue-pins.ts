@@ -17,7 +17,7 @@ import type { Timers } from "../../../model/waiting.js";
 import { peerCall } from "../../../peer/peer-call.js";
 import type { PeerCalls } from "../../../peer/peer-calls.js";
 import type { ClusterView } from "../../../routing/shard-routes.js";
-import type { OpenShardReplica } from "../../../shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../../shard/running-replica.js";
 import {
   FINDINGS,
   SETTLE_REQUEST,
