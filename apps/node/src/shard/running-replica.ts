@@ -1,10 +1,9 @@
 /** A shard's replica on this node: its Raft group, its state, and its leader's upkeep. */
 
-import { type GroupOptions, isRaftHostError, type RaftGroup, type RaftHost } from "@titan/raft";
+import type { GroupOptions, RaftGroup, RaftHost } from "@titan/raft";
 import { traced } from "../model/call-trace.js";
 import { keyspacePrefix } from "../model/kv/keyspace.js";
 import type { KvError } from "../model/kv/kv-error.js";
-import { groupOfShard } from "../model/map/cluster-map.js";
 import { takeMemory } from "../model/memory-budget.js";
 import {
   checkLimits,
@@ -31,8 +30,8 @@ import {
 import type { ShardChecksum } from "./shard-checksums.js";
 import { PROMOTED_REVISION, ShardClock } from "./shard-clock.js";
 import { nextUpkeepMs } from "./shard-expiry.js";
-import { ShardMachine, type ShardMachineDeps } from "./shard-machine.js";
-import { resolveShardOptions, type ShardOptions } from "./shard-options.js";
+import type { ShardMachine, ShardMachineDeps } from "./shard-machine.js";
+import type { ShardOptions } from "./shard-options.js";
 import { type ProposerInit, ShardProposer } from "./shard-proposer.js";
 import { readKeys, readPage } from "./shard-reads.js";
 import type {
@@ -57,7 +56,7 @@ import { removeShardDirectory } from "./store/shard-directory.js";
 import type { StoreStats, StoreView } from "./store/shard-store.js";
 import type { LockStats, Part, PreparedSummary, Vote } from "./transaction-types.js";
 
-interface ShardReplicaInit
+export interface ShardReplicaInit
   extends Omit<ShardMachineDeps, "options" | "lostBy" | "shard">,
     Omit<ProposerInit, "ports"> {
   /** The nodes that found the group, if this node is one of them; see `GroupInit.founders`. */
@@ -71,39 +70,6 @@ interface ShardReplicaInit
   readonly onReclaimFailed?: (error: unknown) => void;
   readonly options?: ShardOptions;
   readonly group?: GroupOptions;
-}
-
-/** A checkpoint costs a sync of the store, and bounds the entries replayed at startup. */
-const CHECKPOINTS = { checkpointEntries: 2048 } as const;
-
-/** @throws what `RaftHost.openGroup` and the store throw */
-export async function openShardReplica(
-  host: RaftHost,
-  init: ShardReplicaInit,
-  lostBy?: Error,
-): Promise<OpenShardReplica> {
-  const machine = new ShardMachine({ ...init, lostBy, options: resolveShardOptions(init.options) });
-  let group: RaftGroup;
-  try {
-    group = await host.openGroup({
-      group: groupOfShard(init.shard),
-      stateMachine: machine,
-      successors: init.successors,
-      ...(init.founders && { founders: { voters: init.founders } }),
-      options: { compaction: CHECKPOINTS, ...init.group },
-    });
-  } catch (error) {
-    // The host closes only what it has opened.
-    await machine.close();
-    // Damage at the end of a store looks like a torn write and is cut off. If the log no longer has
-    // those commands, the other replicas have. A store ahead of its log is another matter: then the
-    // log has lost what it acknowledged.
-    const isMismatch = isRaftHostError(error) && error.code === "RAFT_HOST_STATE_MISMATCH";
-    const isBehind = isMismatch && machine.appliedIndex < (init.committed?.() ?? 0);
-    if (isBehind && !lostBy && !init.isAlone?.()) return openShardReplica(host, init, error);
-    throw error;
-  }
-  return new OpenShardReplica(host, init, machine, group);
 }
 
 /** A page ends after the revision that reaches one of these bounds. */

@@ -19,7 +19,8 @@ import {
   encodeCommand,
 } from "../../src/shard/commands/command-codec.js";
 import type { CutView } from "../../src/shard/cut/cut-view.js";
-import { type OpenShardReplica, openShardReplica } from "../../src/shard/running-replica.js";
+import { openShardReplica } from "../../src/shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../src/shard/running-replica.js";
 import { FakeCluster } from "../support/fake-cluster.js";
 import { fakePeers } from "../support/fake-peers.js";
 import { LIMITS, ShardWorld } from "../support/shard-world.js";

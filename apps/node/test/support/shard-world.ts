@@ -19,7 +19,8 @@ import {
   type ShardCommand,
 } from "../../src/shard/commands/command-codec.js";
 import type { WriteId } from "../../src/shard/commands/definition.js";
-import { type OpenShardReplica, openShardReplica } from "../../src/shard/running-replica.js";
+import { openShardReplica } from "../../src/shard/open-shard-replica.js";
+import type { OpenShardReplica } from "../../src/shard/running-replica.js";
 import type { ShardOptions } from "../../src/shard/shard-options.js";
 import type { ProposerInit } from "../../src/shard/shard-proposer.js";
 

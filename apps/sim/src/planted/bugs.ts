@@ -144,7 +144,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "store-that-lost-its-end-never-opens",
     part: "node",
-    file: "apps/node/src/shard/running-replica.ts",
+    file: "apps/node/src/shard/open-shard-replica.ts",
     before: "isBehind && !lostBy",
     after: "false",
     needs: ["damaged byte"],

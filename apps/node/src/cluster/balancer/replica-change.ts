@@ -6,8 +6,8 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { type Codec, EMPTY_BODY, json, peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
-import type { OpenShardReplica } from "../../shard/running-replica.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { ReplicaReconciler } from "../control/replica-reconciler.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 

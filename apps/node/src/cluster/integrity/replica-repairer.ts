@@ -3,8 +3,8 @@
  * bounded, so a disk that keeps damaging data is not given new copies indefinitely.
  */
 
-import type { OpenShardReplica } from "../../shard/running-replica.js";
 import { isDamage } from "../../shard/replica-errors.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 import { AUDIT } from "./auditor.js";
 

@@ -6,7 +6,7 @@ import { type ClusterMap, groupOfShard } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { campaignOrder } from "../../model/map/leader-order.js";
 import { maxEntryBytes } from "../../model/settings/settings.js";
-import { openShardReplica } from "../../shard/running-replica.js";
+import { openShardReplica } from "../../shard/open-shard-replica.js";
 import type { KeepClone } from "../../shard/split/store-cloner.js";
 import { progressLogger } from "../../shard/store/open-progress.js";
 import { listDivergent, ShardDirectory } from "../../shard/store/shard-directory.js";

@@ -20,8 +20,8 @@ import {
   encodeCommand,
   type ShardAnswer,
 } from "../../shard/commands/command-codec.js";
-import type { OpenShardReplica } from "../../shard/running-replica.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
+import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { Seal } from "../../shard/state/layout-record.js";
 import type { ReplicaReconciler } from "../control/replica-reconciler.js";
 import type { WorkerDeps } from "../control/worker-deps.js";

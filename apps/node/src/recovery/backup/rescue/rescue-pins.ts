@@ -17,7 +17,6 @@ import type { Timers } from "../../../model/waiting.js";
 import { peerCall } from "../../../peer/peer-call.js";
 import type { PeerCalls } from "../../../peer/peer-calls.js";
 import type { ClusterView } from "../../../routing/shard-routes.js";
-import type { OpenShardReplica } from "../../../shard/running-replica.js";
 import {
   FINDINGS,
   SETTLE_REQUEST,
@@ -25,6 +24,7 @@ import {
   SURVEY_REQUEST,
 } from "../../../shard/rescue/rescue-types.js";
 import { type Survivor, settle, survey } from "../../../shard/rescue/survivor.js";
+import type { OpenShardReplica } from "../../../shard/running-replica.js";
 import { lastCommitOf } from "../../../shard/state/transaction-records.js";
 import { type LocalPins, NOT_HELD } from "../local-pins.js";
 import { reconcile } from "./reconcile.js";
