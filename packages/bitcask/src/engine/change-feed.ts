@@ -26,6 +26,12 @@ export function expiryChange(
   return { type: "expire", keyText, revision, expiresAt, expiredSequence: sequence };
 }
 
+/** The error of a watch that cannot deliver every change. */
+export function watchGap(why: string): BitcaskError {
+  const message = `${why}; start a new one with { initial: true }`;
+  return new BitcaskError({ code: "BITCASK_COMPACTED", message });
+}
+
 export interface Interest extends TextSpan {
   readonly keysOnly: boolean;
   readonly maxBufferedBytes: number;
@@ -54,6 +60,11 @@ export class Subscription {
     this.#incoming.push(change);
     this.wake?.();
     return true;
+  }
+
+  overflowError(): BitcaskError {
+    const { maxBufferedBytes } = this.interest;
+    return watchGap(`the watch fell behind by more than maxBufferedBytes (${maxBufferedBytes})`);
   }
 
   shift(): StoredChange | undefined {
@@ -106,13 +117,10 @@ export class ChangeFeed {
     const { keyText, value } = change;
     let copy: StoredChange | undefined;
     const offer = (subscription: Subscription): void => {
-      const { keysOnly, maxBufferedBytes } = subscription.interest;
+      const { keysOnly } = subscription.interest;
       if (!keysOnly) copy ??= { ...change, value: value && new Uint8Array(value) };
       if (subscription.push(copy && !keysOnly ? copy : { ...change, value: undefined })) return;
-      const message =
-        `the watch fell behind by more than maxBufferedBytes (${maxBufferedBytes}); ` +
-        "start a new one with { initial: true }";
-      this.cancel(subscription, new BitcaskError({ code: "BITCASK_COMPACTED", message }));
+      this.cancel(subscription, subscription.overflowError());
     };
     for (const subscriptions of this.#spans.find(keyText)) subscriptions.forEach(offer);
   }
