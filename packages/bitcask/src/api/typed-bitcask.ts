@@ -1,10 +1,9 @@
 import { type RawEntry, SKIPPED, skippingErrors } from "@titan/kv-common";
-import { checkOptions, type OptionNames } from "@titan/platform";
 import type { MergeResult } from "../engine/merge/merge.js";
 import type { EncodedRow } from "../engine/read/scan.js";
 import { accessToSnapshot, type ReadAccess, type Snapshot } from "../engine/read/snapshot.js";
 import { checkKey, toBytes } from "../model/bytes.js";
-import { type Coding, createCoding, type ViewOptions } from "../model/coding.js";
+import { type Coding, type ViewOptions, viewCoding } from "../model/coding.js";
 import type { Entry, Key, StoredEntry } from "../model/entries.js";
 import { rejection } from "../model/errors.js";
 import type {
@@ -23,7 +22,6 @@ import type { CheckpointOptions, CheckpointReport } from "./maintenance/checkpoi
 import type { CreateView } from "./signatures.js";
 
 const NO_VALUE = new Uint8Array(0);
-const VIEW_OPTIONS: OptionNames<ViewOptions> = { values: true, keys: true };
 
 /**
  * A store that reads values as `V` and keys as `K`, and writes values of `W`. It is made by
@@ -188,12 +186,9 @@ export function viewsOf<V, K extends Key, W>(
   changes: Changes,
   inherited: ViewOptions,
 ): CreateView<V, K, W> {
-  return (options?: ViewOptions) => {
-    checkOptions(options, VIEW_OPTIONS, "view()");
-    const { values = inherited.values, keys = inherited.keys } = options ?? {};
-    // The overloads of `CreateView` work out the types.
-    return new TypedBitcask(raw, changes, createCoding({ values, keys }), "view") as never;
-  };
+  // The overloads of `CreateView` work out the types.
+  return (options?: ViewOptions) =>
+    new TypedBitcask(raw, changes, viewCoding(inherited, options), "view") as never;
 }
 
 function accessToStore(changes: Changes): ReadAccess {

@@ -5,7 +5,7 @@ import {
   stringValues,
   type ValuesOption,
 } from "@titan/kv-common";
-import { reasonOf } from "@titan/platform";
+import { checkOptions, type OptionNames, reasonOf } from "@titan/platform";
 import { asBuffer, toBytes } from "./bytes.js";
 import type { Key, StoredEntry } from "./entries.js";
 import { BitcaskError, type BitcaskErrorInit } from "./errors.js";
@@ -81,6 +81,18 @@ export function createCoding(options: ViewOptions): Coding<unknown, Key, unknown
       }
     },
   };
+}
+
+const VIEW_OPTIONS: OptionNames<ViewOptions> = { values: true, keys: true };
+
+/** The coding of a view. Options that are left out are inherited. @throws TypeError */
+export function viewCoding(
+  inherited: ViewOptions,
+  options?: ViewOptions,
+): Coding<unknown, Key, unknown> {
+  checkOptions(options, VIEW_OPTIONS, "view()");
+  const { values = inherited.values, keys = inherited.keys } = options ?? {};
+  return createCoding({ values, keys });
 }
 
 /** An array of character codes for each length of a short key. */

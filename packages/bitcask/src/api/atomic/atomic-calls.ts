@@ -1,24 +1,22 @@
 import {
   type ActiveTransactionCallback,
   type Change,
-  type ConditionContext,
   KeyTurns,
   listEntries,
   type TransactionCoding,
   type TransactionRunner,
-  takeDecodable,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import type { Store } from "../../engine/store.js";
-import { type Coding, decodeEntry } from "../../model/coding.js";
+import type { Coding } from "../../model/coding.js";
 import type { Key, StoredEntry, TxnResult } from "../../model/entries.js";
 import { notApplied } from "../../model/errors.js";
 import type { PutOptions, WriteOptions } from "../../model/options.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "../watch/api.js";
 import { StoreWatch } from "../watch/store-watch.js";
 import { FrozenBackend } from "./frozen-backend.js";
-import { type ByteEntry, LatestState } from "./latest-state.js";
+import { LatestState } from "./latest-state.js";
 import { deleteRange } from "./range-walk.js";
 import type {
   CasRequest,
@@ -34,8 +32,8 @@ import type {
   WriteOperation,
 } from "./requests.js";
 import { increment, setExpiry } from "./single-key.js";
-import { Takes } from "./takes.js";
-import { casTransaction, transact } from "./transaction.js";
+import { Takes, takeDecoded } from "./takes.js";
+import { casResult, casTransaction, decodeAnswers, transact } from "./transaction.js";
 import { createRunner, StoreBackend, transactionCoding } from "./transaction-backend.js";
 import { Update } from "./update.js";
 
@@ -63,14 +61,11 @@ const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
 export abstract class AtomicCalls<V, K extends Key, W> {
   readonly #changes: Changes;
   readonly #coding: Coding<V, K, W>;
-  readonly #conditionContext: ConditionContext;
   readonly #transactionCoding: TransactionCoding<V, K, W>;
 
   protected constructor(changes: Changes, coding: Coding<V, K, W>) {
     this.#changes = changes;
     this.#coding = coding;
-    const encode = (value: W) => coding.encode(value);
-    this.#conditionContext = { codec: coding.codec, hasRevisions: false, encode };
     this.#transactionCoding = transactionCoding(coding, changes.store.options);
   }
 
@@ -86,15 +81,7 @@ export abstract class AtomicCalls<V, K extends Key, W> {
     options: PutOptions = {},
   ): Promise<void> {
     checkOptions(options, PUT_OPTIONS, "putMany()");
-    const puts = listEntries<PutEntry<W>, Key, W>(entries).map(
-      (entry: PutEntry<W>): WriteOperation<W> => {
-        checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
-        const hasExpiry = entry.ttlMs !== undefined || entry.expiresAtMs !== undefined;
-        const { ttlMs, expiresAtMs } = hasExpiry ? entry : options;
-        return { type: "put", key: entry.key, value: entry.value, ttlMs, expiresAtMs };
-      },
-    );
-    await this.batch(puts, { sync: options.sync });
+    await this.batch(toPuts(entries, options), { sync: options.sync });
   }
 
   /**
@@ -166,12 +153,7 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    */
   async cas(key: Key, request: CasRequest<W>, options?: WriteOptions): Promise<CasResult<V, K>> {
     checkOptions(options, WRITE_OPTIONS, "cas()");
-    const { answers } = await this.txn(
-      casTransaction(key, request, this.#conditionContext),
-      options,
-    );
-    const [answer] = answers;
-    return answer?.type === "get" ? { applied: false, current: answer.entry } : { applied: true };
+    return casResult(await this.txn(casTransaction(key, request, this.#coding), options));
   }
 
   /**
@@ -182,20 +164,9 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    */
   async txn(request: TxnRequest<W>, options?: WriteOptions): Promise<TxnResult<V, K>> {
     const { state } = this.#changes.begin();
-    const coding = this.#coding;
     checkOptions(options, WRITE_OPTIONS, "txn()");
     const sync = toSyncMode(options, state.store.options.sync);
-    const result = await transact(state, request, this.#conditionContext, sync);
-    const outcome = result.answers.some(({ type }) => type !== "get") ? "applied" : "not-applied";
-    const answers = result.answers.map((answer) =>
-      answer.type === "get"
-        ? {
-            ...answer,
-            entry: answer.entry && decodeEntry(coding, answer.entry, { outcome, result }),
-          }
-        : answer,
-    );
-    return { succeeded: result.succeeded, answers };
+    return decodeAnswers(this.#coding, await transact(state, request, this.#coding, sync));
   }
 
   /**
@@ -243,13 +214,23 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    *   is no `onError` and a bad entry was removed, or only bad entries were found
    */
   async take(options: TakeOptions): Promise<StoredEntry<V, K>[]> {
-    return takeDecodable(options ?? {}, {
-      take: (isFirst) =>
-        this.#changes.run(({ takes }) => takes.take(isFirst ? options : { ...options, waitMs: 0 })),
-      decode: (entry: ByteEntry) => decodeEntry(this.#coding, entry, { outcome: "applied" }),
-      failure: (error, taken) => Object.assign(error as Error, { taken }),
-    });
+    return takeDecoded(this.#coding, options, (round) =>
+      this.#changes.run(({ takes }) => takes.take(round)),
+    );
   }
+}
+
+/** The batch that does a `putMany`. */
+export function toPuts<W>(
+  entries: Iterable<PutEntry<W> | readonly [Key, W]>,
+  options: PutOptions,
+): WriteOperation<W>[] {
+  return listEntries<PutEntry<W>, Key, W>(entries).map((entry: PutEntry<W>) => {
+    checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
+    const hasExpiry = entry.ttlMs !== undefined || entry.expiresAtMs !== undefined;
+    const { ttlMs, expiresAtMs } = hasExpiry ? entry : options;
+    return { type: "put", key: entry.key, value: entry.value, ttlMs, expiresAtMs };
+  });
 }
 
 /** The state that the atomic calls of a store share. */

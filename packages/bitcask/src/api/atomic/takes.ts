@@ -1,7 +1,10 @@
 /** `take`: hands the first entries of a range to one caller, and removes or holds them. */
+import { takeDecodable } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { checkDuration, checkSignal, toSyncMode } from "../../engine/call-arguments.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
+import { type Coding, decodeEntry } from "../../model/coding.js";
+import type { Key, StoredEntry } from "../../model/entries.js";
 import { notApplied } from "../../model/errors.js";
 import { Holds } from "./holds.js";
 import {
@@ -41,6 +44,19 @@ export function checkTake(options: TakeOptions): BoundedRange {
   }
   checkSignal(signal);
   return range;
+}
+
+/** Calls `take` until it gives entries that decode. Only the first round waits. */
+export function takeDecoded<V, K extends Key, Options extends TakeOptions>(
+  coding: Coding<V, K, never>,
+  options: Options,
+  take: (options: Options) => Promise<ByteEntry[]>,
+): Promise<StoredEntry<V, K>[]> {
+  return takeDecodable(options ?? {}, {
+    take: (isFirst) => take(isFirst ? options : { ...options, waitMs: 0 }),
+    decode: (entry: ByteEntry) => decodeEntry(coding, entry, { outcome: "applied" }),
+    failure: (error, taken) => Object.assign(error as Error, { taken }),
+  });
 }
 
 export class Takes {

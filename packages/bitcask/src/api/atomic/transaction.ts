@@ -1,6 +1,7 @@
 /** `txn`: checks conditions and writes one of two lists as a batch. `cas` is a special case. */
 import {
   type ComparedEntry,
+  type Condition,
   type ConditionContext,
   casCondition,
   conditionTest,
@@ -11,19 +12,23 @@ import { batchRecords, toList } from "../../engine/call-arguments.js";
 import type { Store } from "../../engine/store.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { keyBytes, toBytes } from "../../model/bytes.js";
+import { type Coding, decodeEntry } from "../../model/coding.js";
 import type { Key, TxnAnswer, TxnResult } from "../../model/entries.js";
 import type { SyncMode } from "../../model/options.js";
 import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
-import type { CasRequest, TxnCompare, TxnOperation, TxnRequest } from "./requests.js";
+import type { CasRequest, CasResult, TxnCompare, TxnOperation, TxnRequest } from "./requests.js";
 
-export const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = {
+const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = {
   if: true,
   then: true,
   otherwise: true,
 };
 
-type Encode<W> = (value: W) => Uint8Array;
-type ByteResult = TxnResult<Uint8Array, Uint8Array>;
+export type KeyCondition = Condition & {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | undefined;
+};
+export type ByteResult = TxnResult<Uint8Array, Uint8Array>;
 
 interface Operation extends QueuedRecord {
   readonly type: "put" | "delete" | "get";
@@ -34,21 +39,13 @@ interface Operation extends QueuedRecord {
 export function transact<W>(
   state: LatestState,
   request: TxnRequest<W>,
-  context: ConditionContext,
+  coding: Coding<unknown, Key, W>,
   sync: SyncMode,
 ): Promise<ByteResult> {
   const { store } = state;
-  checkOptions(request, TXN_FIELDS, "txn()");
-  const encode = (value: W) => context.encode(value);
-  const conditions = Array.from(toList(request.if, "if")).flatMap((given) =>
-    parseCondition(given, context).map((condition) => ({
-      value: undefined,
-      ...condition,
-      key: keyBytes(given.key, store.options.maxKeyBytes),
-    })),
-  );
-  const onSuccess = toOperations(store, toList(request.then, "then"), encode);
-  const onFailure = toOperations(store, toList(request.otherwise, "otherwise"), encode);
+  const conditions = toConditions(request, coding, store.options.maxKeyBytes);
+  const onSuccess = toOperations(store, toList(request.then, "then"), coding);
+  const onFailure = toOperations(store, toList(request.otherwise, "otherwise"), coding);
   const bytes = [...conditions, ...onSuccess, ...onFailure].reduce(
     (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
     0,
@@ -80,19 +77,58 @@ function warm(
   return values && entries ? values.then(() => entries) : (values ?? entries);
 }
 
+/** Checks the field names of a request, and encodes its conditions. */
+export function toConditions<W>(
+  request: TxnRequest<W>,
+  coding: Coding<unknown, Key, W>,
+  maxKeyBytes: number,
+): KeyCondition[] {
+  checkOptions(request, TXN_FIELDS, "txn()");
+  return Array.from(toList(request.if, "if")).flatMap((given) =>
+    parseCondition(given, conditionContext(coding)).map((condition) => ({
+      value: undefined,
+      ...condition,
+      key: keyBytes(given.key, maxKeyBytes),
+    })),
+  );
+}
+
+function conditionContext<W>(coding: Coding<unknown, Key, W>): ConditionContext {
+  return { codec: coding.codec, hasRevisions: false, encode: (value: W) => coding.encode(value) };
+}
+
+/** @throws BitcaskError `BITCASK_DECODE_FAILED`, which says whether the transaction has written */
+export function decodeAnswers<V, K extends Key>(
+  coding: Coding<V, K, never>,
+  result: ByteResult,
+): TxnResult<V, K> {
+  const outcome = result.answers.some(({ type }) => type !== "get") ? "applied" : "not-applied";
+  const answers = result.answers.map((answer) =>
+    answer.type === "get"
+      ? { ...answer, entry: answer.entry && decodeEntry(coding, answer.entry, { outcome, result }) }
+      : answer,
+  );
+  return { succeeded: result.succeeded, answers };
+}
+
 /** The transaction that does a `cas`, and reads the key if it is not as expected. */
 export function casTransaction<W>(
   key: Key,
   request: CasRequest<W>,
-  context: ConditionContext,
+  coding: Coding<unknown, Key, W>,
 ): TxnRequest<W> {
-  const condition = { ...casCondition(request, context), key } as TxnCompare<W>;
+  const condition = { ...casCondition(request, conditionContext(coding)), key } as TxnCompare<W>;
   const { value, ttlMs } = request;
   return {
     if: [condition],
     then: [value === undefined ? { type: "delete", key } : { type: "put", key, value, ttlMs }],
     otherwise: [{ type: "get", key }],
   };
+}
+
+export function casResult<V, K extends Key>({ answers }: TxnResult<V, K>): CasResult<V, K> {
+  const [answer] = answers;
+  return answer?.type === "get" ? { applied: false, current: answer.entry } : { applied: true };
 }
 
 /** Reads the disk only if the condition needs the value. The store has no revisions. */
@@ -109,11 +145,11 @@ function toCompared(version: Version | undefined): ComparedEntry | undefined {
 function toOperations<W>(
   store: Store,
   given: readonly TxnOperation<W>[],
-  encode: Encode<W>,
+  coding: Coding<unknown, Key, W>,
 ): Operation[] {
   const writes = given
     .filter((one) => one.type !== "get")
-    .map((one) => (one.type === "put" ? { ...one, value: encode(one.value) } : one));
+    .map((one) => (one.type === "put" ? { ...one, value: coding.encode(one.value) } : one));
   const records = batchRecords(store, writes);
   let next = 0;
   return given.map((operation) => {

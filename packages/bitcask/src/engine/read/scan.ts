@@ -334,7 +334,7 @@ function tighter(
   return isTooLong(bound) ? bound?.subarray(0, MAX_KEY_BYTES) : bound;
 }
 
-function toLimit({ limit }: ScanOptions): number {
+export function toLimit({ limit }: ScanOptions): number {
   if (limit === undefined || limit === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY;
   if (!Number.isSafeInteger(limit) || limit < 0) {
     throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);

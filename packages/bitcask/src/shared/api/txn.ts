@@ -1,25 +1,17 @@
 /** `txn` and `batch`. The owner decides the conditions, unless one needs the caller's schema or codec. */
-import {
-  type BufferedWrite,
-  type Condition,
-  type ConditionContext,
-  conditionTest,
-  parseCondition,
-  toLatin1,
-} from "@titan/kv-common";
+import { type BufferedWrite, conditionTest, toLatin1 } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import type { TxnOperation, TxnRequest, WriteOperation } from "../../api/atomic/requests.js";
-import { TXN_FIELDS } from "../../api/atomic/transaction.js";
+import { type ByteResult, type KeyCondition, toConditions } from "../../api/atomic/transaction.js";
 import { batchRecords, type ExpiryTime, toList } from "../../engine/call-arguments.js";
 import { toBytes } from "../../model/bytes.js";
-import type { TxnAnswer, TxnResult } from "../../model/entries.js";
+import type { Coding } from "../../model/coding.js";
+import type { Key, TxnAnswer } from "../../model/entries.js";
 import type { WriteOptions } from "../../model/options.js";
 import type { CallControl } from "../member/member.js";
 import type { LatestRead } from "../wire/protocol.js";
 import type { CallOptions, Handle } from "./handle.js";
 import { changeOptimistically } from "./optimistic.js";
-
-type ByteResult = TxnResult<Uint8Array, Uint8Array>;
 
 interface Step {
   readonly type: "put" | "delete" | "get";
@@ -29,8 +21,6 @@ interface Step {
   readonly expiresAtMs?: number | undefined;
 }
 
-type KeyCondition = Condition & { readonly key: Uint8Array };
-
 /** Serves to check expiries. The owner converts them by the store's own time. */
 export const ANY_TIME: ExpiryTime = { now: () => 0, fromWall: (wallMs) => wallMs };
 
@@ -38,10 +28,10 @@ export const ANY_TIME: ExpiryTime = { now: () => 0, fromWall: (wallMs) => wallMs
 export function toWrites<W>(
   { options }: Handle,
   given: readonly WriteOperation<W>[],
-  encode: (value: W) => Uint8Array,
+  coding: Coding<unknown, Key, W>,
 ): Step[] {
   const writes = given.map((one) =>
-    one.type === "put" ? { ...one, value: encode(one.value) } : one,
+    one.type === "put" ? { ...one, value: coding.encode(one.value) } : one,
   );
   batchRecords({ options, time: ANY_TIME }, writes);
   return writes.map((one): Step => {
@@ -53,19 +43,13 @@ export function toWrites<W>(
 export function transact<W>(
   handle: Handle,
   request: TxnRequest<W>,
-  context: ConditionContext,
+  coding: Coding<unknown, Key, W>,
   options: (CallOptions & WriteOptions) | undefined,
   control: CallControl | undefined,
 ): Promise<ByteResult> {
-  checkOptions(request, TXN_FIELDS, "txn()");
-  const conditions = Array.from(toList(request.if, "if")).flatMap((given) =>
-    parseCondition(given, context).map((condition) => ({
-      ...condition,
-      key: handle.key(given.key),
-    })),
-  );
-  const then = toSteps(handle, toList(request.then, "then"), context);
-  const otherwise = toSteps(handle, toList(request.otherwise, "otherwise"), context);
+  const conditions = toConditions(request, coding, handle.options.maxKeyBytes);
+  const then = toSteps(handle, toList(request.then, "then"), coding);
+  const otherwise = toSteps(handle, toList(request.otherwise, "otherwise"), coding);
   if (!conditions.some((condition) => condition.type === "value" && condition.refine)) {
     const plain = { if: conditions.map(toCompare), then, otherwise };
     return handle.member.call("txn", [plain, handle.syncOf(options)], control);
@@ -93,10 +77,10 @@ export function transact<W>(
 function toSteps<W>(
   handle: Handle,
   given: readonly TxnOperation<W>[],
-  context: ConditionContext,
+  coding: Coding<unknown, Key, W>,
 ): Step[] {
   const writes = given.filter((one) => one.type !== "get");
-  const encoded = toWrites(handle, writes, (value) => context.encode(value));
+  const encoded = toWrites(handle, writes, coding);
   let next = 0;
   return given.map((one) => {
     if (one.type !== "get") return encoded[next++] as Step;
