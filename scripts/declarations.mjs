@@ -1,12 +1,12 @@
 /**
- * Run in a package's folder: writes the declarations of the entry points that `exports` lists, one set for
- * ES modules and one for CommonJS. The native compiler declares each file, which takes a tenth of what
+ * Run in a package's folder: writes the declarations of the entry points that `exports` lists, as CommonJS,
+ * which the ES modules re-export. The native compiler declares each file, which takes a tenth of what
  * tsup's own way through the JavaScript compiler does; tsup then only joins them
  * (docs/internals/decisions/0017-short-check.md).
  */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, relative } from "node:path";
 import { build } from "tsup";
 import { ROOT, TSC } from "./toolchain.mjs";
 
@@ -68,6 +68,28 @@ function makePortable() {
   }
 }
 
+/** The compiler's indentation is a third of the gRPC declarations. */
+function indentWithTabs() {
+  for (const file of readdirSync("dist", { recursive: true })) {
+    if (!file.endsWith(".d.cts")) continue;
+    const path = join("dist", file);
+    writeFileSync(
+      path,
+      readFileSync(path, "utf8").replaceAll(/^(?: {4})+/gm, (spaces) =>
+        "\t".repeat(spaces.length / 4),
+      ),
+    );
+  }
+}
+
+/** An ES module can import CommonJS declarations, but not the other way round. */
+function declareModule(name) {
+  const hasDefault = /^export \{.*\bdefault\b/m.test(readFileSync(`dist/${name}.d.cts`, "utf8"));
+  // The default export of CommonJS is the whole module, so such an entry point is copied.
+  if (hasDefault) copyFileSync(`dist/${name}.d.cts`, `dist/${name}.d.ts`);
+  else writeFileSync(`dist/${name}.d.ts`, `export * from "./${basename(name)}.cjs";\n`);
+}
+
 try {
   const names = entryNames();
   declareFiles(names);
@@ -80,10 +102,12 @@ try {
         join(PER_FILE, relative(ROOT, process.cwd()), "src", `${name}.d.ts`),
       ]),
     ),
-    format: ["esm", "cjs"],
+    format: "cjs",
     dts: { only: true },
     silent: true,
   });
+  indentWithTabs();
+  names.forEach(declareModule);
 } finally {
   rmSync(PER_FILE, { recursive: true, force: true });
 }

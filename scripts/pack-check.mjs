@@ -13,13 +13,13 @@ import { pack } from "./published.mjs";
 
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
-  "@titan/bitcask": 3_150_000,
+  "@titan/bitcask": 2_670_000,
   "@titan/cli": 2_000_000,
-  "@titan/client": 4_700_000,
-  "@titan/node": 10_900_000,
-  "@titan/proto": 2_300_000,
-  "@titan/raft": 2_600_000,
-  "@titan/ring": 110_000,
+  "@titan/client": 3_230_000,
+  "@titan/node": 8_310_000,
+  "@titan/proto": 1_485_000,
+  "@titan/raft": 1_900_000,
+  "@titan/ring": 104_000,
   "@titan/versions": 90_000,
 };
 const PRIVATE = /\b(from|require|import)\s*\(?\s*["']@titan\/(backup|kv-common|platform|testkit)\b/;

@@ -1,6 +1,7 @@
 import { rmSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { defineConfig } from "tsup";
+import { compact, sharedCommonJs } from "../../scripts/compact-output.js";
 import { defineModuleUrl, programBundle } from "../../scripts/program-bundle.js";
 import { logSites } from "./log-sites.config.js";
 
@@ -18,9 +19,13 @@ export default defineConfig(({ clean }) => {
       removeNodeProtocol: false,
       // The console finds its files through `import.meta.url`.
       esbuildOptions: defineModuleUrl,
-      onSuccess: () => cp("../console/dist", "dist/console", { recursive: true }),
+      esbuildPlugins: [compact, sharedCommonJs],
     },
     { entry: ["src/main.ts"], format: ["cjs"], esbuildOptions: defineModuleUrl },
-    { ...program, esbuildPlugins: [...program.esbuildPlugins, logSites] },
+    {
+      ...program,
+      esbuildPlugins: [...program.esbuildPlugins, logSites],
+      onSuccess: () => cp("../console/dist", "dist/console", { recursive: true }),
+    },
   ];
 });

@@ -48,7 +48,7 @@ function sourceOf(id: string): string {
 }
 
 /** In CommonJS, `require` is already cheap, and test runners replace modules through it. */
-export function builtIns(format: "esm" | "cjs"): Options {
+export function builtIns(format: "esm" | "cjs", ...otherPlugins: Plugin[]): Options {
   const plugin: Plugin = {
     name: NAMESPACE,
     setup(build) {
@@ -65,5 +65,5 @@ export function builtIns(format: "esm" | "cjs"): Options {
       }));
     },
   };
-  return { esbuildPlugins: [plugin], removeNodeProtocol: false };
+  return { esbuildPlugins: [plugin, ...otherPlugins], removeNodeProtocol: false };
 }

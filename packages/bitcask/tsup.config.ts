@@ -1,4 +1,5 @@
 import { defineConfig } from "tsup";
+import { compact } from "../../scripts/compact-output.js";
 import { builtIns } from "./built-ins.config.js";
 
 const entry = ["", "level/", "keyv/", "shared/", "testing/"].map((name) => `src/${name}index.ts`);
@@ -14,6 +15,6 @@ export default defineConfig([
     splitting: true,
     treeshake: "safest",
     clean: ["!**/*.js"],
-    ...builtIns("cjs"),
+    ...builtIns("cjs", compact),
   },
 ]);

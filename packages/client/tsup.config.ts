@@ -1,4 +1,5 @@
 import { defineConfig, type Options } from "tsup";
+import { sharedCommonJs } from "../../scripts/compact-output.js";
 import { portableBundle } from "./scripts/portable-bundle.js";
 
 const forNode: Options = {
@@ -17,6 +18,7 @@ const forNode: Options = {
   removeNodeProtocol: false,
   publicDir: "static",
   esbuildPlugins: [
+    sharedCommonJs,
     {
       // The file needs a real `require`, so ES modules import its copy instead of including it.
       name: "external-preload",

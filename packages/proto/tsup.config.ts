@@ -1,4 +1,5 @@
 import { defineConfig } from "tsup";
+import { sharedCommonJs } from "../../scripts/compact-output.js";
 
 const SHIM = "./scripts/bundle-shim.mjs";
 
@@ -10,6 +11,7 @@ export default defineConfig({
   removeNodeProtocol: false,
   // protobufjs is bundled: docs/internals/decisions/0002-proto-codec.md.
   inject: [SHIM],
+  esbuildPlugins: [sharedCommonJs],
   esbuildOptions(options) {
     options.alias = { long: SHIM };
   },

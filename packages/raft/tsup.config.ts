@@ -1,4 +1,5 @@
 import { defineConfig } from "tsup";
+import { compact } from "../../scripts/compact-output.js";
 
 const entry = [
   "src/index.ts",
@@ -16,5 +17,12 @@ const common = { entry, removeNodeProtocol: false };
 export default defineConfig([
   { ...common, format: "esm", clean: ["!**/*.cjs"] },
   // Entry points share one copy of the host, as in the store's configuration.
-  { ...common, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
+  {
+    ...common,
+    format: "cjs",
+    splitting: true,
+    treeshake: "safest",
+    esbuildPlugins: [compact],
+    clean: ["!**/*.js"],
+  },
 ]);

@@ -23,7 +23,7 @@ export function publicDeclarations(checkout) {
   for (const folder of FOLDERS) {
     const { name } = JSON.parse(readFileSync(join(checkout, folder, "package.json"), "utf8"));
     for (const entry of readdirSync(join(checkout, folder, "dist"), { recursive: true })) {
-      if (!entry.endsWith(".d.ts")) continue;
+      if (!/\.d\.c?ts$/.test(entry)) continue;
       const path = [folder, "dist", ...entry.split(/[\\/]/)].join("/");
       files[path] = publicPart(readFileSync(join(checkout, path), "utf8"), name);
     }
