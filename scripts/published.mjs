@@ -26,6 +26,12 @@ export function withDependencies(name) {
 
 /** Packs built packages as they would be published. Returns the paths of the tarballs. */
 export function pack(destination, names = [...PUBLISHED.keys()]) {
+  for (const name of names) {
+    const { repository, types = "dist" } = PUBLISHED.get(name);
+    // `npm start` builds no declarations.
+    if (!existsSync(join(ROOT, repository.directory, types)))
+      throw new Error(`${name} is not fully built: run \`npm run build\``);
+  }
   const filters = names.map((name) => `--filter=${name}`);
   const flags = ["--config.ignore-scripts=true", "--pack-destination", destination, "--json"];
   const printed = execFileSync(process.execPath, [pnpmScript(), ...filters, "pack", ...flags], {
@@ -48,10 +54,13 @@ export function manifestFor(tarballs) {
   return `${JSON.stringify({ private: true, dependencies, overrides }, undefined, 2)}\n`;
 }
 
-/** The lines with which a page installs the libraries from a clone in `../titan`. */
+/** The lines with which a page installs the libraries from `../titan`, once that clone is built. */
 export function installCommands(page = "README.md") {
   const blocks = readFileSync(join(ROOT, page), "utf8").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
   const block = blocks.find((text) => text.includes("../titan/"));
   if (block === undefined) throw new Error(`${page} does not install from ../titan`);
-  return block.trim().split("\n");
+  return block
+    .trim()
+    .split("\n")
+    .filter((line) => !line.endsWith(" run build"));
 }

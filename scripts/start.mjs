@@ -5,7 +5,7 @@
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { onStopRequest } from "./stop-request.mjs";
-import { ensureInstalled, ROOT, turbo } from "./toolchain.mjs";
+import { ensureInstalled, ROOT, runNode } from "./toolchain.mjs";
 
 /** What a stop does. Before there is a cluster, it ends this process. */
 let stop = () => process.exit(143);
@@ -16,12 +16,8 @@ onStopRequest(
 );
 
 await ensureInstalled();
-const built = await turbo(
-  "build",
-  "--filter=@titan/node",
-  "--filter=@titan/cli",
-  "--output-logs=errors-only",
-);
+// In its own process, so that the bundler's memory is free while the cluster runs.
+const built = await runNode(["scripts/light-build.mjs"]);
 if (built !== 0) process.exit(built);
 
 // An empty variable turns the console or the HTTP API off.

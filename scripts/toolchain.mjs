@@ -22,6 +22,7 @@ import { FailedOutput } from "./failed-output.mjs";
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The native compiler's command, a file for Node. */
 export const TSC = join(ROOT, "node_modules", "typescript-native", "bin", "tsc");
+const TURBO = join(ROOT, "node_modules", "turbo", "bin", "turbo");
 const PNPM_SCRIPT = "../pnpm/bin/pnpm.cjs";
 const INSTALL_STAMP = join(ROOT, "node_modules", ".titan-install");
 
@@ -74,13 +75,13 @@ export function execute(command, args, options) {
 }
 
 /**
- * Runs pnpm in the root with this terminal. Resolves with its exit code.
+ * Runs Node.js in the root with this terminal. Resolves with its exit code.
  * @param {(line: string) => void} [onLine] takes the standard output instead of the terminal
  * @param {number} [priority] of the process and its descendants, as for `os.setPriority`
  */
-function run(args, onLine, priority) {
+export function runNode(args, onLine, priority) {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [pnpmScript(), ...args], {
+    const child = spawn(process.execPath, args, {
       cwd: ROOT,
       stdio: ["inherit", onLine === undefined ? "inherit" : "pipe", "inherit"],
       env: { ...process.env, ...QUIET },
@@ -108,7 +109,19 @@ function readToEnd(child, onLine) {
 
 /** Runs the pinned pnpm. */
 export function pnpm(...args) {
-  return run(args);
+  return runNode([pnpmScript(), ...args]);
+}
+
+/** What `turbo run` would do: each task with its hash, dependencies and cache status. */
+export function plannedTasks(...args) {
+  const printed = execFileSync(process.execPath, [TURBO, "run", ...args, "--dry=json"], {
+    cwd: ROOT,
+    env: { ...process.env, ...QUIET },
+    encoding: "utf8",
+    stdio: "pipe",
+    maxBuffer: 64 * 1024 * 1024,
+  });
+  return JSON.parse(printed).tasks;
 }
 
 /** Runs tasks of turbo.json; turbo skips those whose inputs are unchanged. */
@@ -131,7 +144,8 @@ export async function turboChecks(args, { priority, print } = {}) {
     (print ?? console.log)(line);
     failed.add(line);
   };
-  const code = await run(["exec", "turbo", "run", ...output, ...args], onLine, priority);
+  const command = [pnpmScript(), "exec", "turbo", "run", ...output, ...args];
+  const code = await runNode(command, onLine, priority);
   for (const line of failed.lines()) console.log(line);
   return { code, causes: failed.causes() };
 }

@@ -5,7 +5,7 @@ import { type Snippet, snippetsOf } from "./readme-snippets.js";
 import { ROOT, Workshop } from "./readme-workshop.js";
 
 /** Lines that only make sense outside a test run; `scripts/first-steps.mjs` runs them in CI. */
-const RUN_ELSEWHERE = /^(npm (start|test|install)\b|git clone\b|cd \w|titan-node\b)/;
+const RUN_ELSEWHERE = /^(npm (start|test|install|--prefix)\b|git clone\b|cd \w|titan-node\b)/;
 
 const readmes = ["README.md", "CONTRIBUTING.md"].concat(
   ["packages", "apps"].flatMap((folder) =>
