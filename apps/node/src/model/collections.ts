@@ -1,4 +1,4 @@
-/** Helpers for sorted arrays and for maps of lists. */
+/** Helpers for arrays and for maps of lists. */
 
 /** Counts the leading items that satisfy `isBefore`, by binary search. No later item may. */
 export function countBefore<Item>(
@@ -20,4 +20,8 @@ export function addTo<Key, Item>(groups: Map<Key, Item[]>, key: Key, item: Item)
   const group = groups.get(key);
   if (group === undefined) groups.set(key, [item]);
   else group.push(item);
+}
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
 }

@@ -1,6 +1,7 @@
 /** What a stale backup says about partial transactions, and the form in which it stores that. */
 
 import { isUtf8 } from "node:buffer";
+import { counted } from "@titan/platform";
 import type { BackupRescue } from "./manifest.js";
 
 export interface InDoubtKey<Key = Uint8Array> {
@@ -94,15 +95,11 @@ export function describeDoubts(doubts: readonly StoredDoubt[]): string {
     .flatMap((one) => (one.type === "range" ? [] : one.keys))
     .slice(0, NAMED_KEYS)
     .map(({ key, state }) => `${quote(key)} ${state}`);
-  if (keys > named.length) named.push(`and ${count(keys - named.length, "more key")}`);
-  const inRanges = `transactions with unknown keys in ${count(ranges, "token range")}`;
+  if (keys > named.length) named.push(`and ${counted(keys - named.length, "more key")}`);
+  const inRanges = `transactions with unknown keys in ${counted(ranges, "token range")}`;
   if (transactions === 0) return `${inRanges} are in doubt`;
-  const listed = `${count(transactions, "transaction")} ${transactions === 1 ? "is" : "are"} in doubt`;
+  const listed = `${counted(transactions, "transaction")} ${transactions === 1 ? "is" : "are"} in doubt`;
   return `${listed} (${named.join(", ")})${ranges === 0 ? "" : `, as are ${inRanges}`}`;
-}
-
-function count(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
 /** The message may reach a terminal, so no control character stays. */

@@ -8,6 +8,7 @@
  *
  * The state is not replicated: losing it costs at most one needless packing.
  */
+import { sum } from "../../model/collections.js";
 import type { ClusterFacts, Step, Transfer } from "./facts.js";
 import {
   type Load,
@@ -207,8 +208,4 @@ function rateOf({ rates }: Load): number {
 
 function doubled(delayMs: number): number {
   return Math.min(MAX_DELAY_MS, 2 * delayMs);
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

@@ -1,5 +1,5 @@
 /** Turns pages into rows. It is written by hand, since a generator costs each row three promises. */
-import { SKIPPED } from "@titan/kv-common";
+import { isThenable, SKIPPED } from "@titan/kv-common";
 import { nothing } from "../../model/call-scope.js";
 
 /** A page with the function that converts its items. */
@@ -91,10 +91,6 @@ export class PageRows<Item, Row> implements AsyncIterableIterator<Row> {
     // A promise of its own, so that a rejection which the caller ignores is still reported.
     return answer.then((result) => result);
   }
-}
-
-function isThenable(value: unknown): boolean {
-  return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === "function";
 }
 
 // Inherits what the runtime gives to all async iterators, such as `Symbol.asyncDispose`.

@@ -4,6 +4,7 @@
  */
 
 import type { RescueReport } from "@titan/proto";
+import { sum } from "../../../model/collections.js";
 import type { ClusterMap } from "../../../model/map/cluster-map.js";
 import type {
   Findings,
@@ -108,8 +109,4 @@ async function inGroups<Item>(items: readonly Item[], work: (item: Item) => Prom
   for (let at = 0; at < items.length; at += CONCURRENT_SHARDS) {
     await Promise.all(items.slice(at, at + CONCURRENT_SHARDS).map(work));
   }
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, one) => total + one, 0);
 }
