@@ -25,7 +25,8 @@ if (given === undefined || (existsSync(given) && readdirSync(given).length > 0))
   console.error("Usage: node scripts/image-files.mjs EMPTY_DIRECTORY");
   process.exit(2);
 }
-if (!["node", "cli"].every((app) => existsSync(join(ROOT, "apps", app, "dist")))) {
+// `npm start` builds no declarations, and leaves out other files of the image.
+if (!["node/dist/index.d.ts", "cli/dist"].every((path) => existsSync(join(ROOT, "apps", path)))) {
   console.error("Run npm run build first.");
   process.exit(2);
 }

@@ -13,7 +13,7 @@ import type { Transport } from "../model/ports.js";
 export type BackupClient = Pick<TitanClient, "admin" | "status">;
 
 export function connectionOf(given: BackupClient): ClusterConnection {
-  // The CommonJS build has a copy of the class in each entry point, which rules out instanceof.
+  // The fetch client and each module format have their own class, which rules out instanceof.
   const caller = (given as Partial<KvClient<string, string>> | undefined)?.shared?.caller;
   if (caller === undefined) throw new TypeError("the first argument must be a TitanClient");
   const client = given as TitanClient;
