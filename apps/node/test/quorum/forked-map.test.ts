@@ -48,23 +48,40 @@ test("a node with a forked map keeps its hints to itself", async () => {
   expect(world.node(1).stored("own")).toBeUndefined();
 });
 
-test.each([1, 3])(
-  "a backup whose pin is on node %i reads the forked node's records",
-  async (at) => {
-    const world = await forkedWorld();
-    const { map, calls, quorum } = world.node(at);
-    const deps = {
-      view: { map: map.current, peers: quorum.parts.calls },
-      router: { quorum: calls },
-      clock: world.clock,
-      localPins: { shardCountOf: () => 1 },
-    };
-    const request = ReadPinRequest.fromPartial({
-      keyspaceId: world.keyspace.number,
-      pin: { shard: 0 },
-      quorum: { stale: true },
-    });
-    const { entries } = await readQuorumPage(deps, request, SCOPE);
-    expect(entries.map(({ key }) => Buffer.from(key).toString())).toEqual(["own"]);
-  },
-);
+async function backUp(world: QuorumNodes, at: number, stale: boolean) {
+  const { map, calls, quorum } = world.node(at);
+  const deps = {
+    view: { map: map.current, peers: quorum.parts.calls },
+    router: { quorum: calls },
+    clock: world.clock,
+    localPins: { shardCountOf: () => 1 },
+  };
+  const request = ReadPinRequest.fromPartial({
+    keyspaceId: world.keyspace.number,
+    pin: { shard: 0 },
+    quorum: { stale },
+  });
+  const { entries, unreadReplicas } = await readQuorumPage(deps, request, SCOPE);
+  return { keys: entries.map(({ key }) => Buffer.from(key).toString()), unreadReplicas };
+}
+
+test.each([1, 3])("a stale backup whose pin is on node %i reads the forked node", async (at) => {
+  expect(await backUp(await forkedWorld(), at, true)).toEqual({ keys: ["own"], unreadReplicas: 0 });
+});
+
+test.each([1, 3])("it does so on node %i when the histories' epochs differ", async (at) => {
+  const world = await forkedWorld();
+  const { current } = world.node(1).map;
+  const epoch = current.epoch + 5;
+  for (const node of [1, 2, 4])
+    world.node(node).map.offer({ ...current, epoch, quorumFence: epoch });
+  expect((await backUp(world, at, true)).keys).toEqual(["own"]);
+});
+
+test("an ordinary backup leaves out a forked node, and needs a majority without it", async () => {
+  const world = await forkedWorld();
+  await world.node(1).put("k", "v");
+  expect(await backUp(world, 1, false)).toEqual({ keys: ["k"], unreadReplicas: 1 });
+  world.isolated = [2];
+  await expect(backUp(world, 1, false)).rejects.toMatchObject(REFUSED);
+});

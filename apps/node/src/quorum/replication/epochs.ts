@@ -134,7 +134,7 @@ export class Epochs {
   /**
    * `handler` starts with the store open, in the tick in which the epoch was checked.
    * @param keysOf the record keys of a request, which are prefetched
-   * @param isRescue whether a request is served even if this node's map has forked
+   * @param isRescue whether a request is served at any epoch if this node's map has forked
    */
   serve<Request, Answer>(
     call: FencedCall<Request, Answer>,
@@ -143,9 +143,12 @@ export class Epochs {
     isRescue?: (request: Request) => boolean,
   ): void {
     this.#deps.calls.serve(call, async ({ epoch, request }, scope, from) => {
-      this.#refuseIfForked(request, isRescue);
-      if (epoch > this.current) await this.#catchUp(from, epoch, scope);
-      this.#assertReached(epoch);
+      const isFenced = !(this.#deps.map.isForked && isRescue?.(request) === true);
+      if (isFenced) {
+        this.#refuseIfForked();
+        if (epoch > this.current) await this.#catchUp(from, epoch, scope);
+        this.#assertReached(epoch);
+      }
       const loading = this.#store.prefetch(() =>
         keysOf(request).map((key) => inArea(AREA.records, key)),
       );
@@ -160,7 +163,8 @@ export class Epochs {
           this.#waitingCalls -= 1;
         }
       }
-      this.#refuseIfForked(request, isRescue);
+      if (!isFenced) return handler(request, scope, this.current);
+      this.#refuseIfForked();
       this.check(epoch);
       if (nodeOf(this.#deps.map.current, from)?.state === "left") {
         throw new KvError({ code: "CLUSTER_STATE", message: `node ${from} has left the cluster` });
@@ -170,8 +174,8 @@ export class Epochs {
   }
 
   /** Keyspace numbers, holders and epochs may have another meaning in a forked map. */
-  #refuseIfForked<Request>(request: Request, isRescue?: (request: Request) => boolean): void {
-    if (!this.#deps.map.isForked || isRescue?.(request) === true) return;
+  #refuseIfForked(): void {
+    if (!this.#deps.map.isForked) return;
     const message = "the cluster map has forked on a replica's node: run titan doctor";
     throw new KvError({ code: "QUORUM_UNAVAILABLE", message, metadata: { forked: "true" } });
   }

@@ -54,16 +54,22 @@ interface RecordPage {
 /** @param shardsOf is asked again for each epoch, since a split may end one */
 export function listQuorum(
   parts: QuorumParts,
-  request: Omit<ValueOf<typeof REQUEST>, "shards">,
+  request: Pick<ValueOf<typeof REQUEST>, "range" | "page"> & {
+    readonly onForked?: ((node: number) => boolean) | undefined;
+  },
   shardsOf: (layout: ShardLayout) => readonly number[],
-  { r, w, sloppy }: QuorumSettings,
+  levels: QuorumSettings,
   deadline: Deadline,
 ): Promise<RecordPage> {
   const { calls, clock, epochs, placement } = parts;
-  const reachable = (nodes: readonly number[]) => nodes.filter((node) => calls.isReachable(node));
+  // A forked map shares no epochs with the peers, so its rescue reads only this node's records.
+  const isForked = parts.map.isForked && request.onForked !== undefined;
+  const { r, w, sloppy } = isForked ? { ...levels, r: 1 } : levels;
+  const reachable = (nodes: readonly number[]) =>
+    nodes.filter((node) => (isForked ? node === parts.self : calls.isReachable(node)));
   return acrossEpochs(deadline, async () => {
     const shards = shardsOf(placement.table.layout);
-    const body = { ...request, shards, isRescue: undefined };
+    const body = { range: request.range, page: request.page, shards, isRescue: undefined };
     const strict = shards.flatMap((shard) => requirementsOf(placement.ofShard(shard), r, w));
     // Hints are not in key order, so a sloppy quorum lists only the reachable holders.
     const requirements = sloppy && r !== "all" ? limitToReachable(strict, calls) : strict;
@@ -76,11 +82,11 @@ export function listQuorum(
       const scope = { timeoutMs: Math.max(1, deadline.leftMs), memory };
       const epoch = epochs.current;
       const askAgain = (error: unknown) => {
-        if (!isForkRefusal(error)) throw error;
+        if (!isForkRefusal(error) || request.onForked?.(node) !== true) throw error;
         return epochs.call(node, QUORUM_LIST, epoch, { ...body, isRescue: true }, scope);
       };
       const answer = epochs.call(node, QUORUM_LIST, epoch, body, scope);
-      (request.isRescue === true ? answer.catch(askAgain) : answer)
+      (request.onForked === undefined ? answer : answer.catch(askAgain))
         .then((response) => {
           if (tally.isSettled) return;
           // This node's own page has taken its memory already.

@@ -191,7 +191,7 @@ export class VersionedCalls implements VersionedKeys {
     while (range !== undefined && entries.length === 0 && !isFull) {
       const { records, through } = await listQuorum(
         parts,
-        { range, page, isRescue: request.forBackup },
+        { range, page, onForked: request.onForked },
         shardsOf,
         levels,
         this.#deadline(scope),

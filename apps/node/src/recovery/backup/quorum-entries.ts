@@ -38,12 +38,16 @@ export function checkReader(map: ClusterMap, { keyspaceId, quorum }: ReadPinRequ
 /**
  * Merges all reachable replicas, because any call may have written to a single one. It must run on
  * the node that holds the pin, by whose clock the times to live count.
+ * @param forked nodes whose map has forked, which count as unreachable unless the backup is stale
  */
 export async function readQuorumPage(
-  { view: { map, peers }, router, clock, localPins }: ReaderDeps,
+  deps: ReaderDeps,
   request: ReadPinRequest,
   scope: RequestScope,
+  forked: ReadonlySet<number> = new Set(),
 ): Promise<ReadPinResponse> {
+  const { router, clock, localPins } = deps;
+  const { map, peers } = deps.view;
   const { keyspaceId, pin, prefix, after, quorum } = request;
   const keyspace = keyspaceOf(map, keyspaceId);
   const pinned = localPins.shardCountOf(request);
@@ -61,10 +65,11 @@ export async function readQuorumPage(
   if (range === undefined) return { entries: [], more: false, lost: "" };
   // The shards that were split off since the pin hold a part of its range.
   const owners = new Set([shard, ...layout.descendantsOf(shard, shardCount - 1)]);
+  const isUnread = (node: number): boolean => forked.has(node) || !peers.isReachable(node);
   const places = map.shards
     .filter((place) => owners.has(place.shard))
     .map((place) => {
-      const unread = holdersOf(place).filter((node) => !peers.isReachable(node)).length;
+      const unread = holdersOf(place).filter(isUnread).length;
       return { unread, reachable: place.replicas.length - unread };
     });
   const unreadReplicas = Math.max(...places.map(({ unread }) => unread));
@@ -72,8 +77,22 @@ export async function readQuorumPage(
   const isEnough = quorum?.stale === true || places.every((one) => one.reachable > one.unread);
   const r = unreadReplicas === 0 ? "all" : isEnough ? Math.max(1, reachable) : "quorum";
   const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
-  const listing = { range, page: PAGE, shard, shardCount, forBackup: true };
-  const page = await router.quorum.list(strict, listing, scope);
+  const refused = new Set(forked);
+  const onForked = (node: number): boolean => {
+    // A stale backup rescues the writes that only such a node has.
+    if (quorum?.stale === true) return true;
+    refused.add(node);
+    return false;
+  };
+  const listing = { range, page: PAGE, shard, shardCount, onForked };
+  let page: Awaited<ReturnType<typeof router.quorum.list>>;
+  try {
+    page = await router.quorum.list(strict, listing, scope);
+  } catch (error) {
+    if (refused.size === forked.size) throw error;
+    // Late refusals of this attempt must not change the next one's set.
+    return readQuorumPage(deps, request, scope, new Set(refused));
+  }
   const pinAgeMs = Math.floor(clock.wallMs()) - pin.pinnedAtMs;
   const entries = page.entries.map(({ key, siblings: values, nowMs }): KeyValue => {
     const siblings = values.map(({ value, writtenAtMs, expiresAtMs }) => ({
