@@ -80,6 +80,8 @@ test("a replica whose data was changed is found by the audit, and gets the major
       "doctor mentions it",
       async () => (await mentions())[0]?.severity === "warning",
     );
+    // The doctor of earlier releases fails on any trouble.
+    expect((await client.status()).cluster?.nodes.flatMap(({ troubles }) => troubles)).toEqual([]);
     await rm(join(cluster.dataDir(victim), "shards", "0.divergent"), { recursive: true });
     await cluster.until("doctor forgets it", async () => (await mentions()).length === 0);
   } finally {

@@ -34,6 +34,7 @@ import { checkMachines } from "./machine-checks.js";
 import { checkMemory } from "./memory-checks.js";
 import {
   checkClocks,
+  checkKeptReplicas,
   checkLeaving,
   checkMaps,
   checkMetaLeader,
@@ -136,6 +137,7 @@ function checkCluster(
     ...checkForks(cluster),
     ...checkNodes(views, cluster),
     ...checkTroubles(cluster),
+    ...checkKeptReplicas(cluster),
     ...checkMaps(
       views.filter(({ nodeId }) => !hasForkedMap(nodeId, cluster)),
       cluster,

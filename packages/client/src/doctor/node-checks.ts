@@ -214,11 +214,6 @@ export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
           const advice = "Check that disk's health, and what else is using it.";
           return found(advice, rootOf(diskCause(nodeId)));
         }
-        if (trouble.endsWith(".divergent")) {
-          const advice =
-            "If other nodes were rolled back, it may hold the only copy of acknowledged writes: read its store with `bitcask dump`. Otherwise check the disk. Then delete that directory.";
-          return warning("troubles", `${nodeId}: ${trouble}.`, advice);
-        }
         if (trouble.startsWith("its key memory")) {
           return found(
             "Delete keys, or restart it with --index disk or a higher --max-key-memory.",
@@ -227,6 +222,15 @@ export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
         return found("That node's log has the details.");
       }),
   );
+}
+
+export function checkKeptReplicas({ nodes }: ClusterStatus): readonly Observation[] {
+  const advice =
+    "If other nodes were rolled back, it may hold the only copy of acknowledged writes: read its store with `bitcask dump`. Otherwise check the disk. Then delete that directory.";
+  return nodes.flatMap(({ nodeId, keptReplicas }) => {
+    const meaning = `${nodeId}: it keeps a replica that the audit has replaced, in ${keptReplicas}.`;
+    return keptReplicas === undefined ? [] : [warning("troubles", meaning, advice)];
+  });
 }
 
 function howToRepair(nodeId: string, number: number, { shards }: ClusterStatus): string {

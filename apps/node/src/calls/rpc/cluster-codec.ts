@@ -142,6 +142,7 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
         version: report?.version ?? "",
         quorum: report?.quorum,
         transactions: report?.transactions,
+        keptReplicas: report?.keptReplicas,
         troubles: (report?.troubles ?? []).map((meaning) => ({ meaning })),
       };
     }),

@@ -55,6 +55,8 @@ export const reportSchema = z.object({
   fullKeyspaces: z.array(count).readonly(),
   /** What keeps it from doing all that it should, for people. */
   troubles: z.array(z.string()).readonly().default([]),
+  /** Not among the troubles, since any of those fails the `doctor` of earlier releases. */
+  keptReplicas: z.string().optional(),
   /** Whether it may lead: its disk has room, answers in time and has lost no replica. */
   isFit: z.boolean().default(true),
   /** Whether its keys take all the memory that they may. */
@@ -106,8 +108,7 @@ const FORKED = "has a forked history on this node";
 /** Only a replica's troubles begin with `shard N `, and `titan doctor --wait` relies on that. */
 export function troublesOf(
   host: HostStatus | undefined,
-  replicas: Pick<ReplicaReconciler, "replicas" | "unopened"> &
-    Partial<Pick<ReplicaReconciler, "keptDivergent">>,
+  replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
   keyMemory: Pick<KeyMemory, "isFull">,
   isMapForked = false,
 ): readonly string[] {
@@ -130,9 +131,6 @@ export function troublesOf(
   for (const [shard, failure] of replicas.unopened()) {
     const words = reasonOf(failure);
     troubles.push(`shard ${shard} cannot be opened on this node: ${words}`);
-  }
-  for (const shard of replicas.keptDivergent?.() ?? []) {
-    troubles.push(`it keeps a replica that the audit has replaced, in shards/${shard}.divergent`);
   }
   return troubles;
 }

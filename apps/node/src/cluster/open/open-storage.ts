@@ -116,9 +116,11 @@ function findingsOf(
   keyMemory: KeyMemory,
 ) {
   const { balancer, divergent } = deps.workerFindings();
+  const kept = replicas.keptDivergent().map((shard) => `shards/${shard}.divergent`);
   return {
     balancer,
     troubles: troublesOf(deps.host()?.status(), replicas, keyMemory, map.isForked),
+    keptReplicas: kept.join(", ") || undefined,
     isFit: (deps.host()?.status().isFit ?? true) && replicas.canAllLead,
     divergent,
     fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>

@@ -203,6 +203,8 @@ export interface ClusterNodeStatus {
   readonly version: string;
   /** What impairs the node, as prose, such as a full disk or a damaged replica. */
   readonly troubles?: readonly string[];
+  /** The directories of replicas that the audit has replaced and the node keeps, as prose. */
+  readonly keptReplicas?: string | undefined;
   /** The node's part of all quorum keyspaces, if there are any and it answered. */
   readonly quorum?:
     | {

@@ -360,7 +360,11 @@ export interface NodeStatus {
     | QuorumStatus
     | undefined;
   /** Absent if it did not answer, or its release has no cross-shard transactions. */
-  transactions?: TransactionStatus | undefined;
+  transactions?:
+    | TransactionStatus
+    | undefined;
+  /** The directories of replicas that the audit has replaced and the node keeps, as prose. */
+  keptReplicas?: string | undefined;
 }
 
 /** A node's part in transactions. */

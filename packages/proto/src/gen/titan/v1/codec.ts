@@ -2064,6 +2064,7 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
   if ($m.cpuPercent != null) { $w.uint32(120, $m.cpuPercent); }
   if ($m.quorum != null) { $w.open(130); writeQuorumStatus($w, $m.quorum); $w.close(); }
   if ($m.transactions != null) { $w.open(138); writeTransactionStatus($w, $m.transactions); $w.close(); }
+  if ($m.keptReplicas != null) { $w.string(146, $m.keptReplicas); }
 }
 
 function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
@@ -2080,6 +2081,7 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
   let cpuPercent: cluster.NodeStatus["cpuPercent"] = undefined;
   let quorum: cluster.NodeStatus["quorum"] = undefined;
   let transactions: cluster.NodeStatus["transactions"] = undefined;
+  let keptReplicas: cluster.NodeStatus["keptReplicas"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2122,12 +2124,15 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
       case 138:
         transactions = readTransactionStatus($r, $r.nestedEnd());
         break;
+      case 146:
+        keptReplicas = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions };
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions, keptReplicas };
 }
 
 function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
@@ -2145,6 +2150,7 @@ function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluste
     cpuPercent: $m.cpuPercent ?? undefined,
     quorum: $m.quorum == null ? undefined : completeQuorumStatus($m.quorum),
     transactions: $m.transactions == null ? undefined : completeTransactionStatus($m.transactions),
+    keptReplicas: $m.keptReplicas ?? undefined,
   };
 }
 
