@@ -20,6 +20,22 @@ export function plus(value: Uint8Array | null | undefined, amount: number): Buff
   return sum;
 }
 
+interface Transaction {
+  getMany(keys: string[]): Promise<readonly (Uint8Array | undefined)[]>;
+  put(key: string, value: Buffer): unknown;
+}
+
+export function transferIn(db: {
+  transaction(work: (tx: Transaction) => Promise<void>): Promise<unknown>;
+}): Transfer {
+  return (from, to) =>
+    db.transaction(async (tx) => {
+      const [source, target] = await tx.getMany([from, to]);
+      tx.put(from, plus(source, -1));
+      tx.put(to, plus(target, 1));
+    });
+}
+
 /** Chooses transfers, and checks that the store has applied each exactly once. */
 export class Bank {
   readonly keys: readonly string[];

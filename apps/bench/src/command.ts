@@ -1,6 +1,7 @@
 /** What the commands share: argument checks, the data directory and exit codes. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { parseArgs } from "node:util";
 import { fromCaller } from "./checkout.js";
 
 /** Exits after printing the usage for `--help`, or for arguments that make `parse` throw. */
@@ -15,6 +16,21 @@ export function readArguments<Parsed>(usage: string, parse: (args: string[]) => 
     console.error(`${(error as Error).message}\n\n${usage}`);
     return process.exit(2);
   }
+}
+
+/** Like {@link readArguments}, with one parser for each flag. `Boolean` declares a switch. */
+export function readFlags<Flags extends object>(
+  usage: string,
+  parsers: { [Name in keyof Flags]: (given?: string) => Flags[Name] },
+): Flags {
+  const flags = Object.entries<(given?: string) => unknown>(parsers);
+  const options: Record<string, { type: "boolean" | "string" }> = {};
+  for (const [name, parse] of flags)
+    options[name] = { type: parse === Boolean ? "boolean" : "string" };
+  return readArguments(usage, (args) => {
+    const given = parseArgs({ args, options }).values as Partial<Record<string, string>>;
+    return Object.fromEntries(flags.map(([name, parse]) => [name, parse(given[name])])) as Flags;
+  });
 }
 
 export function positive(flag: string, given: string | number, kind = "number"): number {

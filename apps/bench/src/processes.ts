@@ -24,17 +24,21 @@ export function adopt(child: ChildProcess): { close: () => Promise<unknown> } {
   };
 }
 
-/** Runs a script with `job` as its argument, and returns the lines of JSON that it printed. */
-export async function runJob(script: string, job: object, nodeFlags: string[] = []) {
-  const child = spawn(process.execPath, [...nodeFlags, script, JSON.stringify(job)], {
-    stdio: ["ignore", "pipe", "inherit"],
-    timeout: JOB_TIMEOUT_MS,
-  });
+/** Runs Node.js with these arguments, and returns what it printed and how it ended. */
+export async function runNode(args: readonly string[], timeout?: number) {
+  const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"], timeout });
   adopt(child);
   const [output, [code, signal]] = await Promise.all([text(child.stdout), once(child, "close")]);
+  return { output, status: (signal ?? code) as string | number };
+}
+
+/** Runs a script with `job` as its argument, and returns the lines of JSON that it printed. */
+export async function runJob(script: string, job: object, nodeFlags: string[] = []) {
+  const args = [...nodeFlags, script, JSON.stringify(job)];
+  const { output, status } = await runNode(args, JOB_TIMEOUT_MS);
   const lines = output.split("\n").slice(0, -1);
   const results = lines.map((line): unknown => JSON.parse(line));
-  return { results, ending: `the process exited with ${signal ?? code}` };
+  return { results, ending: `the process exited with ${status}` };
 }
 
 /** A worker sets itself up by its start function, which returns how it answers orders. */

@@ -3,9 +3,8 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { describeEnvironment, ROOT, toCheckout } from "../checkout.js";
-import { chosen, createDataDirectory, positive, readArguments } from "../command.js";
+import { chosen, createDataDirectory, positive, readFlags } from "../command.js";
 import { PAIRED_COLUMNS, table } from "../figures.js";
 import { Comparison } from "./comparison.js";
 import { client } from "./parts/client.js";
@@ -75,28 +74,16 @@ Prints Markdown tables; see docs/benchmarks.md.
   --directory d    data directory, on the disk to measure [the temporary directory]
   --no-etcd        skip etcd and Redis`;
 
-const flags = readArguments(USAGE, (args) => {
-  const { values } = parseArgs({
-    args,
-    options: {
-      parts: { type: "string" },
-      rounds: { type: "string", default: "3" },
-      seconds: { type: "string", default: "1" },
-      trials: { type: "string", default: "20" },
-      before: { type: "string" },
-      directory: { type: "string", default: tmpdir() },
-      "no-etcd": { type: "boolean", default: false },
-    },
-  });
-  return {
-    ...values,
-    parts: chosen("part", [...PARTS.keys()], values.parts),
-    before: values.before && toCheckout(values.before),
-    rounds: positive("rounds", values.rounds),
-    ms: positive("seconds", values.seconds) * 1_000,
-    trials: positive("trials", values.trials),
-  };
+const flags = readFlags(USAGE, {
+  parts: (given) => chosen("part", [...PARTS.keys()], given),
+  before: (given) => given && toCheckout(given),
+  rounds: (given = "3") => positive("rounds", given),
+  seconds: (given = "1") => positive("seconds", given),
+  trials: (given = "20") => positive("trials", given),
+  "no-etcd": Boolean,
+  directory: (given = tmpdir()) => given,
 });
+const ms = flags.seconds * 1_000;
 const dataDirectory = createDataDirectory(flags.directory);
 const etcd = flags["no-etcd"] || flags.before ? undefined : etcdVersion();
 const checkouts = flags.before ? [ROOT, flags.before] : [ROOT];
@@ -104,7 +91,7 @@ const checkouts = flags.before ? [ROOT, flags.before] : [ROOT];
 async function run(part: Part, checkout: string, sampler: Sampler) {
   const directory = await mkdtemp(join(dataDirectory, "part-"));
   const hasEtcd = etcd !== undefined;
-  const stage = new Stage({ ...flags, checkout, checkouts, directory, sampler, hasEtcd });
+  const stage = new Stage({ ...flags, ms, checkout, checkouts, directory, sampler, hasEtcd });
   try {
     return await part(stage);
   } finally {

@@ -3,9 +3,8 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { describeEnvironment } from "../checkout.js";
-import { chosen, createDataDirectory, positive, readArguments } from "../command.js";
+import { chosen, createDataDirectory, positive, readFlags } from "../command.js";
 import { allocatedBytes } from "../embedded/disk.js";
 import { preparePeers } from "../embedded/peers.js";
 import { fixed, median, table } from "../figures.js";
@@ -25,28 +24,14 @@ const STORES = ["titan", "classic-level", "rocksdb"] as const;
 /** The replay after a kill depends on how full the memtable was. */
 const KILLS_AFTER_WRITES = [40_000, 46_000, 52_000, 58_000, 64_000, 70_000];
 
-const options = readArguments(USAGE, (args) => {
-  const { values } = parseArgs({
-    args,
-    options: {
-      keys: { type: "string", default: "5000000" },
-      mebibytes: { type: "string", default: "16" },
-      stores: { type: "string" },
-      scale: { type: "string" },
-      rounds: { type: "string", default: "1" },
-      seconds: { type: "string", default: "2" },
-      directory: { type: "string", default: tmpdir() },
-    },
-  });
-  return {
-    keys: positive("keys", values.keys),
-    memoryBytes: positive("mebibytes", values.mebibytes) * MIB,
-    stores: chosen("store", STORES, values.stores),
-    sizes: values.scale?.split(",").map((keys) => positive("scale", keys)),
-    rounds: positive("rounds", values.rounds),
-    seconds: positive("seconds", values.seconds),
-    directory: values.directory,
-  };
+const options = readFlags(USAGE, {
+  keys: (given = "5000000") => positive("keys", given),
+  mebibytes: (given = "16") => positive("mebibytes", given),
+  stores: (given) => chosen("store", STORES, given),
+  scale: (given) => given?.split(",").map((keys) => positive("scale", keys)),
+  rounds: (given = "1") => positive("rounds", given),
+  seconds: (given = "2") => positive("seconds", given),
+  directory: (given = tmpdir()) => given,
 });
 
 type Setup = Omit<Job, "steps">;
@@ -134,11 +119,12 @@ async function scale(setup: Setup): Promise<Column> {
   };
 }
 
-const { stores, sizes, rounds, ...settings } = options;
+const { stores, scale: sizes, rounds, mebibytes, ...settings } = options;
+const memoryBytes = mebibytes * MIB;
 const directory = createDataDirectory(options.directory);
-const base: Setup = { ...settings, store: "titan", directory, valueBytes: 100 };
+const base: Setup = { ...settings, store: "titan", directory, memoryBytes, valueBytes: 100 };
 const versions = [...preparePeers(sizes ? [] : stores)].map((peer) => peer.join(" "));
-console.log([describeEnvironment(), `${base.memoryBytes / MIB} MiB`, ...versions].join(", "));
+console.log([describeEnvironment(), `${mebibytes} MiB`, ...versions].join(", "));
 const setups = sizes?.map((keys) => ({ keys })) ?? stores.map((store) => ({ store }));
 const columns = setups.map((): Column[] => []);
 for (let round = 0; round < rounds; round += 1) {

@@ -3,9 +3,8 @@ import { mkdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { parseArgs } from "node:util";
 import { describeEnvironment, PEERS_DIRECTORY, ROOT, toCheckout } from "../checkout.js";
-import { createDataDirectory, positive, readArguments } from "../command.js";
+import { createDataDirectory, positive, readFlags } from "../command.js";
 import { preparePeers } from "../embedded/peers.js";
 import { fixed, formatRate, median, table } from "../figures.js";
 import { runJob } from "../processes.js";
@@ -20,23 +19,13 @@ const PEERS = ["lmdb", "classic-level", "node:sqlite"] as const;
 const PROCESS = "A process that opens, gets and closes";
 const PROCESSES_PER_ROUND = 5;
 
-const options = readArguments(USAGE, (args) => {
-  const { values } = parseArgs({
-    args,
-    options: {
-      before: { type: "string" },
-      rounds: { type: "string", default: "3" },
-      seconds: { type: "string", default: "1" },
-      directory: { type: "string", default: tmpdir() },
-    },
-  });
-  return {
-    before: values.before && toCheckout(values.before),
-    rounds: positive("rounds", values.rounds, "integer"),
-    ms: positive("seconds", values.seconds) * 1_000,
-    directory: values.directory,
-  };
+const options = readFlags(USAGE, {
+  before: (given) => given && toCheckout(given),
+  rounds: (given = "3") => positive("rounds", given, "integer"),
+  seconds: (given = "1") => positive("seconds", given),
+  directory: (given = tmpdir()) => given,
 });
+const ms = options.seconds * 1_000;
 const root = createDataDirectory(options.directory);
 
 function subjectOf(name: string, store: Job["store"], checkout = ROOT) {
@@ -49,7 +38,7 @@ function subjectOf(name: string, store: Job["store"], checkout = ROOT) {
     samples,
     add: (row: string, rate: number) => samples.set(row, [...(samples.get(row) ?? []), rate]),
     async run(step: Job["step"]): Promise<Record<string, number>> {
-      const job: Job = { store, step, directory, library, peers: PEERS_DIRECTORY, ms: options.ms };
+      const job: Job = { store, step, directory, library, peers: PEERS_DIRECTORY, ms };
       const worker = join(import.meta.dirname, "worker.js");
       const { results, ending } = await runJob(worker, job, ["--no-warnings"]);
       if (results.length === 0) throw new Error(`${name}: ${step} failed, ${ending}`);

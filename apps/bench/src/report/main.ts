@@ -1,13 +1,10 @@
 /** `bench:report`: runs the commands that docs/benchmarks.md names, and writes their results into it. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { describeEnvironment, ROOT } from "../checkout.js";
 import { chosen, readArguments } from "../command.js";
-import { adopt } from "../processes.js";
+import { runNode } from "../processes.js";
 import { blocksOf, condense, fill, headlinesOf, wordsOf } from "./pages.js";
 
 const USAGE = `npm run bench:report -- [WORD...]
@@ -28,13 +25,9 @@ const words = readArguments(USAGE, (args) => {
 async function run(command: string): Promise<{ facts: string[]; results: string }> {
   const [name = "", ...args] = command.split(" ");
   const script = join(import.meta.dirname, "..", name, "main.js");
-  const child = spawn(process.execPath, [script, ...args], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  adopt(child);
-  const [output, [code]] = await Promise.all([text(child.stdout), once(child, "close")]);
+  const { output, status } = await runNode([script, ...args]);
   console.log(output);
-  if (code !== 0) throw new Error(`bench:${command} failed`);
+  if (status !== 0) throw new Error(`bench:${command} failed`);
   const [first = "", ...lines] = output.split("\n");
   return { facts: first.split(", "), results: condense(lines.join("\n")) };
 }

@@ -2,11 +2,10 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { openShared } from "@titan/bitcask/shared";
 import { describeEnvironment } from "../checkout.js";
 import type { Setup, start } from "../cluster/workers/shared-store.js";
-import { createDataDirectory, positive, readArguments } from "../command.js";
+import { createDataDirectory, positive, readFlags } from "../command.js";
 import { preparePeers } from "../embedded/peers.js";
 import { fixed, formatRate, median, table } from "../figures.js";
 import { startWorker, type Worker } from "../processes.js";
@@ -20,41 +19,25 @@ const PEERS = ["lmdb", "node:sqlite"] as const;
 const PROCESSES = 4;
 const CALLERS = [1, 16, 64];
 
-const options = readArguments(USAGE, (args) => {
-  const { values } = parseArgs({
-    args,
-    options: {
-      rounds: { type: "string", default: "3" },
-      seconds: { type: "string", default: "1" },
-      keys: { type: "string", default: "100000" },
-      directory: { type: "string", default: tmpdir() },
-    },
-  });
-  return {
-    rounds: positive("rounds", values.rounds, "integer"),
-    ms: positive("seconds", values.seconds) * 1_000,
-    keys: positive("keys", values.keys, "integer"),
-    directory: values.directory,
-  };
+const options = readFlags(USAGE, {
+  rounds: (given = "3") => positive("rounds", given, "integer"),
+  seconds: (given = "1") => positive("seconds", given),
+  keys: (given = "100000") => positive("keys", given, "integer"),
+  directory: (given = tmpdir()) => given,
 });
+const durationMs = options.seconds * 1_000;
 const root = createDataDirectory(options.directory);
 const newDirectory = (): string => mkdtempSync(join(root, "store-"));
+const startWriter = (setup: Setup) => startWorker<typeof start>("shared-store", setup);
 
 async function putRate(store: Setup["store"], callers: number): Promise<number> {
   const directory = newDirectory();
   const workers: Worker<typeof start>[] = [];
   for (let at = 0; at < PROCESSES; at++)
-    workers.push(
-      await startWorker<typeof start>("shared-store", {
-        store,
-        directory,
-        callers,
-        name: `p${at}`,
-      }),
-    );
+    workers.push(await startWriter({ store, directory, callers, name: `p${at}` }));
   const run = (ms: number) => Promise.all(workers.map((worker) => worker.ask({ ms })));
-  await run(options.ms / 2);
-  const results = await run(options.ms);
+  await run(durationMs / 2);
+  const results = await run(durationMs);
   await Promise.all(workers.map((worker) => worker.close()));
   const puts = results.reduce((sum, result) => sum + result.puts, 0);
   return (1_000 * puts) / Math.max(...results.map(({ ms }) => ms));
@@ -63,12 +46,7 @@ async function putRate(store: Setup["store"], callers: number): Promise<number> 
 /** From `kill -9` of the owner to the answer of a follower's durable put. */
 async function takeoverMs(): Promise<number> {
   const directory = newDirectory();
-  const owner = await startWorker<typeof start>("shared-store", {
-    store: "titan",
-    directory,
-    callers: 1024,
-    name: "p",
-  });
+  const owner = await startWriter({ store: "titan", directory, callers: 1024, name: "p" });
   await using db = await openShared(directory);
   await owner.ask({ keys: options.keys });
   const killedAt = performance.now();

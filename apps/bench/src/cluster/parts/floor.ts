@@ -59,10 +59,7 @@ export const floor: Part = async (stage) => {
 
 async function startBare(stage: Stage): Promise<Subject> {
   const start = async (name: string, followers?: readonly Record<"put" | "get", number>[]) => {
-    const setup = {
-      logPath: join(stage.settings.directory, name),
-      ...(followers && { followers }),
-    };
+    const setup = { logPath: join(stage.settings.directory, name), followers };
     return stage.use(await startWorker<typeof startBareReplica>("bare-replica", setup)).ask();
   };
   const followers = [await start("first"), await start("second")];

@@ -19,7 +19,7 @@ const MAX_BASE_SECONDS = 600;
 /** `--seconds` is how long the follower is measured after its first full backup. */
 export function follow(keys: number): Part {
   return async (stage) => {
-    const { ms, rounds, directory } = stage.settings;
+    const { ms, directory } = stage.settings;
     const titan = await Titan.start(stage);
     await titan.leaders();
     const client = await titan.connect();
@@ -60,27 +60,18 @@ export function follow(keys: number): Part {
       return { ...figures, baseLagMs, maxLagMs, gaps };
     };
     const plain = () => run(Math.min(ms, MAX_PLAIN_MS));
-    await stage.interleave(
-      [
-        ["plain", plain],
-        ["followed", followed],
-      ],
-      rounds,
-    );
-    const both = (field: string) => ["plain", "followed"].map((one) => stage.median(one, field));
+    await stage.interleave(Object.entries({ plain, followed }));
+    const both = (field: string, digits: number): string =>
+      ["plain", "followed"].map((one) => fixed(stage.median(one, field), digits)).join(" / ");
     const figures = {
       Keys: fixed(keys),
       "Puts per second": fixed(rate),
       "Longest lag, ms": fixed(stage.max("followed", "maxLagMs")),
       "During the full backup": fixed(stage.max("followed", "baseLagMs")),
       Gaps: stage.sum("followed", "gaps"),
-      "Nodes' µs per put, without / with": both("cpuMicros")
-        .map((one) => fixed(one))
-        .join(" / "),
+      "Nodes' µs per put, without / with": both("cpuMicros", 0),
       "With ÷ without": stage.ratio("followed", "plain", "cpuMicros"),
-      "Worst p99 of 10 s, ms, without / with": both("p99Ms")
-        .map((one) => fixed(one, 1))
-        .join(" / "),
+      "Worst p99 of 10 s, ms, without / with": both("p99Ms", 1),
     };
     return table(Object.keys(figures), [Object.values(figures)]);
   };

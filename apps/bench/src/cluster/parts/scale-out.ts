@@ -2,13 +2,14 @@
  * Whether a larger cluster could carry more. All nodes share this machine, so the measure is the CPU
  * time that the busiest one spends per operation, with even leaders.
  */
+import type { TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
-import { Bank, OPENING_BALANCE, plus, type Transfer } from "../../bank.js";
+import { Bank, OPENING_BALANCE, transferIn } from "../../bank.js";
 import { fixed, table } from "../../figures.js";
 import { type Call, keyOf, measure, pick, repeat, VALUE } from "../../load.js";
 import { cpuMicros } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
-import { type Part, Stage } from "../stage.js";
+import type { Part, Stage } from "../stage.js";
 
 const SIZES = [3, 6, 12] as const;
 /** Every size leads them evenly. */
@@ -33,9 +34,8 @@ const WORKS = Object.keys(LOADS) as Work[];
 export const scaleOut: Part = async (stage) => {
   for (const size of SIZES) {
     // Each cluster stops before the next one starts.
-    const own = stage.use(new Stage(stage.settings));
-    await measureSize(stage, own, size);
-    await own.close();
+    await measureSize(stage, size);
+    await stage.close();
   }
   const [smallest, ...larger] = SIZES;
   const head = [...SIZES.map((size) => `${size} nodes`), ...larger.map((size) => `Gain, ${size}`)];
@@ -47,9 +47,9 @@ export const scaleOut: Part = async (stage) => {
   return table(["µs of the busiest node", ...head], rows);
 };
 
-async function measureSize(stage: Stage, own: Stage, size: number): Promise<void> {
+async function measureSize(stage: Stage, size: number): Promise<void> {
   const args = ["--leader-placement", "even", "--shards", String(SHARDS)];
-  const titan = await Titan.start(own, args, size);
+  const titan = await Titan.start(stage, args, size);
   const isEven = async (): Promise<boolean> => {
     const nodes = (await titan.first.administration.getStatus({})).cluster?.nodes ?? [];
     const isLed = nodes.reduce((sum, { leads }) => sum + leads, 0) === SHARDS;
@@ -73,16 +73,11 @@ async function measureSize(stage: Stage, own: Stage, size: number): Promise<void
   }
 }
 
-async function callsOf(db: Awaited<ReturnType<Titan["connect"]>>): Promise<Record<Work, Call>> {
+async function callsOf(db: TitanClient<Uint8Array>): Promise<Record<Work, Call>> {
   const keys = Array.from({ length: KEY_COUNT }, (_, at) => keyOf(at, KEY_COUNT));
   const bank = new Bank("low");
   const put: Call = (sequence) => db.put(pick(keys, sequence), VALUE, RETRY);
-  const transfer: Transfer = (from, to) =>
-    db.transaction(async (tx) => {
-      const [source, target] = await tx.getMany([from, to]);
-      tx.put(from, plus(source, -1));
-      tx.put(to, plus(target, 1));
-    });
+  const transfer = transferIn(db);
   const list: Call = async (sequence) => {
     const prefix = pick(keys, sequence).toString().slice(0, -1);
     let rows = 0;

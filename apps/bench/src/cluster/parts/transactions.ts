@@ -1,5 +1,5 @@
 /** Transfers between two accounts, compared with the STM of the etcd3 package. */
-import { Bank, OPENING_BALANCE, plus, type Transfer } from "../../bank.js";
+import { Bank, OPENING_BALANCE, type Transfer, transferIn } from "../../bank.js";
 import { table } from "../../figures.js";
 import { measure, pick, repeat, type Store } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
@@ -22,15 +22,9 @@ export const transactions: Part = async (stage) => {
   const titan = await Titan.start(stage);
   await titan.leaders();
   const db = await titan.connect();
-  const transferInTitan: Transfer = (from, to) =>
-    db.transaction(async (tx) => {
-      const [source, target] = await tx.getMany([from, to]);
-      tx.put(from, plus(source, -1));
-      tx.put(to, plus(target, 1));
-    });
   const subjects: Subject[] = [
-    { name: "Titan", store: db, transfer: transferInTitan },
-    { name: "Titan, one shard", store: db, transfer: transferInTitan, prefix: "{a}" },
+    { name: "Titan", store: db, transfer: transferIn(db) },
+    { name: "Titan, one shard", store: db, transfer: transferIn(db), prefix: "{a}" },
   ];
   const etcd = await Etcd.start(stage);
   if (etcd !== undefined) {

@@ -32,32 +32,25 @@ export async function cpuPerCall({ pids, run }: Servers) {
   return { ...measured, cpuMicros: (cpuMicros(pids) - before) / measured.calls };
 }
 
-/** As {@link countSystemCalls}, per call of the load; empty without strace. Samples the total. */
+/** As {@link countSystemCalls}, and samples the total. */
 export async function sampleSystemCalls(
   stage: Stage,
   label: string,
-  { pids, run }: Servers,
+  servers: Servers,
 ): Promise<ReadonlyMap<string, number>> {
-  const perCall = new Map<string, number>();
+  let perCall: ReadonlyMap<string, number> = new Map();
   await stage.sample(`${label}, traced`, async () => {
-    let calls = 0;
-    const counts = await countSystemCalls(pids, async () => {
-      calls = (await run()).calls;
-    });
-    for (const [name, count] of counts ?? []) perCall.set(name, count / calls);
+    perCall = await countSystemCalls(servers);
     return { systemCalls: perCall.get("total") ?? Number.NaN };
   });
   return perCall;
 }
 
 /**
- * Counts the system calls of the processes during `work`, by name and as "total", most frequent first.
- * @returns undefined, with the reason on stderr, where strace is missing or may not attach
+ * Counts the system calls per call of the load, by name and as "total", most frequent first.
+ * @returns an empty map, with the reason on stderr, where strace is missing or may not attach
  */
-async function countSystemCalls(
-  pids: readonly number[],
-  work: () => Promise<void>,
-): Promise<ReadonlyMap<string, number> | undefined> {
+async function countSystemCalls({ pids, run }: Servers): Promise<ReadonlyMap<string, number>> {
   const args = ["-fc", "-U", "calls,name", "-S", "calls", "-p", pids.join(",")];
   const strace = spawn("strace", args, { stdio: ["ignore", "ignore", "pipe"] });
   let output = "";
@@ -75,14 +68,15 @@ async function countSystemCalls(
   });
   if (!(await Promise.race([attached, closed]))) {
     console.error(`cannot count system calls: ${output}`);
-    return undefined;
+    return new Map();
   }
+  let calls: number;
   try {
-    await work();
+    calls = (await run()).calls;
   } finally {
     strace.kill("SIGINT");
     await closed;
   }
   const lines = [...output.matchAll(/^ *(\d+) (\w+)$/gm)];
-  return new Map(lines.map(([, count, name = ""]) => [name, Number(count)]));
+  return new Map(lines.map(([, count, name = ""]) => [name, Number(count) / calls]));
 }

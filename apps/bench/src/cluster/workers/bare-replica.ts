@@ -19,7 +19,7 @@ type Ports = Readonly<Record<"put" | "get", number>>;
 interface Setup {
   readonly logPath: string;
   /** Given to the leader only. */
-  readonly followers?: readonly Ports[];
+  readonly followers: readonly Ports[] | undefined;
 }
 
 /** Answers any order with its ports and its pid. */

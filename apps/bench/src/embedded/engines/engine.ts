@@ -30,9 +30,9 @@ export interface EngineSettings {
   readonly memoryBytes?: number;
 }
 
-export interface Put {
+export interface Put<Value = Buffer> {
   readonly key: string;
-  readonly value: Buffer;
+  readonly value: Value;
 }
 
 /** What a read gives: only its length is looked at. */

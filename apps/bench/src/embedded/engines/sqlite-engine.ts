@@ -81,7 +81,7 @@ function engineOf(db: SqliteDatabase, settings: EngineSettings, { get, range }: 
   const batcher = new TurnBatcher(write);
   const update = db.prepare("UPDATE kv SET v = ? WHERE k = ?");
   // Concurrent callers share one transaction and one sync, as they do in lmdb.
-  const transferAll = transaction((pairs: readonly { key: string; value: string }[]) => {
+  const transferAll = transaction((pairs: readonly Put<string>[]) => {
     for (const { key: from, value: to } of pairs) {
       update.run(plus(get(from), -1), from);
       update.run(plus(get(to), 1), to);

@@ -1,7 +1,7 @@
 import type { Bitcask } from "@titan/bitcask";
-import { plus } from "../../bank.js";
+import { transferIn } from "../../bank.js";
 import { importFrom } from "../../checkout.js";
-import { countRows, type Engine, type EngineSettings, type Put } from "./engine.js";
+import { countRows, type Engine, type EngineSettings } from "./engine.js";
 
 export async function importTitan(checkout: string) {
   const library = await importFrom(checkout, "packages/bitcask/dist/index.js");
@@ -21,8 +21,6 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
       indexMemoryBytes: settings.memoryBytes,
     }),
   });
-  const batch = (puts: readonly Put[]) =>
-    store.batch(puts.map(({ key, value }) => ({ type: "put", key, value })));
   return {
     getSync: (key) => store.getSync(key),
     get: (key) => store.get(key),
@@ -34,13 +32,8 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     put: (key, value) => store.put(key, value),
     // The store coalesces by itself what callers put in one turn.
     putTurn: (puts) => Promise.all(puts.map(({ key, value }) => store.put(key, value))),
-    transfer: (from, to) =>
-      store.transaction(async (tx) => {
-        const [source, target] = await tx.getMany([from, to]);
-        tx.put(from, plus(source, -1));
-        tx.put(to, plus(target, 1));
-      }),
-    load: batch,
+    transfer: transferIn(store),
+    load: (puts) => store.batch(puts.map(({ key, value }) => ({ type: "put", key, value }))),
     removeAll: (keys) => store.batch(keys.map((key) => ({ type: "delete", key }))),
     scan: (gte, limit) => countRows(store.entriesSync({ gte, limit })),
     readIndex(keys) {

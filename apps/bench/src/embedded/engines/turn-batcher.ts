@@ -3,23 +3,20 @@
  * in flight, or in the same turn, goes into the next batch together.
  */
 
-interface Item<Value> {
-  readonly key: string;
-  readonly value: Value;
-}
+import type { Put } from "./engine.js";
 
-interface Waiting<Value> extends Item<Value> {
+interface Waiting<Value> extends Put<Value> {
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
 
 export class TurnBatcher<Value = Buffer> {
-  readonly #commit: (puts: readonly Item<Value>[]) => Promise<unknown> | void;
+  readonly #commit: (puts: readonly Put<Value>[]) => Promise<unknown> | void;
   #waiting: Waiting<Value>[] = [];
   #isBusy = false;
 
   /** @param commit writes one batch durably; blocking ones return `undefined` */
-  constructor(commit: (puts: readonly Item<Value>[]) => Promise<unknown> | void) {
+  constructor(commit: (puts: readonly Put<Value>[]) => Promise<unknown> | void) {
     this.#commit = commit;
   }
 
