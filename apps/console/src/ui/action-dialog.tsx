@@ -6,7 +6,7 @@ import type { RequestOf } from "../model/api.js";
 import { type ActionName, COMMANDS, type Command } from "../model/cli.js";
 import { CallError, call } from "../state/http.js";
 import { actionCount } from "../state/query.js";
-import { closeDialog, Dialog, type DialogProps, notify } from "./dialog.js";
+import { closeDialog, Dialog, DialogButton, type DialogProps, notify } from "./dialog.js";
 import { TextField } from "./fields.js";
 import { CliSnippet } from "./snippet.js";
 import { Failure } from "./status.js";
@@ -117,6 +117,15 @@ export function ActionDialog({
         </footer>
       </form>
     </Dialog>
+  );
+}
+
+/** A button, labelled with the verb, that asks before it removes something. */
+export function RemoveButton(dialog: ActionProps): VNode {
+  return (
+    <DialogButton class="quiet problem" opens={<ActionDialog {...dialog} isDestructive />}>
+      {dialog.verb}
+    </DialogButton>
   );
 }
 

@@ -32,19 +32,10 @@ export function Chart(props: ChartProps): VNode {
   useLayoutEffect(() => {
     const element = host.current as HTMLDivElement;
     const hooks = { setCursor: [({ cursor }: uPlot) => setPointed(cursor.idx ?? -1)] };
-    const chart = new uPlot(
-      {
-        ...toOptions(props, dark),
-        width: element.clientWidth,
-        height: HEIGHT,
-        hooks,
-      } as uPlot.Options,
-      undefined,
-      element,
-    );
-    const observer = new ResizeObserver(() =>
-      chart.setSize({ width: element.clientWidth, height: HEIGHT }),
-    );
+    const size = () => ({ width: element.clientWidth, height: HEIGHT });
+    const options = { ...toOptions(props, dark), ...size(), hooks } as uPlot.Options;
+    const chart = new uPlot(options, undefined, element);
+    const observer = new ResizeObserver(() => chart.setSize(size()));
     observer.observe(element);
     plot.current = chart;
     return () => {

@@ -53,6 +53,15 @@ export function DialogButton({
   );
 }
 
+export function CreateButton({ label, opens }: { label: string; opens: VNode }): VNode {
+  return (
+    <DialogButton class="primary" opens={opens}>
+      <Icon name="plus" />
+      {label}
+    </DialogButton>
+  );
+}
+
 export interface DialogProps {
   title: string;
   isWide?: boolean;

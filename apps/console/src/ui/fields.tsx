@@ -40,18 +40,17 @@ export function TextField({
 interface Choice<Value> {
   label: string;
   value: Value;
-  options: readonly Value[];
   onChange: (value: Value) => void;
 }
 
-/** `names` has the text of the options that do not show their value. */
+/** `names` has the text of options that do not show their value, and lists them by default. */
 export function Select({
   label,
   value,
-  options,
-  names,
+  names = {},
+  options = Object.keys(names),
   onChange,
-}: Choice<string> & { names?: Readonly<Record<string, string>> }): VNode {
+}: Choice<string> & { options?: string[]; names?: Readonly<Record<string, string>> }): VNode {
   const id = useId();
   return (
     <div class="field">
@@ -59,7 +58,7 @@ export function Select({
       <select id={id} value={value} onChange={(event) => onChange(event.currentTarget.value)}>
         {options.map((option) => (
           <option key={option} value={option}>
-            {names && Object.hasOwn(names, option) ? names[option] : option}
+            {Object.hasOwn(names, option) ? names[option] : option}
           </option>
         ))}
       </select>
@@ -73,7 +72,7 @@ export function Segmented<Value extends string>({
   options,
   onChange,
   disabled = [],
-}: Choice<Value> & { disabled?: readonly Value[] }): VNode {
+}: Choice<Value> & { options: readonly Value[]; disabled?: readonly Value[] }): VNode {
   const name = useId();
   return (
     <div class="segmented" role="radiogroup" aria-label={label}>

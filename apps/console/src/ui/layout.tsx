@@ -37,6 +37,10 @@ export interface Column<Row> {
   readonly cell: (row: Row) => ComponentChildren;
 }
 
+export function actionsColumn<Row>(cell: Column<Row>["cell"]): Column<Row> {
+  return { title: "Actions", kind: "actions", cell };
+}
+
 interface TableProps<Row> {
   label: string;
   columns: readonly Column<Row>[];
@@ -70,6 +74,15 @@ export function Table<Row>({ label, columns, rows, idOf }: TableProps<Row>): VNo
           ))}
         </tbody>
       </table>
+    </div>
+  );
+}
+
+/** A card that holds only a table, whose rows are identified by their names. */
+export function TableCard<Row extends { name: string }>(table: TableProps<Row>): VNode {
+  return (
+    <div class="card">
+      <Table {...table} idOf={({ name }) => name} />
     </div>
   );
 }

@@ -23,19 +23,19 @@ let hadFocus = false;
 
 interface ListProps<Row> {
   rows: readonly Row[];
-  idOf: (row: Row) => string;
   onRange: (first: number, last: number) => void;
   children: (row: Row, tabIndex: number) => VNode;
 }
 
-export function VirtualList<Row>({ rows, idOf, onRange, children }: ListProps<Row>): VNode {
+export function VirtualList<Row extends { key: string }>(props: ListProps<Row>): VNode {
+  const { rows, onRange, children } = props;
   const scroller = useRef<HTMLDivElement>(null);
   // Opening a folder replaces the list that had the focus.
   const needsFocus = useRef(hadFocus && document.activeElement === document.body);
   const [activeId, setActiveId] = useState<string>();
   const active = Math.max(
     0,
-    rows.findIndex((row) => idOf(row) === activeId),
+    rows.findIndex((row) => row.key === activeId),
   );
   const virtualizer = useVirtualizer(() => scroller.current, rows.length, active);
   const items = virtualizer.getVirtualItems();
@@ -56,7 +56,7 @@ export function VirtualList<Row>({ rows, idOf, onRange, children }: ListProps<Ro
     event.preventDefault();
     const target = Math.max(0, Math.min(rows.length - 1, active + step));
     needsFocus.current = target !== active;
-    setActiveId(idOf(rows[target] as Row));
+    setActiveId((rows[target] as Row).key);
   };
   return (
     <div class="virtual" ref={scroller} onKeyDown={onKeyDown}>
@@ -65,11 +65,11 @@ export function VirtualList<Row>({ rows, idOf, onRange, children }: ListProps<Ro
           const row = rows[index] as Row;
           return (
             <li
-              key={idOf(row)}
+              key={row.key}
               style={{ top: `${start}px`, height: `${size}px` }}
               aria-posinset={index + 1}
               aria-setsize={rows.length}
-              onFocusIn={() => setActiveId(idOf(row))}
+              onFocusIn={() => setActiveId(row.key)}
             >
               {children(row, index === active ? 0 : -1)}
             </li>

@@ -17,10 +17,9 @@ import { overview } from "../../state/live.js";
 import { useQuery } from "../../state/query.js";
 import { isAdmin, keyspaces } from "../../state/session.js";
 import { type Action, ActionDialog, action } from "../../ui/action-dialog.js";
-import { DialogButton } from "../../ui/dialog.js";
+import { CreateButton, DialogButton } from "../../ui/dialog.js";
 import { Checkboxes, required, Select, TextField } from "../../ui/fields.js";
-import { Icon } from "../../ui/icon.js";
-import { type Column, PageHeader, Table } from "../../ui/layout.js";
+import { actionsColumn, type Column, PageHeader, TableCard } from "../../ui/layout.js";
 import { Badge, Failure, Loaded, Meter } from "../../ui/status.js";
 import { mayDrop, type Size, useSizes } from "./keyspace-sizes.js";
 
@@ -39,24 +38,16 @@ export function KeyspacesPage(): VNode {
         title="Keyspaces"
         note="Separate sets of keys, each with its own replication, expiry and quota."
       >
-        {isAdmin.value && (
-          <DialogButton class="primary" opens={<CreateKeyspace />}>
-            <Icon name="plus" />
-            New keyspace
-          </DialogButton>
-        )}
+        {isAdmin.value && <CreateButton label="New keyspace" opens={<CreateKeyspace />} />}
       </PageHeader>
       {query.error.value && (
         <Failure error={query.error.value}>The quotas could not be updated.</Failure>
       )}
-      <div class="card">
-        <Table
-          label="Keyspaces"
-          columns={columnsOf(query.data.value, sizes)}
-          rows={keyspaces.value}
-          idOf={({ name }) => name}
-        />
-      </div>
+      <TableCard
+        label="Keyspaces"
+        columns={columnsOf(query.data.value, sizes)}
+        rows={keyspaces.value}
+      />
       {isAdmin.value && (
         <small>Without a quota, only the first 10,000 keys or 8 MiB are counted.</small>
       )}
@@ -69,16 +60,11 @@ function columnsOf(
   sizes: ReadonlyMap<string, Size>,
 ): Column<KeyspaceInfo>[] {
   const quotaOf = (name: string) => quotas?.find(({ keyspace }) => keyspace === name);
-  const usage: Column<KeyspaceInfo>[] = [
-    {
-      title: "Size",
-      cell: ({ name }) => usageOf(quotaOf(name), "Bytes") ?? measured(sizes.get(name), "bytes"),
-    },
-    {
-      title: "Keys",
-      cell: ({ name }) => usageOf(quotaOf(name), "Keys") ?? measured(sizes.get(name), "keys"),
-    },
-  ];
+  const stored = (title: string, measure: "Bytes" | "Keys"): Column<KeyspaceInfo> => ({
+    title,
+    cell: ({ name }) => usageOf(quotaOf(name), measure) ?? measured(sizes.get(name), measure),
+  });
+  const usage = [stored("Size", "Bytes"), stored("Keys", "Keys")];
   if (isAdmin.value)
     usage.push({ title: "Calls/s", cell: ({ name }) => usageOf(quotaOf(name), "Rate") });
   return [
@@ -96,27 +82,23 @@ function columnsOf(
       cell: ({ defaultTtlMs }) => exactQuantity(defaultTtlMs, DURATION) || undefined,
     },
     ...(keyspaces.value.some(({ name }) => mayDrop(name)) ? usage : []),
-    {
-      title: "Actions",
-      kind: "actions",
-      cell: ({ name }) => (
-        <>
-          {name !== "default" && mayDrop(name) && (
-            <DialogButton
-              class="quiet problem"
-              opens={<DropKeyspace name={name} quota={quotaOf(name)} />}
-            >
-              Drop
-            </DialogButton>
-          )}
-          {quotas && (
-            <DialogButton class="quiet" opens={<SetQuota keyspace={name} quota={quotaOf(name)} />}>
-              Set quota
-            </DialogButton>
-          )}
-        </>
-      ),
-    },
+    actionsColumn(({ name }) => (
+      <>
+        {name !== "default" && mayDrop(name) && (
+          <DialogButton
+            class="quiet problem"
+            opens={<DropKeyspace name={name} quota={quotaOf(name)} />}
+          >
+            Drop
+          </DialogButton>
+        )}
+        {quotas && (
+          <DialogButton class="quiet" opens={<SetQuota keyspace={name} quota={quotaOf(name)} />}>
+            Set quota
+          </DialogButton>
+        )}
+      </>
+    )),
   ];
 }
 
@@ -146,9 +128,10 @@ function usageOf(quota: Quota | undefined, measure: "Bytes" | "Keys" | "Rate"): 
   );
 }
 
-function measured(size: Size | undefined, unit: "keys" | "bytes"): string | undefined {
+function measured(size: Size | undefined, measure: "Bytes" | "Keys"): string | undefined {
   if (size === undefined) return undefined;
-  return `${size.isExact ? "" : "> "}${(unit === "bytes" ? formatSize : formatCount)(size[unit])}`;
+  const text = measure === "Bytes" ? formatSize(size.bytes) : formatCount(size.keys);
+  return size.isExact ? text : `> ${text}`;
 }
 
 const KINDS = {
@@ -193,13 +176,7 @@ function CreateKeyspace(): VNode {
         placeholder="No expiry"
         hint="For values written without one, such as 30m or 7d."
       />
-      <Select
-        label="Replication"
-        options={Object.keys(KINDS)}
-        names={KINDS}
-        value={kind}
-        onChange={setKind}
-      />
+      <Select label="Replication" names={KINDS} value={kind} onChange={setKind} />
       {kind === "quorum" && (
         <>
           <div class="pair">

@@ -5,11 +5,11 @@ import type { Grant } from "../../model/api.js";
 import { escapeKey, parseEscaped } from "../../model/bytes.js";
 import { counted } from "../../model/quantities.js";
 import { keyspaces } from "../../state/session.js";
-import { type Action, ActionDialog, action } from "../../ui/action-dialog.js";
-import { DialogButton } from "../../ui/dialog.js";
+import { type Action, ActionDialog, action, RemoveButton } from "../../ui/action-dialog.js";
+import { CreateButton, DialogButton } from "../../ui/dialog.js";
 import { Checkboxes, required, Select, TextField } from "../../ui/fields.js";
 import { Icon } from "../../ui/icon.js";
-import { type Column, PageHeader, Table } from "../../ui/layout.js";
+import { actionsColumn, type Column, PageHeader, TableCard } from "../../ui/layout.js";
 import { Badge, Loaded } from "../../ui/status.js";
 import { type Access, AccessMode, useAccess } from "./access.js";
 
@@ -26,24 +26,12 @@ export function RolesPage(): VNode {
         note="A role grants permissions on keyspaces or on prefixes within them."
       >
         {query.data.value && (
-          <DialogButton class="primary" opens={<AddGrant existing={query.data.value.roles} />}>
-            <Icon name="plus" />
-            New role
-          </DialogButton>
+          <CreateButton label="New role" opens={<AddGrant existing={query.data.value.roles} />} />
         )}
       </PageHeader>
       <AccessMode />
       <Loaded query={query}>
-        {({ roles, users }) => (
-          <div class="card">
-            <Table
-              label="Roles"
-              columns={columnsOf(users)}
-              rows={roles}
-              idOf={({ name }) => name}
-            />
-          </div>
-        )}
+        {({ roles, users }) => <TableCard label="Roles" columns={columnsOf(users)} rows={roles} />}
       </Loaded>
     </>
   );
@@ -59,26 +47,27 @@ function columnsOf(users: Access["users"]): Column<Role>[] {
       cell: (role) => (role.grants.length === 0 ? undefined : <Grants {...role} />),
     },
     { title: "Users", kind: "number", cell: ({ name }) => countUsers(name) },
-    {
-      title: "Actions",
-      kind: "actions",
-      cell: ({ name }) =>
-        BUILT_IN.includes(name) ? (
-          <Badge>Built in</Badge>
-        ) : (
-          <>
-            <DialogButton class="quiet" opens={<AddGrant to={name} />}>
-              Add grant
-            </DialogButton>
-            <DialogButton
-              class="quiet problem"
-              opens={<DeleteRole name={name} users={countUsers(name)} />}
-            >
-              Delete
-            </DialogButton>
-          </>
-        ),
-    },
+    actionsColumn(({ name }) =>
+      BUILT_IN.includes(name) ? (
+        <Badge>Built in</Badge>
+      ) : (
+        <>
+          <DialogButton class="quiet" opens={<AddGrant to={name} />}>
+            Add grant
+          </DialogButton>
+          <RemoveButton
+            title={`Delete role ${name}`}
+            verb="Delete"
+            plan={() => action("deleteRole", { name }, `Deleted role ${name}`)}
+          >
+            <p>
+              The role is assigned to {counted(countUsers(name), "user")}. Deleting it cannot be
+              undone.
+            </p>
+          </RemoveButton>
+        </>
+      ),
+    ),
   ];
 }
 
@@ -169,19 +158,6 @@ function RevokeGrant({ name, grant }: { name: string; grant: Grant }): VNode {
       <p>
         The role loses the {grant.permission} permission on <Scope {...grant} />.
       </p>
-    </ActionDialog>
-  );
-}
-
-function DeleteRole({ name, users }: { name: string; users: number }): VNode {
-  return (
-    <ActionDialog
-      title={`Delete role ${name}`}
-      verb="Delete"
-      isDestructive
-      plan={() => action("deleteRole", { name }, `Deleted role ${name}`)}
-    >
-      <p>The role is assigned to {counted(users, "user")}. Deleting it cannot be undone.</p>
     </ActionDialog>
   );
 }

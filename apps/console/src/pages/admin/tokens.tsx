@@ -3,10 +3,10 @@ import type { VNode } from "preact";
 import { COMMANDS } from "../../model/cli.js";
 import { DURATION, formatDate, parseQuantity } from "../../model/quantities.js";
 import { call } from "../../state/http.js";
-import { type Action, ActionDialog, action } from "../../ui/action-dialog.js";
-import { closeDialog, Dialog, DialogButton, openDialog } from "../../ui/dialog.js";
+import { type Action, ActionDialog, action, RemoveButton } from "../../ui/action-dialog.js";
+import { closeDialog, Dialog, openDialog } from "../../ui/dialog.js";
 import { TextField } from "../../ui/fields.js";
-import { Card, type Column, Table } from "../../ui/layout.js";
+import { actionsColumn, Card, type Column, Table } from "../../ui/layout.js";
 import { Snippet } from "../../ui/snippet.js";
 import { Badge, Notice } from "../../ui/status.js";
 import type { Access } from "./access.js";
@@ -29,15 +29,17 @@ const COLUMNS: readonly Column<Token>[] = [
         "Never"
       ),
   },
-  {
-    title: "Actions",
-    kind: "actions",
-    cell: (token) => (
-      <DialogButton class="quiet problem" opens={<RevokeToken {...token} />}>
-        Revoke
-      </DialogButton>
-    ),
-  },
+  actionsColumn(({ id, user }) => (
+    <RemoveButton
+      title={`Revoke a token of ${user}`}
+      verb="Revoke"
+      plan={() => action("revokeToken", { id }, "Revoked the token")}
+    >
+      <p>
+        Clients that use the token <code>{id}</code> lose access. This cannot be undone.
+      </p>
+    </RemoveButton>
+  )),
 ];
 
 export function Tokens({ users }: Pick<Access, "users">): VNode {
@@ -96,20 +98,5 @@ function Secret({ user, token }: { user: string; token: string }): VNode {
         </button>
       </footer>
     </Dialog>
-  );
-}
-
-function RevokeToken({ id, user }: Token): VNode {
-  return (
-    <ActionDialog
-      title={`Revoke a token of ${user}`}
-      verb="Revoke"
-      isDestructive
-      plan={() => action("revokeToken", { id }, "Revoked the token")}
-    >
-      <p>
-        Clients that use the token <code>{id}</code> lose access. This cannot be undone.
-      </p>
-    </ActionDialog>
   );
 }

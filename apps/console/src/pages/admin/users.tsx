@@ -1,10 +1,9 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { type Action, ActionDialog, action } from "../../ui/action-dialog.js";
-import { DialogButton } from "../../ui/dialog.js";
+import { type Action, ActionDialog, action, RemoveButton } from "../../ui/action-dialog.js";
+import { CreateButton, DialogButton } from "../../ui/dialog.js";
 import { Checkboxes, required, TextField } from "../../ui/fields.js";
-import { Icon } from "../../ui/icon.js";
-import { type Column, PageHeader, Table } from "../../ui/layout.js";
+import { actionsColumn, type Column, PageHeader, TableCard } from "../../ui/layout.js";
 import { Badge, Empty, Loaded } from "../../ui/status.js";
 import { type Access, AccessMode, useAccess } from "./access.js";
 import { CreateToken, Tokens } from "./tokens.js";
@@ -20,12 +19,7 @@ export function UsersPage(): VNode {
         title="Users"
         note="A user has roles, and signs in with a token or a client certificate."
       >
-        {query.data.value && (
-          <DialogButton class="primary" opens={<EditUser roles={roles} />}>
-            <Icon name="plus" />
-            New user
-          </DialogButton>
-        )}
+        {query.data.value && <CreateButton label="New user" opens={<EditUser roles={roles} />} />}
       </PageHeader>
       <AccessMode />
       <Loaded query={query}>
@@ -38,14 +32,7 @@ export function UsersPage(): VNode {
             </div>
           ) : (
             <>
-              <div class="card">
-                <Table
-                  label="Users"
-                  columns={columnsOf(roles)}
-                  rows={users}
-                  idOf={({ name }) => name}
-                />
-              </div>
+              <TableCard label="Users" columns={columnsOf(roles)} rows={users} />
               <Tokens users={users} />
             </>
           )
@@ -74,23 +61,23 @@ function columnsOf(roles: readonly string[]): Column<User>[] {
       cell: ({ certificateNames }) => certificateNames.join(", ") || undefined,
     },
     { title: "Tokens", kind: "number", cell: ({ tokens }) => tokens.length },
-    {
-      title: "Actions",
-      kind: "actions",
-      cell: (user) => (
-        <>
-          <DialogButton class="quiet" opens={<CreateToken user={user.name} />}>
-            New token
-          </DialogButton>
-          <DialogButton class="quiet" opens={<EditUser user={user} roles={roles} />}>
-            Edit
-          </DialogButton>
-          <DialogButton class="quiet problem" opens={<DeleteUser name={user.name} />}>
-            Delete
-          </DialogButton>
-        </>
-      ),
-    },
+    actionsColumn((user) => (
+      <>
+        <DialogButton class="quiet" opens={<CreateToken user={user.name} />}>
+          New token
+        </DialogButton>
+        <DialogButton class="quiet" opens={<EditUser user={user} roles={roles} />}>
+          Edit
+        </DialogButton>
+        <RemoveButton
+          title={`Delete user ${user.name}`}
+          verb="Delete"
+          plan={() => action("deleteUser", { name: user.name }, `Deleted user ${user.name}`)}
+        >
+          <p>All tokens of this user stop working. This cannot be undone.</p>
+        </RemoveButton>
+      </>
+    )),
   ];
 }
 
@@ -138,19 +125,6 @@ function EditUser({ user, roles }: { user?: User; roles: readonly string[] }): V
         placeholder="Optional"
         hint="A client certificate with this name signs in as the user."
       />
-    </ActionDialog>
-  );
-}
-
-function DeleteUser({ name }: { name: string }): VNode {
-  return (
-    <ActionDialog
-      title={`Delete user ${name}`}
-      verb="Delete"
-      isDestructive
-      plan={() => action("deleteUser", { name }, `Deleted user ${name}`)}
-    >
-      <p>All tokens of this user stop working. This cannot be undone.</p>
     </ActionDialog>
   );
 }

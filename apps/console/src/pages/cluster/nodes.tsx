@@ -6,6 +6,11 @@ import { Badge, Meter } from "../../ui/status.js";
 
 type Row = ClusterNode & { readonly report: Overview["nodes"][number] | undefined };
 
+/** A number that is shown only while the node is reachable. */
+function whileUp(title: string, cell: Column<Row>["cell"]): Column<Row> {
+  return { title, kind: "number", cell: (row) => (row.reachable ? cell(row) : undefined) };
+}
+
 const COLUMNS: readonly Column<Row>[] = [
   {
     title: "Node",
@@ -24,33 +29,15 @@ const COLUMNS: readonly Column<Row>[] = [
         <Meter fraction={cpuPercent / 100}>{formatCount(cpuPercent)}%</Meter>
       ),
   },
-  {
-    title: "Leaders",
-    kind: "number",
-    cell: ({ reachable, leads }) => (reachable ? leads : undefined),
-  },
-  {
-    title: "Replicas",
-    kind: "number",
-    cell: ({ reachable, replicas }) => (reachable ? replicas : undefined),
-  },
-  {
-    title: "Memory",
-    kind: "number",
-    cell: ({ reachable, report }) =>
-      reachable ? report?.activity && formatSize(report.activity.residentBytes) : undefined,
-  },
+  whileUp("Leaders", ({ leads }) => leads),
+  whileUp("Replicas", ({ replicas }) => replicas),
+  whileUp("Memory", ({ report }) => report?.activity && formatSize(report.activity.residentBytes)),
   {
     title: "Disk free",
     kind: "number",
     cell: ({ report }) => report?.store && formatSize(report.store.diskFreeBytes),
   },
-  {
-    title: "Uptime",
-    kind: "number",
-    cell: ({ reachable, report }) =>
-      reachable ? report && formatDuration(report.uptimeMs) : undefined,
-  },
+  whileUp("Uptime", ({ report }) => report && formatDuration(report.uptimeMs)),
   { title: "Version", kind: "number", cell: ({ version, report }) => version || report?.version },
 ];
 

@@ -7,7 +7,7 @@ import { isAdmin } from "../../state/session.js";
 import { ActionDialog, action } from "../../ui/action-dialog.js";
 import { DialogButton } from "../../ui/dialog.js";
 import { Segmented, Select } from "../../ui/fields.js";
-import { Card, type Column, PageHeader, Table } from "../../ui/layout.js";
+import { actionsColumn, Card, type Column, PageHeader, Table } from "../../ui/layout.js";
 import { Badge, Loading, Meter } from "../../ui/status.js";
 import { Moves } from "./moves.js";
 import { lacksReplicas, ShardMap } from "./shard-map.js";
@@ -82,10 +82,8 @@ function columnsOf(cluster: Cluster): Column<Shard>[] {
       cell: ({ replicas }) => formatCount(Math.max(0, ...replicas.map(({ lag }) => lag))),
     },
     { title: "Term", kind: "number", cell: ({ term }) => term },
-    {
-      title: "Actions",
-      kind: "actions",
-      cell: (shard) =>
+    actionsColumn(
+      (shard) =>
         isAdmin.value &&
         shard.leader !== undefined &&
         successorsOf(shard).length > 0 && (
@@ -93,7 +91,7 @@ function columnsOf(cluster: Cluster): Column<Shard>[] {
             Transfer leader
           </DialogButton>
         ),
-    },
+    ),
   ];
 }
 

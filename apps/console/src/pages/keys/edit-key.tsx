@@ -138,7 +138,6 @@ function ExpiryFields({ keyspace, expiry, ttl, canKeep }: ExpiryProps): VNode {
     <div class="pair">
       <Select
         label="Expiry"
-        options={Object.keys(names)}
         names={names}
         value={expiry.value}
         onChange={(chosen) => (expiry.value = chosen as Expiry)}

@@ -90,11 +90,7 @@ export function KeyList({ place }: { place: Place }): VNode {
               <span>TTL</span>
               <span>Size</span>
             </div>
-            <VirtualList
-              rows={rows}
-              idOf={({ key }) => key}
-              onRange={(first, last) => (view.value = { first, last })}
-            >
+            <VirtualList rows={rows} onRange={(first, last) => (view.value = { first, last })}>
               {(row, tabIndex) => <Item row={row} place={place} tabIndex={tabIndex} />}
             </VirtualList>
             <footer>
@@ -141,7 +137,7 @@ function Item({ row, place, tabIndex }: { row: Row; place: Place; tabIndex: numb
       {row.kind === "key" && (
         <>
           <span>
-            <Ttl ttlMs={row.ttlMs} readAtMs={row.readAtMs} none="" />
+            {row.ttlMs !== undefined && <Ttl ttlMs={row.ttlMs} readAtMs={row.readAtMs} />}
           </span>
           <span>{formatSize(row.size)}</span>
         </>

@@ -4,7 +4,7 @@ import { escapeKey, parseEscaped } from "../../model/bytes.js";
 import { folderOf } from "../../model/listing.js";
 import { changeCount, changes, isWatching, lacksMajority, watched } from "../../state/live.js";
 import { keyspaces, may } from "../../state/session.js";
-import { DialogButton } from "../../ui/dialog.js";
+import { CreateButton, DialogButton } from "../../ui/dialog.js";
 import { Select, VERBATIM } from "../../ui/fields.js";
 import { Icon } from "../../ui/icon.js";
 import { PageHeader } from "../../ui/layout.js";
@@ -47,10 +47,7 @@ export function KeysPage(): VNode {
           <DialogButton opens={<DeletePrefix place={place} />}>Delete by prefix</DialogButton>
         )}
         {info && may("write", keyspace) && (
-          <DialogButton class="primary" opens={<EditKey place={place} />}>
-            <Icon name="plus" />
-            New key
-          </DialogButton>
+          <CreateButton label="New key" opens={<EditKey place={place} />} />
         )}
       </PageHeader>
       <Toolbar place={place} />
@@ -153,7 +150,6 @@ function Toolbar({ place: { keyspace, prefix } }: { place: Place }): VNode {
       />
       <Select
         label="Folder separator"
-        options={Object.keys(DELIMITERS)}
         names={DELIMITERS}
         value={delimiter.value}
         onChange={(chosen) => (delimiter.value = chosen)}
