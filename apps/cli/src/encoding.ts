@@ -7,6 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { MAX_KEY_BYTES } from "@titan/kv-common";
 import { decodeBytes, excerpt } from "@titan/kv-common/import";
 import { UsageError } from "./errors.js";
 
@@ -62,9 +63,6 @@ function decodeEscapedBytes(text: string, what: string): Uint8Array {
   }
   return Buffer.concat(parts);
 }
-
-/** The limit that `kv.proto` sets. */
-const MAX_KEY_BYTES = 65_535;
 
 /** Returns `bytes`. @throws UsageError when they cannot be a key */
 export function checkKey(bytes: Uint8Array): Uint8Array {

@@ -19,11 +19,14 @@ const manifest = JSON.parse(readFileSync(new URL("../package.json", import.meta.
  */
 const MAX_MESSAGE_BYTES = 320 * 1024 * 1024;
 
+let hasUsedClient = false;
+
 /** The SDK is loaded on demand, so that help and usage errors need no gRPC. */
 async function openClient(
   { endpoints, timeoutMs, credentials = {} }: ClientSettings,
   waitsForServer = false,
 ): Promise<ByteClient> {
+  hasUsedClient = true;
   const { TitanClient, optionsFromEnv } = await import("@titan/client");
   try {
     // A person is waiting, so a server that is down is reported after a few tries.
@@ -52,7 +55,7 @@ function homeDirectory(): string {
   }
 }
 
-const ports: Omit<CliPorts, "openClient"> = {
+const ports: CliPorts = {
   stdin: process.stdin,
   stdout: process.stdout,
   stderr: process.stderr,
@@ -66,19 +69,13 @@ const ports: Omit<CliPorts, "openClient"> = {
   sizeOf,
   createFile,
   runProcess,
+  openClient,
   lookupHost: async (name) => (await import("node:dns/promises")).lookup(name),
   ...createSignals(process, [0, 1, 2].some(isatty)),
 };
 
 /** Runs `titan`. @returns the exit code, and whether the command needed the SDK */
 export async function run(): Promise<{ exitCode: number; hasUsedClient: boolean }> {
-  let hasUsedClient = false;
-  const exitCode = await runCli(process.argv.slice(2), {
-    ...ports,
-    openClient: (settings, waitsForServer) => {
-      hasUsedClient = true;
-      return openClient(settings, waitsForServer);
-    },
-  });
+  const exitCode = await runCli(process.argv.slice(2), ports);
   return { exitCode, hasUsedClient };
 }

@@ -86,17 +86,9 @@ interface ReadFrom {
 }
 
 export function fromRead(entry: Entry | undefined, { shard, shardRevision, nowMs }: ReadFrom) {
-  if (entry === undefined) {
-    return { found: false, value: NOTHING, revision: 0, ttlMs: undefined, shard, shardRevision };
-  }
-  return {
-    found: true,
-    value: entry.value,
-    revision: entry.revision,
-    ttlMs: ttlOf(entry, nowMs),
-    shard,
-    shardRevision,
-  };
+  const { value, revision } = entry ?? { value: NOTHING, revision: 0 };
+  const ttlMs = entry && ttlOf(entry, nowMs);
+  return { found: entry !== undefined, value, revision, ttlMs, shard, shardRevision };
 }
 
 export function fromTxnResult(result: TxnResult, shard: number, nowMs: number) {

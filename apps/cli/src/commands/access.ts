@@ -116,10 +116,9 @@ function defineWithActions(program: CliCommand, name: string, summary: string, a
       throw new UsageError(`${name} ${chosen} takes ${wanted.join(" ") || "no arguments"}`);
     }
     const flags = command.opts<Flags>();
-    for (const option of command.options) {
-      const flag = option.attributeName() as keyof Flags;
-      if (flags[flag] === undefined || action.flags?.includes(flag) === true) continue;
-      throw new UsageError(`--${option.name()} cannot be used with ${name} ${chosen}`);
+    const [other] = command.givenOptions(...(action.flags ?? []));
+    if (other !== undefined) {
+      throw new UsageError(`--${other.name()} cannot be used with ${name} ${chosen}`);
     }
     return async (context) => void (await action.run(context, args, flags));
   });

@@ -40,10 +40,8 @@ export function addFollowOptions(command: CliCommand): void {
 /** @returns undefined without `--follow` */
 export function planFollow(command: CliCommand, path: string): Work | undefined {
   const flags = command.optsWithGlobals<FollowFlags>();
-  for (const option of command.options) {
-    const name = option.attributeName();
-    if (command.getOptionValueSource(name) !== "cli" || ALSO_WITH_FOLLOW.includes(name)) continue;
-    const duration = DURATIONS.find((one) => one === name);
+  for (const option of command.givenOptions(...ALSO_WITH_FOLLOW)) {
+    const duration = DURATIONS.find((one) => one === option.attributeName());
     if (duration === undefined) {
       if (flags.follow) throw new UsageError(`--follow cannot be used with ${option.long}`);
     } else if (!flags.follow) throw new UsageError(`${option.long} needs --follow`);
@@ -62,7 +60,6 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
   const { resume: _, ...shared } = await transferOptions(flags, context);
   const terminated = new AbortController();
   const stopListening = ports.onSignal(() => terminated.abort(new Interrupted()), "SIGTERM");
-  const events = new Events(context);
   try {
     const last = await followBackup(client, path, {
       ...shared,
@@ -72,7 +69,7 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
       fullIntervalMs: flags.fullInterval,
       retryForMs: flags.retryFor,
       signal: AbortSignal.any([call.signal, terminated.signal]),
-      onProgress: (progress) => events.report(progress),
+      onProgress: progressReporter(context),
       onWarning: async (message) => {
         await print.warn(message);
         await print.flushWarnings(true);
@@ -88,34 +85,27 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
 }
 
 /** Prints a line when the follower's state changes, and keeps the status line current. */
-class Events {
-  readonly #print: CommandContext["print"];
-  #last: FollowProgress | undefined;
-
-  constructor({ print }: CommandContext) {
-    this.#print = print;
-  }
-
-  async report(progress: FollowProgress): Promise<void> {
+function progressReporter({ print }: CommandContext): (progress: FollowProgress) => Promise<void> {
+  let latest: FollowProgress | undefined;
+  const announce = async (event: string, text: string, progress: FollowProgress): Promise<void> => {
+    await print.answer(toEvent(event, progress), () => `${text}\n`);
+    await print.streams.out.flush();
+  };
+  return async (progress) => {
     const { isRestorable, lastBaseMs = 0, location, lagMs, changes, bytes, copying } = progress;
-    const last = this.#last;
-    this.#last = progress;
+    const last = latest;
+    latest = progress;
     if (last === undefined) {
       const next = isRestorable ? "" : "; taking a base backup";
-      await this.#event("started", `Following into ${location}${next}`, progress);
+      await announce("started", `Following into ${location}${next}`, progress);
     } else if (lastBaseMs !== (last.lastBaseMs ?? 0)) {
       const since = isRestorable && !last.isRestorable ? "; later moments can be restored" : "";
-      await this.#event("base", `Saved the base backup of ${isoOf(lastBaseMs)}${since}`, progress);
+      await announce("base", `Saved the base backup of ${isoOf(lastBaseMs)}${since}`, progress);
     }
     const base = copying === undefined ? "" : `, base backup at ${keyCount(copying.keys)}`;
     const saved = `${formatCount(changes)} changes, ${formatSize(bytes)}`;
-    await this.#print.status(`following: ${saved}, lag ${formatDuration(lagMs)}${base}`);
-  }
-
-  async #event(event: string, text: string, progress: FollowProgress): Promise<void> {
-    await this.#print.answer(toEvent(event, progress), () => `${text}\n`);
-    await this.#print.streams.out.flush();
-  }
+    await print.status(`following: ${saved}, lag ${formatDuration(lagMs)}${base}`);
+  };
 }
 
 function toEvent(event: string, progress: FollowProgress): object {

@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import type {
   BackupManifest,
+  BackupOptions,
   BackupProgress,
   BackupRescue,
   BackupSource,
@@ -24,30 +25,31 @@ export interface TransferFlags {
   readonly timeout?: number;
 }
 
-interface CommonOptions {
-  readonly encryptionKey: string | Uint8Array | undefined;
-  readonly keyspaces: string[] | undefined;
-  readonly prefix: ReturnType<typeof toRange>["prefix"];
-  readonly access: false | undefined;
-  readonly resume: true | undefined;
-  readonly timeoutMs: number | undefined;
-  readonly onWarning: (message: string) => Promise<void>;
-  readonly signal: CommandContext["call"]["signal"];
+type ClusterOption = "encryptionKey" | "access" | "timeoutMs" | "onWarning" | "signal";
+
+/** The options of every transfer, including those of a standby, which selects no keys. */
+export async function clusterOptions(
+  flags: TransferFlags,
+  context: CommandContext,
+): Promise<Pick<BackupOptions, ClusterOption>> {
+  return {
+    encryptionKey: await readKey(flags, context),
+    access: flags.access ? undefined : false,
+    timeoutMs: flags.timeout,
+    onWarning: (message) => context.print.warn(message),
+    signal: context.call.signal,
+  };
 }
 
 export async function transferOptions(
   flags: TransferFlags,
   context: CommandContext,
-): Promise<CommonOptions> {
+): Promise<Pick<BackupOptions, ClusterOption | "keyspaces" | "prefix" | "resume">> {
   return {
-    encryptionKey: await readKey(flags, context),
+    ...(await clusterOptions(flags, context)),
     keyspaces: flags.keyspace?.split(","),
     prefix: toRange(undefined, flags, context).prefix,
-    access: flags.access ? undefined : false,
     resume: flags.resume,
-    timeoutMs: flags.timeout,
-    onWarning: (message: string) => context.print.warn(message),
-    signal: context.call.signal,
   };
 }
 

@@ -2,11 +2,10 @@
 
 import type { BackupManifest, BackupProgress } from "@titan/client/backup";
 import { reasonOf } from "@titan/platform";
-import type { Command } from "commander";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
-import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
 import { addFollowOptions, planFollow, runList, verifyIfFeed } from "./backup-feed.js";
 import { runInDoubt } from "./backup-in-doubt.js";
 import { absolute, isUrl, newObject } from "./backup-locations.js";
@@ -53,26 +52,9 @@ export function registerBackup(program: CliCommand): void {
   addFollowOptions(command);
   command.plan(([first = "", ...rest]: string[]) => {
     const flags = command.optsWithGlobals<BackupFlags>();
-    if (first === "verify") {
-      checkVerifyFlags(command, first);
-      if (rest.length === 0) throw new UsageError("name the backup to verify");
-      return (context) => runVerify(context, rest, flags);
-    }
-    // Alone, the word names a directory, as it did in earlier releases.
-    if (first === "in-doubt" && rest.length > 0) {
-      checkVerifyFlags(command, first);
-      return (context) => runInDoubt(context, rest, flags);
-    }
-    if (first === "list" && rest.length > 0) {
-      checkVerifyFlags(command, first);
-      if (rest.length > 1) throw new UsageError("name one continuous backup");
-      return (context) => runList(context, rest[0] as string, flags);
-    }
-    if (first === "forget" && rest.length > 0) {
-      checkVerifyFlags(command, first);
-      if (rest.length > 1) throw new UsageError("name one target, or all");
-      return (context) => runForget(context, rest[0] as string);
-    }
+    // Alone, these words name a directory, as they did in earlier releases.
+    const isAction = ["in-doubt", "list", "forget"].includes(first) && rest.length > 0;
+    if (isAction || first === "verify") return planAction(command, first, rest);
     if (rest.length > 0) throw new UsageError("name one destination");
     const following = planFollow(command, first);
     if (following !== undefined) return following;
@@ -110,12 +92,20 @@ Examples:
   titan backup - --encryption-key-file backup.key | ssh vault 'cat > mon.titan'
 `;
 
-function checkVerifyFlags(command: Command, action: string): void {
-  for (const option of command.options) {
-    const name = option.attributeName();
-    if (name === "encryptionKeyFile" || command.getOptionValueSource(name) !== "cli") continue;
-    throw new UsageError(`backup ${action} does not take ${option.long}`);
+function planAction(command: CliCommand, action: string, paths: string[]): Work {
+  const flags = command.optsWithGlobals<BackupFlags>();
+  const [other] = command.givenOptions("encryptionKeyFile");
+  if (other !== undefined) throw new UsageError(`backup ${action} does not take ${other.long}`);
+  const [path] = paths;
+  if (path === undefined) throw new UsageError("name the backup to verify");
+  if (action === "verify") return (context) => runVerify(context, paths, flags);
+  if (action === "in-doubt") return (context) => runInDoubt(context, paths, flags);
+  if (action === "list") {
+    if (paths.length > 1) throw new UsageError("name one continuous backup");
+    return (context) => runList(context, path, flags);
   }
+  if (paths.length > 1) throw new UsageError("name one target, or all");
+  return (context) => runForget(context, path);
 }
 
 async function createBackup(

@@ -4,7 +4,7 @@ import type { FollowRestoreProgress, PromoteResult } from "@titan/client/backup"
 import { StoppedMidway, UsageError } from "../errors.js";
 import { formatDuration } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
-import { parseToken, readKey, type TransferFlags } from "./backup-shared.js";
+import { clusterOptions, parseToken, type TransferFlags } from "./backup-shared.js";
 
 interface PromoteFlags extends TransferFlags {
   readonly force?: true;
@@ -12,16 +12,11 @@ interface PromoteFlags extends TransferFlags {
   readonly minToken?: number;
 }
 
-const WITH_FOLLOW = ["follow", "encryptionKeyFile", "access"];
-
 /** @returns undefined without `--follow` */
 export function planFollowRestore(command: CliCommand, paths: readonly string[]): Work | undefined {
   const flags = command.optsWithGlobals<TransferFlags & { readonly follow?: true }>();
   if (!flags.follow) return undefined;
-  const other = command.options.find((option) => {
-    const name = option.attributeName();
-    return command.getOptionValueSource(name) === "cli" && !WITH_FOLLOW.includes(name);
-  });
+  const [other] = command.givenOptions("follow", "encryptionKeyFile", "access");
   const refused = other?.long ?? (flags.keyspace === undefined ? undefined : "--keyspace");
   if (refused !== undefined)
     throw new UsageError(`--follow cannot be used with ${refused}: a standby has the whole backup`);
@@ -29,14 +24,6 @@ export function planFollowRestore(command: CliCommand, paths: readonly string[])
   if (path === undefined || path === "-" || paths.length > 1)
     throw new UsageError("--follow takes the directory or URL of one continuous backup");
   return (context) => runFollow(context, path, flags);
-}
-
-async function standbyOptions(flags: TransferFlags, context: CommandContext) {
-  return {
-    encryptionKey: await readKey(flags, context),
-    access: flags.access ? undefined : false,
-    timeoutMs: flags.timeout,
-  };
 }
 
 async function runFollow(context: CommandContext, path: string, flags: TransferFlags): Ending {
@@ -60,7 +47,7 @@ async function runFollow(context: CommandContext, path: string, flags: TransferF
   };
   try {
     const event = await followRestore(client, path, {
-      ...(await standbyOptions(flags, context)),
+      ...(await clusterOptions(flags, context)),
       signal: AbortSignal.any([call.signal, terminated.signal]),
       onProgress,
       onWarning: async (message) => {
@@ -116,20 +103,16 @@ async function runPromote(
   const { client, call, ports, print } = context;
   const { promote } = await import("@titan/client/backup");
   const { force, acceptPartial, minToken } = flags;
-  const options = { ...(await standbyOptions(flags, context)), force, acceptPartial, minToken };
-  const onWarning = (message: string) => print.warn(message);
-  const result = await promote(client, path, { ...options, signal: call.signal, onWarning }).catch(
-    (error: unknown) => {
-      if ((error as { outcome?: string }).outcome !== "unknown" && !call.signal.aborted)
-        throw error;
-      throw new StoppedMidway(error, {
-        text: "the promotion may be unfinished",
-        counts: { unknown: 1 },
-        outcome: "unknown",
-        advice: "Repeat the command.",
-      });
-    },
-  );
+  const options = { ...(await clusterOptions(flags, context)), force, acceptPartial, minToken };
+  const result = await promote(client, path, options).catch((error: unknown) => {
+    if ((error as { outcome?: string }).outcome !== "unknown" && !call.signal.aborted) throw error;
+    throw new StoppedMidway(error, {
+      text: "the promotion may be unfinished",
+      counts: { unknown: 1 },
+      outcome: "unknown",
+      advice: "Repeat the command.",
+    });
+  });
   const json = { ...result, moment: result.moment ?? null };
   await print.done(promotionText(result, ports.clock.wallMs()), json);
 }

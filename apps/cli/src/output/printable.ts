@@ -1,6 +1,7 @@
 /** Escapes bytes so that they are safe to show in a terminal or on one line. */
 
-import { Buffer, isUtf8 } from "node:buffer";
+import { type Buffer, isUtf8 } from "node:buffer";
+import { bufferOf } from "@titan/kv-common/import";
 import type { Encoding } from "../encoding.js";
 
 // Control characters, line and paragraph separators, and marks that reorder text on screen: what could
@@ -43,11 +44,6 @@ export function terminalText(bytes: Uint8Array): { text: string; isExact: boolea
   const text = isUtf8(bytes) ? bufferOf(bytes).toString("utf8") : undefined;
   if (text !== undefined && !UNSAFE_IN_PROSE.test(text)) return { text, isExact: true };
   return { text: printable(bytes), isExact: false };
-}
-
-/** A view of the same memory, not a copy. */
-export function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /** The bytes of the UTF-8 character that begins at `at`, or one byte when there is none. */

@@ -90,6 +90,14 @@ export class CliCommand extends Command {
     return this.isShell ? this : this.addHelpText("after", text);
   }
 
+  /** The command's own options that were given, except those with these attribute names. */
+  givenOptions(...except: string[]): Option[] {
+    return this.options.filter((option) => {
+      const name = option.attributeName();
+      return this.getOptionValueSource(name) === "cli" && !except.includes(name);
+    });
+  }
+
   /** Sets what the command does. `handler` gets the arguments in order, then the options. */
   run(handler: (context: CommandContext, ...args: never[]) => Ending): this {
     return this.plan(

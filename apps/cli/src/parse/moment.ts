@@ -2,6 +2,7 @@
 
 import { DURATION_UNITS, parseQuantity } from "@titan/platform";
 import { UsageError } from "../errors.js";
+import { DAY_MS } from "../quantities.js";
 
 export interface Zone {
   readonly name: string;
@@ -18,7 +19,6 @@ export interface Moment {
 }
 
 const MINUTE_MS = 60_000;
-const DAY_MS = 86_400_000;
 /** The follower's clock, by which cuts are timed, may be this far ahead of this machine's. */
 const MAX_SKEW_MS = 2_000;
 const RELATIVE = /^-?((?:\d+(?:\.\d+)?[a-z]+)+)(?: ago)?$/;

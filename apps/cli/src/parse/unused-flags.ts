@@ -3,6 +3,7 @@
  * scripts pass one set of global options to every command.
  */
 import type { Command } from "commander";
+import type { CliCommand } from "./command.js";
 
 const KEY = ["keyspace", "hex", "base64", "key-encoding"];
 const KEY_AND_VALUE = [...KEY, "value-encoding"];
@@ -42,7 +43,7 @@ const OFFLINE = ["certs", "completion", "backup verify", "backup list", "backup 
 const CONNECTION_OPTION = /^(endpoints|server|timeout|token-file|tls-.*)$/;
 
 /** Call before parsing. The returned function gives the warnings for the parsed command line. */
-export function trackFlags(program: Command): () => string[] {
+export function trackFlags(program: CliCommand): () => string[] {
   const overridden = new Set<string>();
   const given = new Map<string, string>();
   for (const command of [program, ...program.commands]) {
@@ -65,7 +66,7 @@ export function trackFlags(program: Command): () => string[] {
   ];
 }
 
-function unusedGlobals(program: Command, command: Command): string[] {
+function unusedGlobals(program: CliCommand, command: Command): string[] {
   const action = `${command.name()} ${command.args[0]}`;
   const isDestination = command.name() === "backup" && command.args.length === 1;
   const name = action in DATA_OPTIONS && !isDestination ? action : command.name();
@@ -76,8 +77,8 @@ function unusedGlobals(program: Command, command: Command): string[] {
     if (option === "json") return name === "completion";
     return OFFLINE.includes(name) && CONNECTION_OPTION.test(option);
   };
-  return program.options
-    .filter((one) => program.getOptionValueSource(one.attributeName()) === "cli")
+  return program
+    .givenOptions()
     .filter((one) => isUnused(one.name()))
     .map(({ long }) => `${long} has no effect on '${name}'`);
 }

@@ -1,6 +1,11 @@
 /** Runs one command line. Commands that only read work beside a process that has the store open. */
 
-import { EntryReader, type ImportEntry } from "@titan/kv-common/import";
+import {
+  EntryReader,
+  formatEntryLine,
+  type ImportEntry,
+  MAX_RECORD_LENGTH,
+} from "@titan/kv-common/import";
 import { reasonOf, SystemClock } from "@titan/platform";
 import { Bitcask } from "../api/bitcask.js";
 import { repair } from "../api/maintenance/repair.js";
@@ -15,7 +20,6 @@ import { findEndpoints } from "../shared/wire/endpoint.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { readKeys } from "./keys.js";
 import { LoadError, type LoadResult, load } from "./load.js";
-import { formatLine } from "./ndjson.js";
 import { type CliPorts, OutputClosed } from "./ports.js";
 import {
   type CommandLine,
@@ -119,8 +123,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     await withStore(line, ports, "read", async (db) => {
       const { prefix, limit } = line;
       let output = "";
-      for await (const entry of db.entries({ prefix, limit })) {
-        output += formatLine(entry);
+      for await (const { key, value, expiresAtMs } of db.entries({ prefix, limit })) {
+        output += formatEntryLine({ key, value, expiresAtMs }, MAX_RECORD_LENGTH - "\n".length);
         if (output.length < OUTPUT_CHARACTERS) continue;
         await ports.write(output);
         output = "";

@@ -1,10 +1,10 @@
 /** Formats results for people, or as JSON. */
+import { jsonBytes } from "@titan/kv-common/import";
 import { isBytes } from "@titan/platform";
 import type { Damage, LostRecord } from "../api/maintenance/damage.js";
 import type { RepairReport } from "../api/maintenance/repair.js";
 import type { VerifyReport } from "../api/maintenance/verify.js";
 import type { BitcaskStats } from "../model/stats.js";
-import { toJsonBytes } from "./ndjson.js";
 
 /** Most damages that are printed; `--json` lists all. */
 const MAX_LISTED = 20;
@@ -67,7 +67,7 @@ function describeDamage({ file, offset, bytes, what, lost }: Damage): string[] {
 
 function describeLost({ key, isDeletion, source }: LostRecord): string {
   const probably = source === "record" ? "probably " : "";
-  return `  ${probably}${isDeletion ? "the deletion" : "a value"} of ${JSON.stringify(toJsonBytes(key))}`;
+  return `  ${probably}${isDeletion ? "the deletion" : "a value"} of ${JSON.stringify(jsonBytes(key))}`;
 }
 
 export function describeRepair(report: RepairReport): string {
@@ -99,7 +99,7 @@ function describeDoubts({ keysInDoubt, moreKeysInDoubt = 0 }: RepairReport): str
   return [
     `${count} key(s) in doubt; rewrite or delete them:`,
     ...keysInDoubt.map(
-      ({ key, reason }) => `  ${JSON.stringify(toJsonBytes(key))} ${DOUBTS[reason]}`,
+      ({ key, reason }) => `  ${JSON.stringify(jsonBytes(key))} ${DOUBTS[reason]}`,
     ),
     ...(moreKeysInDoubt > 0 ? [`  and ${moreKeysInDoubt} more`] : []),
   ];
@@ -108,7 +108,7 @@ function describeDoubts({ keysInDoubt, moreKeysInDoubt = 0 }: RepairReport): str
 /** Results as one line of JSON; keys as strings, or `{ base64 }`. */
 export function toJson(result: unknown): string {
   const text = JSON.stringify(result, (_, value: unknown) => {
-    return isBytes(value) ? toJsonBytes(value) : value;
+    return isBytes(value) ? jsonBytes(value) : value;
   });
   return `${text}\n`;
 }

@@ -1,3 +1,4 @@
+export { bufferOf, formatEntryLine, jsonBytes, type LineEntry } from "./entry-line.js";
 export { checkImportOptions, EntryReader, lastCompleteLine } from "./entry-reader.js";
 export { excerpt, InputError, type Position, positionText } from "./input-error.js";
 export { checkJson } from "./json-syntax.js";

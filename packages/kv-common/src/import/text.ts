@@ -4,6 +4,7 @@ import { pipeline } from "node:stream";
 import { TextDecoder } from "node:util";
 import { createGunzip } from "node:zlib";
 import { posixCode, reasonOf } from "@titan/platform";
+import { attempt } from "../schema-values.js";
 import { excerpt, InputError } from "./input-error.js";
 
 type Bytes = AsyncIterable<Uint8Array>;
@@ -90,18 +91,10 @@ export function countNewlines(text: string): number {
   return count;
 }
 
-function tryDecode(decoder: TextDecoder, bytes?: Uint8Array): string | undefined {
-  try {
-    return bytes === undefined ? decoder.decode() : decoder.decode(bytes, STREAM);
-  } catch {
-    return undefined;
-  }
-}
-
 function validPrefix(decoder: TextDecoder, bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) {
-    const next = tryDecode(decoder, Uint8Array.of(byte));
+    const next = attempt(() => decoder.decode(Uint8Array.of(byte), STREAM));
     if (next === undefined) break;
     text += next;
   }
@@ -135,7 +128,7 @@ async function* decodeAs(encoding: string, bytes: Bytes): AsyncGenerator<string>
   for await (const chunk of bytes) {
     for (let at = 0; at < chunk.length; at += SLICE_BYTES) {
       const slice = chunk.subarray(at, at + SLICE_BYTES);
-      const decoded = tryDecode(decoder, slice);
+      const decoded = attempt(() => decoder.decode(slice, STREAM));
       const text = decoded ?? validPrefix(trailing, slice);
       line += countNewlines(text);
       if (text !== "") yield text;
@@ -143,5 +136,5 @@ async function* decodeAs(encoding: string, bytes: Bytes): AsyncGenerator<string>
       trailing.decode(slice, STREAM);
     }
   }
-  if (tryDecode(decoder) === undefined) throw invalid();
+  if (attempt(() => decoder.decode()) === undefined) throw invalid();
 }

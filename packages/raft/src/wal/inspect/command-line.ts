@@ -8,7 +8,7 @@ import { describeDamage } from "../damage.js";
 import { isRaftWalError } from "../errors.js";
 import type { FileSystem } from "../ports.js";
 import type { WalRecord } from "../record.js";
-import { type DumpedRecord, dumpWal, type VerifyReport, verifyWal } from "./inspect-log.js";
+import { dumpWal, verifyWal } from "./inspect-log.js";
 
 const USAGE = `usage: titan-raft-wal verify <directory>
        titan-raft-wal dump <directory> [--group <n>] [--data]
@@ -69,28 +69,21 @@ function parseOptions(args: readonly string[]): DumpOptions | undefined {
 }
 
 async function verify(directory: string, ports: CommandPorts): Promise<number> {
-  const report = await verifyWal(ports.fileSystem, directory);
-  await ports.print(`${JSON.stringify(summaryOf(report))}\n`);
+  const { damage, ...report } = await verifyWal(ports.fileSystem, directory);
+  const counts = { damagedRegions: damage.regions.length, lostRanges: damage.lost.length };
+  await ports.print(`${JSON.stringify({ ...report, ...counts })}\n`);
   if (report.isIntact) return 0;
-  await ports.printError(`${describeDamage(report.damage)}\n`);
+  await ports.printError(`${describeDamage(damage)}\n`);
   return 1;
 }
 
-function summaryOf(report: VerifyReport): object {
-  const { damage, ...rest } = report;
-  return { ...rest, damagedRegions: damage.regions.length, lostRanges: damage.lost.length };
-}
-
 async function dump(directory: string, options: DumpOptions, ports: CommandPorts): Promise<void> {
-  await dumpWal(ports.fileSystem, directory, async (item) => {
-    if (options.group !== undefined && item.record.group !== options.group) return;
-    await ports.print(`${JSON.stringify(lineOf(item, options.hasData))}\n`);
+  await dumpWal(ports.fileSystem, directory, async ({ record, ...place }) => {
+    const { group, kind } = record;
+    if (options.group !== undefined && group !== options.group) return;
+    const line = { ...place, group, kind, ...contentOf(record, options.hasData) };
+    await ports.print(`${JSON.stringify(line)}\n`);
   });
-}
-
-function lineOf({ segment, offset, frame, record }: DumpedRecord, hasData: boolean): object {
-  const { group, kind } = record;
-  return { segment, offset, frame, group, kind, ...contentOf(record, hasData) };
 }
 
 function contentOf(record: WalRecord, hasData: boolean): object {
