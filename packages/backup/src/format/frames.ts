@@ -63,15 +63,13 @@ export class Frames {
   static async create(secret: Secret): Promise<Frames> {
     const header = Buffer.alloc(HEADER_BYTES);
     header.set(MAGIC);
-    header.writeUInt16BE(FORMAT_VERSION.oldest, AT.version);
     header.set(randomBytes(AT.keyCheck - AT.salt), AT.salt);
     const derived = secret === undefined ? undefined : await deriveKey(secret, header);
     if (derived !== undefined) {
       header.writeUInt16BE(1, AT.cipher);
       header.set(derived.check, AT.keyCheck);
     }
-    header.set(sha256(header.subarray(0, AT.checksum)), AT.checksum);
-    return new Frames(header, derived?.key);
+    return new Frames(header, derived?.key).withVersion(FORMAT_VERSION.oldest);
   }
 
   /** @throws BackupError if the header is not valid, or the secret does not fit it */

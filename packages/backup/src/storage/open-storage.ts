@@ -1,6 +1,5 @@
 /** Turns a path or an `s3://` URL into its storage. */
 
-import { basename, dirname } from "node:path";
 import { checkOptions, SystemClock, SystemRandom } from "@titan/platform";
 import { BackupError } from "../model/errors.js";
 import type { BackupStorage } from "../model/storage.js";
@@ -45,9 +44,8 @@ export function openStorage(location: string, options: StorageOptions = {}): Bac
   return new S3Storage(new S3Client(bucket, readS3Settings(env, bucket), ports), path);
 }
 
-/** The storage that holds a file, and the file's name in it, which is empty for a bucket. */
+/** The storage that holds the object at a URL, and its name there, which is empty for a bucket. */
 export function openParent(location: string, options: StorageOptions): [BackupStorage, string] {
-  if (!isUrl(location)) return [openStorage(dirname(location), options), basename(location)];
   const { bucket, path } = parseS3Url(location);
   const nameAt = path.lastIndexOf("/") + 1;
   return [openStorage(`s3://${bucket}/${path.slice(0, nameAt)}`, options), path.slice(nameAt)];

@@ -11,7 +11,7 @@ import { waitFor } from "@titan/platform";
 import { nothing } from "../model/call-scope.js";
 import type { ClientPorts, Connection, Endpoint } from "../model/ports.js";
 import type { WrongCluster } from "./cluster-identity.js";
-import { EndpointLink, type LinkOptions } from "./endpoint-link.js";
+import { EndpointLink, type Health, type LinkOptions } from "./endpoint-link.js";
 
 /** How long a round waits for one endpoint before it also dials the next. */
 const STAGGER_MS = 250;
@@ -108,20 +108,16 @@ export class EndpointPool {
 
   /** Returns the route to `address` if it is up, and otherwise connects in the background. */
   routeIfUp(address: string): Route | undefined {
-    const link = this.find(address);
-    if (link === undefined) return undefined;
-    const connection = link.up();
-    if (connection === undefined) link.connectMeanwhile();
-    else if (link.health === "fit" && !link.isSilent()) return { link, connection };
-    return undefined;
+    const route = this.routeEvenIfSilent(address);
+    return route?.link.isSilent() ? undefined : route;
   }
 
   /** As {@link routeIfUp}, for a caller that detects slow nodes by itself. */
-  routeEvenIfSilent(address: string): Route | undefined {
+  routeEvenIfSilent(address: string, health: Health = "fit"): Route | undefined {
     const link = this.find(address);
     const connection = link?.up();
     if (connection === undefined) link?.connectMeanwhile();
-    return link?.health === "fit" ? connection && { link, connection } : undefined;
+    return link?.health === health ? connection && { link, connection } : undefined;
   }
 
   /** Returns the routes that are up, the preferred one first. */

@@ -80,11 +80,9 @@ export class NodeHealth {
     const all = [...new Set(replicas)];
     const lost = all.filter((address) => this.#failed.includes(address));
     if (2 * lost.length <= all.length) return undefined;
-    for (const address of lost) {
-      const link = besides.includes(address) ? undefined : this.#pool.find(address);
-      const connection = link?.up();
-      if (connection === undefined) link?.connectMeanwhile();
-      else if (link?.health === "cut-off") return { link, connection };
+    for (const address of lost.filter((one) => !besides.includes(one))) {
+      const route = this.#pool.routeEvenIfSilent(address, "cut-off");
+      if (route !== undefined) return route;
     }
     return undefined;
   }

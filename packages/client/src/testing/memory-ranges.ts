@@ -78,22 +78,18 @@ export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest
   const rest = restOf(span, cursor, request.reverse);
   const most = Math.min(limit || PAGE_KEYS, request.pageSize || PAGE_KEYS);
   const nowMs = store.nowMs();
-  return pageOf(
-    store.table(number).within(rest, request.reverse),
-    most,
-    request.keysOnly,
-    (stored) =>
-      stored.siblings
-        ? readVersions(store, number, stored.key, request.quorum)
-        : fromEntry(stored.key, stored, nowMs),
+  const all = store.table(number).within(rest, request.reverse);
+  return pageOf(all, { ...request, pageSize: most }, (stored) =>
+    stored.siblings
+      ? readVersions(store, number, stored.key, request.quorum)
+      : fromEntry(stored.key, stored, nowMs),
   );
 }
 
-/** @param pageSize 0 for the default */
+/** A `pageSize` of 0 means the default. */
 export function pageOf(
   all: Iterable<StoredEntry>,
-  pageSize: number,
-  keysOnly: boolean,
+  { pageSize, keysOnly }: Pick<ScanRequest, "pageSize" | "keysOnly">,
   convert: (stored: StoredEntry) => KeyValue,
 ): ScanResponse {
   const most = Math.min(pageSize || PAGE_KEYS, PAGE_KEYS);

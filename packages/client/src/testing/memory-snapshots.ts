@@ -28,6 +28,8 @@ const PER_INSTANT = 64;
 interface Lease {
   readonly tables: ReadonlyMap<number, FrozenTable>;
   readonly revisions: readonly number[];
+  /** The same for all leases that show the same revisions. */
+  readonly instant: string;
   readonly takenAtMs: number;
   renewedMs: number;
 }
@@ -36,8 +38,6 @@ export class MemorySnapshots {
   readonly #store: MemoryStore;
   readonly #keyspaces: MemoryKeyspaces;
   readonly #leases = new Map<string, Lease>();
-  /** The number of leases, by the revisions that they show. */
-  readonly #instants = new Map<string, number>();
 
   constructor(store: MemoryStore, keyspaces: MemoryKeyspaces) {
     this.#store = store;
@@ -48,11 +48,11 @@ export class MemorySnapshots {
     if (keyspace !== undefined) this.#raftKeyspace(keyspace);
     for (const [id, lease] of this.#leases) if (this.#whyEnded(lease)) this.#end(id);
     const revisions = this.#store.shards.map(({ revision }) => revision);
-    const sharing = this.#instants.get(revisions.join()) ?? 0;
-    const open = [...this.#instants.values()].reduce(
-      (sum, n) => sum + Math.ceil(n / PER_INSTANT),
-      0,
-    );
+    const instant = revisions.join();
+    const counts = new Map<string, number>();
+    for (const { instant: at } of this.#leases.values()) counts.set(at, (counts.get(at) ?? 0) + 1);
+    const sharing = counts.get(instant) ?? 0;
+    const open = [...counts.values()].reduce((sum, n) => sum + Math.ceil(n / PER_INSTANT), 0);
     if (open >= MAX_OPEN && sharing % PER_INSTANT === 0) {
       const message = "too many snapshots are open: release those that are no longer read";
       throw new Refusal("QUOTA_EXCEEDED", message, { snapshot: "limit", limit: String(MAX_OPEN) });
@@ -62,8 +62,8 @@ export class MemorySnapshots {
     );
     const snapshotId = randomBytes(16);
     const takenAtMs = this.#store.nowMs();
-    this.#leases.set(toLatin1(snapshotId), { tables, revisions, takenAtMs, renewedMs: takenAtMs });
-    this.#instants.set(revisions.join(), sharing + 1);
+    const lease = { tables, revisions, instant, takenAtMs, renewedMs: takenAtMs };
+    this.#leases.set(toLatin1(snapshotId), lease);
     return {
       snapshotId,
       leaseMs: LEASE_MS,
@@ -106,11 +106,11 @@ export class MemorySnapshots {
   }
 
   scan(request: ScanSnapshotRequest): ScanSnapshotResponse {
-    const { cursor, reverse, pageSize, keysOnly } = request;
+    const { cursor, reverse } = request;
     const { table, takenAtMs } = this.#tableOf(request);
     const span = spanOf(request.range);
     const stored = span === undefined ? [] : table.within(restOf(span, cursor, reverse), reverse);
-    return pageOf(stored, pageSize, keysOnly, (one) => fromEntry(one.key, one, takenAtMs));
+    return pageOf(stored, request, (one) => fromEntry(one.key, one, takenAtMs));
   }
 
   #tableOf({ snapshotId, keyspace }: Pick<ReadSnapshotRequest, "snapshotId" | "keyspace">) {
@@ -146,13 +146,7 @@ export class MemorySnapshots {
   }
 
   #end(id: string): void {
-    const lease = this.#leases.get(id);
-    if (lease === undefined) return;
+    for (const table of this.#leases.get(id)?.tables.values() ?? []) table.release();
     this.#leases.delete(id);
-    for (const table of lease.tables.values()) table.release();
-    const instant = lease.revisions.join();
-    const left = (this.#instants.get(instant) ?? 1) - 1;
-    if (left === 0) this.#instants.delete(instant);
-    else this.#instants.set(instant, left);
   }
 }

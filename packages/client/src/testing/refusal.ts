@@ -63,7 +63,7 @@ export interface Part {
 
 export function checkKey(key: Uint8Array, { maxKeyBytes }: RequestLimits): void {
   if (key.length === 0) throw new Refusal("KEY_EMPTY", "a key must have at least 1 byte");
-  if (key.length > maxKeyBytes) throw tooLarge("KEY_TOO_LARGE", "the key", key.length, maxKeyBytes);
+  checkSize("KEY_TOO_LARGE", "the key", key.length, maxKeyBytes);
 }
 
 export function checkTtl(ttlMs: number, field = "ttl_ms"): void {
@@ -74,9 +74,7 @@ export function checkTtl(ttlMs: number, field = "ttl_ms"): void {
 
 export function checkPart({ key, value, ttlMs = 0 }: Part, limits: RequestLimits): void {
   checkKey(key, limits);
-  if (value !== undefined && value.length > limits.maxValueBytes) {
-    throw tooLarge("VALUE_TOO_LARGE", "the value", value.length, limits.maxValueBytes);
-  }
+  checkSize("VALUE_TOO_LARGE", "the value", value?.length ?? 0, limits.maxValueBytes);
   checkTtl(ttlMs);
 }
 
@@ -104,14 +102,10 @@ export function checkMessage(bytes: number, limits: RequestLimits): void {
   });
 }
 
-function tooLarge(
-  reason: "KEY_TOO_LARGE" | "VALUE_TOO_LARGE",
-  what: string,
-  actual: number,
-  limit: number,
-): Refusal {
+function checkSize(reason: Reason, what: string, actual: number, limit: number): void {
+  if (actual <= limit) return;
   const message = `${what} has ${actual} bytes, the limit is ${limit}`;
-  return new Refusal(reason, message, { limit: String(limit), actual: String(actual) });
+  throw new Refusal(reason, message, { limit: String(limit), actual: String(actual) });
 }
 
 function batchTooLarge(unit: "operations" | "bytes", actual: number, limit: number): Refusal {
