@@ -27,7 +27,7 @@ const ending = (how: (typeof ENDINGS)[number]) => (strike: Strike) => {
 };
 
 /** One node, or now and then all of them. */
-function oneOrAll({ cluster, dice, node }: Strike): SimNode[] {
+export function oneOrAll({ cluster, dice, node }: Strike): SimNode[] {
   return dice.chance(0.3) ? cluster.nodes : [node];
 }
 

@@ -42,7 +42,7 @@ export async function runRollback(cluster: SimCluster, plan: Plan): Promise<void
   const served = await ask(healthy, (sdk) => keysOf(sdk, "linearizable"));
   for (const node of cluster.nodes) await checkReads(node, served);
   const kept = new Set(served);
-  if (await ask(healthy, (sdk) => hasLostKeyspace(sdk))) kept.add(LOST_KEYSPACE);
+  if (await readsLostKeyspace(healthy, (value) => value !== undefined)) kept.add(LOST_KEYSPACE);
   for (const node of forked) {
     if (world.dice.chance(0.5)) await restartAlone(node, served);
     for (const key of await ask(node, (sdk) => readOut(cluster, sdk))) kept.add(key);
@@ -131,7 +131,7 @@ async function reportedForks({ nodes }: SimCluster): Promise<SimNode[]> {
 async function checkReads(node: SimNode, served: readonly string[]): Promise<void> {
   const seen = await ask(node, (sdk) => keysOf(sdk, "stale").catch(() => served));
   const hasKeyspace = JSON.stringify(node.cluster.replicas.map).includes(`"${LOST_KEYSPACE}"`);
-  const usesOwnMap = !hasKeyspace && (await ask(node, (sdk) => acceptsLostKeyspace(sdk)));
+  const usesOwnMap = !hasKeyspace && (await readsLostKeyspace(node, () => true));
   if (seen.join() === served.join() && !usesOwnMap) return;
   node.cluster.world.fail("forks reported", `${node.id} serves another history: ${seen.join(" ")}`);
 }
@@ -188,24 +188,10 @@ async function keysOf(sdk: TitanClient, consistency: "linearizable" | "stale"): 
   return keys;
 }
 
-function hasLostKeyspace(sdk: TitanClient): Promise<boolean> {
-  return sdk
-    .keyspace(LOST_KEYSPACE)
-    .get(LOST_KEYSPACE)
-    .then(
-      (value) => value !== undefined,
-      () => false,
-    );
-}
-
-function acceptsLostKeyspace(sdk: TitanClient): Promise<boolean> {
-  return sdk
-    .keyspace(LOST_KEYSPACE)
-    .get(LOST_KEYSPACE)
-    .then(
-      () => true,
-      () => false,
-    );
+/** Whether a read of the lost keyspace is answered, with a value that `fits`. */
+function readsLostKeyspace(node: SimNode, fits: (value?: string) => boolean): Promise<boolean> {
+  const read = (sdk: TitanClient) => sdk.keyspace(LOST_KEYSPACE).get(LOST_KEYSPACE);
+  return ask(node, (sdk) => read(sdk).then(fits, () => false));
 }
 
 /** Repeats a call at one node until it succeeds. */
@@ -213,8 +199,7 @@ async function ask<Result>(
   node: SimNode,
   call: (sdk: TitanClient) => Promise<Result>,
 ): Promise<Result> {
-  const options = { endpoints: [node.address], discovery: false };
-  const client = new SimClient(node.cluster, `at ${node.id}`, options);
+  const client = SimClient.at(node);
   let result: Result | undefined;
   await runClient(client, async () => {
     result = await client.insist("call", call);

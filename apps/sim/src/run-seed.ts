@@ -137,8 +137,7 @@ async function probeNodes(cluster: SimCluster): Promise<void> {
   const probes = cluster.nodes.map((node) => {
     const groups = node.raft?.groups() ?? [];
     for (const { id } of groups) if (id !== META_GROUP) cluster.replicas.compareState(node, id);
-    const options = { endpoints: [node.address], discovery: false, pipelining: false };
-    const probe = new SimClient(cluster, `at ${node.id}`, options);
+    const probe = SimClient.at(node, { pipelining: false });
     probe.run(async () => {
       await probe.insist("write", async (sdk) => {
         // One that was away for --replace-after may be taken out just as it comes back.

@@ -90,6 +90,8 @@ const MAX_CALM_MS = 3_600_000;
 /** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
 const LONG_SETTINGS = { electionTimeout: 1_500, heartbeatInterval: 250, auditInterval: 900_000 };
 const LONG_TICKS = { tickMs: 250, electionTicks: 6, heartbeatTicks: 1, quiesceTicks: 60 };
+const PLAIN_RUN = { startsEarly: false, isUpgrade: false, isLong: false };
+const NO_SCHEDULE = { workloads: [], faults: [], burstsMs: [0] };
 const SCRIPT_SETTINGS = {
   shards: 1,
   replicationFactor: 3,
@@ -143,9 +145,7 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
       nodes,
       quorum: { sloppy: false, hasLateCopies: false, checksLoneNode: false, isScripted: true },
       settings: { ...plain.settings, ...SCRIPT_SETTINGS, ...settings },
-      workloads: [],
-      faults: [],
-      burstsMs: [0],
+      ...NO_SCHEDULE,
     };
   }
   const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
@@ -175,15 +175,11 @@ function forkScenario(seed: number, dice: Dice): Scenario {
   return {
     ...base,
     nodes,
-    startsEarly: false,
-    isUpgrade: false,
-    isLong: false,
+    ...PLAIN_RUN,
     rollback: rollbackPlanOf(seed, dice),
     settings: { ...settings, ...LONG_SETTINGS, ...fixed },
     ticks: LONG_TICKS,
-    workloads: [],
-    faults: [],
-    burstsMs: [0],
+    ...NO_SCHEDULE,
   };
 }
 
@@ -197,9 +193,7 @@ function splitScriptScenario(seed: number, dice: Dice): Scenario {
     latencyMs: dice.pick([0.3, 2]),
     settings: { ...plain.settings, ...SCRIPT_SETTINGS, shards: 2 },
     splits: { mostShards: 4, isAuto: false, isScripted: true },
-    workloads: [],
-    faults: [],
-    burstsMs: [0],
+    ...NO_SCHEDULE,
   };
 }
 
@@ -273,9 +267,7 @@ function quorumScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
     seed,
     nodes,
     founding: "peers",
-    startsEarly: false,
-    isUpgrade: false,
-    isLong: false,
+    ...PLAIN_RUN,
     quorum: {
       sloppy: dice.chance(nodes > 3 ? 0.6 : 0.1),
       hasLateCopies: dice.chance(0.5),
@@ -404,9 +396,7 @@ function recoveryScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> 
   const plain = {
     ...base,
     nodes: dice.pick(isRescue ? [3, 3, 3, 3, 3, 4] : [1, 2, 3, 3, 3, 3]),
-    startsEarly: false,
-    isUpgrade: false,
-    isLong: false,
+    ...PLAIN_RUN,
     recovery,
     settings: {
       ...settings,

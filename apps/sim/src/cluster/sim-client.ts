@@ -1,8 +1,10 @@
 /** An application on a machine of its own, with the SDK. Every call is noted in the history. */
+
 import type { CallOptions, ClientOptions, TitanClient } from "@titan/client";
 import type { Result } from "@titan/testkit/transactions";
 import { type Dice, Machine, type Process } from "@titan/testkit/world";
 import type { SimCluster } from "./sim-cluster.js";
+import type { SimNode } from "./sim-node.js";
 
 type Call<Answer> = (sdk: TitanClient, options: CallOptions) => Promise<Answer>;
 
@@ -37,6 +39,12 @@ export class SimClient {
     this.options = options;
     this.process = new Machine(cluster.world, name).spawn();
     this.dice = this.process.machine.dice.fork();
+  }
+
+  /** A client that talks only to this node. */
+  static at({ cluster, id, address }: SimNode, options?: SimClient["options"]): SimClient {
+    const pinned = { endpoints: [address], discovery: false, ...options };
+    return new SimClient(cluster, `at ${id}`, pinned);
   }
 
   get nowMs(): number {
@@ -107,6 +115,16 @@ export class SimClient {
       }
       this.onRoused(burst);
     });
+  }
+
+  /** Runs `step` a number of times after a delay, with pauses of a few round trips. */
+  async burst(delayMs: number, times: number, step: () => Promise<unknown>): Promise<void> {
+    const { dice, cluster } = this;
+    await this.sleep(delayMs);
+    for (let count = 0; count < times; count++) {
+      await this.sleep(dice.between(0, dice.pick([1, 10, 30]) * (cluster.scenario.latencyMs + 1)));
+      await step();
+    }
   }
 
   /** Runs `task` whenever a split begins or ends, unless it is still running. */

@@ -18,6 +18,8 @@ export interface Write {
   isRefused: boolean;
 }
 
+export const UNANSWERED = { ackMs: Infinity, isRefused: false };
+
 export interface Read {
   readonly values: readonly string[];
   /** Whether the read has to reflect a write. */

@@ -1,6 +1,6 @@
 /** Combinations that quorum keyspaces must survive, and that independent faults rarely produce. */
 import { META_GROUP } from "../cluster/replica-checker.js";
-import { allMachines, cut, type Strike } from "../faults.js";
+import { allMachines, cut, oneOrAll, type Strike } from "../faults.js";
 import { HOUR_MS } from "./guarantees.js";
 
 const ABSENCE_MS = 21 * 24 * HOUR_MS;
@@ -79,8 +79,8 @@ export const QUORUM_FAULTS = {
 
   /** Peers and clients see writes that the node then forgets. */
   async "power cut before a sync"(strike: Strike) {
-    const { cluster, dice, node, tell } = strike;
-    const nodes = dice.chance(0.3) ? cluster.nodes : [node];
+    const { cluster, dice, tell } = strike;
+    const nodes = oneOrAll(strike);
     const disks = nodes.map(({ machine }) => machine.disk);
     tell(nodes.map(({ id }) => id).join(" "));
     for (const disk of disks) disk.syncMs += 2_000;

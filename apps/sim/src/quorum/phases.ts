@@ -34,8 +34,7 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
   if (nodes.length > (replicas.map?.replicationFactor ?? 0)) return;
   // A store that the reboot finds damaged refuses reads until the others have refilled it.
   const node = world.dice.pick(nodes.filter((one) => one !== cluster.victim));
-  const endpoints = [node.address];
-  const client = new SimClient(cluster, `at ${node.id}`, { endpoints, discovery: false });
+  const client = SimClient.at(node);
   const options = { consistency: "one" } as const;
   const writer = new SimClient(cluster, "writer");
   await runClient(writer, () =>

@@ -3,7 +3,7 @@ import type { TitanClient } from "@titan/client";
 import { ORSet } from "@titan/versions";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { Workload } from "../workloads/workload.js";
-import { checkRead, type Write } from "./causal-history.js";
+import { checkRead, UNANSWERED, type Write } from "./causal-history.js";
 import { isDurable, KEYSPACE, LEVELS } from "./guarantees.js";
 
 function setsOf(sdk: TitanClient) {
@@ -16,15 +16,7 @@ async function change(client: SimClient, key: string, writes: Write[]): Promise<
   const value = dice.chance(0.3) ? undefined : client.unique();
   const level = dice.pick(LEVELS);
   const seen: string[] = [];
-  const write: Write = {
-    value,
-    seen,
-    level,
-    ttlMs: undefined,
-    startMs,
-    ackMs: Infinity,
-    isRefused: false,
-  };
+  const write: Write = { value, seen, level, ttlMs: undefined, startMs, ...UNANSWERED };
   writes.push(write);
   const ports = { now: () => process.machine.wallMs(), random: () => dice.between(0, 1) };
   const apply = (set: ORSet<string> | undefined): ORSet<string> => {

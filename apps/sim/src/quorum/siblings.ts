@@ -3,7 +3,7 @@ import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { MAX_DRIFT } from "../cluster/time-checker.js";
 import type { Workload } from "../workloads/workload.js";
-import { checkRead, type Read, type Write } from "./causal-history.js";
+import { checkRead, type Read, UNANSWERED, type Write } from "./causal-history.js";
 import { isDurable, KEYSPACE, LEVELS, mustFind } from "./guarantees.js";
 
 const BRIEF_TTL_MS = 1_500;
@@ -121,15 +121,7 @@ class SiblingWorkload {
     const value = dice.chance(0.3) ? undefined : client.unique();
     const level = dice.pick(LEVELS);
     const ttlMs = value === undefined ? undefined : dice.pick(this.#mix.ttlsMs);
-    const write: Write = {
-      value,
-      seen: base?.values,
-      level,
-      ttlMs,
-      startMs,
-      ackMs: Infinity,
-      isRefused: false,
-    };
+    const write: Write = { value, seen: base?.values, level, ttlMs, startMs, ...UNANSWERED };
     writes.push(write);
     const what =
       value === undefined ? `delete ${name}` : `put ${name} = ${value} for ${ttlMs ?? "ever"}`;

@@ -26,8 +26,7 @@ export class Stage {
 
   /** Runs a client that talks only to `node`. */
   at(node: SimNode, task: (client: SimClient) => Promise<unknown>): Promise<void> {
-    const options = { endpoints: [node.address], discovery: false };
-    const client = new SimClient(this.cluster, `at ${node.id}`, options);
+    const client = SimClient.at(node);
     return runClient(client, () => task(client));
   }
 

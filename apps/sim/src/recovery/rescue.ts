@@ -44,14 +44,9 @@ function makeLag({ world }: SimCluster, doomed: SimNode[], survivors: SimNode[])
 }
 
 async function checkRescue({ cluster, writes }: Backup, operator: SimClient): Promise<void> {
-  const {
-    backup: copy,
-    inspectBackup,
-    memoryStorage,
-    readBackup,
-  } = cluster.releases.checkout.backups;
+  const { backup, inspectBackup, memoryStorage, readBackup } = cluster.releases.checkout.backups;
   const storage = memoryStorage();
-  await copy(operator.sdk, storage, { stale: true, allowMissingShards: true });
+  await backup(operator.sdk, storage, { stale: true, allowMissingShards: true });
   const { manifest, inDoubt = [] } = await inspectBackup(storage);
   const contents = new Map<string, string>();
   for await (const { key, value } of readBackup(storage)) contents.set(textOf(key), textOf(value));

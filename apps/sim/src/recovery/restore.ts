@@ -1,9 +1,10 @@
 /** `titan restore --at`, first into a new cluster and then over its keys. */
+
+import { collect } from "@titan/testkit/transactions";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { Backup } from "./backup.js";
 import { factsOf, openFeed } from "./feed-audit.js";
 import { awaitSite, destroy, foundSite, runCommand } from "./site.js";
-import { contentsOf } from "./workloads.js";
 
 export async function restoreMoments(backup: Backup): Promise<void> {
   const { cluster } = backup;
@@ -55,7 +56,7 @@ async function restoreMoment(
   if (!isLast || (result && Date.parse(result.restoredAt ?? "") !== cut.timeMs)) {
     operator.fail("equal to its cut", `${source} chose the cut of ${result?.restoredAt}`);
   }
-  const contents = await operator.insist("read all", (sdk) => contentsOf(sdk));
+  const contents = await operator.insist("read all", (sdk) => collect(sdk.entries()));
   writes.checkCut(source, contents, await factsOf(feed, cut, operator));
   cluster.count("checked: restored moments");
 }

@@ -1,12 +1,14 @@
 /** A standby that follows the backup, serves snapshots, and takes over when the primary is lost. */
+
 import { isDeepStrictEqual } from "node:util";
+import { collect } from "@titan/testkit/transactions";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { Backup } from "./backup.js";
 import { factsOf, openFeed } from "./feed-audit.js";
 import { Program } from "./program.js";
 import { awaitSite, destroy, foundSite, runCommand } from "./site.js";
-import { contentsOf, keepTransferring, readSnapshot } from "./workloads.js";
+import { keepTransferring, readSnapshot } from "./workloads.js";
 import type { Contents } from "./write-log.js";
 
 const DEFAULT_KEYSPACE = 1;
@@ -149,7 +151,7 @@ export class Standby {
       });
     const isWithoutBackup = mayLoseBackup && (await withoutBackup()) !== undefined;
     if (!isWithoutBackup) await promote(sdk, store.storage, options);
-    const contents = await operator.insist("read all", () => contentsOf(sdk));
+    const contents = await operator.insist("read all", () => collect(sdk.entries()));
     const source = "the promoted standby";
     this.#check(source, contents, [...this.#seen]);
     if (isWithoutBackup) return contents;
@@ -163,7 +165,7 @@ export class Standby {
   }
 
   async #checkFenced(writer: SimClient, promoted: Contents): Promise<void> {
-    const contents = await writer.insist("read all", (sdk) => contentsOf(sdk));
+    const contents = await writer.insist("read all", (sdk) => collect(sdk.entries()));
     if (!isDeepStrictEqual(contents, promoted)) {
       writer.fail("standby", "a restorer has changed keys after the promotion");
     }

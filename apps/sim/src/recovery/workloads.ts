@@ -1,6 +1,6 @@
 /** The writes and snapshot reads of a recovery run. `write-log.ts` judges them. */
 import type { CallOptions, TitanClient } from "@titan/client";
-import { sample } from "@titan/testkit/transactions";
+import { collect, sample } from "@titan/testkit/transactions";
 import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
@@ -8,21 +8,11 @@ import type { SimNode } from "../cluster/sim-node.js";
 import type { Workload } from "../workloads/workload.js";
 import { type Contents, OPENING_BALANCE, writesOf } from "./write-log.js";
 
-interface Reader {
-  entries(): AsyncIterable<Readonly<Record<"key" | "value", string>>>;
-}
-
 const STEPS_PER_BURST = 2;
 const MAX_LAST_TRANSFERS = 8;
 const SUCCEED_WITHIN_MS = 70_000;
 /** How many commands of a kind set off calls in each burst. Those calls cause further commands. */
 const AIMS_PER_BURST = 2;
-
-export async function contentsOf(reader: Reader): Promise<Contents> {
-  const contents = new Map<string, string>();
-  for await (const { key, value } of reader.entries()) contents.set(key, value);
-  return contents;
-}
 
 /** @returns whether it was acknowledged */
 async function transfer(client: SimClient): Promise<boolean> {
@@ -86,13 +76,13 @@ export async function readSnapshot(client: SimClient): Promise<Contents | undefi
     const snapshot = await sdk.snapshot(options);
     try {
       await pause();
-      return await contentsOf(snapshot);
+      return await collect(snapshot.entries());
     } finally {
       await snapshot.release();
     }
   };
   const byTransaction = (sdk: TitanClient, options: CallOptions): Promise<Contents> =>
-    sdk.transaction((tx) => contentsOf(tx), { ...options, readOnly: true });
+    sdk.transaction((tx) => collect(tx.entries()), { ...options, readOnly: true });
   const result = await client.call("snapshot", dice.chance(0.7) ? bySnapshot : byTransaction);
   return result.outcome === "ok" ? result.answer : undefined;
 }
@@ -104,29 +94,6 @@ async function checkSnapshot(client: SimClient): Promise<boolean> {
   writesOf(client.cluster).checkCut(`a snapshot of ${client.name}`, contents, { requestedMs });
   client.cluster.count("checked: snapshots");
   return true;
-}
-
-/** Has `count` clients run `step` a few times at the start and end of each fault and split. */
-function inBursts(
-  cluster: SimCluster,
-  count: number,
-  step: (client: SimClient) => Promise<unknown>,
-) {
-  const { burstsMs, latencyMs } = cluster.scenario;
-  const burst = async (client: SimClient, atMs: number): Promise<void> => {
-    await client.sleep(atMs);
-    for (let at = 0; at < STEPS_PER_BURST; at++) {
-      await client.sleep(client.dice.between(0, client.dice.pick([1, 10, 30]) * (latencyMs + 1)));
-      await step(client);
-    }
-  };
-  for (const atMs of burstsMs) {
-    for (const client of sample(cluster.world.dice, cluster.clients, count)) {
-      client.run(() => burst(client, atMs));
-    }
-  }
-  const client = cluster.world.dice.pick(cluster.clients);
-  client.onRoused(() => burst(client, 0));
 }
 
 /** Has a client run `task` when a shard has applied such a command, a few times after each burst. */
@@ -159,8 +126,15 @@ function verdictOf(what: string, step: (client: SimClient) => Promise<boolean>) 
   };
 }
 
-const transfers: Workload = (cluster) => {
-  inBursts(cluster, 2, transfer);
+/** Clients transfer a few times at the start and end of each fault and split. */
+const transfers: Workload = ({ clients, scenario, world }) => {
+  const burst = (client: SimClient, atMs: number): Promise<void> =>
+    client.burst(atMs, STEPS_PER_BURST, () => transfer(client));
+  for (const atMs of scenario.burstsMs) {
+    for (const client of sample(world.dice, clients, 2)) client.run(() => burst(client, atMs));
+  }
+  const client = world.dice.pick(clients);
+  client.onRoused(() => burst(client, 0));
   return verdictOf("a transfer", transfer);
 };
 

@@ -99,8 +99,8 @@ async function idle(cluster: SimCluster, traffic: Traffic): Promise<void> {
 
 /** Each node takes a put per second, which makes it watch the others' memory. */
 async function write(cluster: SimCluster, traffic: Traffic): Promise<void> {
-  const clients = cluster.nodes.map(({ id, address }) => {
-    const client = new SimClient(cluster, `at ${id}`, { endpoints: [address], discovery: false });
+  const clients = cluster.nodes.map((node) => {
+    const client = SimClient.at(node);
     client.run(async () => {
       for (let put = 0; put < LOAD_SECONDS; put++) {
         await client.insist("put", (sdk) => sdk.put(client.unique(), "v"));

@@ -56,16 +56,10 @@ function environmentOf(cluster: SimCluster, name: string): Environment {
 const simulated =
   (name: TransactionWorkloadName): Workload =>
   (cluster) => {
-    const { latencyMs, transactions } = cluster.scenario;
-    const turns = transactions?.turns ?? [];
+    const turns = cluster.scenario.transactions?.turns ?? [];
     const workload = new TRANSACTION_WORKLOADS[name](environmentOf(cluster, name));
-    const burst = async (client: SimClient, atMs: number): Promise<void> => {
-      await client.sleep(atMs);
-      for (let step = 0; step < STEPS_PER_BURST; step++) {
-        await client.sleep(client.dice.between(0, client.dice.pick([1, 10, 30]) * (latencyMs + 1)));
-        await workload.step(client);
-      }
-    };
+    const burst = (client: SimClient, atMs: number): Promise<void> =>
+      client.burst(atMs, STEPS_PER_BURST, () => workload.step(client));
     for (const { atMs } of turns.filter((turn) => turn.workload === name)) {
       for (const client of cluster.clients) client.run(() => burst(client, atMs));
     }

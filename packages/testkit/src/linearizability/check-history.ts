@@ -2,6 +2,7 @@
 
 import { type CheckLimits, checkKey } from "./check-key.js";
 import type { Operation } from "./operation.js";
+import { addTo } from "./pending-operations.js";
 import { type Counterexample, shrink } from "./shrink.js";
 
 /** What a check found. */
@@ -24,11 +25,7 @@ export function checkHistory(
   limits: CheckLimits = {},
 ): HistoryVerdict {
   const byKey = new Map<string, Operation[]>();
-  for (const operation of operations) {
-    const same = byKey.get(operation.key);
-    if (same === undefined) byKey.set(operation.key, [operation]);
-    else same.push(operation);
-  }
+  for (const operation of operations) addTo(byKey, operation.key, operation);
   const violations: Counterexample[] = [];
   const undecided: string[] = [];
   for (const [key, ofKey] of byKey) {

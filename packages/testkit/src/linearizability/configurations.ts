@@ -34,12 +34,7 @@ export class ConfigurationSet {
   add(configuration: Configuration): boolean {
     const { state, done, absorbed, spent } = configuration;
     const rest = `${done.toString(36)}|${absorbed.toString(36)}|${state === undefined ? "" : `=${state}`}`;
-    const alike = this.#byRest.get(rest);
-    if (alike === undefined) {
-      this.#byRest.set(rest, [configuration]);
-      this.#size += 1;
-      return true;
-    }
+    const alike = this.#byRest.get(rest) ?? [];
     if (alike.some((other) => (other.spent & spent) === other.spent)) return false;
     const kept = alike.filter((other) => (other.spent & spent) !== spent);
     this.#size += 1 + kept.length - alike.length;

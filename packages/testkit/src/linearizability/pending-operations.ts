@@ -145,10 +145,10 @@ export class PendingOperations {
   }
 }
 
-function addTo<Name>(groups: Map<Name, Alike>, name: Name, pending: Pending): void {
-  const alike = groups.get(name);
-  if (alike === undefined) groups.set(name, [pending]);
-  else alike.push(pending);
+export function addTo<Name, Item>(groups: Map<Name, Item[]>, name: Name, item: Item): void {
+  const group = groups.get(name);
+  if (group === undefined) groups.set(name, [item]);
+  else group.push(item);
 }
 
 function firstUnspent(alike: Alike, spent: bigint): readonly Pending[] {

@@ -43,17 +43,14 @@ function incremented(state: Value, delta: number): Value {
 }
 
 /** The value that the operation leaves whatever was there before; `"depends"` when that is no such operation. */
-export function blindWriteOf({
-  action,
-  answer,
-}: Pick<Operation, "action" | "answer">): { readonly value: Value } | "depends" {
+export function blindWriteOf({ action, answer }: Operation): { readonly value: Value } | "depends" {
   if (action.kind === "put") return { value: action.value };
   if (action.kind === "delete" && answer?.existed === undefined) return { value: undefined };
   return "depends";
 }
 
 /** Whether the operation, answered as it was, leaves the state as it is wherever it fits. */
-export function isObserver({ action, answer }: Pick<Operation, "action" | "answer">): boolean {
+export function isObserver({ action, answer }: Operation): boolean {
   return (
     action.kind === "get" ||
     (action.kind === "cas" && answer?.applied === false) ||

@@ -13,19 +13,13 @@ export function renderCounterexample(example: Counterexample): string {
   const scale = Math.min(1, MAX_COLUMNS / Math.max(1, times.length * 2));
   const columnOf = (time: number): number => Math.floor(times.indexOf(time) * 2 * scale);
   const width = columnOf(times.at(-1) ?? 0) + 2;
-  const rows = operations.map((operation) => {
-    const isFailed = operation.id === failed.id;
+  const processWidth = Math.max(...operations.map(({ process }) => process.length));
+  const lines = operations.map((operation) => {
+    const bar = barOf(operation, columnOf, width);
     const text = `${describeAction(operation.action)} → ${describeAnswer(operation)}`;
-    return {
-      bar: barOf(operation, columnOf, width),
-      process: operation.process,
-      text: isFailed ? `${text}   ← cannot be explained` : text,
-    };
+    const mark = operation.id === failed.id ? "   ← cannot be explained" : "";
+    return `  ${bar}  ${operation.process.padEnd(processWidth)}  ${text}${mark}`;
   });
-  const processWidth = Math.max(...rows.map(({ process }) => process.length));
-  const lines = rows.map(
-    ({ bar, process, text }) => `  ${bar}  ${process.padEnd(processWidth)}  ${text}`,
-  );
   return [
     `key ${key}, which held ${describeValue(initial)}: no order of these operations explains their answers`,
     ...lines,
@@ -48,6 +42,7 @@ function describeAnswer({ action, answer }: Operation): string {
   if (answer === undefined) return "unknown";
   switch (action.kind) {
     case "get":
+    case "increment":
       return describeValue(answer.value);
     case "put":
       return "done";
@@ -59,7 +54,5 @@ function describeAnswer({ action, answer }: Operation): string {
       const { current } = answer;
       return current === undefined ? "refused" : `refused, holds ${describeValue(current.value)}`;
     }
-    case "increment":
-      return describeValue(answer.value);
   }
 }

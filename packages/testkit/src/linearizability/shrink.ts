@@ -88,14 +88,6 @@ function isSeen(operation: Operation, others: readonly Operation[]): boolean {
 }
 
 function writtenBy({ action, answer }: Operation): Value {
-  switch (action.kind) {
-    case "put":
-    case "cas":
-      return action.value;
-    case "increment":
-      return answer?.value;
-    case "get":
-    case "delete":
-      return undefined;
-  }
+  if (action.kind === "increment") return answer?.value;
+  return action.kind === "put" || action.kind === "cas" ? action.value : undefined;
 }

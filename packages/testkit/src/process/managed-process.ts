@@ -18,7 +18,6 @@ export interface ProcessOptions {
   readonly args: readonly string[];
   /** Variables to add to this process's environment. */
   readonly env?: Readonly<Record<string, string>>;
-  readonly nodeFlags?: readonly string[];
 }
 
 /** Only the last so many characters of a process's output are kept. */
@@ -73,11 +72,11 @@ export class ManagedProcess {
   /** Starts the process. @param args replace those of the last start */
   start(args: readonly string[] = this.#args): void {
     if (this.#child !== undefined) throw new Error(`${this.name} runs already`);
-    const { script, env, nodeFlags = [] } = this.#options;
+    const { script, env } = this.#options;
     this.#args = args;
     const child = fork(script, args, {
       env: { ...process.env, ...env },
-      execArgv: [...nodeFlags],
+      execArgv: [],
       stdio: ["ignore", "pipe", "pipe", "ipc"],
     });
     running.add(child);

@@ -16,7 +16,6 @@ export interface ProcessClusterOptions {
   readonly nodes: number;
   /** Further flags of every node. */
   readonly args?: readonly string[];
-  readonly nodeFlags?: readonly string[];
   /** Whether peers reach each other through proxies. @default false */
   readonly isProxied?: boolean;
 }
@@ -93,12 +92,11 @@ export class ProcessCluster {
     advertised: string | undefined,
     membership: readonly string[],
   ): ClusterNode {
-    const { script, directory, args = [], nodeFlags = [] } = this.#options;
+    const { script, directory, args = [] } = this.#options;
     const id = idOf(this.#nodes.length);
     const process = new ManagedProcess({
       name: id,
       script,
-      nodeFlags,
       args: [
         "--node-id",
         id,

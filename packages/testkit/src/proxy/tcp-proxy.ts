@@ -74,8 +74,8 @@ export class TcpProxy {
   }
 
   /** Resets connections that are open now. */
-  sever(isMeant: (connection: ProxiedConnection) => boolean = () => true): void {
-    for (const link of this.#links) if (isMeant(link)) link.destroy();
+  sever(): void {
+    for (const link of this.#links) link.destroy();
   }
 
   async close(): Promise<void> {
