@@ -1,6 +1,5 @@
 /** Metrics that are read from a node's replicas and its view of the cluster. No peer is asked. */
 
-import type { Registry } from "prom-client";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import { indexTotals } from "../cluster/admin/index-totals.js";
 import { HEALTH_STATES } from "../cluster/control/gossip/swim.js";
@@ -9,31 +8,20 @@ import { SPLIT_REASONS } from "../model/map/splits.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
 import type { StoreStats } from "../shard/store/shard-store.js";
 import { declareBackups } from "./backup-metrics.js";
-import { runningTotal, Sampler } from "./sampler.js";
+import { runningTotal, type Sampler } from "./sampler.js";
 
-/** @returns a function that samples all of them */
-export function clusterMetrics(registry: Registry): (cluster: Cluster | undefined) => void {
-  const whole = new Sampler<Cluster>(registry);
-  const shards = new Sampler<readonly ShardStatus[]>(registry);
-  const stores = new Sampler<Stores>(registry);
-  const quotas = new Sampler<readonly QuotaUse[]>(registry);
-  declareMembers(whole);
-  declareSplits(whole);
-  declareBackups(whole);
-  declareDetector(whole);
-  declareWork(whole);
-  declareShards(shards);
+export function declareCluster(add: Sampler<Cluster>): void {
+  const stores = add.part(storesOf);
+  declareMembers(add);
+  declareSplits(add);
+  declareBackups(add);
+  declareDetector(add);
+  declareWork(add);
+  declareShards(add.part(({ replicas }) => replicas.replicas().map((one) => one.status())));
   declareStores(stores);
-  declareMemory(whole);
+  declareMemory(add);
   declareIndexes(stores);
-  declareQuotas(quotas);
-  return (cluster) => {
-    const replicas = cluster?.replicas.replicas();
-    whole.sample(cluster);
-    quotas.sample(cluster?.quotas.list());
-    shards.sample(replicas?.map((replica) => replica.status()));
-    stores.sample(cluster && storesOf(cluster));
-  };
+  declareQuotas(add.part(({ quotas }) => quotas.list()));
 }
 
 function declareMembers(add: Sampler<Cluster>): void {
@@ -187,7 +175,7 @@ function declareWork(add: Sampler<Cluster>): void {
   );
 }
 
-function declareShards(add: Sampler<readonly ShardStatus[]>): void {
+function declareShards(add: Sampler<ShardStatus[]>): void {
   const each = (name: string, help: string, read: (status: ShardStatus) => number | boolean) =>
     add.by("shard", name, help, (all) => all.map((status) => [status.shard, read(status)]));
   each("titan_shard_has_leader", "1 if a leader is known.", ({ leader }) => leader !== undefined);
@@ -212,7 +200,7 @@ function declareShards(add: Sampler<readonly ShardStatus[]>): void {
 type QuotaUse = ReturnType<Cluster["quotas"]["list"]>[number];
 
 /** Only keyspaces with a quota are counted. A limit of 0 means none, and has no series. */
-function declareQuotas(add: Sampler<readonly QuotaUse[]>): void {
+function declareQuotas(add: Sampler<QuotaUse[]>): void {
   const each = (name: string, help: string, read: (quota: QuotaUse) => number | undefined) =>
     add.by("keyspace", name, help, (all) => all.map((quota) => [quota.keyspace, read(quota)]));
   each("titan_keyspace_used_bytes", "Size of a keyspace with a quota.", (one) => one.usedBytes);

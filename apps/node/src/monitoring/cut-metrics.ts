@@ -4,10 +4,12 @@ import type { Registry } from "prom-client";
 import type { CutStats } from "../recovery/cuts/cut-stats.js";
 import { metricsIn } from "./event-metrics.js";
 import type { WatchedParts } from "./probes.js";
-import { Sampler } from "./sampler.js";
+import type { Sampler } from "./sampler.js";
 
-export function cutMetrics(registry: Registry) {
-  const sampler = new Sampler<WatchedParts>(registry);
+export function cutMetrics<Parts extends WatchedParts>(
+  sampler: Sampler<Parts>,
+  registry: Registry,
+) {
   sampler.by(
     "result",
     "titan_cuts_total",
@@ -22,7 +24,6 @@ export function cutMetrics(registry: Registry) {
     "Time from the first mark of a cut to its last release. No write is held for longer.",
   );
   return {
-    sample: (parts: WatchedParts): void => sampler.sample(parts),
     follow: (stats: CutStats): void => {
       stats.onHold = (heldMs) => hold.observe(heldMs / 1000);
     },

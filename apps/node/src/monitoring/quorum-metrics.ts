@@ -1,15 +1,7 @@
 /** Metrics of quorum keyspaces. They have no series until the cluster has such a keyspace. */
 
-import type { Registry } from "prom-client";
 import type { Cluster } from "../cluster/admin/cluster.js";
-import { Sampler } from "./sampler.js";
-
-/** @returns a function that samples all of them */
-export function quorumMetrics(registry: Registry): (cluster: Cluster | undefined) => void {
-  const sampler = new Sampler<QuorumFigures>(registry);
-  declareQuorum(sampler);
-  return (cluster) => sampler.sample(cluster && quorumFiguresOf(cluster));
-}
+import type { Sampler } from "./sampler.js";
 
 function quorumFiguresOf({ map, quorum, repair }: Cluster) {
   if (map.current.quorumFence === undefined) return undefined;
@@ -19,7 +11,8 @@ function quorumFiguresOf({ map, quorum, repair }: Cluster) {
 
 type QuorumFigures = NonNullable<ReturnType<typeof quorumFiguresOf>>;
 
-function declareQuorum(sampler: Sampler<QuorumFigures>): void {
+export function declareQuorum(cluster: Sampler<Cluster>): void {
+  const sampler = cluster.part(quorumFiguresOf);
   const add = (name: string, help: string, read: (figures: QuorumFigures) => number): void =>
     sampler.one(`titan_quorum_${name}`, help, read);
   add("reads_total", "Quorum reads that clients sent to this node.", ({ calls }) => calls.reads);

@@ -34,6 +34,13 @@ export class Sampler<Source> {
     });
   }
 
+  /** For the metrics of one part of the source. They have no series while it is undefined. */
+  part<Part>(select: (source: Source) => Part | undefined): Sampler<Part> {
+    const part = new Sampler<Part>(this.#registry);
+    this.#updates.push((source) => part.sample(source === undefined ? undefined : select(source)));
+    return part;
+  }
+
   /** @param source undefined while that part of the node is not open */
   sample(source: Source | undefined): void {
     for (const update of this.#updates) update(source);

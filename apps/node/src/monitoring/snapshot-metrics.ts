@@ -1,11 +1,9 @@
 /** Metrics of the snapshots that this node holds. */
 
-import type { Registry } from "prom-client";
 import type { SnapshotLeases } from "../recovery/snapshots/snapshot-leases.js";
-import { Sampler } from "./sampler.js";
+import type { Sampler } from "./sampler.js";
 
-export function snapshotMetrics(registry: Registry): Sampler<SnapshotLeases> {
-  const add = new Sampler<SnapshotLeases>(registry);
+export function declareSnapshots(add: Sampler<SnapshotLeases>): void {
   add.one("titan_open_snapshots", "Snapshots that this node holds.", ({ size }) => size);
   add.one(
     "titan_oldest_snapshot_age_seconds",
@@ -18,5 +16,4 @@ export function snapshotMetrics(registry: Registry): Sampler<SnapshotLeases> {
     "Snapshots that ended on this node: released, expired (not renewed), age, disk or memory.",
     ({ ends }) => Object.entries(ends),
   );
-  return add;
 }

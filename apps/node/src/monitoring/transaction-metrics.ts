@@ -1,21 +1,19 @@
 /** Metrics of transactions and their locks. */
 
-import type { Registry } from "prom-client";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { TransactionStats } from "../routing/transactions/transaction-stats.js";
 import type { LockStats } from "../shard/transaction-types.js";
-import { runningTotal, Sampler } from "./sampler.js";
+import { runningTotal, type Sampler } from "./sampler.js";
 
 type Report = ReturnType<Cluster["transactions"]["report"]>;
 type Locks = readonly (readonly [replica: object, stats: LockStats])[];
 
-/** @returns a function that samples all of them */
-export function transactionMetrics(registry: Registry): (cluster: Cluster | undefined) => void {
-  const counters = new Sampler<TransactionStats>(registry);
-  const report = new Sampler<Report>(registry);
-  const locks = new Sampler<Locks>(registry);
-  declareCounters(counters);
-  declareReport(report);
+export function declareTransactions(add: Sampler<Cluster>): void {
+  declareCounters(add.part(({ transactions }) => transactions.stats()));
+  declareReport(add.part(({ transactions }) => transactions.report()));
+  const locks = add.part<Locks>(({ replicas }) =>
+    replicas.replicas().map((one) => [one, one.lockStats()]),
+  );
   locks.one(
     "titan_lock_waits_total",
     "Calls that waited for a transaction's lock.",
@@ -26,11 +24,6 @@ export function transactionMetrics(registry: Registry): (cluster: Cluster | unde
     "Waits for a lock that timed out.",
     runningTotal(({ waitTimeouts }: LockStats) => waitTimeouts),
   );
-  return (cluster) => {
-    counters.sample(cluster?.transactions.stats());
-    report.sample(cluster?.transactions.report());
-    locks.sample(cluster?.replicas.replicas().map((replica) => [replica, replica.lockStats()]));
-  };
 }
 
 function declareCounters(add: Sampler<TransactionStats>): void {

@@ -279,11 +279,7 @@ export class TestCluster implements AsyncDisposable {
     const { nodes: _nodes, storage: _storage, waitTimeoutMs: _wait, ...settings } = this.#options;
     const { id, grpcAddr, raftAddr, disk, clock, join } = member;
     const founders = this.#members.filter((one) => one.join === undefined);
-    const peers = founders.map((one) => ({
-      id: one.id,
-      grpcAddr: one.grpcAddr,
-      raftAddr: one.raftAddr,
-    }));
+    const peers = founders.map(({ id, grpcAddr, raftAddr }) => ({ id, grpcAddr, raftAddr }));
     const isAlone = peers.length === 1;
     const entry =
       join !== undefined ? { join: [...join] } : isAlone ? { bootstrap: true } : { peers };

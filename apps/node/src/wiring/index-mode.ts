@@ -2,21 +2,15 @@
 
 import { Bitcask, type IndexMode, isBitcaskError } from "@titan/bitcask";
 import { reasonOf, replaceFile, syncNames } from "@titan/platform";
-import type { NodeDirectory } from "../cluster/join/node-identity.js";
+import type { NodeData } from "../cluster/open/setup.js";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
-import type { MemoryPlan } from "../model/settings/memory-settings.js";
 import { MiB } from "../model/settings/value-types.js";
-import type { StorePorts } from "../model/store-ports.js";
-import { resolveShardOptions, type ShardOptions, storeOptions } from "../shard/shard-options.js";
+import { resolveShardOptions, storeOptions } from "../shard/shard-options.js";
 import { ShardDirectory } from "../shard/store/shard-directory.js";
 import { pathsIn } from "./reencrypt.js";
 
-interface IndexModeDeps {
-  readonly directory: NodeDirectory;
-  readonly ports: StorePorts;
-  readonly shard: ShardOptions;
-  readonly memory: MemoryPlan;
+interface IndexModeDeps extends Pick<NodeData, "directory" | "ports" | "shard" | "memory"> {
   readonly logger: Logger;
 }
 

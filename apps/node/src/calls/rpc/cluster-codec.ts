@@ -197,14 +197,13 @@ function toShard(place: MapShard, reports: ReadonlyMap<number, NodeReport>): Wir
     return status === undefined ? [] : [{ node, status }];
   });
   const best = bestOf(seen.map(({ status }) => status));
-  const isThere = (node: number): boolean => seen.some((one) => one.node === node);
-  const voters = new Set(best === undefined ? place.replicas : votersOf(best));
+  const voters = new Set(best ? [...best.voters, ...best.votersOutgoing] : place.replicas);
   const members = new Set([...voters, ...(best?.learners ?? []), ...holdersOf(place)]);
   const applied = new Map(seen.map(({ node, status }) => [node, status.appliedIndex]));
   const replicas = [...members].map((nodeNumber): ReplicaStatus => {
     const behind = (best?.commitIndex ?? 0) - (applied.get(nodeNumber) ?? 0);
     const lag = best?.lag.get(nodeNumber) ?? Math.max(0, behind);
-    return { nodeNumber, voter: voters.has(nodeNumber), lag, reachable: isThere(nodeNumber) };
+    return { nodeNumber, voter: voters.has(nodeNumber), lag, reachable: applied.has(nodeNumber) };
   });
   return {
     shard: place.shard,
@@ -236,10 +235,6 @@ function bestOf(statuses: readonly ShardStatus[]): ShardStatus | undefined {
       b.term - a.term ||
       b.commitIndex - a.commitIndex,
   )[0];
-}
-
-function votersOf({ voters, votersOutgoing }: ShardStatus): readonly number[] {
-  return [...voters, ...votersOutgoing];
 }
 
 function leaderAmong(

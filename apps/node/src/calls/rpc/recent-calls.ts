@@ -9,21 +9,16 @@ const SLOTS = 12;
 const BUCKETS_PER_DOUBLING = 4;
 const BUCKETS = 32 * BUCKETS_PER_DOUBLING;
 
-class Slot {
-  readonly number: number;
-  readonly buckets = new Uint32Array(BUCKETS);
-  failed = 0;
-  sumMicros = 0;
-
-  constructor(number: number) {
-    this.number = number;
-  }
+function newSlot(number: number) {
+  return { number, buckets: new Uint32Array(BUCKETS), failed: 0, sumMicros: 0 };
 }
+
+type Slot = ReturnType<typeof newSlot>;
 
 export class RecentCalls {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #startedMs: number;
-  #current = new Slot(0);
+  #current = newSlot(0);
   #slots = [this.#current];
   #total = 0;
 
@@ -78,7 +73,7 @@ export class RecentCalls {
   #slotAt(nowMs: number): Slot {
     const number = Math.floor(nowMs / SLOT_MS);
     if (number > this.#current.number) {
-      this.#current = new Slot(number);
+      this.#current = newSlot(number);
       this.#slots = [...this.#slots.filter((slot) => slot.number > number - SLOTS), this.#current];
     }
     return this.#current;

@@ -2,7 +2,7 @@
 
 import type { ErrorReason, PolicyReason, QuorumReason } from "@titan/proto";
 import { toKvError } from "../../model/kv/engine-failure.js";
-import { KV_ERRORS, type KvErrorCode, type Outcome } from "../../model/kv/kv-error.js";
+import { KV_ERRORS, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 
 /** The kind of a failure, by its name in gRPC. Other protocols map it to their own. */
@@ -55,33 +55,20 @@ export class RpcErrors {
    * @param kind with `"write"` the answer says whether the write happened
    */
   describe(error: unknown, kind: "read" | "write"): FailureStatus {
-    const known = toKvError(error);
-    if (known === undefined) return this.#toDefect(error, kind);
+    const known = toKvError(error) ?? this.#toDefect(error);
     const defect = DISK_DEFECTS.get(known.code);
     if (defect !== undefined) this.#logger.error({ error: known.cause, ...known.metadata }, defect);
     const { status, retryMs }: ErrorMapping = KV_ERRORS[known.code];
-    const metadata = withOutcome(known.metadata, kind, known.outcome);
+    const metadata =
+      kind === "write" ? { ...known.metadata, outcome: known.outcome } : known.metadata;
     const reason = known.code === "WRONG_SHARD" ? "NOT_SERVING" : known.code;
     return { status, message: known.message, reason, metadata, retryMs };
   }
 
-  #toDefect(error: unknown, kind: "read" | "write"): FailureStatus {
+  #toDefect(error: unknown): KvError {
     const incident = this.#nextIncident();
     this.#logger.error({ error, incident }, "a call failed with an unexpected error");
-    return {
-      status: "INTERNAL",
-      message: `internal error; the server's log has the details under incident ${incident}`,
-      reason: "INTERNAL",
-      metadata: withOutcome({ incident }, kind, "unknown"),
-      retryMs: undefined,
-    };
+    const message = `internal error; the server's log has the details under incident ${incident}`;
+    return new KvError({ code: "INTERNAL", message, metadata: { incident }, outcome: "unknown" });
   }
-}
-
-function withOutcome(
-  metadata: Readonly<Record<string, string>>,
-  kind: "read" | "write",
-  outcome: Outcome,
-): Readonly<Record<string, string>> {
-  return kind === "write" ? { ...metadata, outcome } : metadata;
 }

@@ -3,7 +3,7 @@
  * credentials. So access rules, limits, metrics and the audit log apply as they do to any client.
  */
 
-import { type Methods, SERVICES } from "@titan/proto";
+import { METHODS, type Methods } from "@titan/proto";
 import type { AccessControl } from "../../calls/access/access-control.js";
 import type { Identity } from "../../calls/access/policy.js";
 import type {
@@ -41,8 +41,6 @@ export type UnaryName = Exclude<MethodName, StreamName>;
 export type Fields<Name extends MethodName> = Parameters<
   Methods[Name]["requestType"]["fromPartial"]
 >[0];
-
-const METHODS: Methods = Object.assign({}, ...Object.values(SERVICES).map((one) => one.methods));
 
 export class Gateway {
   readonly #deps: GatewayDeps;

@@ -4,7 +4,7 @@ import type { KeyValue } from "@titan/proto";
 import { z } from "zod";
 import type { Entry, WriteResult } from "./api.js";
 import { type Gateway, toBase64 } from "./gateway.js";
-import { KeyListing, readOptions } from "./list-keys.js";
+import { KeyListing, LIST_REQUEST, readOptions } from "./list-keys.js";
 import { bytes, count, OF_PREFIX, type Routes, route } from "./route.js";
 
 const PREVIEW_COUNT = 10_000;
@@ -22,16 +22,7 @@ interface Edit extends z.output<z.ZodObject<typeof SEEN>> {
 }
 
 export const KEY_ROUTES = {
-  list: route(
-    {
-      ...OF_PREFIX,
-      stale,
-      delimiter: bytes.optional(),
-      start: bytes.optional(),
-      limit: z.int().min(1).max(1000).default(100),
-    },
-    (request, gateway) => new KeyListing(gateway, request).page(),
-  ),
+  list: route(LIST_REQUEST, (request, gateway) => new KeyListing(gateway, request).page()),
   get: route({ ...OF_KEY, stale }, async ({ keyspace, key, stale }, gateway) => {
     const quorum = gateway.isQuorum(keyspace) ? { siblings: true } : undefined;
     const answer = await gateway.call("get", { keyspace, key, quorum, read: readOptions(stale) });

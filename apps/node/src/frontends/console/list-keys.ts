@@ -2,9 +2,11 @@
 
 import { spanOf } from "@titan/kv-common";
 import { Consistency, type KeyValue, type ScanResponse } from "@titan/proto";
+import { z } from "zod";
 import type { ConsoleApi, ListItem } from "./api.js";
 import { toApiError } from "./api-error.js";
 import { type Gateway, toBase64 } from "./gateway.js";
+import { bytes, OF_PREFIX } from "./route.js";
 
 /** A page ends early after this much work. */
 const MAX_SEEKS = 100;
@@ -13,14 +15,14 @@ const MAX_VALUE_BYTES = 8 * 1024 * 1024;
 const MIN_BATCH = 8;
 const NOTHING = new Uint8Array(0);
 
-interface ListRequest {
-  readonly keyspace: string;
-  readonly prefix: Uint8Array;
-  readonly delimiter?: Uint8Array | undefined;
-  readonly start?: Uint8Array | undefined;
-  readonly limit: number;
-  readonly stale?: boolean | undefined;
-}
+export const LIST_REQUEST = {
+  ...OF_PREFIX,
+  stale: z.boolean().optional(),
+  delimiter: bytes.optional(),
+  start: bytes.optional(),
+  limit: z.int().min(1).max(1000).default(100),
+};
+type ListRequest = z.output<z.ZodObject<typeof LIST_REQUEST>>;
 
 export function readOptions(stale: boolean | undefined): { consistency: Consistency } {
   return { consistency: stale === true ? Consistency.STALE : Consistency.UNSPECIFIED };

@@ -102,7 +102,7 @@ export async function listenGrpc(
     await secure?.close();
     throw cannotListen(address, error);
   }
-  sockets.listensAt(port);
+  sockets.port = port;
   return {
     address: `${address.slice(0, address.lastIndexOf(":"))}:${port}`,
     connections: sockets,
@@ -186,24 +186,20 @@ class ServerSockets {
   accepted = 0;
   readonly #sockets = new Set<Socket>();
   readonly #host: string | undefined;
-  #port: number;
+  /** Where the server listens. It is set later if the system chooses it. */
+  port: number;
 
   /** It must be made before the server listens, so that it sees every connection. */
   constructor(address: string) {
     const plain = hostOf(address);
     // A name may stand for several addresses.
     this.#host = isIP(plain) > 0 && !ALL_ADDRESSES.has(plain) ? plain : undefined;
-    this.#port = splitAddress(address).port;
+    this.port = splitAddress(address).port;
     subscribe(ACCEPTED, this.#onAccepted);
   }
 
   get open(): number {
     return this.#sockets.size;
-  }
-
-  /** Where the server listens, if the system chose the port. */
-  listensAt(port: number): void {
-    this.#port = port;
   }
 
   /** Cuts all connections off, and looks for no more. Idempotent. */
@@ -215,7 +211,7 @@ class ServerSockets {
   readonly #onAccepted = (message: unknown): void => {
     const { socket } = message as { readonly socket: Socket };
     const isOurs =
-      socket.localPort === this.#port &&
+      socket.localPort === this.port &&
       (this.#host === undefined || socket.localAddress === this.#host);
     if (!isOurs) return;
     this.accepted += 1;

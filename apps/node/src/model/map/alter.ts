@@ -1,7 +1,6 @@
 /** The commands that change the replication factor and the settings of a keyspace. */
 
 import { isDeepStrictEqual } from "node:util";
-import { shownName } from "../kv/kv-error.js";
 import type { ClusterMap, MapKeyspace, QuorumLevel, QuorumSettings } from "./cluster-map.js";
 import {
   changed,
@@ -10,6 +9,7 @@ import {
   type MapCommand,
   type PartOf,
   refuse,
+  requireKeyspace,
 } from "./map-command.js";
 
 type Levels = Pick<QuorumSettings, "r" | "w">;
@@ -49,12 +49,7 @@ export function alterKeyspace(
   map: ClusterMap,
   command: PartOf<MapCommand, "alter-keyspace">,
 ): MapChange {
-  const before = map.keyspaces.find(({ name }) => name === command.name);
-  if (before === undefined) {
-    const keyspace = shownName(command.name);
-    const message = `there is no keyspace ${JSON.stringify(keyspace)}`;
-    throw refuse("KEYSPACE_UNKNOWN", message, { keyspace });
-  }
+  const before = requireKeyspace(map, command.name);
   const { defaultTtlMs = before.defaultTtlMs, r, w } = command;
   const quorum = (r ?? w) === undefined ? undefined : alterLevels(map, before, command);
   const after = { ...before, defaultTtlMs, ...(quorum && { quorum }) };

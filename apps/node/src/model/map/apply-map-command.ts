@@ -5,7 +5,6 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { DEFAULT_KEYSPACE, KEYSPACE_NAME, MAX_KEYSPACE_NUMBER } from "../kv/keyspace.js";
-import { shownName } from "../kv/kv-error.js";
 import { alterKeyspace, checkLevels, setReplicationFactor } from "./alter.js";
 import { forgetBackups, reportBackup } from "./backups.js";
 import { changeAccess, withoutGrantsOn } from "./change-access.js";
@@ -34,6 +33,7 @@ import {
   type NodeFacts,
   type PartOf,
   refuse,
+  requireKeyspace,
   requireShard,
   withShard,
 } from "./map-command.js";
@@ -295,13 +295,7 @@ function dropKeyspace(map: ClusterMap, name: string): MapChange {
     const message = `name: the keyspace ${DEFAULT_KEYSPACE} cannot be dropped`;
     throw refuse("FIELD_INVALID", message, { field: "name" });
   }
-  const dropped = map.keyspaces.find((keyspace) => keyspace.name === name);
-  if (dropped === undefined) {
-    const shown = shownName(name);
-    throw refuse("KEYSPACE_UNKNOWN", `there is no keyspace ${JSON.stringify(shown)}`, {
-      keyspace: shown,
-    });
-  }
+  const dropped = requireKeyspace(map, name);
   return changed(map, {
     keyspaces: map.keyspaces.filter((keyspace) => keyspace !== dropped),
     droppedKeyspaces: [...map.droppedKeyspaces, dropped.number],
@@ -357,9 +351,7 @@ function finishMove(
   if (shard.move === undefined || !isSameMove(shard.move, move)) {
     throw refuse("CLUSTER_STATE", `no such move of shard ${number} is under way`);
   }
-  const holders = holdersOf(shard);
-  const mayBe = replicas.length > 0 && new Set(replicas).size === replicas.length;
-  if (!mayBe || !replicas.every((node) => holders.includes(node))) {
+  if (replicas.length === 0 || !isSelection(replicas, holdersOf(shard))) {
     throw refuse(
       "CLUSTER_STATE",
       `nodes ${replicas.join(", ")} cannot be what keeps shard ${number}`,
@@ -371,11 +363,7 @@ function finishMove(
 function setReplicaOrder(map: ClusterMap, number: number, replicas: readonly number[]): MapChange {
   const shard = requireShard(map, number);
   if (isDeepStrictEqual(shard.replicas, replicas)) return done(map);
-  const isPermutation =
-    replicas.length === shard.replicas.length &&
-    new Set(replicas).size === replicas.length &&
-    replicas.every((node) => shard.replicas.includes(node));
-  if (!isPermutation) {
+  if (replicas.length !== shard.replicas.length || !isSelection(replicas, shard.replicas)) {
     throw refuse("CLUSTER_STATE", `not the replicas of shard ${number} in another order`);
   }
   return withShard(map, { ...shard, replicas });
@@ -385,6 +373,11 @@ function requireNode(map: ClusterMap, number: number): MapNode {
   const node = nodeOf(map, number);
   if (node !== undefined) return node;
   throw refuse("NODE_UNKNOWN", `there is no node ${number}`, { node_id: String(number) });
+}
+
+/** Whether each of `nodes` is among `allowed`, and none is named twice. */
+function isSelection(nodes: readonly number[], allowed: readonly number[]): boolean {
+  return new Set(nodes).size === nodes.length && nodes.every((node) => allowed.includes(node));
 }
 
 function isSameMove(a: ShardMove, b: ShardMove): boolean {

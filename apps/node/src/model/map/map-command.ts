@@ -1,8 +1,8 @@
 /** What changes the map: commands of the meta group, and what comes of them. */
 
 import { z } from "zod";
-import type { KvErrorCode } from "../kv/kv-error.js";
-import type { ClusterMap, MapNode, MapShard, nodeFacts } from "./cluster-map.js";
+import { type KvErrorCode, shownName } from "../kv/kv-error.js";
+import type { ClusterMap, MapKeyspace, MapNode, MapShard, nodeFacts } from "./cluster-map.js";
 import type { mapCommandSchema } from "./map-schema.js";
 
 export type NodeFacts = Pick<MapNode, keyof typeof nodeFacts>;
@@ -67,6 +67,14 @@ export function changed(map: ClusterMap, change: Partial<ClusterMap>, number?: n
 /** Makes nodes refuse the quorum operations that began before this change. */
 export function fenced({ map, number }: MapChange): MapChange {
   return { map: map.quorumFence === undefined ? map : { ...map, quorumFence: map.epoch }, number };
+}
+
+export function requireKeyspace(map: ClusterMap, name: string): MapKeyspace {
+  const found = map.keyspaces.find((one) => one.name === name);
+  if (found !== undefined) return found;
+  const keyspace = shownName(name);
+  const message = `there is no keyspace ${JSON.stringify(keyspace)}`;
+  throw refuse("KEYSPACE_UNKNOWN", message, { keyspace });
 }
 
 export function requireShard(map: ClusterMap, number: number): MapShard {

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { urlList } from "./console-settings.js";
-import { hostPort, setting, splitList } from "./value-types.js";
+import { hostPort, setting, textList } from "./value-types.js";
 
 const PROBLEM = 'expected host names without ports, for example "kv.example.com,*.titan.svc"';
 const hostName = z.string().regex(/^(\*|(\*\.)?[\w-]+(\.[\w-]+)*)$/, PROBLEM);
@@ -14,10 +14,7 @@ export const API_SETTINGS = {
     "Address to serve the HTTP API on, with the same TLS, access rules and limits as gRPC. If unset, there is no HTTP API.",
   ),
   apiHosts: setting(
-    z
-      .union([z.array(z.string()), z.string().transform(splitList)], PROBLEM)
-      .pipe(z.array(hostName))
-      .optional(),
+    textList(PROBLEM).pipe(z.array(hostName)).optional(),
     "NAME,...",
     "Host names by which clients reach the HTTP API, such as that of a load balancer. A name may begin with a wildcard. IP addresses, localhost, the node's advertised name and the names in its certificate are always allowed.",
   ),

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { isWildcard, splitAddress } from "./host-port.js";
-import { hostPort, setting, splitList } from "./value-types.js";
+import { hostPort, setting, textList } from "./value-types.js";
 
 const PROBLEM = 'expected URLs without wildcards, for example "https://titan.example.com"';
 const url = z
@@ -10,9 +10,7 @@ const url = z
   .refine((text) => /^https?:\/\/[^*]+$/i.test(text) && URL.canParse(text), PROBLEM);
 
 export function urlList() {
-  return z
-    .union([z.array(z.string()), z.string().transform(splitList)], PROBLEM)
-    .pipe(z.array(url));
+  return textList(PROBLEM).pipe(z.array(url));
 }
 
 export const CONSOLE_SETTINGS = {

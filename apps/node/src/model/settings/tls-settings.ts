@@ -1,6 +1,6 @@
 /** Encryption in transit. */
 import { z } from "zod";
-import { choice, path, setting, splitList, yesOrNo } from "./value-types.js";
+import { choice, path, setting, textList, yesOrNo } from "./value-types.js";
 
 /** The name that `titan certs` gives to the certificates of nodes. */
 const NODE_NAME = "titan-node";
@@ -42,8 +42,7 @@ export const TLS_SETTINGS = {
     "Name to expect in the certificates of other nodes, instead of their advertised hosts.",
   ),
   tlsNodeNames: setting(
-    z
-      .union([z.array(z.string()), z.string().transform(splitList)], "expected NAME,...")
+    textList("expected NAME,...")
       .pipe(z.array(z.string().min(1)).min(1, "expected at least one name"))
       .default([NODE_NAME]),
     "NAME,...",

@@ -139,9 +139,13 @@ export function yesOrNo() {
 /** Addresses to connect to, separated by commas, or a list of them. */
 export function addressList() {
   const address = hostPort().refine((text) => !text.endsWith(":0"), "cannot connect to port 0");
-  return z
-    .union([z.array(z.string()), z.string().transform(splitList)], "expected HOST:PORT,...")
-    .pipe(z.array(address).max(64, "expected at most 64 addresses"));
+  return textList("expected HOST:PORT,...").pipe(
+    z.array(address).max(64, "expected at most 64 addresses"),
+  );
+}
+
+export function textList(problem: string) {
+  return z.union([z.array(z.string()), z.string().transform(splitList)], problem);
 }
 
 export function splitList(text: string): string[] {
@@ -175,7 +179,7 @@ const EXAMPLE = 'for example "node1@10.0.0.1:7420@10.0.0.1:7421"';
 const SEPARATORS = /[@|]/;
 const MAX_PEERS = 100;
 
-const peerSchema = z.strictObject({
+export const peerSchema = z.strictObject({
   id: z.string(),
   grpcAddr: z.string(),
   raftAddr: z.string(),

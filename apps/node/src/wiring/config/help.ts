@@ -31,12 +31,11 @@ export function helpText(): string {
     for (const name of Object.keys(group) as SettingName[])
       lines.push(...describe(name, defaults[name]));
   }
-  lines.push("", "Other:");
   lines.push(
+    "",
+    "Other:",
     "  --config FILE   (TITAN_CONFIG)",
     ...wrap("JSON file of settings, with keys in camelCase. Comments are allowed."),
-  );
-  lines.push(
     "  --compat MODE   (TITAN_COMPAT)",
     ...wrap(
       "Also accept the flags, variables and gRPC calls of another store: titan-kv, kvstore or distkv. With --help, it lists the mode's flags.",
@@ -45,12 +44,11 @@ export function helpText(): string {
     ...wrap(
       "Validate the settings, print the effective values as JSON, and exit. The source of each value and any warnings go to standard error.",
     ),
-  );
-  lines.push("  --version, -v   print the version");
-  lines.push("  --help, -h      print this help");
-  lines.push("", "Exit codes:");
-  for (const { code, meaning } of EXIT_CODES) lines.push(`  ${String(code).padEnd(4)} ${meaning}`);
-  lines.push(
+    "  --version, -v   print the version",
+    "  --help, -h      print this help",
+    "",
+    "Exit codes:",
+    ...EXIT_CODES.map(({ code, meaning }) => `  ${String(code).padEnd(4)} ${meaning}`),
     "",
     "SIGINT or SIGTERM starts a graceful shutdown; a second signal exits immediately.",
     "SIGHUP reloads certificates and log levels, and logs the changed settings that",

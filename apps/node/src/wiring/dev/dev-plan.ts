@@ -7,7 +7,7 @@ import { z } from "zod";
 import { splitAddress } from "../../model/settings/host-port.js";
 import { quote } from "../../model/settings/quote.js";
 import { DEFAULT_GRPC_ADDR, flagOf, type Settings } from "../../model/settings/settings.js";
-import { hostPort, type StaticPeer } from "../../model/settings/value-types.js";
+import { hostPort, peerSchema, type StaticPeer } from "../../model/settings/value-types.js";
 import { ConfigError, type Environment } from "../config/sources.js";
 import { freeAddressFor } from "./dev-ports.js";
 import { loadNodeConfig, PER_NODE } from "./dev-settings.js";
@@ -122,9 +122,7 @@ const recordSchema = z.strictObject({
   isAnyPort: z.boolean(),
   /** This many of the first nodes founded the cluster, and the others joined it. */
   founders: z.int().min(1),
-  nodes: z
-    .array(z.strictObject({ id: z.string(), grpcAddr: z.string(), raftAddr: z.string() }))
-    .min(1),
+  nodes: z.array(peerSchema).min(1),
 });
 type DevRecord = z.infer<typeof recordSchema>;
 
