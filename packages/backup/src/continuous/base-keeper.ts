@@ -1,7 +1,7 @@
 /** Takes a feed's base backups when they are due, beside its deltas. */
 
 import { backoffMs, randomHex, reasonOf, waitFor } from "@titan/platform";
-import { takeBackup } from "../create/backup.js";
+import { backup } from "../create/backup.js";
 import {
   type BaseEntry,
   baseName,
@@ -148,7 +148,7 @@ export class BaseKeeper {
     if (!more.resume || !(await this.#isPresent(base.name))) {
       const own = { ...options, ...more, onProgress };
       const mayResume = (error: unknown): boolean => isWorthResuming(base, error);
-      const manifest = await takeBackup(calls.connection, storage, own, mayResume);
+      const manifest = await backup(calls.connection, storage, own, mayResume);
       if (!more.resume) return manifest;
     }
     // The follower that began it may only have been paused, and have written to it since.

@@ -22,8 +22,6 @@ import type {
   FeedStep,
 } from "./types.js";
 
-export { isFeed };
-
 /** How many deltas are requested at once, which hides the latency of object storage. */
 const READ_AHEAD = 16;
 /** A delta of up to this size is kept in memory, and a larger one is read again. */
@@ -154,7 +152,8 @@ export class Feed {
         }
         const { record, delta } = (await ahead.shift()) ?? this.#store.missing(deltaName(sequence));
         if (!follows(record, previous)) {
-          throw corrupt(this.#locationOf(sequence), "it does not follow the cut before it");
+          const location = locationOf(this.#store.storage, deltaName(sequence));
+          throw corrupt(location, "it does not follow the cut before it");
         }
         previous = record;
         yield delta;
@@ -222,10 +221,6 @@ export class Feed {
         await opened.close();
       }
     }
-  }
-
-  #locationOf(sequence: number): string {
-    return locationOf(this.#store.storage, deltaName(sequence));
   }
 }
 

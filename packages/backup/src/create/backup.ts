@@ -52,21 +52,15 @@ interface Copy extends Job {
   readonly partlyRead: Set<string>;
 }
 
-/** Documented where `@titan/client/backup` exports it. */
-export function backup(
+/**
+ * Documented where `@titan/client/backup` exports it.
+ * @param mayResume whether the nodes should keep their snapshots after that failure
+ */
+export async function backup(
   connection: ClusterConnection,
   destination: string | BackupStream | BackupStorage,
   options: BackupOptions = {},
-): Promise<BackupManifest> {
-  return takeBackup(connection, destination, options, () => true);
-}
-
-/** @param mayResume whether the nodes should keep their snapshots after that failure */
-export async function takeBackup(
-  connection: ClusterConnection,
-  destination: string | BackupStream | BackupStorage,
-  options: BackupOptions,
-  mayResume: (error: unknown) => boolean,
+  mayResume: (error: unknown) => boolean = () => true,
 ): Promise<BackupManifest> {
   checkOptions(options, OPTIONS, "backup()");
   const { signal } = options;

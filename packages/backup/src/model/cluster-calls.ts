@@ -1,7 +1,7 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
 import { sleep } from "@titan/platform";
-import type { GetStatusResponse } from "@titan/proto";
+import type { GetStatusResponse, KeyspaceQuota } from "@titan/proto";
 import {
   type CallOptions,
   type ClusterConnection,
@@ -71,12 +71,7 @@ export function hasReason(error: unknown, reason: string): boolean {
   return isClientError(error) && error.reason === reason;
 }
 
-interface Quota {
-  readonly keyspace: string;
-  readonly maxBytes: number;
-  readonly maxKeys: number;
-  readonly maxRate: number;
-}
+type Quota = Readonly<Pick<KeyspaceQuota, "keyspace" | "maxBytes" | "maxKeys" | "maxRate">>;
 
 /** What a backup holds beside keys and keyspaces: quotas, users and roles. */
 export interface ClusterSettings {

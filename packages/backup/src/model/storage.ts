@@ -96,15 +96,6 @@ export async function listNames(storage: BackupStorage, options?: ListOptions): 
   return names;
 }
 
-/** Deletes all objects. Manifests go first, so that half a backup never looks finished. */
-export async function deleteAll(storage: BackupStorage): Promise<void> {
-  const names = await listNames(storage);
-  const isManifest = (name: string): number => Number(/(^|\/)manifest\.json$/.test(name));
-  for (const name of names.sort((a, b) => isManifest(b) - isManifest(a))) {
-    await storage.delete(name);
-  }
-}
-
 export function compareNames(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }

@@ -156,14 +156,10 @@ function* omissions({ source, plan }: Job): Generator<string> {
 async function run(job: Job, prepared: Prepared): Promise<RestoreResult> {
   const { access, warnings } = prepared;
   const { calls, source, plan, target, options, status, resumed } = job;
-  const { manifest } = source;
   // An open cluster is closed first. Otherwise users come last, which keeps applications out.
   let keptAccess = access.mode && (await restoreAccess(calls, access));
-  const fencing = await raiseRevisions(calls, manifest, {
-    nodeTimeMs: latestNodeTime(status, job.capacity?.wallMs),
-    minToken: options.minToken,
-    revision: source.revision,
-  });
+  const nodeTimeMs = latestNodeTime(status, job.capacity?.wallMs);
+  const fencing = await raiseRevisions(calls, source, nodeTimeMs, options.minToken);
   if (fencing !== undefined) {
     warnings.push(fencing);
     await options.onWarning?.(fencing);

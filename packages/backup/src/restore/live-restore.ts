@@ -5,7 +5,7 @@
 
 import type { GetStatusResponse, Keyspace, KeyspaceQuota } from "@titan/proto";
 import { type ClusterCalls, quotasOf } from "../model/cluster-calls.js";
-import { BackupError, mismatch, partlyRestored } from "../model/errors.js";
+import { mismatch, partlyRestored } from "../model/errors.js";
 import {
   PROGRESS_KEYSPACE,
   type RestoreOptions,
@@ -31,13 +31,13 @@ import {
 } from "./restore-source.js";
 import {
   checkCreatable,
+  checkEmpty,
   checkKind,
   checkUndropped,
   createKeyspace,
   currentKeyspaces,
   holderDown,
   newestKeyspace,
-  notEmpty,
   type Support,
   unreachableHolder,
 } from "./restore-target.js";
@@ -119,11 +119,7 @@ export async function restoreLive(
     // Within one cluster, revisions are past those of its backups already.
     if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined) {
       const nodeTimeMs = latestNodeTime(status, capacity?.wallMs);
-      const fencing = await raiseRevisions(calls, source.manifest, {
-        nodeTimeMs,
-        minToken,
-        revision: source.revision,
-      });
+      const fencing = await raiseRevisions(calls, source, nodeTimeMs, minToken);
       if (fencing !== undefined) await warn(fencing);
     }
     const counts = await write(needed, writer, planned, deletesFirst);
@@ -235,13 +231,9 @@ async function targetsOf(
     const needsAll = existing === "replace" || (existing === undefined && !resume);
     if (present?.quorum && down !== undefined && needsAll) throw holderDown(down, name);
     if (present === undefined || existing !== undefined || resume) continue;
-    const { prefix } = chosen;
-    const refusal = await notEmpty(calls, name, prefix, present.quorum && "all");
-    if (refusal === undefined) continue;
-    throw new BackupError(
-      "BACKUP_NOT_EMPTY",
-      `${refusal}: name a new keyspace, add the missing keys with --only-missing, or pass --replace`,
-    );
+    const advice =
+      ": name a new keyspace, add the missing keys with --only-missing, or pass --replace";
+    await checkEmpty(calls, name, chosen.prefix, present.quorum && "all", advice);
   }
   return targets;
 }

@@ -6,7 +6,7 @@
 
 import type { GetStatusResponse } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
-import type { BackupManifest } from "../model/manifest.js";
+import type { RestoreSource } from "./restore-source.js";
 
 const REVISIONS_PER_MS = 1_000;
 /** The allowance for writes after the backup, where the clock is of no use. */
@@ -23,18 +23,12 @@ export function latestNodeTime({ cluster }: GetStatusResponse, ownMs = 0): numbe
   return ownMs + Math.max(0, ...offsets);
 }
 
-interface Floors {
-  readonly nodeTimeMs: number;
-  readonly minToken: number | undefined;
-  /** The highest revision of the restored state, if it is later than the manifest's. */
-  readonly revision?: number;
-}
-
 /** May be repeated. @returns a warning if tokens can still go back */
 export async function raiseRevisions(
   calls: ClusterCalls,
-  { shards, startedAt }: BackupManifest,
-  { nodeTimeMs, minToken, revision: reached = 0 }: Floors,
+  { manifest: { shards, startedAt }, revision: reached }: RestoreSource,
+  nodeTimeMs: number,
+  minToken: number | undefined,
 ): Promise<string | undefined> {
   const highest = Math.max(reached, ...shards.map(({ revision }) => revision));
   const saved = { highest, savedAtMs: Date.parse(startedAt) };

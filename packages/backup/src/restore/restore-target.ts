@@ -119,12 +119,9 @@ export class RestoreTarget {
     const checkpoint = await loadCheckpoint(this.#calls, this.#name);
     const renewed = await recreated(this.#calls, this.#plan.keyspaces, checkpoint.newestKeyspace);
     for (const { name, quorum } of renewed) {
-      const refusal = await notEmpty(this.#calls, name, this.#plan.prefix, quorum && level);
-      if (refusal === undefined) continue;
-      throw new BackupError(
-        "BACKUP_NOT_EMPTY",
-        `${refusal}, and was dropped and created again since the restore began: drop it, then resume`,
-      );
+      const advice =
+        ", and was dropped and created again since the restore began: drop it, then resume";
+      await checkEmpty(this.#calls, name, this.#plan.prefix, quorum && level, advice);
     }
     return isIntact && renewed.length === 0 ? checkpoint : NO_PROGRESS;
   }
@@ -169,13 +166,10 @@ export class RestoreTarget {
   }
 
   async #checkEmpty(keyspace: string, consistency: QuorumLevel | undefined): Promise<void> {
-    const refusal = await notEmpty(this.#calls, keyspace, this.#plan.prefix, consistency);
-    if (refusal === undefined) return;
-    throw new BackupError(
-      "BACKUP_NOT_EMPTY",
-      `${refusal}: put back the missing keys with --only-missing, restore beside them with ` +
-        "--into KEYSPACE, overwrite and delete them with --replace, or restore into a new cluster",
-    );
+    const advice =
+      ": put back the missing keys with --only-missing, restore beside them with " +
+      "--into KEYSPACE, overwrite and delete them with --replace, or restore into a new cluster";
+    await checkEmpty(this.#calls, keyspace, this.#plan.prefix, consistency, advice);
   }
 }
 
@@ -233,18 +227,19 @@ export async function checkUndropped(
   );
 }
 
-/** @returns the start of a refusal, if the keyspace has a key with the prefix */
-export async function notEmpty(
+/** @throws BackupError `BACKUP_NOT_EMPTY`, ending in `advice`, if a key has the prefix */
+export async function checkEmpty(
   { connection, options }: ClusterCalls,
   keyspace: string,
   prefix: Buffer,
   consistency: QuorumLevel | undefined,
-): Promise<string | undefined> {
+  advice: string,
+): Promise<void> {
   const range = { ...options, prefix, consistency, limit: 1 };
   for await (const _key of connection.keys(keyspace, range)) {
-    return `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}`;
+    const problem = `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}`;
+    throw new BackupError("BACKUP_NOT_EMPTY", problem + advice);
   }
-  return undefined;
 }
 
 export async function createKeyspace(

@@ -1,7 +1,8 @@
 /** Opens a backup or a moment of a continuous one, and chooses the way to restore it. */
 
 import { checkOptions } from "@titan/platform";
-import { type Feed, isFeed, openFeed } from "../continuous/feed.js";
+import { type Feed, openFeed } from "../continuous/feed.js";
+import { isFeed } from "../continuous/location.js";
 import { findManifest } from "../format/sources.js";
 import { openChain } from "../format/verify.js";
 import { ClusterCalls } from "../model/cluster-calls.js";

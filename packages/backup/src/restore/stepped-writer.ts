@@ -29,26 +29,19 @@ const RUN_SPACING = 2 ** 24;
 type Scope = readonly { readonly name: string; readonly isQuorum: boolean }[];
 type Fenced = readonly { readonly restoreId: string; readonly isQuorum: boolean }[];
 type Nodes = readonly Pick<NodeCapacity, "status">[];
-type Position = Omit<RestoreStep, "restoreId">;
+type Position = Omit<RestoreStep, "restoreId"> & { readonly restoreId?: string };
 
 export class SteppedWriter {
   readonly #calls: ClusterCalls;
   readonly #limits: BatchLimits;
-  readonly #idOf: (keyspace: string) => string;
   readonly #fenced: Fenced;
+  /** Without a `restoreId`, each keyspace has its own. */
   #at: Position;
 
-  private constructor(
-    calls: ClusterCalls,
-    limits: BatchLimits,
-    at: Position,
-    idOf: (keyspace: string) => string,
-    fenced: Fenced,
-  ) {
+  private constructor(calls: ClusterCalls, limits: BatchLimits, at: Position, fenced: Fenced) {
     this.#calls = calls;
     this.#limits = limits;
     this.#at = at;
-    this.#idOf = idOf;
     this.#fenced = fenced;
   }
 
@@ -68,7 +61,7 @@ export class SteppedWriter {
       (Math.floor(highest / RUN_SPACING) + 1) * RUN_SPACING + calls.random.nextInt(RUN_SPACING);
     const at = { run, step: 0 };
     await fence(calls, fenced, at);
-    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, restoreIdOf, fenced);
+    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, fenced);
   }
 
   /** For a caller that chooses its own ID and runs. The first step is the one after `at`. */
@@ -77,9 +70,8 @@ export class SteppedWriter {
     at: RestoreStep,
     nodes: Nodes = [],
   ): Promise<SteppedWriter> {
-    const { restoreId } = at;
-    const fenced = [{ restoreId, isQuorum: false }];
-    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, () => restoreId, fenced);
+    const fenced = [{ restoreId: at.restoreId, isQuorum: false }];
+    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, fenced);
   }
 
   /**
@@ -97,7 +89,7 @@ export class SteppedWriter {
     let kept = 0;
     try {
       for await (const { keyspace, keys: all } of changes) {
-        const at = { ...position, restoreId: this.#idOf(keyspace) };
+        const at = { ...position, restoreId: position.restoreId ?? restoreIdOf(keyspace) };
         for (const keys of inBatches(all, this.#limits)) {
           const write = this.#calls.write("writeStep", { at, keyspace, keys, onlyAbsent });
           write.catch(() => {});

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { openSource } from "../../src/format/sources.js";
 import { memoryStorage, openStorage } from "../../src/index.js";
-import { deleteAll, listNames, readObject } from "../../src/model/storage.js";
+import { listNames, readObject } from "../../src/model/storage.js";
 import { MockS3 } from "./mock-s3.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
@@ -36,7 +36,7 @@ describe.each([
     for await (const { name, size } of storage.list()) {
       expect([text(await readObject(storage, name)), size]).toEqual([name, bytes(name).length]);
     }
-    await deleteAll(storage.at("a"));
+    for (const name of await listNames(storage.at("a"))) await storage.at("a").delete(name);
     expect(await listNames(storage, { shallow: true })).not.toContain("a/");
   });
 

@@ -6,7 +6,10 @@ import {
   type ConditionContext,
   casCondition,
   parseCondition,
+  type RawEntry,
   type ResolvedCodec,
+  SKIPPED,
+  skippingErrors,
 } from "@titan/kv-common";
 import { checkOptions, isBytes, type OptionNames, reasonOf } from "@titan/platform";
 import {
@@ -16,6 +19,7 @@ import {
   type CompareAndSetResponse,
   CompareOperator,
   Consistency,
+  type GetResponse,
   type IncrementRequest,
   type KeyValue,
   type PutRequest,
@@ -23,7 +27,7 @@ import {
   type TxnResponse,
   type ReadOptions as WireReadOptions,
 } from "@titan/proto";
-import { afterCall, ClientError, notApplied } from "./errors.js";
+import { afterCall, ClientError, type DecodeOptions, notApplied } from "./errors.js";
 import { asCondition } from "./expectations.js";
 import {
   copyOf,
@@ -135,6 +139,15 @@ export class MessageCodec<V, K extends Key> {
       const message = `${problem}; read it as "bytes" (${reasonOf(cause)})`;
       throw notApplied("CLIENT_DECODE_FAILED", message, { cause, key });
     }
+  }
+
+  /** Decodes the results of `getMany`. A value that goes to `onError` counts as missing. */
+  resultDecoder({ onError }: DecodeOptions): (key: Uint8Array, read: GetResponse) => V | undefined {
+    const decode = skippingErrors(({ key, value }: RawEntry) => this.decode(value, key), onError);
+    return (key, { found, value }) => {
+      const decoded = found ? decode({ key, value }) : undefined;
+      return decoded === SKIPPED ? undefined : decoded;
+    };
   }
 
   entry({ key, value, revision, ttlMs, versions }: KeyValue): Entry<V, K> {

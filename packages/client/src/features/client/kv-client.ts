@@ -4,10 +4,7 @@ import {
   type ActiveTransactionCallback,
   type Change,
   listEntries,
-  type RawEntry,
   resolveValues,
-  SKIPPED,
-  skippingErrors,
   type TransactionOptions,
   type ValuesOption,
 } from "@titan/kv-common";
@@ -167,14 +164,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options: api.GetOptions & api.DecodeOptions & api.ConsistentOption = {},
   ): Promise<(V | undefined)[]> {
     checkOptions(options, GET_MANY_OPTIONS, "getMany()");
-    const decode = skippingErrors(
-      ({ key, value }: RawEntry) => this.codec.decode(value, key),
-      options.onError,
-    );
-    const valueOf = (key: Uint8Array, { found, value }: GetResponse): V | undefined => {
-      const decoded = found ? decode({ key, value }) : undefined;
-      return decoded === SKIPPED ? undefined : decoded;
-    };
+    const valueOf = this.codec.resultDecoder(options);
     const { consistent = false } = options;
     if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
     if (consistent) {

@@ -1,12 +1,6 @@
 /** Turns the arguments of a snapshot's methods into reads, and their answers into results. */
 
-import {
-  type RawEntry,
-  resolveValues,
-  SKIPPED,
-  skippingErrors,
-  type ValuesOption,
-} from "@titan/kv-common";
+import { resolveValues, type ValuesOption } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { DecodeOptions } from "../../model/errors.js";
@@ -81,17 +75,11 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
   ): Promise<(V | undefined)[]> {
     checkOptions(options, GET_MANY_OPTIONS, "snapshot.getMany()");
     if (!Array.isArray(given)) throw new TypeError("expected an array");
-    const decode = skippingErrors(
-      ({ key, value }: RawEntry) => this.#codec.decode(value, key),
-      options.onError,
-    );
+    const valueOf = this.#codec.resultDecoder(options);
     const keys = Array.from(given, keyToBytes);
     const request = { keyspace: this.#coding.keyspace, keys, keysOnly: false };
     const results = await readKeys(this.#handle, request, options);
-    return results.map(({ found, value }, at) => {
-      const decoded = found ? decode({ key: keys[at] as Uint8Array, value }) : undefined;
-      return decoded === SKIPPED ? undefined : decoded;
-    });
+    return results.map((result, at) => valueOf(keys[at] as Uint8Array, result));
   }
 
   entries(options?: SnapshotRangeOptions): AsyncIterableIterator<Entry<V, K>> {
