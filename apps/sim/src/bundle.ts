@@ -7,23 +7,6 @@ import { type BuildOptions, build, type Plugin } from "esbuild";
 import { ROOT, SCRATCH, SIM } from "./folders.js";
 import type { PlantedBug } from "./planted/planted-bug.js";
 
-const ENTRY = join(SIM, "src", "product.ts");
-/** What the checks need beyond the exports of the first release. */
-const INTERNALS = `
-  export { partsOf } from "../node/src/wiring/running-node.js";
-  export { ShardRequests } from "../node/src/routing/shard-requests.js";
-  export { PeerNetwork } from "../node/src/peer/peer-network.js";
-  export { ShardState } from "../node/src/shard/state/shard-state.js";
-  export { ChangeHistory } from "../node/src/shard/state/change-history.js";
-  export { layoutAt, layoutOf } from "../node/src/model/map/shard-layout.js";
-  export { ReplicaCuts } from "../node/src/shard/cut/replica-cuts.js";
-  export { ReadBarrier } from "../node/src/shard/read-barrier.js";
-  export { verdictsIn } from "../node/src/shard/state/transaction-records.js";
-  export { openFeed } from "../../packages/backup/src/continuous/feed.js";
-  export { TokenRanges, tokenOf } from "../../packages/ring/src/index.js";
-  export { decodeCommand } from "../node/src/shard/commands/command-codec.js";
-  export * as backups from "../../packages/client/src/backup/index.js";`;
-
 /** The SDK would copy the stream to a real file. */
 const STREAMS_IN_MEMORY = {
   name: "streams in memory",
@@ -90,7 +73,7 @@ async function bundle(name: string, options: BuildOptions): Promise<string> {
 export function bundleCheckout(bug?: PlantedBug): Promise<string> {
   const changes = bug ? [bug, ...(bug.also ?? [])].map((one) => ({ ...bug, ...one })) : [];
   return bundle(bug?.name ?? "checkout", {
-    stdin: { contents: readFileSync(ENTRY, "utf8") + INTERNALS, resolveDir: SIM },
+    entryPoints: [join(SIM, "src", "checkout.ts")],
     tsconfig: join(SIM, "tsconfig.sources.json"),
     packages: "external",
     plugins: [
@@ -108,7 +91,7 @@ export async function bundleFirstRelease(): Promise<string> {
   const resolveDir = join(SCRATCH, "release");
   installRelease("e77ed7d", resolveDir);
   return bundle("e77ed7d", {
-    stdin: { contents: readFileSync(ENTRY, "utf8"), resolveDir },
+    stdin: { contents: readFileSync(join(SIM, "src", "product.ts"), "utf8"), resolveDir },
     external: ["@bufbuild/*", "@grpc/*", "nice-grpc*", "pino", "zod"],
   });
 }

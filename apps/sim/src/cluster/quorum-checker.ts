@@ -1,12 +1,8 @@
 /** Watches the quorum store of every node. */
 import type { Process } from "@titan/testkit/world";
-import {
-  describeRecord,
-  type PeerCalls,
-  type QuorumInternals,
-  type QuorumRecord,
-  userKeyOf,
-} from "./quorum-internals.js";
+import type { Cluster } from "../../../node/src/cluster/admin/cluster.js";
+import type { PeerCalls } from "../../../node/src/peer/peer-calls.js";
+import type { QuorumRecord } from "../../../node/src/quorum/replication/record-codec.js";
 import type { SimCluster } from "./sim-cluster.js";
 import type { SimNode } from "./sim-node.js";
 
@@ -21,22 +17,24 @@ const COUNTERS = [
   "tombstonesCollected",
   "siblingsExpired",
   "collectionRounds",
-];
+] as const;
 
 /** A call to this number fails as one to an unreachable node does. */
-const NO_NODE = 999;
+export const NO_NODE = 999;
+/** The token and the keyspace number. */
+const KEY_HEADER_BYTES = 10;
 
-interface Watched extends QuorumInternals {
+interface Watched extends Pick<Cluster, "quorum" | "repair"> {
   readonly node: SimNode;
   readonly process: Process;
 }
 
-interface PeerCall {
+interface PeerCall<Answer> {
   readonly from: SimNode;
   readonly to: SimNode | undefined;
   readonly method: string;
   readonly body: Buffer;
-  readonly send: (options?: { readonly isLost: boolean }) => Promise<unknown>;
+  readonly send: (options?: { readonly isLost: boolean }) => Promise<Answer>;
   /** May be called from outside the sender's process. The answer is ignored. */
   readonly sendCopy: () => void;
   readonly sleep: (delayMs: number) => Promise<void>;
@@ -44,7 +42,7 @@ interface PeerCall {
 
 export class QuorumChecker {
   /** In a scripted run, every quorum call between nodes passes through this. */
-  intercept: (call: PeerCall) => Promise<unknown> = ({ send }) => send();
+  intercept: <Answer>(call: PeerCall<Answer>) => Promise<Answer> = ({ send }) => send();
   readonly #cluster: SimCluster;
   readonly #watched: Watched[] = [];
   /** The value of each key and dot. */
@@ -55,7 +53,7 @@ export class QuorumChecker {
     this.#cluster = cluster;
   }
 
-  watch(node: SimNode, process: Process, { quorum, repair }: QuorumInternals): void {
+  watch(node: SimNode, process: Process, { quorum, repair }: Cluster): void {
     this.#watched.push({ node, process, quorum, repair });
     quorum.store.onChange((key, _before, after) => {
       this.#cluster.world.note(node.id, `stores ${userKeyOf(key)}: ${describeRecord(after)}`);
@@ -75,7 +73,7 @@ export class QuorumChecker {
   /** Whether no node has a record. */
   isEmpty(): boolean {
     return this.#watched.every(
-      ({ process, repair }) => !process.isAlive || repair.stats["records"] === 0,
+      ({ process, repair }) => !process.isAlive || repair.stats.records === 0,
     );
   }
 
@@ -89,8 +87,7 @@ export class QuorumChecker {
   countWork(): void {
     for (const { quorum, repair } of this.#watched) {
       const stats = { ...quorum.stats, ...repair.stats };
-      for (const name of COUNTERS)
-        this.#cluster.count(`quorum: ${name}`, stats[name] ?? Number.NaN);
+      for (const name of COUNTERS) this.#cluster.count(`quorum: ${name}`, stats[name]);
     }
   }
 
@@ -168,7 +165,7 @@ export class QuorumChecker {
     calls.call = (number, method, request, scope) => {
       if (!method.name.startsWith("quorum")) return call(number, method, request, scope);
       const body = Buffer.from(method.request.encode(request));
-      const send: PeerCall["send"] = (options) =>
+      const send = (options?: { readonly isLost: boolean }) =>
         call(options?.isLost ? NO_NODE : number, method, method.request.decode(body), scope);
       return this.intercept({
         from,
@@ -192,4 +189,18 @@ export class QuorumChecker {
       copy.send();
     }
   }
+}
+
+function userKeyOf(recordKey: Uint8Array): string {
+  return Buffer.from(recordKey).toString("utf8", KEY_HEADER_BYTES);
+}
+
+/** Equal records have equal descriptions. */
+function describeRecord(record: QuorumRecord | undefined): string {
+  if (record === undefined) return "nothing";
+  const context = [...record.context].map((entry) => entry.join(":")).sort();
+  const siblings = record.siblings.map(
+    ({ dot, value }) => `${dot.actor}:${dot.counter}=${Buffer.from(value.value).toString()}`,
+  );
+  return `{${context.join(" ")}} [${siblings.join(" ")}]`;
 }

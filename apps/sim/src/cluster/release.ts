@@ -6,57 +6,19 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type { BitcaskPorts, Clock } from "@titan/bitcask";
-import type * as Backups from "@titan/client/backup";
 import type { RunningNode } from "@titan/node";
 import type { HostObserver } from "@titan/raft";
 import { currentProcess, loadProgram, type Process } from "@titan/testkit/world";
+import type * as Checkout from "../checkout.js";
 import { ROOT } from "../folders.js";
-import type * as Product from "../product.js";
-import type { Feed } from "../recovery/feed-internals.js";
-import type { PeerCalls, QuorumInternals } from "./quorum-internals.js";
-import {
-  type ClusterMap,
-  FIRST_SHARD_GROUP,
-  internalsOf,
-  type MachineInternals,
-} from "./replica-checker.js";
+import { FIRST_SHARD_GROUP, internalsOf } from "./replica-checker.js";
 import type { SimNode } from "./sim-node.js";
 
-interface Layout {
-  shardOf(key: Uint8Array | string): number;
-}
+type Step = (...args: unknown[]) => Promise<unknown>;
 
-interface Steps {
-  readonly prototype: Record<string, (...args: unknown[]) => Promise<unknown>>;
-}
-
-interface History {
-  readonly size: { readonly changes: number };
-  add(...change: unknown[]): void;
-  dropOldest(): void;
-}
-
-export type Release = typeof Product & {
-  // These are only in the bundle of this checkout.
-  readonly ShardRequests?: Steps;
-  readonly ReplicaCuts?: Steps;
-  readonly ReadBarrier?: Steps;
-  readonly verdictsIn?: (view: object, parts: unknown) => unknown;
-  readonly PeerNetwork: { readonly prototype: PeerCalls };
-  readonly ShardState?: {
-    readonly prototype: Record<"put" | "remove", (key: Uint8Array, ...rest: unknown[]) => void>;
-  };
-  readonly ChangeHistory?: { readonly prototype: History };
-  readonly layoutOf: (map: Pick<ClusterMap, "shards">) => Layout;
-  readonly layoutAt: (map: Pick<ClusterMap, "shards">, count: number) => Layout;
-  readonly TokenRanges: { even(count: number): { rangeOf(key: string): number } };
-  readonly tokenOf: (key: string) => bigint;
-  readonly openFeed: (storage: Backups.BackupStorage) => Promise<Feed>;
-  readonly backups: typeof Backups;
-  readonly decodeCommand: (bytes: Uint8Array) => {
-    readonly body: { readonly type: string; readonly keyspace?: number };
-  };
-  readonly partsOf: (node: RunningNode) => { readonly cluster: QuorumInternals };
+/** The first release has only the exports of `product.ts`. */
+export type Release = Omit<typeof Checkout, "partsOf"> & {
+  readonly partsOf: (node: RunningNode) => ReturnType<typeof Checkout.partsOf>;
 };
 
 /** The node that each server process belongs to. */
@@ -83,9 +45,11 @@ export function loadRelease(path: string): Release {
   shrinkFiles(release);
   watchIndexes(release);
   watchHosts(release);
+  disturbFrames(release);
+  // The other hooks need what is only in the bundle of this checkout.
+  if (!Object.hasOwn(release, "partsOf")) return release;
   watchWrites(release);
   shortenHistories(release);
-  disturbFrames(release);
   watchVerdicts(release);
   stallRequests(release);
   return release;
@@ -193,10 +157,11 @@ function watchForks({ cluster, id }: SimNode, observer: HostObserver = {}): Host
 
 /** Reports each key that a command writes or removes. */
 function watchWrites({ ShardState }: Release): void {
-  if (ShardState === undefined) return;
+  const writes: Record<"put" | "remove", (key: Uint8Array, ...rest: never[]) => void> =
+    ShardState.prototype;
   for (const method of ["put", "remove"] as const) {
-    const write = ShardState.prototype[method];
-    ShardState.prototype[method] = function watched(this: MachineInternals["state"], key, ...rest) {
+    const write = writes[method];
+    writes[method] = function watched(this: Checkout.ShardState, key, ...rest) {
       const node = currentNode();
       for (const group of node.cluster.scenario.splits ? node.stateMachines.keys() : []) {
         // The history is rebuilt on a state of its own.
@@ -212,7 +177,6 @@ function watchWrites({ ShardState }: Release): void {
 
 /** Stands for the load that would push a run's few changes out of the watch history. */
 function shortenHistories({ ChangeHistory }: Release): void {
-  if (ChangeHistory === undefined) return;
   // oxlint-disable-next-line typescript/unbound-method
   const { add } = ChangeHistory.prototype;
   ChangeHistory.prototype.add = function shortened(...change) {
@@ -221,7 +185,7 @@ function shortenHistories({ ChangeHistory }: Release): void {
   };
 }
 
-function stateOf(node: SimNode, group: number): MachineInternals["state"] | undefined {
+function stateOf(node: SimNode, group: number): Checkout.ShardState | undefined {
   const machine = internalsOf(node, group);
   // Only an open store has a table of prepared parts, and the state of any other cannot be read.
   return machine?.prepared && machine.state;
@@ -229,13 +193,13 @@ function stateOf(node: SimNode, group: number): MachineInternals["state"] | unde
 
 /** A release must report the verdicts as of its mark, whatever was decided during its barrier. */
 function watchVerdicts({ ReplicaCuts, verdictsIn }: Release): void {
-  const release = ReplicaCuts?.prototype["release"];
-  if (ReplicaCuts === undefined || release === undefined || verdictsIn === undefined) return;
-  ReplicaCuts.prototype["release"] = function watched(...args) {
+  // oxlint-disable-next-line typescript/unbound-method
+  const { release } = ReplicaCuts.prototype;
+  ReplicaCuts.prototype.release = function watched(...args) {
     const node = currentNode();
     const answer = release.apply(this, args);
     if (node.cluster.scenario.recovery?.stallsBarriers !== true) return answer;
-    const { revision, parts } = args[0] as { revision: number; parts: unknown };
+    const { revision, parts } = args[0];
     return answer.then((verdicts) => {
       // The request does not name its shard, so every mark at this revision is a candidate.
       const atMarks = [...node.stateMachines.keys()].flatMap((group) => {
@@ -262,17 +226,16 @@ function stallRequests({ ShardRequests, ReplicaCuts, ReadBarrier }: Release): vo
   stall(ReadBarrier, ["pass"], [30, 100, 200], stallsBarriers);
 }
 
-function stall(
-  steps: Steps | undefined,
-  methods: string[],
+function stall<Steps>(
+  { prototype }: { readonly prototype: Steps },
+  methods: (keyof Steps)[],
   maxDelaysMs: number[],
   isEnabled = (): boolean => true,
 ): void {
-  if (steps === undefined) return;
+  const steps = prototype as Record<keyof Steps, Step>;
   for (const method of methods) {
-    const send = steps.prototype[method];
-    if (send === undefined) throw new Error(`there is no method ${method} to stall`);
-    steps.prototype[method] = function stalled(...args) {
+    const send = steps[method];
+    steps[method] = function stalled(...args) {
       const { cluster, machine } = currentNode();
       if (!isEnabled() || !machine.dice.chance(cluster.stallRate)) return send.apply(this, args);
       const delayMs = machine.dice.between(0, machine.dice.pick(maxDelaysMs));

@@ -4,6 +4,8 @@
  */
 import { crc32 } from "node:zlib";
 import type { ApplyResults, Command, StateMachine } from "@titan/raft";
+import type { ClusterMap } from "../../../node/src/model/map/cluster-map.js";
+import type { ShardMachine } from "../../../node/src/shard/shard-machine.js";
 import type { SimCluster } from "./sim-cluster.js";
 import type { SimNode } from "./sim-node.js";
 
@@ -11,42 +13,11 @@ export const META_GROUP = 1;
 export const FIRST_SHARD_GROUP = 2;
 const DIGEST_EVERY = 32;
 
-/** What the checks read of the node's cluster map. */
-export interface ClusterMap {
-  readonly clusterId: string;
-  readonly epoch: number;
-  readonly replicationFactor: number;
-  readonly featureLevel?: number;
-  readonly nodes: readonly {
-    readonly id: string;
-    readonly number: number;
-    readonly grpcAddr: string;
-    readonly state: "active" | "draining" | "left";
-  }[];
-  readonly shards: readonly {
-    readonly replicas: readonly number[];
-    readonly move?: object;
-    readonly split?: object;
-    readonly origin?: { readonly parent: number; readonly index: number };
-  }[];
-  readonly growth?: { readonly target: number };
-}
+export type { ClusterMap };
 
-/** What they read of the node's `MetaMachine` and `ShardMachine`. */
-export interface MachineInternals {
-  readonly map?: ClusterMap;
-  readonly loss?: Error;
-  readonly appliedIndex: number;
-  readonly marks?: { readonly size: number; find(revision: number): { readonly view: object } };
-  readonly prepared?: object;
-  readonly layout?: { readonly generation: number; readonly seal?: object; readonly trim?: object };
-  readonly state: {
-    readonly index: number;
-    readonly revision: number;
-    allKeys(range: object): Iterable<Uint8Array>;
-  };
-  readonly db: { entriesSync(range: object): Iterable<{ key: Uint8Array; value: Uint8Array }> };
-}
+/** Only the machine of the meta group has a map, and it has nothing of a shard's. */
+type MachineInternals = Pick<ShardMachine, "appliedIndex" | "state" | "db"> &
+  Partial<ShardMachine> & { readonly map?: ClusterMap };
 
 export function internalsOf(node: SimNode, group: number): MachineInternals | undefined {
   return node.stateMachines.get(group) as MachineInternals | undefined;

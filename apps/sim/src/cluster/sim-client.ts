@@ -1,5 +1,4 @@
 /** An application on a machine of its own, with the SDK. Every call is noted in the history. */
-
 import type { CallOptions, ClientOptions, TitanClient } from "@titan/client";
 import type { Result } from "@titan/testkit/transactions";
 import { type Dice, Machine, type Process } from "@titan/testkit/world";

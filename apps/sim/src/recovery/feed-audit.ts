@@ -1,7 +1,8 @@
 /** Replays a continuous backup from each of its bases, and checks every cut that it offers. */
+import type { Feed } from "../../../../packages/backup/src/continuous/feed.js";
+import type { FeedBase, FeedCut } from "../../../../packages/backup/src/continuous/types.js";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { Backup } from "./backup.js";
-import type { Feed, FeedBase, FeedCut } from "./feed-internals.js";
 import type { CutFacts } from "./write-log.js";
 
 /** A follower rounds its times, and moves a cut by a millisecond to keep them in order. */

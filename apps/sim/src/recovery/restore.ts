@@ -1,5 +1,4 @@
 /** `titan restore --at`, first into a new cluster and then over its keys. */
-
 import { collect } from "@titan/testkit/transactions";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { Backup } from "./backup.js";

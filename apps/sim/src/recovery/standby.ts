@@ -1,5 +1,4 @@
 /** A standby that follows the backup, serves snapshots, and takes over when the primary is lost. */
-
 import { isDeepStrictEqual } from "node:util";
 import { collect } from "@titan/testkit/transactions";
 import { SimClient } from "../cluster/sim-client.js";
@@ -36,9 +35,10 @@ export class Standby {
     this.restorer = this.follow("restorer");
     this.#reader = new SimClient(this.site, "reader");
     this.site.replicas.listeners.add((_node, _group, command) => {
-      const { type, keyspace } = this.site.releases.checkout.decodeCommand(command).body;
+      const { body } = this.site.releases.checkout.decodeCommand(command);
       // The restorer's progress is in a keyspace of its own.
-      if (type === "restore-write" && keyspace === DEFAULT_KEYSPACE) this.#onRestoreWrite();
+      if (body.type === "restore-write" && body.keyspace === DEFAULT_KEYSPACE)
+        this.#onRestoreWrite();
     });
   }
 

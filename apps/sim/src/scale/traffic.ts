@@ -35,7 +35,7 @@ export class Traffic {
       this.#add("report bytes", body.length);
     };
     prototype.call = function counted(to, method, request, limits) {
-      const answer = call.call(this, to, method, request, limits);
+      const answer = call.bind(this)(to, method, request, limits);
       if (method.name !== "nodeStatus") return answer;
       return answer.then((report) => {
         count(method.answer.encode(report));

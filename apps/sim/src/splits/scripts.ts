@@ -3,6 +3,7 @@ import type { TitanClient } from "@titan/client";
 import type { RunningNode } from "@titan/node";
 import { backupContents } from "@titan/testkit/transactions";
 import type { Process } from "@titan/testkit/world";
+import { NO_NODE } from "../cluster/quorum-checker.js";
 import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
@@ -15,8 +16,6 @@ import { requestShards, tagsOfRanges } from "./phases.js";
 
 /** The calls have to outlast a split. */
 const PATIENT = { timeoutMs: 30_000 };
-/** A call to this number fails as one to an unreachable node does. */
-const NO_NODE = 999;
 
 const hasShards = ({ replicas }: SimCluster, count: number): boolean =>
   replicas.map?.shards.length === count;

@@ -1,0 +1,15 @@
+/** The entry for this checkout: what the checks need beyond the exports of the first release. */
+export * as backups from "@titan/client/backup";
+export { openFeed } from "../../../packages/backup/src/continuous/feed.js";
+export { TokenRanges, tokenOf } from "../../../packages/ring/src/index.js";
+export { layoutAt, layoutOf } from "../../node/src/model/map/shard-layout.js";
+export { PeerNetwork } from "../../node/src/peer/peer-network.js";
+export { ShardRequests } from "../../node/src/routing/shard-requests.js";
+export { decodeCommand } from "../../node/src/shard/commands/command-codec.js";
+export { ReplicaCuts } from "../../node/src/shard/cut/replica-cuts.js";
+export { ReadBarrier } from "../../node/src/shard/read-barrier.js";
+export { ChangeHistory } from "../../node/src/shard/state/change-history.js";
+export { ShardState } from "../../node/src/shard/state/shard-state.js";
+export { verdictsIn } from "../../node/src/shard/state/transaction-records.js";
+export { partsOf } from "../../node/src/wiring/running-node.js";
+export * from "./product.js";
