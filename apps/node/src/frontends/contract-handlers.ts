@@ -1,15 +1,13 @@
 /** Gathers the handlers of all services, which every front end calls. */
 
-import type { GetStatusResponse, HelloRequest, HelloResponse } from "@titan/proto";
 import type { AccessControl } from "../calls/access/access-control.js";
 import type { OpenCalls } from "../calls/open-calls.js";
 import type { ContractHandlers } from "../calls/rpc/calls.js";
-import { createClusterService } from "../calls/rpc/cluster-service.js";
+import { type ClusterServiceDeps, createClusterService } from "../calls/rpc/cluster-service.js";
 import { KvCalls, type Shards } from "../calls/rpc/kv-calls.js";
 import { kvHandlers } from "../calls/rpc/kv-service.js";
 import { createQuotaService } from "../calls/rpc/quota-service.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
-import type { ClusterDialer } from "../cluster/join/cluster-dialer.js";
 import { started } from "../model/kv/kv-error.js";
 import type { PlacedSettings } from "../model/settings/settings.js";
 import type { StorePorts } from "../model/store-ports.js";
@@ -24,14 +22,10 @@ import { createPipelineService, type PipelinedShards } from "./grpc/pipeline-ser
 import { createWatchService } from "./grpc/watch-service.js";
 import type { CallPath } from "./node-extension.js";
 
-export interface HandlerSetup extends OpenCalls {
+export interface HandlerSetup extends OpenCalls, Omit<ClusterServiceDeps, "cluster"> {
   readonly settings: PlacedSettings;
   readonly ports: StorePorts;
   readonly access: AccessControl;
-  readonly dialer: ClusterDialer;
-  readonly stopping: AbortSignal;
-  readonly hello: (request: HelloRequest) => HelloResponse;
-  readonly status: () => Promise<GetStatusResponse>;
   /** Undefined until the node belongs to a cluster. */
   readonly cluster: () => (Cluster & Shards & Recovery) | undefined;
 }

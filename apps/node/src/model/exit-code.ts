@@ -1,15 +1,17 @@
 /** How the process ends, for scripts and supervisors. Codes are API. */
 
+import type { NodeErrorCode } from "./node-error.js";
+
 export const EXIT_OK = 0;
 export const EXIT_CRASH = 1;
 export const EXIT_USAGE = 2;
-export const EXIT_DATA_IN_USE = 3;
-export const EXIT_DATA_DAMAGED = 4;
-export const EXIT_DATA_NEWER = 5;
+const EXIT_DATA_IN_USE = 3;
+const EXIT_DATA_DAMAGED = 4;
+const EXIT_DATA_NEWER = 5;
 export const EXIT_DISK = 6;
 export const EXIT_ADDRESS = 7;
-export const EXIT_STORE_FAILED = 8;
-export const EXIT_CLUSTER_REFUSED = 9;
+const EXIT_STORE_FAILED = 8;
+const EXIT_CLUSTER_REFUSED = 9;
 /** A signal's number is added, as shells do. */
 export const EXIT_SIGNAL_BASE = 128;
 
@@ -31,3 +33,16 @@ export const EXIT_CODES: readonly { readonly code: number; readonly meaning: str
   { code: EXIT_SIGNAL_BASE + 2, meaning: "forced by a second SIGINT" },
   { code: EXIT_SIGNAL_BASE + 15, meaning: "forced by a second SIGTERM" },
 ];
+
+export const EXIT_BY_ERROR: Readonly<Record<NodeErrorCode, number>> = {
+  NODE_CONFIG_INVALID: EXIT_USAGE,
+  NODE_DATA_IN_USE: EXIT_DATA_IN_USE,
+  NODE_DATA_DAMAGED: EXIT_DATA_DAMAGED,
+  NODE_DATA_NEWER: EXIT_DATA_NEWER,
+  NODE_DATA_OLDER: EXIT_DATA_NEWER,
+  NODE_DISK: EXIT_DISK,
+  NODE_ADDRESS: EXIT_ADDRESS,
+  NODE_STORE_FAILED: EXIT_STORE_FAILED,
+  NODE_CLUSTER_REFUSED: EXIT_CLUSTER_REFUSED,
+  NODE_STOPPED: EXIT_OK,
+};

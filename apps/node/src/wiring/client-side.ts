@@ -20,20 +20,8 @@ import { openRecovery, type Recovery } from "../recovery/open-recovery.js";
 import { guardingStandby } from "../recovery/standby/standby-caller.js";
 import { openRouting } from "../routing/open-routing.js";
 
-type ClientSideDeps = Pick<
-  FrontendSetup,
-  | "settings"
-  | "access"
-  | "ports"
-  | "logger"
-  | "failure"
-  | "monitor"
-  | "identity"
-  | "dialer"
-  | "tls"
-  | "raftPort"
-  | "extension"
->;
+type OwnParts = keyof OpenCalls | "resent" | "stopping" | "cluster" | "status" | "hello";
+type ClientSideDeps = Omit<FrontendSetup, OwnParts> & Pick<OpenCalls, "monitor">;
 
 const MIN_PEER_BYTES = 32 * 1024 * 1024;
 

@@ -4,20 +4,15 @@ import type { Clock } from "@titan/platform";
 import { logGrpcTo } from "../frontends/grpc/grpc-server.js";
 import type { NodeExtension } from "../frontends/node-extension.js";
 import {
-  EXIT_ADDRESS,
-  EXIT_CLUSTER_REFUSED,
+  EXIT_BY_ERROR,
   EXIT_CRASH,
-  EXIT_DATA_DAMAGED,
-  EXIT_DATA_IN_USE,
-  EXIT_DATA_NEWER,
   EXIT_DISK,
   EXIT_OK,
   EXIT_SIGNAL_BASE,
-  EXIT_STORE_FAILED,
   EXIT_USAGE,
 } from "../model/exit-code.js";
 import { createLogger, type Logger, type LogSink, withLevels } from "../model/logger.js";
-import { NodeError, type NodeErrorCode } from "../model/node-error.js";
+import { NodeError } from "../model/node-error.js";
 import { nodePorts, type StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
@@ -60,18 +55,6 @@ export interface ProcessIo {
   exit(code: number): void;
 }
 
-const EXIT_BY_ERROR: Readonly<Record<NodeErrorCode, number>> = {
-  NODE_CONFIG_INVALID: EXIT_USAGE,
-  NODE_DATA_IN_USE: EXIT_DATA_IN_USE,
-  NODE_DATA_DAMAGED: EXIT_DATA_DAMAGED,
-  NODE_DATA_NEWER: EXIT_DATA_NEWER,
-  NODE_DATA_OLDER: EXIT_DATA_NEWER,
-  NODE_DISK: EXIT_DISK,
-  NODE_ADDRESS: EXIT_ADDRESS,
-  NODE_STORE_FAILED: EXIT_STORE_FAILED,
-  NODE_CLUSTER_REFUSED: EXIT_CLUSTER_REFUSED,
-  NODE_STOPPED: EXIT_OK,
-};
 /**
  * Signals within this time count as one: a terminal and npm, or a supervisor that signals a process
  * and then its group, deliver the same one twice.

@@ -15,10 +15,12 @@ interface Closable {
   once(event: "close", listener: () => void): unknown;
 }
 
-export abstract class AnswerOutlet implements StreamOutlet, Stallable {
+export abstract class AnswerOutlet<Stream extends Closable = Closable>
+  implements StreamOutlet, Stallable
+{
   owner = "";
   isSlow = false;
-  readonly #stream: Closable;
+  protected readonly stream: Stream;
   #memory: Reservation | undefined;
   /** How long a message may take on a connection that is busy with others. */
   #patience = PATIENCE.unary;
@@ -34,8 +36,8 @@ export abstract class AnswerOutlet implements StreamOutlet, Stallable {
   #unsentMemory: Reservation | undefined;
   #onSent: (() => void) | undefined;
 
-  constructor(stream: Closable) {
-    this.#stream = stream;
+  constructor(stream: Stream) {
+    this.stream = stream;
   }
 
   get unsentBytes(): number {
@@ -111,8 +113,8 @@ export abstract class AnswerOutlet implements StreamOutlet, Stallable {
       this.#unsentBytes = 0;
       this.#onSent?.();
     };
-    if (this.#stream.destroyed) end();
-    else this.#stream.once("close", end);
-    return !this.#stream.destroyed;
+    if (this.stream.destroyed) end();
+    else this.stream.once("close", end);
+    return !this.stream.destroyed;
   }
 }

@@ -38,7 +38,7 @@ const CREATE_QUORUM: CallRules<RequestOf<"createQuorumKeyspace">> = {
 };
 const DROP = keyspaceAdmin<RequestOf<"dropKeyspace">>(({ name }) => name, "drop");
 
-interface ClusterServiceDeps {
+export interface ClusterServiceDeps {
   readonly status: () => Promise<GetStatusResponse>;
   readonly hello: (request: HelloRequest) => HelloResponse;
   /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */

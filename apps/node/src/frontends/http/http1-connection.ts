@@ -194,23 +194,16 @@ class Http1Exchange extends Exchange {
 }
 
 /** HTTP/1.1 has one response on a connection at a time, and no way to cancel it but to close. */
-class HttpOutlet extends AnswerOutlet {
-  readonly #response: ServerResponse;
-
-  constructor(response: ServerResponse) {
-    super(response);
-    this.#response = response;
-  }
-
+class HttpOutlet extends AnswerOutlet<ServerResponse> {
   protected writtenBytes(): number {
-    return deliveredBytes(this.#response.req.socket);
+    return deliveredBytes(this.stream.req.socket);
   }
 
   protected isSaturated(): boolean {
-    return this.#response.writableLength > 0;
+    return this.stream.writableLength > 0;
   }
 
   protected cutOff(): void {
-    this.#response.destroy();
+    this.stream.destroy();
   }
 }

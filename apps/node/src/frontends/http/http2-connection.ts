@@ -257,15 +257,8 @@ class Http2Exchange extends Exchange {
 }
 
 class Http2Outlet extends Outlet {
-  readonly #stream: ServerHttp2Stream;
-
-  constructor(stream: ServerHttp2Stream) {
-    super(stream);
-    this.#stream = stream;
-  }
-
   protected override cutOff(): void {
-    reset(this.#stream);
+    reset(this.stream);
   }
 }
 

@@ -79,7 +79,6 @@ export const GET_KEY = route({
     if (query.base64 === true && query.siblings !== true) {
       throw invalidField("base64", "needs siblings=true, since a single value is returned raw");
     }
-    exchange.timeLeftMs = query.timeout;
     const read = await readKey(exchange, keyOfUrl("key", rest, query.keyEncoding), query);
     // The context of a deleted key is still needed for the next write.
     const versions = query.siblings === true ? read.versions : undefined;
@@ -131,7 +130,7 @@ export const PUT_KEY = route({
     const { key, keyspace, writeId, quorum, conditions } = writeOf(exchange, query, rest);
     const ttlMs = query.ttl ?? 0;
     checkPlainBody(exchange);
-    const value = await exchange.readBody(new ValueLimit(settings.maxValueBytes));
+    const value = await exchange.readBody(valueLimit(settings.maxValueBytes));
     const put = { key, value, ttlMs, keyspace, writeId, quorum };
     const result = await (conditions === undefined
       ? exchange.call("put", put)
@@ -165,20 +164,14 @@ export const DELETE_KEY = route({
   },
 });
 
-class ValueLimit implements BodyLimit {
-  readonly bytes: number;
-
-  constructor(bytes: number) {
-    this.bytes = bytes;
-  }
-
-  exceeded(actualBytes: number): KvError {
-    return new KvError({
+function valueLimit(bytes: number): BodyLimit {
+  const exceeded = (actualBytes: number): KvError =>
+    new KvError({
       code: "VALUE_TOO_LARGE",
-      message: `the value exceeds the maximum of ${this.bytes} bytes (--max-value-bytes)`,
-      metadata: { limit: String(this.bytes), actual: String(actualBytes) },
+      message: `the value exceeds the maximum of ${bytes} bytes (--max-value-bytes)`,
+      metadata: { limit: String(bytes), actual: String(actualBytes) },
     });
-  }
+  return { bytes, exceeded };
 }
 
 function headersOf({ revision, ttlMs, versions }: GetResponse): string[] {
@@ -199,7 +192,6 @@ function writeOf(exchange: Exchange, query: QueryOf<typeof OF_WRITE>, rest: stri
       "parameters of quorum keyspaces";
     throw new KvError({ code: "NEEDS_CONSENSUS", message });
   }
-  exchange.timeLeftMs = query.timeout;
   const key = keyOfUrl("key", rest, query.keyEncoding);
   return { key, keyspace: query.keyspace ?? "", writeId: writeIdOf(exchange), quorum, conditions };
 }

@@ -106,6 +106,7 @@ export class RestApi implements ApiProtocol {
     const isConditional = chosen.method === "GET" || chosen.headers?.["If-Match"] !== undefined;
     if (!isConditional) refusePreconditions(exchange.request.headers, chosen.method === "POST");
     const query = parseQuery(chosen.query, search);
+    exchange.timeLeftMs = query["timeout"] as number | undefined;
     return chosen.serve(exchange, query, percentDecode("path", path.slice(restAt)), this.#context);
   }
 }

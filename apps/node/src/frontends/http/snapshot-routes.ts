@@ -45,8 +45,7 @@ export const OPEN_SNAPSHOT = route({
       ),
     },
   },
-  async serve(exchange, { timeout }) {
-    exchange.timeLeftMs = timeout;
+  async serve(exchange) {
     const opened = await exchange.call("openSnapshot", { forBackup: false });
     const { takenAtMs, leaseMs, maxAgeMs } = opened;
     const snapshot = Buffer.from(opened.snapshotId).toString("hex");

@@ -107,7 +107,6 @@ export const WRITE_BATCH = route({
   },
   async serve(exchange, query, _rest, { settings }) {
     const writeId = writeIdOf(exchange);
-    exchange.timeLeftMs = query.timeout;
     const batch = await readJson(exchange, BATCH, settings, (body) => ({
       operations: body.operations.map((one, at) => toWrite(one, `operations[${at}]`)),
       allowNonAtomic: body.allowNonAtomic ?? false,
@@ -137,7 +136,6 @@ export const RUN_TXN = route({
   },
   async serve(exchange, query, _rest, { settings }) {
     const options = { keyspace: query.keyspace ?? "", writeId: writeIdOf(exchange) };
-    exchange.timeLeftMs = query.timeout;
     const txn = await readJson(exchange, TXN, settings, (body) => ({
       compares: (body.if ?? []).map((one, at) => toCompare(one, `if[${at}]`)),
       then: (body.then ?? []).map((one, at) => toStep(one, `then[${at}]`)),
@@ -168,8 +166,7 @@ export const OPEN_SESSION = route({
       ),
     },
   },
-  async serve(exchange, { idleTimeout = SESSION_IDLE_MS, timeout }) {
-    exchange.timeLeftMs = timeout;
+  async serve(exchange, { idleTimeout = SESSION_IDLE_MS }) {
     const opened = await exchange.call("openSession", { idleTimeoutMs: idleTimeout });
     const session = Buffer.from(opened.sessionId).toString("hex");
     exchange.sendJson(200, { session, idleTimeoutMs: opened.idleTimeoutMs });
@@ -183,8 +180,7 @@ export const CLOSE_SESSION = route({
   summary: "End a session",
   query: TIMEOUT,
   responses: { 204: { description: "The session has ended." } },
-  async serve(exchange, { timeout }, rest) {
-    exchange.timeLeftMs = timeout;
+  async serve(exchange, _query, rest) {
     await exchange.call("closeSession", { sessionId: keyOfUrl("session", rest, "hex") });
     exchange.send(204, []);
   },

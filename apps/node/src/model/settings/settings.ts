@@ -419,10 +419,8 @@ export function settingsConflict(settings: Settings): string | undefined {
       `Raise ${flagOf("maxBatchBytes")}, or lower ${flagOf("maxValueBytes")}`
     );
   }
-  const tlsProblem = tlsConflict(settings);
-  if (tlsProblem !== undefined) return tlsProblem;
-  const timing = timingConflict(settings);
-  if (timing !== undefined) return timing;
+  const problem = tlsConflict(settings) ?? timingConflict(settings);
+  if (problem !== undefined) return problem;
   if (settings.autoJoin) return autoJoinConflict(settings) ?? portConflict(settings);
   if (join.length > 0 && bootstrap) return conflict("join", "bootstrap");
   if (join.length > 0 && peers.length > 0) return conflict("join", "peers");
