@@ -28,7 +28,7 @@ export const OBSERVER_METHODS: OptionNames<HostObserver> = {
 };
 
 export function guardObserver(observer: HostObserver): HostObserver {
-  const guarded = guardMethods(observer, OBSERVER_METHODS);
+  const guarded = guardMethods(observer);
   // These two are not guarded, because throwing from them is a way to end the process.
   const onGroupFailed: HostObserver["onGroupFailed"] = (group, error) => {
     const isOfLog = isRaftHostError(error) && error.code === "RAFT_HOST_LOG_FAILED";
@@ -61,19 +61,16 @@ function isRoutine(error: unknown): boolean {
 }
 
 /** A method that is absent stays so, which callers use to skip measurements. */
-function guardMethods<Observer extends object>(
-  observer: Observer,
-  names: OptionNames<Observer>,
-): Observer {
+function guardMethods(observer: HostObserver): HostObserver {
   const methods = observer as Record<string, ((...args: unknown[]) => unknown) | undefined>;
   const guarded = {};
-  for (const name of Object.keys(names)) {
+  for (const name of Object.keys(OBSERVER_METHODS)) {
     const call = guardListener(`observer.${name}`, (...args: unknown[]) =>
       methods[name]?.(...args),
     );
     Object.defineProperty(guarded, name, { get: () => methods[name] && call });
   }
-  return guarded as Observer;
+  return guarded;
 }
 
 /** Reports a failure that the observer has no `method` for. */

@@ -139,14 +139,10 @@ export class RaftGroup {
   async verifyHistory(node: number, options: CallOptions = {}): Promise<void> {
     requireInteger("node", node, 1);
     checkOptions("verifyHistory()", options, CALL_OPTIONS);
-    const {
-      ports: { clock },
-      options: { tickMs },
-      nodeId,
-    } = this.#engine;
+    const { clock } = this.#engine.ports;
     const deadlineMs = this.#deadline(options);
     const { history } = this.#hosted;
-    const check = { peer: toNodeId(node), hasMatched: node === nodeId };
+    const check = { peer: toNodeId(node), hasMatched: node === this.#engine.nodeId };
     history.checks.add(check);
     try {
       while (!this.#hosted.call(() => check.hasMatched)) {
@@ -155,7 +151,7 @@ export class RaftGroup {
           throw new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message });
         }
         history.ask(check.peer);
-        await sleep(clock, tickMs);
+        await sleep(clock, this.#engine.options.tickMs);
       }
     } finally {
       history.checks.delete(check);

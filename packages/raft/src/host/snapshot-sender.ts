@@ -148,17 +148,13 @@ export class SnapshotSender {
     }
   }
 
-  async #sourceOf(group: HostedGroup, message: SnapshotRequest): Promise<Source> {
-    const { files } = this.#host;
-    if (group.machine.kind === "on-disk") {
-      const { meta, file } = await storeSnapshot(group);
-      files.hold(file);
-      return { group: group.id, file, meta, isTemporary: true };
-    }
-    const { snapshot } = message;
-    const file = snapshotFile(snapshot) ?? "";
-    files.hold(file);
-    return { group: group.id, file, meta: snapshot.meta, isTemporary: false };
+  async #sourceOf(group: HostedGroup, { snapshot }: SnapshotRequest): Promise<Source> {
+    const isTemporary = group.machine.kind === "on-disk";
+    const { meta, file } = isTemporary
+      ? await storeSnapshot(group)
+      : { meta: snapshot.meta, file: snapshotFile(snapshot) ?? "" };
+    this.#host.files.hold(file);
+    return { group: group.id, file, meta, isTemporary };
   }
 
   /** The file of an interrupted transfer, if the log still has the entries that follow it. */

@@ -44,7 +44,7 @@ export class FaultInjector {
       if (node !== undefined && !node.isDead) this.#injectAt(node, fault);
       return;
     }
-    const { network, coverage } = this.#world;
+    const { network, coverage, loop } = this.#world;
     switch (fault.kind) {
       case "crash-all":
         coverage.hit("all-crashed");
@@ -55,13 +55,13 @@ export class FaultInjector {
         return;
       case "weather":
         network.weather = fault;
-        this.#world.loop.afterMs(fault.forMs, () => {
+        loop.afterMs(fault.forMs, () => {
           if (network.weather === fault) network.weather = FAIR;
         });
         return;
       case "break-streams":
         network.breaksStreams = true;
-        this.#world.loop.afterMs(fault.forMs, () => {
+        loop.afterMs(fault.forMs, () => {
           network.breaksStreams = false;
         });
         return;
@@ -78,7 +78,7 @@ export class FaultInjector {
   }
 
   #injectAt(node: SimNode, fault: Extract<Fault, { readonly on: number }>): void {
-    const { coverage } = this.#world;
+    const { network, coverage, loop } = this.#world;
     switch (fault.kind) {
       case "crash":
         this.#crash(node, fault);
@@ -86,7 +86,7 @@ export class FaultInjector {
       case "pause":
       case "suspend":
         node.process.pause(fault.kind === "suspend");
-        this.#world.loop.afterMs(fault.forMs, () => node.process.resume());
+        loop.afterMs(fault.forMs, () => node.process.resume());
         return;
       case "isolate":
         for (const other of this.#world.nodes.keys()) this.#cut(node.id, other, fault.forMs);
@@ -94,10 +94,8 @@ export class FaultInjector {
       case "cut":
         if (fault.to === node.id) return;
         coverage.hit("one-way-cut");
-        this.#world.network.cut(node.id, fault.to, true);
-        this.#world.loop.afterMs(fault.forMs, () =>
-          this.#world.network.mend(node.id, fault.to, true),
-        );
+        network.cut(node.id, fault.to, true);
+        loop.afterMs(fault.forMs, () => network.mend(node.id, fault.to, true));
         return;
       case "slow-disk":
         node.disk.slowDown(fault.syncMs, fault.forMs);
@@ -110,7 +108,7 @@ export class FaultInjector {
         return;
       case "full-disk":
         node.disk.fill(fault.room);
-        this.#world.loop.afterMs(fault.forMs, () => node.disk.makeRoom());
+        loop.afterMs(fault.forMs, () => node.disk.makeRoom());
         return;
       case "jump-clock":
         coverage.hit("clock-jumped");
@@ -183,9 +181,6 @@ export class FaultInjector {
   #find(target: number): SimNode | undefined {
     const { nodes } = this.#world;
     if (target > 0) return nodes.get(target);
-    for (const node of nodes.values()) {
-      if (node.host?.group(-target)?.role === "leader") return node;
-    }
-    return undefined;
+    return [...nodes.values()].find(({ host }) => host?.group(-target)?.role === "leader");
   }
 }

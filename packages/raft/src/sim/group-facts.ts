@@ -108,11 +108,8 @@ export class GroupFacts {
 
   /** @returns a description, if another member had another state at `index` */
   noteState(index: number, chain: number): string | undefined {
-    const known = this.states.get(index);
-    if (known === undefined) {
-      this.states.set(index, { chain });
-      return undefined;
-    }
+    const known = this.states.get(index) ?? { chain };
+    this.states.set(index, known);
     return known.chain === chain ? undefined : `members differ after the command at ${index}`;
   }
 

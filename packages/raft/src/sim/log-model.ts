@@ -148,9 +148,7 @@ export class LogModel {
       return undefined;
     };
     let difference = differ();
-    const pending = this.#pending;
-    this.#pending = [];
-    for (const batch of pending) {
+    for (const batch of this.#pending.splice(0)) {
       if (difference === undefined) break;
       applyTo(this.#durable, batch);
       difference = differ();
@@ -161,11 +159,8 @@ export class LogModel {
 }
 
 function ensure(groups: Map<number, GroupModel>, group: number): GroupModel {
-  let model = groups.get(group);
-  if (model === undefined) {
-    model = new GroupModel();
-    groups.set(group, model);
-  }
+  const model = groups.get(group) ?? new GroupModel();
+  groups.set(group, model);
   return model;
 }
 

@@ -152,11 +152,6 @@ export class SimNode extends BaseNode {
     this.#beingRemoved.clear();
   }
 
-  async #openGroup(host: RaftHost, group: number): Promise<void> {
-    this.world.checker.onStart(this, group);
-    await host.openGroup(this.#groupInit(group));
-  }
-
   protected async boot(): Promise<void> {
     const { settings, network, checker } = this.world;
     const ports = this.ports();
@@ -184,8 +179,9 @@ export class SimNode extends BaseNode {
     this.world.trace.log(() => `node ${this.id} is up`);
   }
 
-  #groupInit(group: number) {
-    const { settings } = this.world;
+  async #openGroup(host: RaftHost, group: number): Promise<void> {
+    const { settings, checker } = this.world;
+    checker.onStart(this, group);
     const removals = this.#removals.get(group) ?? 0;
     const place = {
       node: this.id,
@@ -197,12 +193,12 @@ export class SimNode extends BaseNode {
     const watch = new MachineWatch(this.world, place, settings.isApplySlow ? delay : undefined);
     this.machines.set(group, watch);
     const voters = Array.from({ length: settings.founders }, (_, at) => at + 1);
-    return {
+    await host.openGroup({
       group,
       stateMachine: watch.machine(),
       options: { ...settings.group, compaction: settings.compaction },
       ...(this.#isFounder ? { founders: { voters } } : {}),
-    };
+    });
   }
 
   /** Checks a log that was opened against its model, and against the other members. */

@@ -81,9 +81,7 @@ export class SimProcess {
     if (!this.isPaused) return;
     this.isPaused = false;
     this.#wakeClock();
-    const waiting = this.#heldBack;
-    this.#heldBack = [];
-    for (const run of waiting) this.#loop.after(0, run);
+    for (const run of this.#heldBack.splice(0)) this.#loop.after(0, run);
   }
 
   #wakeClock(): void {

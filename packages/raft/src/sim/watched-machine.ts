@@ -110,8 +110,7 @@ export class MachineWatch {
       this.#compareFingerprint();
       return results;
     };
-    if (!(answered instanceof Promise)) return compare(answered);
-    return answered.then((results) => compare(results));
+    return answered instanceof Promise ? answered.then(compare) : compare(answered);
   }
 
   #applied({ index, data }: Command, result: Uint8Array | undefined): void {

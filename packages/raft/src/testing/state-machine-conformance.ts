@@ -132,10 +132,10 @@ const onDiskCases: Cases<OnDiskStateMachine> = {
     const state = await lookAt(subject, machine);
     const { machine: again, index } = await reopened(subject, machine);
     assert.ok(index >= synced, `opened at ${index}, though ${synced} was synced`);
-    const had = commandsOf(subject, 0, 2 * COMMANDS).filter((one) => one.index <= index).length;
-    const twin = await applied(subject, had);
+    const missing = commandsOf(subject, 0, 2 * COMMANDS).filter((one) => one.index > index);
+    const twin = await applied(subject, 2 * COMMANDS - missing.length);
     assert.deepEqual(await lookAt(subject, again), await lookAt(subject, twin), `as of ${index}`);
-    await catchUp(again, subject, index, 2 * COMMANDS);
+    await applyAll(again, missing);
     assert.deepEqual(await lookAt(subject, again), state, "and caught up");
   },
   "a snapshot reports the index of its last command": async (subject) => {
@@ -291,15 +291,4 @@ async function applied(subject: OnDiskSubject, count: number): Promise<OnDiskSta
   const machine = await started(subject);
   await applyAll(machine, commandsOf(subject, 0, count));
   return machine;
-}
-
-/** Applies what is missing after `index` of the first `count` commands. */
-async function catchUp(
-  machine: OnDiskStateMachine,
-  subject: OnDiskSubject,
-  index: number,
-  count: number,
-) {
-  const missing = commandsOf(subject, 0, count).filter((command) => command.index > index);
-  await applyAll(machine, missing);
 }

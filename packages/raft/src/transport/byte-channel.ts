@@ -5,7 +5,7 @@
 
 export class ByteChannel implements AsyncIterable<Uint8Array> {
   #chunks: Uint8Array[] = [];
-  #taken: (() => void)[] = [];
+  readonly #taken: (() => void)[] = [];
   #wake: () => void = () => undefined;
   #end: "open" | "ended" | { readonly failure: Error } = "open";
   #isAbandoned = false;
@@ -64,9 +64,7 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
   }
 
   #releaseWaiters(): void {
-    const taken = this.#taken;
     this.#chunks = [];
-    this.#taken = [];
-    for (const resolve of taken) resolve();
+    for (const resolve of this.#taken.splice(0)) resolve();
   }
 }

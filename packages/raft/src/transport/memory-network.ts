@@ -221,9 +221,7 @@ export class MemoryTransport implements Transport {
   }
 
   #deliver(to: NodeId, peer: Peer): void {
-    const frames = peer.batch;
-    peer.batch = [];
-    for (const frame of frames) {
+    for (const frame of peer.batch.splice(0)) {
       peer.queuedBytes -= frame.length;
       const receiver = this.#network.running(to);
       const isKnown = this.#peers.get(to) === peer && !this.#isClosed;

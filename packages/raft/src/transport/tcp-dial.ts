@@ -56,12 +56,8 @@ export function dial(
       const detail = { peer, address, message, ...(found !== undefined && { found }) };
       if (fault !== undefined) context.faults.add(fault, detail);
       const isLimit = fault === "stream-limit";
-      reject(
-        transportError(
-          isLimit ? "RAFT_TRANSPORT_STREAM_LIMIT" : "RAFT_TRANSPORT_UNREACHABLE",
-          message,
-        ),
-      );
+      const code = isLimit ? "RAFT_TRANSPORT_STREAM_LIMIT" : "RAFT_TRANSPORT_UNREACHABLE";
+      reject(transportError(code, message));
     };
     const giveUp = (): void => fail("given up");
     const onWelcome = ({ verdict, from, to }: Welcome, rest: Buffer): void => {

@@ -182,8 +182,7 @@ export class TcpTransport implements Transport {
     if (this.#state !== "running" || id === nodeId) return "unknown-peer";
     const known = this.#peers.get(id);
     if (known !== undefined) return known.judge(hello);
-    let guests = 0;
-    for (const { isGuest } of this.#peers.values()) guests += isGuest ? 1 : 0;
+    const guests = [...this.#peers.values()].filter(({ isGuest }) => isGuest).length;
     return guests < limits.maxGuests ? "welcome" : "unknown-peer";
   }
 

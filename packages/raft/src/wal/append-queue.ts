@@ -45,7 +45,7 @@ export interface AppendQueueDeps {
 
 export class AppendQueue {
   readonly #deps: AppendQueueDeps;
-  #items: Item[] = [];
+  readonly #items: Item[] = [];
   #queuedBytes = 0;
   #draining: Promise<void> | undefined;
 
@@ -203,11 +203,9 @@ export class AppendQueue {
 
   /** After a failure all that wait fail too: later batches were checked against earlier ones. */
   #refuseAll(error: unknown): void {
-    const items = this.#items;
-    this.#items = [];
     this.#queuedBytes = 0;
     const refusal = this.#deps.health.refusal() ?? error;
-    for (const item of items) item.reject(refusal);
+    for (const item of this.#items.splice(0)) item.reject(refusal);
   }
 }
 

@@ -24,8 +24,12 @@ export async function bindDirectory(
   });
   if (found !== undefined) {
     const damage = `${path} is damaged; if this is the node's own directory, remove the file and it will be recreated`;
-    assertOwner(`the log in ${directory}`, readU64(decodeIdFile(MAGIC, found, damage), 0), nodeId);
-    return;
+    const owner = readU64(decodeIdFile(MAGIC, found, damage), 0);
+    if (owner === nodeId) return;
+    const message =
+      `the log in ${directory} belongs to node ${owner}, but nodeId is ${nodeId}; start it as node ${owner}, ` +
+      `or give node ${nodeId} its own directory (an empty one if it is a new member)`;
+    throw new RaftWalError({ code: "RAFT_WAL_WRONG_NODE", message });
   }
   try {
     const bytes = encodeIdFile(MAGIC, (id) => writeU64(id, nodeId, 0));
@@ -36,13 +40,4 @@ export async function bindDirectory(
     const message = `cannot write ${path}: ${reasonOf(error)}`;
     throw new RaftWalError({ code: "RAFT_WAL_WRITE_FAILED", message }, { cause: error });
   }
-}
-
-/** @throws RaftWalError `RAFT_WAL_WRONG_NODE` */
-function assertOwner(log: string, owner: number, nodeId: number): void {
-  if (owner === nodeId) return;
-  const message =
-    `${log} belongs to node ${owner}, but nodeId is ${nodeId}; start it as node ${owner}, or give ` +
-    `node ${nodeId} its own directory (an empty one if it is a new member)`;
-  throw new RaftWalError({ code: "RAFT_WAL_WRONG_NODE", message });
 }

@@ -115,7 +115,7 @@ export class AppendTasks {
         resolve();
       };
       this.#settling.add(onWritten);
-      write({ update: { group, ...this.#takeState() }, mustSync: true, onWritten, onRefused });
+      write({ update: this.takeUnwritten() ?? { group }, mustSync: true, onWritten, onRefused });
     });
   }
 
@@ -126,14 +126,9 @@ export class AppendTasks {
 
   /** The commit index that has not been written yet, if any. */
   takeUnwritten(): GroupUpdate | undefined {
-    const state = this.#takeState();
-    return "hardState" in state ? { group: this.#deps.group, ...state } : undefined;
-  }
-
-  #takeState(): { readonly hardState?: HardState } {
     const hardState = this.#unwritten;
     this.#unwritten = undefined;
-    return hardState === undefined ? {} : { hardState };
+    return hardState === undefined ? undefined : { group: this.#deps.group, hardState };
   }
 }
 

@@ -24,7 +24,7 @@ export class ApplyPipeline {
   /** Index of the last applied command. Later entries do not concern the state machine. */
   lastCommand: number;
   readonly #group: HostedGroup;
-  #queue: QueuedJob[] = [];
+  readonly #queue: QueuedJob[] = [];
   #skipThrough: number;
   #busy: Promise<void> | undefined;
   #isStopped = false;
@@ -104,9 +104,7 @@ export class ApplyPipeline {
 
   #drop(): void {
     this.#isStopped = true;
-    const queue = this.#queue;
-    this.#queue = [];
-    for (const { onDropped } of queue) onDropped?.();
+    for (const { onDropped } of this.#queue.splice(0)) onDropped?.();
   }
 
   #apply(task: ApplyTask): void | Promise<void> {

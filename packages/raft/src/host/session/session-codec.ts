@@ -7,7 +7,7 @@
  */
 
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
-import { RaftHostError } from "../errors.js";
+import { snapshotDamaged } from "../errors.js";
 import type { KeptAnswer, Session, SessionTable } from "./session-table.js";
 
 const VERSION = 1;
@@ -38,7 +38,7 @@ export function decodeSessions(bytes: Uint8Array): readonly (readonly [number, S
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     const message = `cannot decode the sessions in a snapshot: ${error.message}`;
-    throw new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message }, { cause: error });
+    throw snapshotDamaged(message, { cause: error });
   }
 }
 

@@ -85,7 +85,6 @@ function firstOfLastRun(numbers: readonly number[]): number {
 
 class LogScanner {
   readonly #readers: readonly SegmentReader[];
-  readonly #start: number;
   readonly #onFrame: OnFrame;
   readonly #regions: DamagedRegion[];
   readonly #lost: LostEntries[] = [];
@@ -93,16 +92,14 @@ class LogScanner {
   #frames = 0;
   #framesBefore = 0;
   /** The oldest needed segment, according to the last frame that was read. */
-  #firstSegment: number;
+  #firstSegment = 1;
   #syncedOffset = SEGMENT_HEADER_BYTES;
 
   constructor(set: SegmentSet, start: number, onFrame: OnFrame) {
     this.#readers = set.readers.filter(({ number }) => number >= start);
-    this.#start = start;
-    this.#firstSegment = 1;
     this.#onFrame = onFrame;
     const broken = set.broken.filter(({ segment }) => segment >= start);
-    this.#regions = [...broken, ...this.#missing(broken)];
+    this.#regions = [...broken, ...this.#missing(start, broken)];
     if (start === 1) this.#expected = { sequence: 1, digest: 0 };
   }
 
@@ -247,14 +244,14 @@ class LogScanner {
     this.#regions.push({ ...region(reader.number, from, to - from, reason), groups: sorted });
   }
 
-  #missing(broken: readonly DamagedRegion[]): DamagedRegion[] {
+  #missing(start: number, broken: readonly DamagedRegion[]): DamagedRegion[] {
     const present = new Set([
       ...this.#readers.map(({ number }) => number),
       ...broken.map(({ segment }) => segment),
     ]);
-    const last = Math.max(this.#start, ...present);
+    const last = Math.max(start, ...present);
     const missing: DamagedRegion[] = [];
-    for (let segment = this.#start; segment <= last; segment += 1) {
+    for (let segment = start; segment <= last; segment += 1) {
       if (present.has(segment)) continue;
       missing.push(region(segment, 0, 0, "the file is missing"));
     }

@@ -109,11 +109,7 @@ export class SegmentReader {
     for (let at = from; at < this.fileBytes; ) {
       const window = await this.bytes(at, Math.min(WINDOW_BYTES, this.fileBytes - at));
       if (window.length === 0) break;
-      if (!isZero(window)) {
-        let last = window.length - 1;
-        while (window[last] === 0) last -= 1;
-        end = at + last + 1;
-      }
+      if (!isZero(window)) end = at + window.findLastIndex((byte) => byte !== 0) + 1;
       at += window.length;
     }
     return end;
@@ -124,12 +120,9 @@ export class SegmentReader {
   }
 }
 
+/** @param bytes at most one window */
 function isZero(bytes: Buffer): boolean {
-  for (let at = 0; at < bytes.length; at += ZEROS.length) {
-    const part = bytes.subarray(at, at + ZEROS.length);
-    if (part.compare(ZEROS, 0, part.length) !== 0) return false;
-  }
-  return true;
+  return bytes.compare(ZEROS, 0, bytes.length) === 0;
 }
 
 export interface SegmentSet {
