@@ -54,15 +54,17 @@ export interface Transfer {
   readonly to: number;
 }
 
+interface MemberStep<Type> {
+  readonly type: Type;
+  readonly shard: number;
+  readonly add: number | undefined;
+  readonly remove: number | undefined;
+}
+
 /** One action of the balancer. Each is idempotent. */
 export type Step =
   /** These change the cluster map. */
-  | {
-      readonly type: "begin-move";
-      readonly shard: number;
-      readonly add: number | undefined;
-      readonly remove: number | undefined;
-    }
+  | MemberStep<"begin-move">
   | { readonly type: "finish-move"; readonly shard: number; readonly replicas: readonly number[] }
   | { readonly type: "prefer"; readonly shard: number; readonly replicas: readonly number[] }
   | { readonly type: "begin-split"; readonly shard: number }
@@ -73,12 +75,7 @@ export type Step =
   | { readonly type: "raise-feature-level"; readonly level: number }
   /** These change a shard's group. */
   | { readonly type: "add-learner"; readonly shard: number; readonly node: number }
-  | {
-      readonly type: "change-voters";
-      readonly shard: number;
-      readonly add: number | undefined;
-      readonly remove: number | undefined;
-    }
+  | MemberStep<"change-voters">
   | {
       readonly type: "transfer-leaders";
       readonly reason: string;

@@ -4,24 +4,21 @@
  * a call may take, must find all nodes at the current map, all shards led, and no keys.
  */
 
-import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { MapCommand } from "../../model/map/map-command.js";
-import type { MapView } from "../../model/map/map-source.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { BackgroundLoop } from "../../model/waiting.js";
 import type { NodeReport } from "./node-report.js";
+import type { WorkerDeps } from "./worker-deps.js";
 
-interface DroppedKeyspacesDeps {
-  readonly map: MapView;
+interface DroppedKeyspacesDeps extends Pick<WorkerDeps, "map" | "clock"> {
   readonly meta: {
     readonly isLeader: boolean;
     change(command: MapCommand, limits: RequestScope): Promise<unknown>;
   };
   readonly reports: { all(): Promise<ReadonlyMap<number, NodeReport>> };
-  readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
   /** The longest that a call may take: `requestTimeout`, which should be the same on all nodes. */
   readonly longestCallMs: number;

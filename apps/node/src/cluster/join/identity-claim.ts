@@ -4,25 +4,20 @@
  * others, which lack its votes and acknowledgements, recognize that in any later map.
  */
 
-import { type Clock, type Random, randomHex } from "@titan/platform";
+import { type Random, randomHex } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
-import type { Logger } from "../../model/logger.js";
 import { type Claim, type MapNode, NO_CLAIM, nodeOf } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
-import type { MapView } from "../../model/map/map-source.js";
 import { NodeError } from "../../model/node-error.js";
 import { BackgroundLoop } from "../../model/waiting.js";
 import type { MetaGroup } from "../control/meta-group.js";
+import type { WorkerDeps } from "../control/worker-deps.js";
 import type { NodeDirectory } from "./node-identity.js";
 
-interface IdentityClaimDeps {
-  readonly self: number;
-  readonly map: MapView;
+interface IdentityClaimDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | "logger"> {
   readonly meta: Pick<MetaGroup, "leader" | "refresh" | "change">;
   readonly directory: Pick<NodeDirectory, "path" | "writeClaim">;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   /** Called once when another copy of the directory holds the identity. */
   readonly onSuperseded: (refusal: NodeError) => void;
 }

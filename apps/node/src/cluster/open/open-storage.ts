@@ -53,7 +53,10 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
     isMemoryFull: (storeKey) => isMemoryFull(quorum.placement.of(storeKey).shard),
     isDiskLow,
   });
-  const onRequest = (shard: number): void => countRequest(replicas.replica(shard));
+  const onRequest = (shard: number): void => {
+    const replica = replicas.replica(shard);
+    if (replica !== undefined) replica.requests += 1;
+  };
   const opened: OpenQuorum = openQuorum(setup, {
     ...shared,
     ...limits,
@@ -68,8 +71,9 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
     isMemoryFull,
     onSealed: deps.onSealed,
   });
+  const hasDiskIndex = data.shard.store?.index === "disk";
   const stores = () =>
-    data.shard.store?.index === "disk"
+    hasDiskIndex
       ? []
       : [...replicas.replicas().map(({ split }) => split.memoryUse()), quorum.store.stats()];
   const keyMemory: KeyMemory = new KeyMemory(clock, stores, data.memory.keyBytes);
@@ -91,21 +95,13 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
       ...findingsOf(deps, map, replicas, keyMemory),
       quorum: quorumReportOf(quorum, opened.repair),
       transactions: transactions.report(),
-      room: roomOf(
-        deps.freeBytes(),
-        settings,
-        data.shard.store?.index === "disk" ? undefined : keyMemory,
-      ),
+      room: roomOf(deps.freeBytes(), settings, hasDiskIndex ? undefined : keyMemory),
     }),
     onLeft,
     onSilence: () => finder.look(),
   });
   const memory: Cluster["memory"] = createGovernor(data, reports, logger);
   return { ...opened, replicas, clones, reports, leaders, keyMemory, memory, quotas, transactions };
-}
-
-function countRequest(replica: OpenShardReplica | undefined): void {
-  if (replica !== undefined) replica.requests += 1;
 }
 
 /** What this node tells the others of its own state. */

@@ -10,6 +10,8 @@ import type { MapView } from "../../model/map/map-source.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { waitFor } from "../../model/waiting.js";
 
+type FenceParts = Pick<ClusterParts, "map" | "meta" | "calls" | "clock" | "repair">;
+
 /**
  * @param check fails if the step is superseded
  * @returns a function that gives an epoch at which the step was current, and checks again after a fence
@@ -31,14 +33,7 @@ export function admission(map: MapView, check: () => Promise<void>): () => Promi
  * @throws KvError
  */
 export async function fenceQuorumWrites(
-  {
-    map,
-    meta,
-    calls,
-    clock,
-    repair,
-    self,
-  }: Pick<ClusterParts, "map" | "meta" | "calls" | "clock" | "repair" | "self">,
+  { map, meta, calls, clock, repair }: FenceParts,
   scope: RequestScope,
 ): Promise<void> {
   const deadline = new Deadline(clock, scope);
@@ -47,7 +42,7 @@ export async function fenceQuorumWrites(
   const { epoch } = await meta.change({ type: "fence-quorum" }, deadline.limits());
   const fenced = new Set<number>();
   const adoptions = presentNodes(map.current)
-    .filter(({ number }) => number === self || calls.isReachable(number))
+    .filter(({ number }) => calls.isReachable(number))
     .map(({ number }) => repair.adopt(number, epoch).then(() => fenced.add(number)));
   const settled = Promise.allSettled(adoptions);
   await waitFor(clock, Math.max(0, deadline.leftMs / 2), scope.signal, (wake) => {

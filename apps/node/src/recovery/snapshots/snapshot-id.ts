@@ -2,24 +2,20 @@
 
 import { MalformedBytes, type Random, randomHex } from "@titan/platform";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
-import { decode, encode, sizedBytes, struct, varint } from "../../model/layout.js";
-
-export interface SnapshotScope {
-  /** How many shards the cluster had. */
-  readonly shardCount: number;
-  /** Keyspaces from this number on were created later. */
-  readonly nextKeyspace: number;
-  /** In the cluster's time. */
-  readonly takenAtMs: number;
-}
+import { decode, encode, sizedBytes, struct, type ValueOf, varint } from "../../model/layout.js";
 
 const SECRET_BYTES = 16;
 const ID = struct({
   secret: sizedBytes,
+  /** How many shards the cluster had. */
   shardCount: varint,
+  /** Keyspaces from this number on were created later. */
   nextKeyspace: varint,
+  /** In the cluster's time. */
   takenAtMs: varint,
 });
+export type SnapshotScope = Omit<ValueOf<typeof ID>, "secret">;
+
 /** An error lists at most so many shards. */
 const LISTED_SHARDS = 64;
 
