@@ -214,10 +214,6 @@ export class ShardWatch implements Watch {
     });
   }
 
-  #running(): readonly ShardFollower[] {
-    return this.#followers.filter((follower) => !this.#waiting.has(follower));
-  }
-
   #begins(nowMs: number, startedMs: number): boolean {
     return this.#followers.every((follower) => {
       const { shard, hasBegun, isBystander, progress } = follower;
@@ -230,8 +226,9 @@ export class ShardWatch implements Watch {
 
   /** A silent bystander is at its floor, so that a watch of other keys from there misses nothing. */
   #progress(): ReadonlyMap<number, number> {
+    const running = this.#followers.filter((follower) => !this.#waiting.has(follower));
     return new Map(
-      this.#running().map(({ shard, progress }) => [shard, progress ?? this.#floors[shard] ?? 0]),
+      running.map(({ shard, progress }) => [shard, progress ?? this.#floors[shard] ?? 0]),
     );
   }
 

@@ -154,7 +154,7 @@ export function expiryAfter(state: WritableState, ttlMs: number): number {
   return ttlMs > 0 ? state.nowMs() + ttlMs : 0;
 }
 
-export function keysPutBy(steps: readonly TxnOperation[]): Uint8Array[] {
+export function keysPutBy(steps: readonly Pick<TxnOperation, "type" | "key">[]): Uint8Array[] {
   return steps.filter(({ type }) => type === "put").map(({ key }) => key);
 }
 

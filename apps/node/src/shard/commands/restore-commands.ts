@@ -5,7 +5,7 @@ import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { checkBatch } from "../../model/kv/limits.js";
 import { flag, list, sizedBytes, struct, union, varint } from "../../model/layout.js";
 import { RESTORE_STEP, type RestoreStep } from "../state/restore-steps.js";
-import { growthBy, keyWrite, storeCommand } from "./definition.js";
+import { growthBy, keysPutBy, keyWrite, storeCommand } from "./definition.js";
 import { KEYSPACE } from "./fields.js";
 
 const MAX_ID_BYTES = 64;
@@ -44,8 +44,7 @@ export const RESTORE_WRITE = keyWrite({
       limits,
     );
   },
-  keysPut: ({ operations }) =>
-    operations.filter(({ type }) => type === "put").map(({ key }) => key),
+  keysPut: ({ operations }) => keysPutBy(operations),
   growth: ({ operations, onlyAbsent }, sizeOf) =>
     growthBy(onlyAbsent ? operations.filter(({ key }) => sizeOf(key) === 0) : operations, sizeOf),
   apply(state, { type, at, keyspace, onlyAbsent, operations }) {

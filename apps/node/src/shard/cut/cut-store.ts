@@ -6,7 +6,7 @@ import { readLayout } from "../state/layout-record.js";
 import { covers } from "../state/lock-index.js";
 import { changesOf, type PreparedPart, readParts } from "../state/prepared-table.js";
 import { decodeStoredRecord, encodeStoredRecord, expiryOf } from "../state/stored-record.js";
-import { overlayView } from "../store/overlay-view.js";
+import { derivedView, overlayView } from "../store/overlay-view.js";
 import type { StoreChange, StoreView } from "../store/shard-store.js";
 import type { ShardCut } from "./cut-types.js";
 import type { Finishes } from "./marked-views.js";
@@ -69,7 +69,7 @@ function withDeferredExpiry(
     const { revision, value } = decodeStoredRecord(stored);
     return encodeStoredRecord(revision, nowMs + 1, value);
   };
-  return {
+  return derivedView(view, {
     getSync(key) {
       const stored = view.getSync(key);
       return stored && deferred(key, stored);
@@ -79,11 +79,5 @@ function withDeferredExpiry(
         yield { key, value: deferred(key, value) };
       }
     },
-    has: (key) => view.has(key),
-    keysSync: (range) => view.keysSync(range),
-    get isOpen() {
-      return view.isOpen;
-    },
-    release: () => view.release(),
-  };
+  });
 }

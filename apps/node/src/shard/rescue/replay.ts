@@ -7,7 +7,7 @@ import { BufferedStore } from "../state/buffered-store.js";
 import { ChangeHistory } from "../state/change-history.js";
 import { ShardState } from "../state/shard-state.js";
 import { readShardHead } from "../state/system-keys.js";
-import { overlayView } from "../store/overlay-view.js";
+import { derivedView, overlayView } from "../store/overlay-view.js";
 import type { StoreChange, StoreView } from "../store/shard-store.js";
 
 const ignore = (): void => {};
@@ -23,7 +23,7 @@ const NEVER_WRITES = {
  * @returns a view that is open as long as `base` is. Releasing it has no effect.
  */
 export async function replay(base: StoreView, commands: readonly Command[]): Promise<StoreView> {
-  const view = borrowed(base);
+  const view = derivedView(base, { release: ignore });
   if (commands.length === 0) return view;
   let changes: readonly StoreChange[] = [];
   const batch = async (all: readonly StoreChange[]): Promise<void> => void (changes = all);
@@ -38,17 +38,4 @@ export async function replay(base: StoreView, commands: readonly Command[]): Pro
   db.advance(state.head);
   await db.write();
   return overlayView(view, changes);
-}
-
-function borrowed(view: StoreView): StoreView {
-  return {
-    getSync: (key) => view.getSync(key),
-    has: (key) => view.has(key),
-    keysSync: (range) => view.keysSync(range),
-    entriesSync: (range) => view.entriesSync(range),
-    get isOpen() {
-      return view.isOpen;
-    },
-    release: ignore,
-  };
 }

@@ -333,12 +333,10 @@ function namesIn(range: KeyRange, names: Iterable<string>): string[] {
 
 const NOTHING = new Uint8Array(0);
 
-/** @param after a store key to continue after, in the range's direction */
-export function storeRange(range: ShardRange, after?: Uint8Array): KeyRange {
+export function storeRange(range: ShardRange): KeyRange {
   const { keyspace, from, afterFrom, reverse } = range;
-  if (after !== undefined && !reverse) return { gt: after, lt: endOf(range) };
   const first = toStoreKey(keyspace, from);
-  const lt = after ?? endOf(range);
+  const lt = endOf(range);
   return afterFrom ? { gt: first, lt, reverse } : { gte: first, lt, reverse };
 }
 

@@ -2,6 +2,7 @@
 
 import { routingKey, TOKEN_SPACE, TokenRanges, toToken } from "@titan/ring";
 import { fromStoreKey, keyspaceOf, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
+import { derivedView } from "../store/overlay-view.js";
 import type { KeyRange, StoreView } from "../store/shard-store.js";
 import type { ReplicaLayout } from "./layout-record.js";
 
@@ -57,14 +58,8 @@ function pastHashTag(storeKey: Uint8Array, range: KeyRange): KeyRange | undefine
 /** Filters the walks of a view. Releasing the result releases `view`. */
 export function ownedView(view: StoreView, owns: KeyFilter | undefined): StoreView {
   if (owns === undefined) return view;
-  return {
-    getSync: (key) => view.getSync(key),
-    has: (key) => view.has(key),
+  return derivedView(view, {
     keysSync: (range) => ownedRows(owns, range, (part) => view.keysSync(part)),
     entriesSync: (range) => ownedRows(owns, range, (part) => view.entriesSync(part)),
-    get isOpen() {
-      return view.isOpen;
-    },
-    release: () => view.release(),
-  };
+  });
 }

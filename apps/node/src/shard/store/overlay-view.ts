@@ -5,6 +5,21 @@ import type { KeyRange, StoreChange, StoreView } from "./shard-store.js";
 
 type Row = { readonly key: Uint8Array; readonly value: Uint8Array };
 
+/** A view that behaves as `base`, except for the methods in `overrides`. */
+export function derivedView(base: StoreView, overrides: Partial<StoreView>): StoreView {
+  return {
+    getSync: (key) => base.getSync(key),
+    has: (key) => base.has(key),
+    keysSync: (range) => base.keysSync(range),
+    entriesSync: (range) => base.entriesSync(range),
+    get isOpen() {
+      return base.isOpen;
+    },
+    release: () => base.release(),
+    ...overrides,
+  };
+}
+
 /** @param changes at most one for each key. Releasing the result releases `base`. */
 export function overlayView(base: StoreView, changes: readonly StoreChange[]): StoreView {
   if (changes.length === 0) return base;
@@ -25,18 +40,14 @@ export function overlayView(base: StoreView, changes: readonly StoreChange[]): S
     }
     yield* base.entriesSync(rest);
   }
-  return {
+  return derivedView(base, {
     getSync,
     entriesSync,
     has: (key) => getSync(key) !== undefined,
     *keysSync(range) {
       for (const { key } of entriesSync(range)) yield key;
     },
-    get isOpen() {
-      return base.isOpen;
-    },
-    release: () => base.release(),
-  };
+  });
 }
 
 function isInside(key: Uint8Array, { gt, gte, lt, prefix }: KeyRange): boolean {
