@@ -166,15 +166,19 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#unshared("stats").stats();
   }
 
+  /** @throws BitcaskLevelError; TypeError, RangeError for options that the store does not take */
   protected async _open(options: Readonly<Record<string, unknown>>): Promise<void> {
     this.#options = toStoreOptions(options);
-    const mustBeNew = options["errorIfExists"] === true;
-    this.#store = await openLevelStore(
-      this.#isShared ? openShared : Bitcask.open,
-      this.#location,
-      this.#options,
-      mustBeNew,
-    );
+    const open: Open = this.#isShared ? openShared : Bitcask.open;
+    try {
+      if (options["errorIfExists"] === true)
+        await assertMissing(open, this.#location, this.#options);
+      this.#store = await open(this.#location, this.#options);
+    } catch (error) {
+      if (!isBitcaskError(error) || error.code !== "BITCASK_NOT_FOUND") throw toLevelError(error);
+      const message = `the database does not exist: ${this.#location}`;
+      throw new BitcaskLevelError({ code: "LEVEL_DATABASE_MISSING", message, cause: error });
+    }
   }
 
   protected async _close(): Promise<void> {
@@ -310,25 +314,6 @@ function toBatchOperation(operation: LevelOperation): BatchOperation {
 }
 
 type Open = (location: string, options: BitcaskOptions) => Promise<LevelStore>;
-
-/** @throws BitcaskLevelError; TypeError, RangeError for options that the store does not take */
-async function openLevelStore(
-  open: Open,
-  location: string,
-  options: BitcaskOptions,
-  mustBeNew: boolean,
-): Promise<LevelStore> {
-  try {
-    if (mustBeNew) await assertMissing(open, location, options);
-    return await open(location, options);
-  } catch (error) {
-    if (isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND") {
-      const message = `the database does not exist: ${location}`;
-      throw new BitcaskLevelError({ code: "LEVEL_DATABASE_MISSING", message, cause: error });
-    }
-    throw toLevelError(error);
-  }
-}
 
 async function assertMissing(open: Open, location: string, options: BitcaskOptions): Promise<void> {
   let existing: LevelStore;

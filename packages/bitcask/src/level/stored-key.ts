@@ -9,7 +9,7 @@
  * A bijection between all keys and the keys that are not empty, which keeps their order; bounds of
  * ranges map by the same rule.
  */
-import { asBuffer } from "../model/bytes.js";
+import { asBuffer, bytesOf } from "../model/bytes.js";
 
 /** A key in one of the formats that the database takes from its encodings. */
 export type LevelKey = Uint8Array | string;
@@ -37,9 +37,7 @@ export type LevelFormat = "utf8" | "buffer" | "view";
 export function inFormat(bytes: Uint8Array, format: LevelFormat): string | Uint8Array {
   if (format === "utf8") return asBuffer(bytes).toString("utf8");
   if (format === "buffer") return asBuffer(bytes);
-  return Buffer.isBuffer(bytes)
-    ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    : bytes;
+  return Buffer.isBuffer(bytes) ? bytesOf(bytes) : bytes;
 }
 
 /** The bytes of a Level key as the store holds them. */

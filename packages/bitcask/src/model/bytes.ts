@@ -77,7 +77,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 
 /** The first `count` elements of a typed array as bytes, in the same memory. */
 export function bytesOf(
-  array: Int32Array | Float64Array,
+  array: Uint8Array | Int32Array | Float64Array,
   count: number = array.length,
 ): Uint8Array {
   return new Uint8Array(array.buffer, array.byteOffset, count * array.BYTES_PER_ELEMENT);

@@ -5,6 +5,7 @@ import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data
 import type { Manifest } from "../../files/format/manifest.js";
 import { createRecordHeader } from "../../files/format/record-format.js";
 import { FileWindow } from "../../files/record-scanner.js";
+import { bytesOf } from "../../model/bytes.js";
 import { corruption } from "../../model/errors.js";
 import type { StoreTime } from "../../model/time/store-time.js";
 import {
@@ -44,11 +45,11 @@ export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, vo
     }
     const header = encodeBackupHeader(headerOf(manifest, store.time), extras !== undefined);
     let crc = header.readUInt32LE(header.length - 4);
-    yield plain(header);
+    yield bytesOf(header);
     const frame = (type: number, payload: Uint8Array): Uint8Array => {
       const bytes = encodeFrame(type, payload, crc);
       crc = bytes.readUInt32LE(FRAME_HEADER_BYTES - 4);
-      return plain(bytes);
+      return bytesOf(bytes);
     };
     for (const file of files) {
       const { id, keptTombstoneBytes } = file.file;
@@ -116,8 +117,4 @@ async function* checkedBytes(
     used += record.copy(chunk, used);
   }
   yield chunk.subarray(0, used);
-}
-
-function plain(bytes: Buffer): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -254,13 +254,13 @@ class BatchCheck {
 
   /** Notes that the scan has skipped the damaged `range`. */
   skip(range: ByteRange, before: BatchState): void {
-    if (this.openBatch !== undefined) this.#breakOff(range.from, "a batch with a damaged part");
+    this.#breakOff(range.from, "a batch with a damaged part");
     this.#state = before;
   }
 
   /** Notes that the scan has ended at `end`. */
   finish(end: number): void {
-    if (this.openBatch !== undefined) this.#breakOff(end, "an incomplete batch");
+    this.#breakOff(end, "an incomplete batch");
   }
 
   #breakOff(end: number, what: string): void {

@@ -66,7 +66,7 @@ export async function examineStore(
       const isOutdated =
         check?.damage !== undefined && !(await isListedRun(context, check.damage.file));
       if (isOutdated && attempt < MAX_ATTEMPTS) continue;
-      const found = await examineData(context, survey, { keys, onProgress, check });
+      const found = await examineData(context, survey, keys, onProgress, check);
       return { ...found, index: isOutdated ? "unchecked" : await examineIndex(found, check) };
     } finally {
       await check?.close();
@@ -102,15 +102,9 @@ async function examineIndex(
 async function examineData(
   context: DirectoryContext,
   survey: StoreSurvey,
-  {
-    keys,
-    onProgress,
-    check,
-  }: {
-    readonly keys: KeyRing;
-    readonly onProgress: ((progress: CareProgress) => void) | undefined;
-    readonly check: IndexCheck | undefined;
-  },
+  keys: KeyRing,
+  onProgress: ((progress: CareProgress) => void) | undefined,
+  check: IndexCheck | undefined,
 ): Promise<Omit<StoreExamination, "index">> {
   // Loads all keys first, because a file with a damaged header may need any of them.
   for (const { header, path } of survey.members) {

@@ -47,7 +47,6 @@ export class IndexImage implements PieceSource {
   readonly #handle: ReadableFile;
   readonly #numbers: Float64Array;
   readonly #contents: ImageContents;
-  readonly #blockBytes: number;
 
   constructor(path: string, handle: ReadableFile, numbers: Float64Array, header: ImageHeader) {
     this.header = header;
@@ -55,7 +54,6 @@ export class IndexImage implements PieceSource {
     this.#handle = handle;
     this.#numbers = numbers;
     this.#contents = decodeContents(numbers);
-    this.#blockBytes = header.contentsAt - IMAGE_HEADER_BYTES;
   }
 
   get files(): readonly ImagedFile[] {
@@ -81,7 +79,7 @@ export class IndexImage implements PieceSource {
    */
   async load(keydir: KeyIndex, options: ResolvedOptions): Promise<string | undefined> {
     const handle = this.#handle;
-    const blockBytes = this.#blockBytes;
+    const blockBytes = this.header.contentsAt - IMAGE_HEADER_BYTES;
     const { sums, tablesFrom } = this.#contents;
     const reader = new TableReader(this.#numbers, tablesFrom, this);
     try {

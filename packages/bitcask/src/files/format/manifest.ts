@@ -9,6 +9,7 @@
  * ```
  */
 import { crc32 } from "node:zlib";
+import { isRecord } from "@titan/platform";
 import { type BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { ExpiryCorrection, TimeRecord } from "../../model/time/time-record.js";
 import { isReadable, MANIFEST_VERSIONS, newerFormat } from "./format-versions.js";
@@ -129,10 +130,10 @@ function mendOneByte(body: Buffer, checksum: number): void {
 }
 
 function isManifest(value: unknown): value is Manifest {
-  if (typeof value !== "object" || value === null) return false;
+  if (!isRecord(value)) return false;
   const { storeId, generation, nextFileId, nextSequence, timeFloorMs, files, obsoleteFileIds } =
-    value as Record<keyof Manifest, unknown>;
-  const { index, indexState } = value as Record<keyof Manifest, unknown>;
+    value;
+  const { index, indexState } = value;
   return (
     (index === undefined || index === "disk") &&
     (indexState === undefined || isIndexState(indexState)) &&
@@ -159,11 +160,8 @@ function isIndexState(value: unknown): value is IndexState {
 }
 
 function isManifestFile(value: unknown): value is ManifestFile {
-  if (typeof value !== "object" || value === null) return false;
-  const { id, durableBytes, isSealed, keptTombstoneBytes } = value as Record<
-    keyof ManifestFile,
-    unknown
-  >;
+  if (!isRecord(value)) return false;
+  const { id, durableBytes, isSealed, keptTombstoneBytes } = value;
   const counts = [id, durableBytes, keptTombstoneBytes];
   return counts.every(isCount) && typeof isSealed === "boolean";
 }
