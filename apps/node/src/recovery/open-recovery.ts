@@ -49,11 +49,11 @@ export function openRecovery(setup: RecoverySetup): Recovery {
       ? localPins.read(request)
       : readQuorumPage({ view, router, clock, localPins }, request, scope);
   servePins(peers, localPins, read);
-  const routing = { routes: new ShardRoutes(view), access: new ShardAccess(view) };
-  const backupCuts = new BackupCuts({ view, clock, random, ...routing });
-  const pins = new ClusterPins({ view, local: localPins, cuts: backupCuts, clock });
+  const routes = new ShardRoutes(view);
+  const routing = { view, clock, random, routes, access: new ShardAccess(view) };
+  const pins = new ClusterPins({ view, local: localPins, cuts: new BackupCuts(routing), clock });
   const rescue = new RescuePins({ view, clock, local: localPins }, peers);
-  const cuts = new Cuts({ view, clock, random, ...routing, replica });
+  const cuts = new Cuts({ ...routing, replica });
   cuts.serve(peers);
   const leases = new SnapshotLeases({
     clock,
@@ -72,7 +72,7 @@ export function openRecovery(setup: RecoverySetup): Recovery {
   stopping.addEventListener("abort", () => leases.stop(), { once: true });
   serveSnapshots(peers, leases);
   const snapshots = new ClusterSnapshots({ view, clock, random, cuts, leases });
-  const changes = new ClusterChanges({ view, clock, random, ...routing }, { snapshots, leases });
+  const changes = new ClusterChanges({ routing, snapshots, leases });
   changes.serve(peers);
   return { localPins, pins, rescue, cuts, snapshots, leases, changes };
 }

@@ -8,7 +8,8 @@ import type { Router } from "../../routing/router.js";
 /** A large keyspace or a failed shard must not hold up the drop. */
 const MAX_COUNT_MS = 1_000;
 const NOTHING = new Uint8Array(0);
-const ALL_KEYS = { prefix: NOTHING, start: NOTHING, end: NOTHING, cursor: NOTHING };
+const UNBOUNDED = { prefix: NOTHING, start: NOTHING, end: NOTHING, cursor: NOTHING };
+export const ALL_KEYS = { ...UNBOUNDED, keysOnly: true, reverse: false, limit: 0, pageSize: 0 };
 
 export interface KeyCount {
   readonly keys: number;
@@ -24,8 +25,7 @@ export async function countKeys(
   const deadline = new Deadline(clock, { timeoutMs: MAX_COUNT_MS });
   let keys = 0;
   try {
-    const keyspace = router.keyspace(name).number;
-    const scan = { ...ALL_KEYS, keyspace, keysOnly: true, reverse: false, limit: 0, pageSize: 0 };
+    const scan = { ...ALL_KEYS, keyspace: router.keyspace(name).number };
     for await (const { entries } of router.scan(scan, LINEARIZABLE, deadline.limits())) {
       keys += entries.length;
       if (deadline.leftMs <= 0) return { keys, isExact: false };

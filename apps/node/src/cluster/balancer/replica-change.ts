@@ -9,7 +9,6 @@ import type { PeerCalls } from "../../peer/peer-calls.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
 import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { ReplicaReconciler } from "../control/replica-reconciler.js";
-import type { WorkerDeps } from "../control/worker-deps.js";
 
 const node = z.int().min(1);
 const changeSchema = z.object({
@@ -23,11 +22,6 @@ export type ReplicaChange = z.infer<typeof changeSchema>;
 
 const CHANGE = json(changeSchema, "malformed or unsupported replica change");
 export const CHANGE_REPLICAS = peerCall(6, "changeReplicas", "plain", CHANGE, EMPTY_BODY);
-
-/** Registers the peers' call. It must be called before the transport starts. */
-export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconciler): void {
-  calls.serve(CHANGE_REPLICAS, (change, limits) => changeReplicas(replicas, change, limits));
-}
 
 /** Changes the members of a shard that this node leads, all at once. @throws KvError */
 async function changeReplicas(
@@ -84,7 +78,9 @@ const TRANSFER: Codec<{ readonly shard: number; readonly to: number }> = {
 };
 export const TRANSFER_LEADER = peerCall(7, "transferLeader", "plain", TRANSFER, EMPTY_BODY);
 
-export function serveTransfers({ calls, replicas }: Pick<WorkerDeps, "calls" | "replicas">): void {
+/** Registers the peers' calls. It must be called before the transport starts. */
+export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconciler): void {
+  calls.serve(CHANGE_REPLICAS, (change, limits) => changeReplicas(replicas, change, limits));
   calls.serve(TRANSFER_LEADER, ({ shard, to }) => {
     const replica = replicas.replica(shard);
     if (replica?.leader === undefined) {

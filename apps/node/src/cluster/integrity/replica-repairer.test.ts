@@ -1,7 +1,8 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { KvError } from "../../model/kv/kv-error.js";
-import { type RepairerDeps, ReplicaRepairer } from "./replica-repairer.js";
+import type { WorkerDeps } from "../control/worker-deps.js";
+import { ReplicaRepairer } from "./replica-repairer.js";
 
 test("a leader that has lost its state asks the others to lead, in turn, for as long as it leads", async () => {
   const asked: number[] = [];
@@ -20,7 +21,7 @@ test("a leader that has lost its state asks the others to lead, in turn, for as 
     calls: { call: () => Promise.reject(new Error("nobody answers")) },
     logger: { error: () => undefined },
     clock,
-  } as unknown as RepairerDeps);
+  } as unknown as WorkerDeps);
   repair.start();
   for (let look = 0; look < 200; look += 1) clock.advance(1_000);
   repair.stop();

@@ -8,11 +8,6 @@ import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { WorkerDeps } from "../control/worker-deps.js";
 import { AUDIT } from "./auditor.js";
 
-export interface RepairerDeps extends WorkerDeps {
-  /** Asks for an audit of a shard that this node leads. */
-  readonly request: (shard: number) => void;
-}
-
 interface DamageRecord {
   replica: OpenShardReplica;
   /** Replicas of the shard that were found damaged, this one included. */
@@ -31,11 +26,11 @@ const MAX_REPAIRS = 3;
 const ASK = { timeoutMs: 5_000 };
 
 export class ReplicaRepairer {
-  readonly #deps: RepairerDeps;
+  readonly #deps: WorkerDeps;
   readonly #records = new Map<number, DamageRecord>();
   #cancel: () => void = () => undefined;
 
-  constructor(deps: RepairerDeps) {
+  constructor(deps: WorkerDeps) {
     this.#deps = deps;
   }
 
@@ -81,9 +76,8 @@ export class ReplicaRepairer {
 
   /** Only the leader acts on the request, and the others ignore it. */
   #ask({ shard, isLeader }: OpenShardReplica, others: readonly number[]): void {
-    const { calls, request } = this.#deps;
-    if (isLeader) request(shard);
-    for (const node of others) {
+    const { calls, self } = this.#deps;
+    for (const node of isLeader ? [self, ...others] : others) {
       // A node that is unreachable, or does not know this call, is asked again later.
       calls.call(node, AUDIT, { shard }, ASK).catch(() => undefined);
     }

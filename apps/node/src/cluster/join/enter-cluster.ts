@@ -14,6 +14,7 @@ import {
   foundWithPeers,
   joinCluster,
   type MembershipDeps,
+  refused,
   stopped,
 } from "./membership.js";
 import type { Membership, NodeDirectory, NodeIdentity } from "./node-identity.js";
@@ -152,26 +153,21 @@ async function firstMap(
 function toMember({ clusterId, nodes }: ClusterMap, { joinToken, id }: Self): Membership {
   const own = nodes.find((node) => node.joinToken === joinToken);
   if (own === undefined) {
-    throw new NodeError(
-      "NODE_CLUSTER_REFUSED",
-      `node ${id} is not a member of cluster ${clusterId}`,
-    );
+    throw refused(`node ${id} is not a member of cluster ${clusterId}`);
   }
   if (own.state === "left") throw hasLeft(id, clusterId);
   return { clusterId, number: own.number };
 }
 
 function hasLeft(id: string, clusterId: string): NodeError {
-  return new NodeError(
-    "NODE_CLUSTER_REFUSED",
+  return refused(
     `node ${id} was removed from cluster ${clusterId}: to rejoin, start it with an empty --data-dir, another ` +
       "--node-id and --join",
   );
 }
 
 function hasWithdrawn(path: string): NodeError {
-  return new NodeError(
-    "NODE_CLUSTER_REFUSED",
+  return refused(
     `data directory ${path} belongs to a second cluster, which was created in the place of an existing one. To return ` +
       "to the first cluster, start with an empty --data-dir: with --auto-join that is all, otherwise remove the lost " +
       "member there (titan leave) and use --join. To keep this data, stop the first cluster or give this node other " +

@@ -5,7 +5,7 @@ import { started } from "../../model/kv/kv-error.js";
 import { META_GROUP } from "../../model/map/cluster-map.js";
 import { type Cluster, runningCluster } from "../admin/cluster.js";
 import { describeBalancer } from "../balancer/cluster-balancer.js";
-import { serveReplicaChanges, serveTransfers } from "../balancer/replica-change.js";
+import { serveReplicaChanges } from "../balancer/replica-change.js";
 import { campaignEarly } from "../control/first-leader.js";
 import { CHANGE_MAP, MetaGroup, MetaMachine } from "../control/meta-group.js";
 import { metaFounders } from "../control/meta-reconciler.js";
@@ -44,7 +44,6 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   await forks.load();
   calls.serve(CHANGE_MAP, (body, limits) => started(meta).serve(body, limits));
   serveReplicaChanges(calls, replicas);
-  serveTransfers(parts);
   serveClones(calls, replicas);
   serveAudits(calls, replicas, (shard) => work?.auditor.request(shard), divergenceMarker(setup));
   setup.servePeers(parts);

@@ -60,7 +60,7 @@ export function startWorkers(
   const integrity = loggingAs("integrity", { ...deps, markDivergent: divergenceMarker(setup) });
   const auditor = new Auditor(integrity, { everyMs: settings.auditInterval });
   workers.start(auditor);
-  workers.start(new ReplicaRepairer({ ...integrity, request: (shard) => auditor.request(shard) }));
+  workers.start(new ReplicaRepairer(integrity));
   workers.start(new DroppedKeyspaces({ ...deps, longestCallMs: settings.requestTimeout }));
   return { balancer, auditor, splits, workers };
 }

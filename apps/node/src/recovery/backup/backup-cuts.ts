@@ -19,6 +19,7 @@ import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { RoutingDeps } from "../../routing/attempts.js";
 import { ShardRequests } from "../../routing/shard-requests.js";
+import { isSnapshotLost } from "../snapshots/snapshot-id.js";
 
 /** For each shard, its last cross-shard commit that the backup includes, or 0. */
 export type Cut = readonly number[];
@@ -183,10 +184,6 @@ export function shardsOf({ count }: ShardLayout): number[] {
   return Array.from({ length: count }, (_, shard) => shard);
 }
 
-export function isCutLost(error: unknown): boolean {
-  return error instanceof KvError && error.metadata["snapshot"] === "lost";
-}
-
 function isTemporary(error: unknown): error is KvError {
-  return error instanceof KvError && (error.code === "TIMED_OUT" || isCutLost(error));
+  return error instanceof KvError && (error.code === "TIMED_OUT" || isSnapshotLost(error));
 }

@@ -20,7 +20,8 @@ import { peerCall, protobuf } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import { forkedReplica } from "../../shard/replica-errors.js";
-import { type BackupCuts, type Cut, isCutLost, shardsChanged, shardsOf } from "./backup-cuts.js";
+import { isSnapshotLost } from "../snapshots/snapshot-id.js";
+import { type BackupCuts, type Cut, shardsChanged, shardsOf } from "./backup-cuts.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
 
 /** Reads a page on the node that holds its pin. */
@@ -86,7 +87,7 @@ export class ClusterPins {
         if (request.stale) return await this.#pinStale(shards, request, deadline);
         return await this.#pinCut(shards, request, deadline, areDisksFull);
       } catch (error) {
-        const hasSplit = view.map.shards.length > layout.count && isCutLost(error);
+        const hasSplit = view.map.shards.length > layout.count && isSnapshotLost(error);
         if (!hasSplit) throw error;
       }
     }
@@ -285,7 +286,7 @@ export class ClusterPins {
       return this.#pinAt(view.nodeNumber, wanted, request, limits);
     const asked = this.#holders(shard, request.avoidNode).map((node) =>
       this.#pinAt(node, wanted, request, limits).catch(async (error: unknown) => {
-        if (!isCutLost(error)) return void goneOrThrow(error);
+        if (!isSnapshotLost(error)) return void goneOrThrow(error);
         // The replica has split. While no map says so, it cannot cover the shard and counts as gone.
         await view.fetchMap?.(node, { timeoutMs: timeoutMs / 4 });
         if (view.map.shards.length > shardCount) throw error;
@@ -313,7 +314,7 @@ export class ClusterPins {
     const place = map.shards[shard];
     if (place === undefined) throw invalidField("shards", `there is no shard ${shard}`);
     const rank = (node: number): number => {
-      if (node !== nodeNumber && !peers.isReachable(node)) return 3;
+      if (!peers.isReachable(node)) return 3;
       if (node === avoidNode) return 2;
       return node === nodeNumber ? 0 : 1;
     };
@@ -338,7 +339,7 @@ function pinFailure(shard: number, errors: readonly unknown[]): KvError {
     throw error;
   });
   const cause =
-    known.find(isCutLost) ?? known.find(({ code }) => code !== "NOT_IMPLEMENTED") ?? known[0];
+    known.find(isSnapshotLost) ?? known.find(({ code }) => code !== "NOT_IMPLEMENTED") ?? known[0];
   const { code = "NO_LEADER", metadata = {} } = cause ?? {};
   const why = code === "NOT_IMPLEMENTED" ? "upgrade the nodes that host it" : cause?.message;
   const message = `shard ${shard} cannot be backed up: ${why}`;

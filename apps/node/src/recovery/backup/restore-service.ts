@@ -3,7 +3,7 @@
 import type { FenceStepsRequest, KeyValue, RestoredKey, WriteStepRequest } from "@titan/proto";
 import { ADMIN_STEP_CALL } from "../../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
-import { SMALL } from "../../calls/rpc/response-sizes.js";
+import { SMALL, sum } from "../../calls/rpc/response-sizes.js";
 import type { Cluster } from "../../cluster/admin/cluster.js";
 import { admitStep, STANDBY_RESTORE } from "../../cluster/admin/standby-term.js";
 import { invalidField } from "../../model/kv/kv-error.js";
@@ -49,7 +49,7 @@ function stepOf({ at }: FenceStepsRequest): RestoreStep {
 }
 
 async function writeStep(parts: RestoreParts, request: WriteStepRequest, scope: RequestScope) {
-  const { router, map, calls, self, clusterClock } = parts;
+  const { router, map, calls, clusterClock } = parts;
   const { keys, onlyAbsent } = request;
   const at = stepOf(request);
   const keyspace = router.keyspace(request.keyspace);
@@ -62,9 +62,7 @@ async function writeStep(parts: RestoreParts, request: WriteStepRequest, scope: 
     });
     await admit();
     // A value that only one replica has would otherwise outlive a replace.
-    const areAllUp = presentNodes(map.current).every(
-      ({ number }) => number === self || calls.isReachable(number),
-    );
+    const areAllUp = presentNodes(map.current).every(({ number }) => calls.isReachable(number));
     const r = isLive && !onlyAbsent && areAllUp ? "all" : "quorum";
     const entries = keys.map((one) => toSiblings(one, clusterClock.nowMs()));
     return restoreSiblings(parts, keyspace, entries, limits, { onlyAbsent, r, admit });
@@ -91,10 +89,5 @@ function toSiblings({ key, values }: RestoredKey, nowMs: number): KeyValue {
 }
 
 function bytesOf({ keys }: WriteStepRequest): number {
-  let bytes = 0;
-  for (const { key, values } of keys) {
-    bytes += key.length;
-    for (const { value } of values) bytes += value.length;
-  }
-  return bytes;
+  return sum(keys, ({ key, values }) => key.length + sum(values, ({ value }) => value.length));
 }

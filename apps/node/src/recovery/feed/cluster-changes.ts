@@ -27,9 +27,9 @@ export class ClusterChanges {
   readonly #deps: ClusterChangesDeps;
   readonly #history: HistoryReader;
 
-  constructor(routing: RoutingDeps, { snapshots, leases }: Omit<ClusterChangesDeps, "routing">) {
-    this.#deps = { routing, snapshots, leases };
-    this.#history = new HistoryReader(routing);
+  constructor(deps: ClusterChangesDeps) {
+    this.#deps = deps;
+    this.#history = new HistoryReader(deps.routing);
   }
 
   /** Registers the peers' call. It must be called once, before the transport starts. */

@@ -2,59 +2,26 @@
 
 import {
   flag,
-  type Layout,
   list,
   sizedBytes,
   struct,
   text,
   union,
+  type ValueOf,
   varint,
 } from "../../model/layout.js";
 import { BYTES, counted, EMPTY_BODY, peerCall } from "../../peer/peer-call.js";
 import { GROUP_ANSWER } from "../../routing/group-bodies.js";
 import { decodeReadEntries, encodeReadEntries } from "../../routing/peer-bodies.js";
 import { KEYSPACE, RANGE } from "../../shard/commands/fields.js";
-import { SHARD_CUT, type ShardCut } from "../../shard/cut/cut-types.js";
-import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
+import { SHARD_CUT } from "../../shard/cut/cut-types.js";
 
-export interface HoldCall {
-  readonly id: Uint8Array;
-  /** The client whose limit it counts against. */
-  readonly owner: string;
-  readonly forBackup: boolean;
-  /** The node's shards of a new cut, or the snapshot whose cut is shared. */
-  readonly source:
-    | { readonly type: "cut"; readonly id: string; readonly shards: readonly ShardCut[] }
-    | { readonly type: "snapshot"; readonly id: Uint8Array };
-}
-
-export interface HoldAnswer {
-  readonly held: readonly { readonly shard: number; readonly revision: number }[];
-  /** Whether more shards may be held soon. */
-  readonly isPending: boolean;
-}
-
-/** It is answered like the call `read`, with the entries of the first keys. */
-export interface KeysCall {
-  readonly id: Uint8Array;
-  readonly keyspace: number;
-  readonly keys: readonly { readonly shard: number; readonly key: Uint8Array }[];
-  readonly maxBytes: number;
-  readonly keysOnly: boolean;
-}
-
-/** It is answered like the call `scanGroup`, with one page of all its shards. */
-export interface PageCall {
-  readonly id: Uint8Array;
-  readonly shards: readonly number[];
-  readonly range: ShardRange;
-  readonly page: Pick<PageSize, "maxKeys" | "maxBytes" | "keysOnly">;
-}
-
-const HOLD_CALL: Layout<HoldCall> = struct({
+const HOLD_CALL = struct({
   id: sizedBytes,
+  /** The client whose limit it counts against. */
   owner: text,
   forBackup: flag,
+  /** The node's shards of a new cut, or the snapshot whose cut is shared. */
   source: union(
     [
       [1, { type: "cut", id: text, shards: list(SHARD_CUT, 3) }],
@@ -63,26 +30,33 @@ const HOLD_CALL: Layout<HoldCall> = struct({
     (type) => `unknown snapshot source ${type}`,
   ),
 });
+export type HoldCall = ValueOf<typeof HOLD_CALL>;
 
-const HOLD_ANSWER: Layout<HoldAnswer> = struct({
+const HOLD_ANSWER = struct({
   held: list(struct({ shard: varint, revision: varint }), 2),
+  /** Whether more shards may be held soon. */
   isPending: flag,
 });
+export type HoldAnswer = ValueOf<typeof HOLD_ANSWER>;
 
-const KEYS_CALL: Layout<KeysCall> = struct({
+/** It is answered like the call `read`, with the entries of the first keys. */
+const KEYS_CALL = struct({
   id: sizedBytes,
   keyspace: KEYSPACE,
   keys: list(struct({ shard: varint, key: sizedBytes }), 2),
   maxBytes: varint,
   keysOnly: flag,
 });
+export type KeysCall = ValueOf<typeof KEYS_CALL>;
 
-const PAGE_CALL: Layout<PageCall> = struct({
+/** It is answered like the call `scanGroup`, with one page of all its shards. */
+const PAGE_CALL = struct({
   id: sizedBytes,
   shards: list(varint, 1),
   range: RANGE,
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
 });
+export type PageCall = ValueOf<typeof PAGE_CALL>;
 
 const ENTRIES = counted({ encode: encodeReadEntries, decode: decodeReadEntries });
 

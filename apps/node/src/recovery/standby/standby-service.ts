@@ -12,10 +12,12 @@ import { ADMIN_CALL, ADMIN_STEP_CALL, PUBLIC_CALL } from "../../calls/rpc/call-d
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import { ADMIN_CHANGE, changeEverywhere } from "../../cluster/admin/cluster-admin.js";
+import { ALL_KEYS } from "../../cluster/admin/count-keys.js";
 import { requireTerm, STANDBY_RESTORE } from "../../cluster/admin/standby-term.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { standbyRefusal } from "../../model/kv/standby-refusal.js";
 import type { AccessState } from "../../model/map/access-state.js";
+import { LINEARIZABLE } from "../../routing/replication.js";
 import type { Router } from "../../routing/router.js";
 import { PROMOTED_REVISION } from "../../shard/shard-clock.js";
 import { nodeCapacities } from "../backup/node-capacities.js";
@@ -32,16 +34,6 @@ import {
 
 type Parts = ClusterParts & { readonly router: Router };
 
-const NOTHING = new Uint8Array(0);
-const ALL_KEYS = {
-  prefix: NOTHING,
-  start: NOTHING,
-  end: NOTHING,
-  reverse: false,
-  limit: 0,
-  keysOnly: true,
-  pageSize: 0,
-};
 const MAX_HOLDER_LENGTH = 64;
 const MAX_POSITION_BYTES = 4096;
 const MAX_REVISION_FLOOR = 8e15;
@@ -69,8 +61,7 @@ export function createStandbyService(
 async function listKeys({ router }: Parts, { keyspace, cursor }: ListStandbyKeysRequest) {
   const { number } = router.keyspace(keyspace);
   const request = { ...ALL_KEYS, keyspace: number, cursor };
-  const level = { consistency: "linearizable", maxStalenessMs: 0, atLeast: new Map() } as const;
-  for await (const page of router.scan(request, level, { ...ADMIN_CHANGE, isOnePage: true }))
+  for await (const page of router.scan(request, LINEARIZABLE, { ...ADMIN_CHANGE, isOnePage: true }))
     return { keys: page.entries.map(({ key }) => key), cursor: page.cursor };
   return {};
 }
