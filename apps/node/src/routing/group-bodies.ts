@@ -1,56 +1,30 @@
 /** The bodies of the peer call `scanGroup` (docs/formats/peer-calls.md). */
 
-import { flag, type Layout, list, struct, union, varint } from "../model/layout.js";
+import { flag, type Layout, list, struct, union, type ValueOf, varint } from "../model/layout.js";
 import { peerCall, sized } from "../peer/peer-call.js";
 import { ENTRY, RANGE } from "../shard/commands/fields.js";
-import type { ShardRange, TimedEntry } from "../shard/shard-replica.js";
-
-/** Asks one node for a page of several shards together. */
-export interface GroupCall {
-  /** Each shard's state must have that generation and include the revision `atLeast`. */
-  readonly shards: readonly {
-    readonly shard: number;
-    readonly generation: number;
-    readonly atLeast: number;
-  }[];
-  readonly range: ShardRange;
-  readonly maxKeys: number;
-  readonly maxBytes: number;
-  /** A larger value makes the node decline, since the merge holds one value of every shard. */
-  readonly maxValueBytes: number;
-  readonly keysOnly: boolean;
-  readonly isStale: boolean;
-  readonly maxStalenessMs: number;
-  /** Whether an earlier page has passed the read barriers at the revisions `atLeast`. */
-  readonly isConfirmed: boolean;
-}
-
-export type GroupAnswer =
-  | {
-      readonly type: "page";
-      /** The revisions that were read, in the order of the call's shards. */
-      readonly revisions: readonly number[];
-      readonly isMore: boolean;
-      readonly entries: readonly TimedEntry[];
-    }
-  /** The shards must be asked one by one. `isLarge`: because of the size of a value. */
-  | { readonly type: "declined"; readonly isLarge: boolean };
+import type { TimedEntry } from "../shard/shard-replica.js";
 
 const HEAD_BYTES = 48;
 const NUMBER_BYTES = 8;
 const ENTRY_BYTES = 32;
 
-const CALL: Layout<GroupCall> = struct({
+/** Asks one node for a page of several shards together. */
+const CALL = struct({
+  /** Each shard's state must have that generation and include the revision `atLeast`. */
   shards: list(struct({ shard: varint, generation: varint, atLeast: varint }), 3),
   range: RANGE,
   maxKeys: varint,
   maxBytes: varint,
+  /** A larger value makes the node decline, since the merge holds one value of every shard. */
   maxValueBytes: varint,
   keysOnly: flag,
   isStale: flag,
   maxStalenessMs: varint,
+  /** Whether an earlier page has passed the read barriers at the revisions `atLeast`. */
   isConfirmed: flag,
 });
+export type GroupCall = ValueOf<typeof CALL>;
 
 /** Coded by hand, since a page has thousands. */
 const TIMED_ENTRY: Layout<TimedEntry> = {
@@ -67,13 +41,16 @@ const TIMED_ENTRY: Layout<TimedEntry> = {
   },
 };
 
-const ANSWER: Layout<GroupAnswer> = union(
+const ANSWER = union(
   [
+    // `revisions` are those that were read, in the order of the call's shards.
     [1, { type: "page", revisions: list(varint, 1), isMore: flag, entries: list(TIMED_ENTRY, 4) }],
+    // The shards must be asked one by one. `isLarge`: because of the size of a value.
     [2, { type: "declined", isLarge: flag }],
   ],
   (type) => `unknown answer type ${type}`,
 );
+export type GroupAnswer = ValueOf<typeof ANSWER>;
 
 const GROUP_CALL = sized(
   CALL,

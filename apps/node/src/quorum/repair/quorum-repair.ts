@@ -77,7 +77,7 @@ export class QuorumRepair {
       maxMarkedBytes,
     };
     this.#tasks = new Tasks(clock);
-    const serve = repairService(this.#context, { map, quorum, tasks: this.#tasks });
+    const serve = repairService(this.#context, quorum, this.#tasks);
     this.#collector = new Collector(this.#context, deps);
     const collect = () => this.#attempt("tombstone collection", () => this.#collector.run());
     this.#passes = new BackgroundLoop(

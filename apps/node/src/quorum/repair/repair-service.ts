@@ -1,7 +1,6 @@
 /** Answers the repair calls of peers and of this node. */
 
 import { KvError } from "../../model/kv/kv-error.js";
-import type { MapView } from "../../model/map/map-source.js";
 import type { Quorum } from "../replication/quorum.js";
 import { copyMovingShards, handOver } from "./handover.js";
 import { answerMatch } from "./push.js";
@@ -11,17 +10,11 @@ import type { RepairContext } from "./repair-context.js";
 import type { Tasks } from "./tasks.js";
 import { Tombstones } from "./tombstones.js";
 
-interface RepairServiceDeps {
-  readonly map: MapView;
-  readonly quorum: Pick<Quorum, "store" | "hints" | "salvage" | "disk">;
-  readonly tasks: Tasks;
-}
-
 export function repairService(
   context: RepairContext,
-  deps: RepairServiceDeps,
+  quorum: Quorum,
+  tasks: Tasks,
 ): (message: RepairMessage) => Promise<RepairAnswer> {
-  const { quorum, tasks } = deps;
   const tombstones = new Tombstones(context);
 
   return async ({ epoch, request, records: bodies, scope }) => {
@@ -57,19 +50,18 @@ export function repairService(
       case "salvaged":
         return [...quorum.salvage.shards];
       case "task":
-        return tasks.poll(request.task, () => runTask(context, deps, tombstones, request.task));
+        return tasks.poll(request.task, () => runTask(context, quorum, tombstones, request.task));
     }
   };
 }
 
 async function runTask(
   context: RepairContext,
-  deps: RepairServiceDeps,
+  quorum: Quorum,
   tombstones: Tombstones,
   { kind, id, shard, node = 0 }: Task,
 ): Promise<void> {
-  const { quorum } = deps;
-  const map = deps.map.current;
+  const map = context.map.current;
   switch (kind) {
     case "copy":
       await keepLastCopies(context, quorum, map, shard);
