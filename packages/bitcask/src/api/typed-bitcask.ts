@@ -283,7 +283,9 @@ class TypedReads<V, K extends Key> {
   }
 
   keysSync(options?: ScanOptions & DecodeOptions): IterableIterator<K> {
-    return mapScanSync(this.#source.keysSync(rawOptions(options)), this.#keyDecoder(options));
+    const keys = this.#source.keysSync(rawOptions(options));
+    const decode = skippingErrors<RawEntry, K>(this.#toKey, options?.onError);
+    return mapScanSync(keys, (key) => decode({ key, value: NO_VALUE }));
   }
 
   values(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<V> {
@@ -305,11 +307,6 @@ class TypedReads<V, K extends Key> {
     const form = this.#isText && onError === undefined ? "text" : "bytes";
     const convert = skippingErrors<RawEntry, T>(decode, onError) as typeof decode;
     return scans.decoded(rawOptions(options), hasValues ? form : "keys", convert);
-  }
-
-  #keyDecoder(options: DecodeOptions | undefined) {
-    const decode = skippingErrors<RawEntry, K>(this.#toKey, options?.onError);
-    return (key: Uint8Array) => decode({ key, value: NO_VALUE });
   }
 }
 

@@ -1,12 +1,12 @@
 /** Turns the stored entries and the changes of a subscription into events. */
-import { type Clock, guardListener } from "@titan/platform";
+import { type Clock, checkOptions, guardListener } from "@titan/platform";
 import type { StoredChange, Subscription } from "../../engine/change-feed.js";
 import type { Coding } from "../../model/coding.js";
 import type { Key } from "../../model/entries.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { fromKeyText } from "../atomic/latest-state.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions, WatchPosition } from "./api.js";
-import { checkWatchOptionNames, type WatchSettings } from "./watch-options.js";
+import { WATCH_OPTIONS, type WatchSettings } from "./watch-options.js";
 
 type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
 export type Events<V, K extends Key> = AsyncGenerator<Event<V, K>, void>;
@@ -34,7 +34,7 @@ export abstract class BaseWatch<V, K extends Key> implements Watch<Event<V, K>> 
   #hasReturned = false;
 
   constructor(clock: Clock, coding: Coding<V, K, never>, options: WatchOptions | undefined) {
-    checkWatchOptionNames(options);
+    checkOptions(options, WATCH_OPTIONS, "watch()");
     this.#clock = clock;
     this.#coding = coding;
     this.#events = this.run({ ...options });

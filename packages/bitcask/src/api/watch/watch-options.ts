@@ -1,6 +1,6 @@
 /** Checks the options of `watch()`. */
 import { type TextSpan } from "@titan/kv-common";
-import { checkOptions, type OptionNames } from "@titan/platform";
+import type { OptionNames } from "@titan/platform";
 import { checkDuration, checkSignal, toList } from "../../engine/call-arguments.js";
 import type { Interest } from "../../engine/change-feed.js";
 import { keyBytes } from "../../model/bytes.js";
@@ -9,7 +9,7 @@ import { toKeyText } from "../atomic/latest-state.js";
 import { toTextRange } from "../atomic/range-walk.js";
 import type { WatchOptions } from "./api.js";
 
-const OPTIONS: OptionNames<WatchOptions> = {
+export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
   key: true,
   prefix: true,
   gt: true,
@@ -34,10 +34,6 @@ const MIN_PROGRESS_MS = 100;
 export interface WatchSettings extends Interest, Pick<WatchOptions, "signal" | "onError"> {
   readonly initial: boolean;
   readonly progressIntervalMs: number;
-}
-
-export function checkWatchOptionNames(options: WatchOptions | undefined): void {
-  checkOptions(options, OPTIONS, "watch()");
 }
 
 export function toWatchSettings(options: WatchOptions, maxKeyBytes: number): WatchSettings {
