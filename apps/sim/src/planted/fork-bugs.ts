@@ -1,6 +1,6 @@
 /** The bugs that `pnpm sim --planted --forks` has to find. */
 import type { Scenario } from "../scenario.js";
-import type { PlantedBug } from "./planted-bug.js";
+import { inPart, type PlantedBug } from "./planted-bug.js";
 
 const NODE = "apps/node/src";
 const HOST = "packages/raft/src/host";
@@ -12,7 +12,7 @@ const forksOnlyShards = (scenario: Scenario): boolean =>
 const forksMap = (scenario: Scenario): boolean =>
   forks(scenario) && scenario.rollback?.losesKeyspace === true;
 
-const BUGS: readonly Omit<PlantedBug, "part">[] = [
+export const FORK_BUGS: readonly PlantedBug[] = inPart("forks", [
   {
     name: "terms-have-the-same-id",
     file: `${HOST}/history/term-history.ts`,
@@ -63,6 +63,4 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     after: "if (false)",
     suits: (scenario) => forks(scenario) && (scenario.rollback?.newKeys ?? 0) > 30,
   },
-];
-
-export const FORK_BUGS: readonly PlantedBug[] = BUGS.map((bug) => ({ ...bug, part: "forks" }));
+]);

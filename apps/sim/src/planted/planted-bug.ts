@@ -19,3 +19,7 @@ export interface PlantedBug {
   /** Titan once had this bug. */
   readonly wasReal?: true;
 }
+
+export function inPart(part: PlantedBug["part"], bugs: Omit<PlantedBug, "part">[]): PlantedBug[] {
+  return bugs.map((bug) => ({ ...bug, part }));
+}

@@ -1,6 +1,6 @@
 /** The bugs that `pnpm sim --planted --quorum` has to find. */
 import type { Scenario } from "../scenario.js";
-import type { PlantedBug } from "./planted-bug.js";
+import { inPart, type PlantedBug } from "./planted-bug.js";
 
 const DATA_PLANE = "apps/node/src/quorum/replication";
 const REPAIR = "apps/node/src/quorum/repair";
@@ -14,10 +14,9 @@ const collectsWhileHintsWait = ({ nodes, settings, workloads }: Scenario): boole
 
 const isScript = (digits: number) => (scenario: Scenario) => scenario.seed % 100 === digits;
 
-export const QUORUM_BUGS: readonly PlantedBug[] = [
+export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
   {
     name: "actor-survives-a-crash",
-    part: "quorum",
     file: `${DATA_PLANE}/actors.ts`,
     before: "return incarnation >= this.#first && incarnation < this.#next;",
     after: "return incarnation > 0;",
@@ -26,7 +25,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "quorum-store-is-not-synced",
-    part: "quorum",
     file: `${DATA_PLANE}/synced-store.ts`,
     before: '{ sync: "always" }',
     after: '{ sync: "never" }',
@@ -34,7 +32,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "quorum-is-a-minority",
-    part: "quorum",
     file: `${DATA_PLANE}/tally.ts`,
     before: "Math.floor(replicas / 2) + 1",
     after: "Math.max(1, Math.floor(replicas / 2))",
@@ -43,7 +40,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "context-replaces-unseen-siblings",
-    part: "quorum",
     file: `${DATA_PLANE}/quorum-writes.ts`,
     before: "request.seen ?? mergeContexts(",
     after: "mergeContexts(",
@@ -51,7 +47,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "ordinary-write-reads-only-its-own-replica",
-    part: "quorum",
     file: `${DATA_PLANE}/quorum-writes.ts`,
     before: "mergeContexts(before.context, found.context)",
     after: "before.context",
@@ -59,7 +54,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "failed-quorum-counts-as-not-applied",
-    part: "quorum",
     file: `${DATA_PLANE}/quorum-writes.ts`,
     before: "throw toUnknown(error);",
     after: "throw error;",
@@ -67,7 +61,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "guessed-clock-expires-siblings",
-    part: "quorum",
     file: `${DATA_PLANE}/siblings.ts`,
     before: "return clock.expiry?.nowMs() ?? (clock.isGuess ? -Infinity : clock.nowMs());",
     after: "return clock.nowMs();",
@@ -75,7 +68,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "hint-is-acknowledged-but-dropped",
-    part: "quorum",
     file: `${DATA_PLANE}/local-replica.ts`,
     before: "await this.#hints.add(target, storeKey, record);",
     after: "",
@@ -85,7 +77,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "hint-waits-for-a-former-holder",
-    part: "quorum",
     file: `${DATA_PLANE}/hinted-handoff.ts`,
     before: "holders.includes(target) ? [target] : holders",
     after: "[target]",
@@ -94,7 +85,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "fence-is-not-checked",
-    part: "quorum",
     file: `${DATA_PLANE}/epochs.ts`,
     before: "if (epoch >= this.#fence) return;",
     after: "return;",
@@ -103,7 +93,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "tombstones-are-collected-before-the-flush",
-    part: "quorum",
     file: `${REPAIR}/collector.ts`,
     before: 'await this.#complete(first, { kind: "flush", id });',
     after: "",
@@ -112,7 +101,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "anti-entropy-overwrites-the-record",
-    part: "quorum",
     file: `${REPAIR}/local-records.ts`,
     before: "mergeRecords(own, record)",
     after: "record",
@@ -121,7 +109,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "anti-entropy-omits-tombstones",
-    part: "quorum",
     file: `${REPAIR}/push.ts`,
     before: "if (run.length === 1) keys",
     after: "if (run.length === 1 && !run[0].isTombstone) keys",
@@ -130,7 +117,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "second-fence-is-skipped",
-    part: "quorum",
     file: `${REPAIR}/collector.ts`,
     before: "await this.#fence(first)",
     after: "first",
@@ -138,7 +124,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "sweep-removes-a-rewritten-record",
-    part: "quorum",
     file: `${REPAIR}/local-records.ts`,
     before: "summarize(key, own).digest === digest",
     after: "true",
@@ -146,7 +131,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "move-does-not-wait-for-its-copy",
-    part: "quorum",
     file: `${REPAIR}/handover.ts`,
     before: "if (move === undefined) continue;",
     after: "continue;",
@@ -154,7 +138,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "lowering-the-factor-skips-the-quorum-copy",
-    part: "quorum",
     file: `${REPAIR}/handover.ts`,
     before: "if (move === undefined) continue;",
     after: "if (move?.add === undefined) continue;",
@@ -162,7 +145,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "absent-node-leaves-without-a-handover",
-    part: "quorum",
     file: "apps/node/src/cluster/balancer/quorum-gates.ts",
     before: "nodeOf(map, node)?.isForced === true",
     after: "true",
@@ -170,7 +152,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "reported-expiry-is-not-saved",
-    part: "quorum",
     file: EXPIRY_CLOCK,
     before: "this.#deps.save(reachedMs)",
     after: "undefined",
@@ -179,7 +160,6 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "value-that-expired-in-an-outage-is-returned",
-    part: "quorum",
     file: EXPIRY_CLOCK,
     before: "return time.isGuess && expiresAtMs",
     after: "return false && expiresAtMs",
@@ -188,11 +168,10 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "stale-read-returns-an-expired-key",
-    part: "quorum",
     file: "apps/node/src/shard/live-reads.ts",
     before: "return (entry) => endOf(entry) > nowMs;",
     after: "return () => true;",
     suits: isScript(95),
     wasReal: true,
   },
-];
+]);

@@ -1,7 +1,7 @@
 /** The bugs that `pnpm sim --planted --recovery` has to find. */
 import type { RecoveryPlan } from "../recovery/plan.js";
 import type { Scenario } from "../scenario.js";
-import type { PlantedBug } from "./planted-bug.js";
+import { inPart, type PlantedBug } from "./planted-bug.js";
 
 const NODE = "apps/node/src";
 const BACKUP = "packages/backup/src";
@@ -23,7 +23,7 @@ const endsIn =
   ({ recovery }: Scenario): boolean =>
     recovery?.disaster === disaster;
 
-const BUGS: readonly Omit<PlantedBug, "part">[] = [
+export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
   {
     name: "view-is-pinned-after-later-commands",
     file: `${NODE}/shard/shard-machine.ts`,
@@ -129,9 +129,4 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     after: "void 0;",
     suits: endsIn("rescue"),
   },
-];
-
-export const RECOVERY_BUGS: readonly PlantedBug[] = BUGS.map((bug) => ({
-  ...bug,
-  part: "recovery",
-}));
+]);

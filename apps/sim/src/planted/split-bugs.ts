@@ -3,7 +3,7 @@
  * quorum copy is among the quorum bugs.
  */
 import type { Scenario } from "../scenario.js";
-import type { PlantedBug } from "./planted-bug.js";
+import { inPart, type PlantedBug } from "./planted-bug.js";
 
 const SHARD = "apps/node/src/shard";
 const COMMANDS = `${SHARD}/commands/split-commands.ts`;
@@ -19,7 +19,7 @@ const script =
 const isReplicated = ({ nodes, settings }: Scenario): boolean =>
   nodes >= 3 && settings.replicationFactor >= 3;
 
-const BUGS: readonly Omit<PlantedBug, "part">[] = [
+export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
   {
     name: "generation-is-checked-only-when-proposing",
     file: `${SHARD}/commands/command-runner.ts`,
@@ -121,6 +121,4 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
       "const shards = shardsOf(placement.table.layout);\n  return acrossEpochs(deadline, async () => {",
     suits: script(94),
   },
-];
-
-export const SPLIT_BUGS: readonly PlantedBug[] = BUGS.map((bug) => ({ ...bug, part: "splits" }));
+]);

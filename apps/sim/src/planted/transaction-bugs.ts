@@ -1,6 +1,6 @@
 /** The bugs that `pnpm sim --planted --transactions` has to find. */
 import type { Scenario } from "../scenario.js";
-import type { PlantedBug } from "./planted-bug.js";
+import { inPart, type PlantedBug } from "./planted-bug.js";
 
 const SHARD = "apps/node/src/shard";
 const STEPS = `${SHARD}/commands/transaction-steps.ts`;
@@ -11,7 +11,7 @@ const stalls =
   ({ transactions }: Scenario): boolean =>
     transactions?.turns[0]?.workload === name && transactions.stallRate > 0.1;
 
-const BUGS: readonly Omit<PlantedBug, "part">[] = [
+export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
   {
     name: "get-ignores-locks",
     file: `${SHARD}/running-replica.ts`,
@@ -99,6 +99,4 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     after: "return;",
     needs: ["interrupted prepare"],
   },
-];
-
-export const TRANSACTION_BUGS = BUGS.map((bug): PlantedBug => ({ ...bug, part: "transactions" }));
+]);
