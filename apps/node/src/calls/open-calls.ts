@@ -23,7 +23,7 @@ interface CallsSetup {
   readonly callerOf: (context: RequestContext) => Caller;
 }
 
-export interface OpenCalls {
+export interface OpenCalls extends Omit<CallsSetup, "callerOf"> {
   /** Makes handlers of calls on keys. */
   readonly calls: Calls;
   readonly adminCalls: Calls;
@@ -31,7 +31,6 @@ export interface OpenCalls {
   readonly adminAdmission: Admission;
   readonly budgets: CallBudgets;
   readonly errors: RpcErrors;
-  readonly monitor: CallMonitor | undefined;
   readonly recent: Record<"read" | "write", RecentCalls>;
 }
 
@@ -43,7 +42,8 @@ const UPLOAD_SHARE = 0.75;
 
 type CallBudgets = Readonly<Record<"uploads" | "answers" | "peerAnswers", MemoryBudget>>;
 
-export function openCalls({ settings, ports, logger, monitor, callerOf }: CallsSetup): OpenCalls {
+export function openCalls(setup: CallsSetup): OpenCalls {
+  const { settings, ports, logger, monitor, callerOf } = setup;
   const budgets = createBudgets(memoryPlanOf(settings), ports.clock);
   const admission = admissionOf(settings, ports, budgets);
   const adminAdmission = new Admission(CLUSTER_LIMITS);
@@ -54,7 +54,7 @@ export function openCalls({ settings, ports, logger, monitor, callerOf }: CallsS
   });
   const calls = new Calls(admission, errors, callerOf, monitor, recent);
   const adminCalls = new Calls(adminAdmission, errors, callerOf, monitor);
-  return { calls, adminCalls, admission, adminAdmission, budgets, errors, monitor, recent };
+  return { ...setup, calls, adminCalls, admission, adminAdmission, budgets, errors, recent };
 }
 
 /** Peers have their own budget, so that nodes which forward to each other cannot deadlock. */

@@ -10,7 +10,6 @@ import { createQuotaService } from "../calls/rpc/quota-service.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import { started } from "../model/kv/kv-error.js";
 import type { PlacedSettings } from "../model/settings/settings.js";
-import type { StorePorts } from "../model/store-ports.js";
 import { createMonitoringService } from "../monitoring/log-level-service.js";
 import { createBackupService } from "../recovery/backup/backup-service.js";
 import { createFeedService } from "../recovery/feed/feed-service.js";
@@ -24,7 +23,6 @@ import type { CallPath } from "./node-extension.js";
 
 export interface HandlerSetup extends OpenCalls, Omit<ClusterServiceDeps, "cluster"> {
   readonly settings: PlacedSettings;
-  readonly ports: StorePorts;
   readonly access: AccessControl;
   /** Undefined until the node belongs to a cluster. */
   readonly cluster: () => (Cluster & Shards & Recovery) | undefined;

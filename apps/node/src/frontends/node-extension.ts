@@ -1,22 +1,16 @@
 /** How `--compat` attaches to a node. */
 
-import type { Calls, ContractHandlers } from "../calls/rpc/calls.js";
+import type { OpenCalls } from "../calls/open-calls.js";
+import type { ContractHandlers } from "../calls/rpc/calls.js";
 import type { ExtraMethod, ExtraSchema } from "../calls/rpc/extra-services.js";
 import type { KvCalls, Shards } from "../calls/rpc/kv-calls.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { Logger } from "../model/logger.js";
-import type { Settings } from "../model/settings/settings.js";
-import type { StorePorts } from "../model/store-ports.js";
 
 /** The path that every call takes. */
-export interface CallPath {
-  readonly settings: Settings;
-  readonly ports: StorePorts;
+export interface CallPath extends Pick<OpenCalls, "settings" | "ports" | "calls" | "adminCalls"> {
   readonly handlers: ContractHandlers;
   readonly kvCalls: KvCalls;
-  /** Makes handlers of calls on keys. */
-  readonly calls: Calls;
-  readonly adminCalls: Calls;
   /** @throws KvError `NOT_SERVING` until the node belongs to a cluster */
   readonly cluster: () => Cluster & Shards;
 }

@@ -7,7 +7,6 @@ import type { StoreFailure } from "../cluster/control/store-failure.js";
 import type { NodeIdentity } from "../cluster/join/node-identity.js";
 import type { ReservedPort } from "../cluster/join/reserved-port.js";
 import { started } from "../model/kv/kv-error.js";
-import type { Logger } from "../model/logger.js";
 import type { Self } from "../model/map/genesis.js";
 import { advertisedAddress } from "../model/settings/addresses.js";
 import type { Settings } from "../model/settings/settings.js";
@@ -21,7 +20,6 @@ import type { ApiPort } from "./http/api-port.js";
 import type { NodeExtension } from "./node-extension.js";
 
 export interface FrontendSetup extends Omit<HandlerSetup, "hello"> {
-  readonly logger: Logger;
   readonly identity: NodeIdentity;
   readonly tls: NodeTls | undefined;
   readonly raftPort: ReservedPort;

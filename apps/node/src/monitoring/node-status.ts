@@ -14,15 +14,12 @@ import type { Cluster } from "../cluster/admin/cluster.js";
 import type { NodeActivity } from "../cluster/control/report-calls.js";
 import type { NodeIdentity } from "../cluster/join/node-identity.js";
 import { memoryPlanOf } from "../model/settings/memory-settings.js";
-import type { Settings } from "../model/settings/settings.js";
-import type { StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
 import { standbyStatus } from "../recovery/standby/standby-progress.js";
 import { toKvLimits } from "../routing/open-routing.js";
 import type { Router } from "../routing/router.js";
 
-interface StatusDeps extends Pick<OpenCalls, "admission" | "recent" | "monitor"> {
-  readonly ports: StorePorts;
+interface StatusDeps extends OpenCalls {
   readonly identity: NodeIdentity;
   readonly access: AccessControl;
   /** Undefined until the node belongs to a cluster. */
@@ -33,12 +30,10 @@ interface StatusDeps extends Pick<OpenCalls, "admission" | "recent" | "monitor">
 const CHART_SLOTS = 2;
 
 export class NodeStatus {
-  readonly #settings: Settings;
   readonly #deps: StatusDeps;
   readonly #startedMs: number;
 
-  constructor(settings: Settings, deps: StatusDeps) {
-    this.#settings = settings;
+  constructor(deps: StatusDeps) {
     this.#deps = deps;
     this.#startedMs = deps.ports.clock.monotonicMs();
   }
@@ -65,8 +60,8 @@ export class NodeStatus {
     const status = GetStatusResponse.encode(await this.#ownStatus()).finish();
     return {
       status: Buffer.from(status).toString("base64"),
-      minFreeBytes: this.#settings.minFreeBytes,
-      compresses: this.#settings.compression !== "none",
+      minFreeBytes: this.#deps.settings.minFreeBytes,
+      compresses: this.#deps.settings.compression !== "none",
       reads: this.#deps.recent.read.summary(CHART_SLOTS),
       writes: this.#deps.recent.write.summary(CHART_SLOTS),
       // These are copied, since this node's console keeps the answer while they change.
@@ -76,8 +71,7 @@ export class NodeStatus {
   }
 
   async #ownStatus(): Promise<GetStatusResponse> {
-    const { identity, access, ports } = this.#deps;
-    const settings = this.#settings;
+    const { settings, identity, access, ports } = this.#deps;
     const cluster = this.#deps.cluster();
     const diskFree = await ports.fileSystem.freeBytes(settings.dataDir);
     const { keyBytes, valueBytes, batchBytes, batchOperations } = toKvLimits(settings);

@@ -1,9 +1,7 @@
 /** Opens backups, cuts, snapshots and the change feed. */
 
 import type { Cluster } from "../cluster/admin/cluster.js";
-import type { Settings } from "../model/settings/settings.js";
-import type { StorePorts } from "../model/store-ports.js";
-import type { PeerNetwork } from "../peer/peer-network.js";
+import type { RoutingSetup } from "../routing/open-routing.js";
 import type { Router } from "../routing/router.js";
 import { ShardAccess } from "../routing/shard-access.js";
 import { type ClusterView, ShardRoutes } from "../routing/shard-routes.js";
@@ -18,12 +16,9 @@ import { ClusterSnapshots } from "./snapshots/cluster-snapshots.js";
 import { serveSnapshots } from "./snapshots/local-reads.js";
 import { SnapshotLeases } from "./snapshots/snapshot-leases.js";
 
-interface RecoverySetup {
-  readonly settings: Settings;
-  readonly ports: StorePorts;
+interface RecoverySetup extends Pick<RoutingSetup, "settings" | "ports" | "peers"> {
   readonly view: { readonly replica: Cluster["replicas"]["replica"] } & ClusterView;
   readonly router: Router;
-  readonly peers: PeerNetwork;
   readonly stopping: AbortSignal;
 }
 

@@ -8,7 +8,7 @@ import { Router } from "./router.js";
 import { servePeers } from "./shard-access.js";
 import type { ClusterView } from "./shard-routes.js";
 
-interface RoutingSetup {
+export interface RoutingSetup {
   readonly settings: Settings;
   readonly ports: StorePorts;
   readonly view: ClusterView;

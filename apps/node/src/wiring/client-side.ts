@@ -21,7 +21,8 @@ import { guardingStandby } from "../recovery/standby/standby-caller.js";
 import { openRouting } from "../routing/open-routing.js";
 
 type OwnParts = keyof OpenCalls | "resent" | "stopping" | "cluster" | "status" | "hello";
-type ClientSideDeps = Omit<FrontendSetup, OwnParts> & Pick<OpenCalls, "monitor">;
+type ClientSideDeps = Omit<FrontendSetup, OwnParts> &
+  Pick<FrontendSetup, "settings" | "ports" | "logger" | "monitor">;
 
 const MIN_PEER_BYTES = 32 * 1024 * 1024;
 
@@ -45,7 +46,7 @@ export class ClientSide {
     this.#deps = deps;
     this.isFounding = !deps.settings.autoJoin;
     this.#calls = openCalls({ ...deps, callerOf: guardingStandby(deps.access.callerOf, cluster) });
-    this.status = new NodeStatus(deps.settings, { ...deps, ...this.#calls, cluster });
+    this.status = new NodeStatus({ ...deps, ...this.#calls, cluster });
   }
 
   get router(): Shards["router"] {
@@ -61,8 +62,8 @@ export class ClientSide {
     const { peers } = this.#deps.settings;
     const founders = this.#deps.identity.member === undefined && peers.length > 1 ? peers : [];
     this.#frontends = await openFrontends({
-      ...this.#deps,
       ...this.#calls,
+      ...this.#deps,
       resent: this.#resent,
       stopping: this.#stopping.signal,
       cluster: () => this.#open,

@@ -3,7 +3,7 @@ import { applyMapCommand } from "./apply-map-command.js";
 import type { ClusterMap, QuorumLevel } from "./cluster-map.js";
 import { FEATURE_LEVEL } from "./feature-level.js";
 import { genesisMap } from "./genesis.js";
-import type { MapCommand, PartOf } from "./map-command.js";
+import type { FieldsOf, MapCommand } from "./map-command.js";
 
 function clusterOf(replicationFactor: number, r: QuorumLevel = "quorum", w = r): ClusterMap {
   const founders = ["a", "b", "c", "d", "e"].map((id) => {
@@ -20,7 +20,7 @@ function create(name: string, r: QuorumLevel, w: QuorumLevel): MapCommand {
 
 const factor = (value: number, isForced = false) =>
   ({ type: "set-replication-factor", factor: value, isForced }) as const;
-const alter = (changes: Partial<PartOf<MapCommand, "alter-keyspace">>) =>
+const alter = (changes: Partial<FieldsOf<"alter-keyspace">>) =>
   ({ type: "alter-keyspace", name: "carts", isForced: false, ...changes }) as const;
 
 function after(map: ClusterMap, command: MapCommand): ClusterMap {

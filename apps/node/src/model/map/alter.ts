@@ -5,9 +5,8 @@ import type { ClusterMap, MapKeyspace, QuorumLevel, QuorumSettings } from "./clu
 import {
   changed,
   done,
+  type FieldsOf,
   type MapChange,
-  type MapCommand,
-  type PartOf,
   refuse,
   requireKeyspace,
 } from "./map-command.js";
@@ -17,7 +16,7 @@ type Levels = Pick<QuorumSettings, "r" | "w">;
 /** The balancer carries the change out, with the same moves as for a node that joins or leaves. */
 export function setReplicationFactor(
   map: ClusterMap,
-  { factor, isForced }: PartOf<MapCommand, "set-replication-factor">,
+  { factor, isForced }: FieldsOf<"set-replication-factor">,
 ): MapChange {
   const before = map.replicationFactor;
   if (factor === before) return done(map);
@@ -45,10 +44,7 @@ export function setReplicationFactor(
   return changed(map, { replicationFactor: factor });
 }
 
-export function alterKeyspace(
-  map: ClusterMap,
-  command: PartOf<MapCommand, "alter-keyspace">,
-): MapChange {
+export function alterKeyspace(map: ClusterMap, command: FieldsOf<"alter-keyspace">): MapChange {
   const before = requireKeyspace(map, command.name);
   const { defaultTtlMs = before.defaultTtlMs, r, w } = command;
   const quorum = (r ?? w) === undefined ? undefined : alterLevels(map, before, command);
@@ -60,7 +56,7 @@ export function alterKeyspace(
 function alterLevels(
   map: ClusterMap,
   { name, quorum: before }: MapKeyspace,
-  command: PartOf<MapCommand, "alter-keyspace">,
+  command: FieldsOf<"alter-keyspace">,
 ): QuorumSettings {
   if (before === undefined) {
     const message = `keyspace ${name} is replicated by Raft: only a quorum keyspace has R and W`;

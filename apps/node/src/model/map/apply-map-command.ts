@@ -24,6 +24,7 @@ import { FEATURE_LEVELS, featureLevelOf } from "./feature-level.js";
 import {
   changed,
   done,
+  type FieldsOf,
   factsOf,
   fenced,
   type MapChange,
@@ -31,7 +32,6 @@ import {
   MapRefusal,
   type MapResult,
   type NodeFacts,
-  type PartOf,
   refuse,
   requireKeyspace,
   requireShard,
@@ -145,7 +145,7 @@ function change(
 
 function addNode(
   map: ClusterMap,
-  { id, joinToken, featureLevel, ...facts }: PartOf<MapCommand, "add-node">,
+  { id, joinToken, featureLevel, ...facts }: FieldsOf<"add-node">,
 ): MapChange {
   const level = featureLevelOf(map);
   if (featureLevel === undefined && level > 0) {
@@ -224,7 +224,7 @@ function requireFreeAddresses(map: ClusterMap, self: number | undefined, facts: 
 
 function setNodeState(
   map: ClusterMap,
-  { node: number, state, ifState }: PartOf<MapCommand, "set-node-state">,
+  { node: number, state, ifState }: FieldsOf<"set-node-state">,
 ): MapChange {
   const node = requireNode(map, number);
   if (node.state === state) return done(map);
@@ -254,7 +254,7 @@ function forceLeave(map: ClusterMap, number: number): MapChange {
 
 function createKeyspace(
   map: ClusterMap,
-  { name, defaultTtlMs }: PartOf<MapCommand, "create-keyspace">,
+  { name, defaultTtlMs }: FieldsOf<"create-keyspace">,
 ): MapChange {
   if (!KEYSPACE_NAME.test(name)) {
     const message = 'keyspace.name: 1 to 64 of a-z, 0-9, "-", "_", beginning with a letter';
@@ -280,7 +280,7 @@ function createKeyspace(
 
 function createQuorumKeyspace(
   before: ClusterMap,
-  { quorum, secret, ...command }: PartOf<MapCommand, "create-quorum-keyspace">,
+  { quorum, secret, ...command }: FieldsOf<"create-quorum-keyspace">,
 ): MapChange {
   const { map, number } = createKeyspace(before, command);
   // The replication factor may have changed since the request was checked.
@@ -344,7 +344,7 @@ function beginMove(map: ClusterMap, number: number, move: ShardMove): MapChange 
 
 function finishMove(
   map: ClusterMap,
-  { shard: number, move, replicas }: PartOf<MapCommand, "finish-move">,
+  { shard: number, move, replicas }: FieldsOf<"finish-move">,
 ): MapChange {
   const shard = requireShard(map, number);
   if (shard.move === undefined && isDeepStrictEqual(shard.replicas, replicas)) return done(map);
@@ -389,7 +389,7 @@ function withNode(map: ClusterMap, node: MapNode): MapChange {
   return changed(map, { nodes });
 }
 
-function setQuota(map: ClusterMap, command: PartOf<MapCommand, "set-quota">): MapChange {
+function setQuota(map: ClusterMap, command: FieldsOf<"set-quota">): MapChange {
   const { keyspace } = command;
   const target = map.keyspaces.find(({ name }) => name === keyspace);
   if (target === undefined) {

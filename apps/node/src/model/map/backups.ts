@@ -1,7 +1,7 @@
 /** What backups have reported, for operators. Nothing else depends on it. */
 
 import type { ClusterMap, MapFeed } from "./cluster-map.js";
-import { changed, done, type MapChange, type MapCommand, type PartOf } from "./map-command.js";
+import { changed, done, type FieldsOf, type MapChange } from "./map-command.js";
 
 /** The one that has been silent for longest makes room. */
 const MAX_FEEDS = 8;
@@ -10,7 +10,7 @@ const SILENCE_MS = 45_000;
 
 export function reportBackup(
   map: ClusterMap,
-  { backupAtMs, feed }: PartOf<MapCommand, "report-backup">,
+  { backupAtMs, feed }: FieldsOf<"report-backup">,
 ): MapChange {
   const { lastAtMs, feeds = [] } = map.backups ?? {};
   const isNewer = backupAtMs !== undefined && backupAtMs > (lastAtMs ?? -1);

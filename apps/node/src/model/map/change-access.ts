@@ -12,14 +12,7 @@ import {
 } from "./access-state.js";
 import { adminsOf, lockoutReason } from "./admin-lockout.js";
 import type { ClusterMap } from "./cluster-map.js";
-import {
-  changed,
-  done,
-  type MapChange,
-  type MapCommand,
-  type PartOf,
-  refuse,
-} from "./map-command.js";
+import { changed, done, type FieldsOf, type MapChange, refuse } from "./map-command.js";
 
 /** Bounds all users and roles as JSON, since an import has to fit into one entry of the log. */
 const MAX_ACCESS_BYTES = 512 * 1024;
@@ -28,7 +21,7 @@ type Change<Kind> = Extract<AccessChange, { kind: Kind }>;
 
 export function changeAccess(
   map: ClusterMap,
-  { change, nowMs, hasRootToken, presented }: PartOf<MapCommand, "change-access">,
+  { change, nowMs, hasRootToken, presented }: FieldsOf<"change-access">,
 ): MapChange {
   const before = map.access ?? NO_ACCESS_STATE;
   const access = apply(before, change, nowMs);

@@ -27,8 +27,8 @@ export const mapResultSchema = z.union([
 export type MapResult = Readonly<z.output<typeof mapResultSchema>>;
 
 /** The fields of one type of command. */
-export type PartOf<Union extends { readonly type: string }, Type extends string> = Omit<
-  Extract<Union, { readonly type: Type }>,
+export type FieldsOf<Type extends string> = Omit<
+  Extract<MapCommand, { readonly type: Type }>,
   "type"
 >;
 

@@ -6,10 +6,9 @@ import { FEATURE_LEVELS, featureLevelOf } from "./feature-level.js";
 import {
   changed,
   done,
+  type FieldsOf,
   fenced,
   type MapChange,
-  type MapCommand,
-  type PartOf,
   refuse,
   requireShard,
   withShard,
@@ -28,7 +27,7 @@ export function splittingShard({ shards }: Pick<ClusterMap, "shards">): MapShard
 
 export function growShards(
   map: ClusterMap,
-  { target, reason }: PartOf<MapCommand, "grow-shards">,
+  { target, reason }: FieldsOf<"grow-shards">,
 ): MapChange {
   const problem = targetProblem(map, target);
   if (problem !== undefined) throw refuse("FIELD_INVALID", problem, { field: "count" });
@@ -46,7 +45,7 @@ export function targetProblem({ shards }: ClusterMap, target: number): string | 
 
 export function setAutoSplit(
   map: ClusterMap,
-  { isOn, stopsGrowth }: PartOf<MapCommand, "set-auto-split">,
+  { isOn, stopsGrowth }: FieldsOf<"set-auto-split">,
 ): MapChange {
   const keepsGrowth = stopsGrowth !== true && (isOn || map.growth?.reason === REQUESTED);
   const growth = keepsGrowth ? map.growth : undefined;
@@ -81,7 +80,7 @@ function obstacleTo(map: ClusterMap, { shard, move }: MapShard): string | undefi
 
 export function finishSplit(
   map: ClusterMap,
-  { shard: number, epoch, index, revision, founders }: PartOf<MapCommand, "finish-split">,
+  { shard: number, epoch, index, revision, founders }: FieldsOf<"finish-split">,
 ): MapChange {
   const { split, ...parent } = requireShard(map, number);
   if (split?.epoch !== epoch) {
@@ -106,7 +105,7 @@ export function finishSplit(
 /** Succeeds without a change if the intent is gone: the resulting map tells how it ended. */
 export function cancelSplit(
   map: ClusterMap,
-  { shard: number, epoch, failure }: PartOf<MapCommand, "cancel-split">,
+  { shard: number, epoch, failure }: FieldsOf<"cancel-split">,
 ): MapChange {
   const { split, ...shard } = requireShard(map, number);
   if (split?.epoch !== epoch) return done(map);

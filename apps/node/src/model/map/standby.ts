@@ -13,10 +13,10 @@ import { FEATURE_LEVELS } from "./feature-level.js";
 import {
   changed,
   done,
+  type FieldsOf,
   fenced,
   type MapChange,
   type MapCommand,
-  type PartOf,
   refuse,
 } from "./map-command.js";
 import type { catalogSchema } from "./map-schema.js";
@@ -78,7 +78,7 @@ export function changeStandby(map: ClusterMap, command: StandbyCommand): MapChan
 function update(
   map: ClusterMap,
   standby: Standby,
-  { sequence, isLoading, catalog }: PartOf<MapCommand, "update-standby">,
+  { sequence, isLoading, catalog }: FieldsOf<"update-standby">,
 ): MapChange {
   if (sequence <= standby.sequence) return done(map);
   const next = { ...standby, sequence, isLoading };
