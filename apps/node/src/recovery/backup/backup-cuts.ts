@@ -15,11 +15,11 @@
 import { randomHex } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
+import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { RoutingDeps } from "../../routing/attempts.js";
 import { ShardRequests } from "../../routing/shard-requests.js";
-import { isSnapshotLost } from "../snapshots/snapshot-id.js";
 
 /** For each shard, its last cross-shard commit that the backup includes, or 0. */
 export type Cut = readonly number[];

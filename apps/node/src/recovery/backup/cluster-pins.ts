@@ -11,6 +11,7 @@ import {
 } from "@titan/proto";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
+import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
 import { holdersOf, presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { formatToken, layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
@@ -20,7 +21,6 @@ import { peerCall, protobuf } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import { forkedReplica } from "../../shard/replica-errors.js";
-import { isSnapshotLost } from "../snapshots/snapshot-id.js";
 import { type BackupCuts, type Cut, shardsChanged, shardsOf } from "./backup-cuts.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
 

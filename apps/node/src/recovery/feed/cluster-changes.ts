@@ -1,6 +1,7 @@
 /** Reads a page of changes on a node that holds the snapshot of its shard. */
 
 import { ListChangesRequest, ListChangesResponse } from "@titan/proto";
+import { scopeOf } from "../../model/kv/snapshot-id.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { peerCall, protobuf } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
@@ -9,7 +10,6 @@ import { HistoryReader } from "../../routing/watch/history-reader.js";
 import type { ShardHistory } from "../../shard/shard-replica.js";
 import { hasMark, lastMarkMsOf } from "../../shard/state/transaction-records.js";
 import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
-import { scopeOf } from "../snapshots/snapshot-id.js";
 import type { SnapshotLeases } from "../snapshots/snapshot-leases.js";
 import { readChangePage } from "./change-pages.js";
 

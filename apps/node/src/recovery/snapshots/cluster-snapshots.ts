@@ -4,6 +4,13 @@ import type { Random } from "@titan/platform";
 import { addTo } from "../../model/collections.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
+import {
+  isSnapshotLost,
+  newSnapshotId,
+  type SnapshotScope,
+  scopeOf,
+  snapshotLost,
+} from "../../model/kv/snapshot-id.js";
 import { layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import { takeMemory } from "../../model/memory-budget.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
@@ -26,13 +33,6 @@ import {
   RENEW_SNAPSHOT,
   SCAN_SNAPSHOT,
 } from "./snapshot-bodies.js";
-import {
-  isSnapshotLost,
-  newSnapshotId,
-  type SnapshotScope,
-  scopeOf,
-  snapshotLost,
-} from "./snapshot-id.js";
 import type { SnapshotLeases } from "./snapshot-leases.js";
 
 interface ClusterSnapshotsDeps {

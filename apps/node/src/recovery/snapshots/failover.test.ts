@@ -1,9 +1,9 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
+import { snapshotLost } from "../../model/kv/snapshot-id.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import { withFailover } from "./failover.js";
-import { snapshotLost } from "./snapshot-id.js";
 
 const failure = (code: KvErrorCode): KvError => new KvError({ code, message: code });
 

@@ -3,12 +3,12 @@
 import { addTo } from "../../model/collections.js";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import type { KvError, KvErrorCode } from "../../model/kv/kv-error.js";
+import { affects, isSnapshotLost, snapshotLost } from "../../model/kv/snapshot-id.js";
 import { holdersOf } from "../../model/map/cluster-map.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import { FIRST_READ_MS } from "../../routing/attempts.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
-import { affects, isSnapshotLost, snapshotLost } from "./snapshot-id.js";
 
 /** The shards that each node is asked for. */
 export type Plan = ReadonlyMap<number, readonly number[]>;

@@ -5,12 +5,12 @@
 
 import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
+import { snapshotLost } from "../../model/kv/snapshot-id.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { waitFor } from "../../model/waiting.js";
 import type { ShardCut } from "../../shard/cut/cut-types.js";
 import type { CutView } from "../../shard/cut/cut-view.js";
 import type { HoldAnswer, HoldCall } from "./snapshot-bodies.js";
-import { snapshotLost } from "./snapshot-id.js";
 
 export interface LeaseLimits {
   readonly cuts: number;

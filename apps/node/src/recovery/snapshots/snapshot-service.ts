@@ -12,6 +12,7 @@ import { ENTRIES, RESULTS, SMALL, sum } from "../../calls/rpc/response-sizes.js"
 import type { Cluster } from "../../cluster/admin/cluster.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { checkKey, type KvLimits } from "../../model/kv/limits.js";
+import { scopeOf } from "../../model/kv/snapshot-id.js";
 import type { MapKeyspace } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { Reservation } from "../../model/memory-budget.js";
@@ -20,7 +21,6 @@ import type { Settings } from "../../model/settings/settings.js";
 import type { Router } from "../../routing/router.js";
 import { toShardRange } from "../../routing/scan-range.js";
 import type { ClusterSnapshots } from "./cluster-snapshots.js";
-import { scopeOf } from "./snapshot-id.js";
 import { LEASE_MS } from "./snapshot-leases.js";
 
 type Parts = Pick<Cluster, "map"> & {

@@ -1,8 +1,8 @@
 /** A snapshot's id says all that a node needs to route its reads. Its random part names the lease. */
 
 import { MalformedBytes, type Random, randomHex } from "@titan/platform";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
-import { decode, encode, sizedBytes, struct, type ValueOf, varint } from "../../model/layout.js";
+import { decode, encode, sizedBytes, struct, type ValueOf, varint } from "../layout.js";
+import { invalidField, KvError } from "./kv-error.js";
 
 const SECRET_BYTES = 16;
 const ID = struct({
