@@ -239,7 +239,8 @@ export function withCodecs<Request, Answer>(
       if (isEncoded) return answer as Promise<Uint8Array>;
       return answer.then((value) => call.answer.encode(value, limits.memory));
     } catch (error) {
-      return Promise.reject(error as Error);
+      if (error instanceof Error) return Promise.reject(error);
+      throw error;
     }
   };
 }

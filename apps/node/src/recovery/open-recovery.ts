@@ -17,7 +17,9 @@ import { serveSnapshots } from "./snapshots/local-reads.js";
 import { SnapshotLeases } from "./snapshots/snapshot-leases.js";
 
 interface RecoverySetup extends Pick<RoutingSetup, "settings" | "ports" | "peers"> {
-  readonly view: { readonly replica: Cluster["replicas"]["replica"] } & ClusterView;
+  readonly view: Omit<ClusterView, "replica"> & {
+    readonly replica: Cluster["replicas"]["replica"];
+  };
   readonly router: Router;
   readonly stopping: AbortSignal;
 }

@@ -86,7 +86,7 @@ export class QuorumChecker {
   /** Adds the counters of all processes to the coverage. */
   countWork(): void {
     for (const { quorum, repair } of this.#watched) {
-      const stats = { ...quorum.stats, ...repair.stats };
+      const stats = Object.assign({}, quorum.stats, repair.stats);
       for (const name of COUNTERS) this.#cluster.count(`quorum: ${name}`, stats[name]);
     }
   }

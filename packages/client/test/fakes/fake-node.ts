@@ -127,7 +127,8 @@ export class FakeNode {
       return await this.#memory.call(method, request, NEVER, Infinity);
     } catch (error) {
       if (!(error instanceof RpcFailure) || error.info === undefined) throw error;
-      throw titanError(error.status, error.info.reason, error.info);
+      const status = Status[Status[error.status] as keyof typeof Status];
+      throw titanError(status, error.info.reason, error.info);
     }
   }
 

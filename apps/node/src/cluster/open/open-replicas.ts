@@ -121,8 +121,7 @@ function replicaInit(
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     isForked: () => forks.has(group),
     // A drop in a peer's map may belong to another history.
-    droppedKeyspaces: () =>
-      map.isForked === true ? [] : (map.applied ?? map.current).droppedKeyspaces,
+    droppedKeyspaces: () => (map.isForked ? [] : map.applied.droppedKeyspaces),
     isStandby: () => map.current.standby !== undefined,
     successors: () => campaignOrder(map.current, shard, settings.leaderPlacement),
     isAlone: () => map.current.shards[shard]?.replicas.every((node) => node === self) ?? true,

@@ -40,7 +40,7 @@ export async function runDev(args: readonly string[], io: DevIo, retries = 3): P
   try {
     const options = parseDevOptions(args);
     const plan = await planDevCluster(options, io.environment);
-    const nodes = plan.nodes.map(({ settings: _, ...node }) => node);
+    const nodes = plan.nodes.map(({ settings: _settings, ...node }) => node);
     const settings = plan.nodes[0]?.settings;
     const warnings = ignoredVariableWarnings(io.environment);
     if (existsSync(join(options.dataDir, "node.json"))) {
