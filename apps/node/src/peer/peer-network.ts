@@ -239,8 +239,8 @@ export function withCodecs<Request, Answer>(
       if (isEncoded) return answer as Promise<Uint8Array>;
       return answer.then((value) => call.answer.encode(value, limits.memory));
     } catch (error) {
-      if (error instanceof Error) return Promise.reject(error);
-      throw error;
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors
+      return Promise.reject(error);
     }
   };
 }
