@@ -31,8 +31,8 @@ export interface ListRequest extends QuorumLevels {
   readonly shardCount?: number | undefined;
   /** Also lists values that may have expired while this machine was off. */
   readonly isForDeletion?: boolean;
-  /** Is told of each node that refuses because its map has forked. @returns whether to read it anyway */
-  readonly onForked?: (node: number) => boolean;
+  /** Is told of each node that refuses because its map has forked. */
+  readonly onForked?: (node: number) => void;
 }
 
 export type WrittenVersions = Promise<

@@ -13,6 +13,7 @@ export interface ClusterView {
   /** How many requests the node admits at once. @default no limit */
   readonly concurrentRequests?: number;
   readonly map: ClusterMap;
+  isMapForked?(): boolean;
   /** Whether this node is still starting, and will create the keyspace if it is missing. */
   isKeyspacePending?(name: string): boolean;
   /** The replica of a shard on this node, if it has one that runs. */

@@ -97,6 +97,7 @@ export class ClientSide {
       get map() {
         return parts.map.current;
       },
+      isMapForked: () => parts.map.isForked === true,
       replica: (shard: number) => parts.replicas.replica(shard),
       peers: parts.calls,
       isKeyspacePending: (name: string) => name === this.#deps.extension?.pendingKeyspace,

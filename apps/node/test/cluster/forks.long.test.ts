@@ -43,7 +43,8 @@ async function rollBack(keyspace: string) {
   save("old");
   await Promise.all(cluster.nodes.map((id) => cluster.start(id)));
   const client = cluster.client("n3");
-  if (keyspace !== "default") await client.admin.createKeyspace(keyspace);
+  if (keyspace === "quorum") await client.admin.createKeyspace(keyspace, { quorum: { w: 3 } });
+  else if (keyspace !== "default") await client.admin.createKeyspace(keyspace);
   await client.keyspace(keyspace).put("lost", "v");
   await cluster.caughtUp();
   await stopAll();
@@ -55,16 +56,19 @@ async function rollBack(keyspace: string) {
 async function rescuedKeys(dataDir: string): Promise<string[]> {
   const node = await startNode({ dataDir, ...ANY_PORTS });
   onTestFinished(() => node.close());
-  await using client = new TitanClient({ endpoints: [node.address], discovery: false });
+  return keysThrough(node.address).finally(() => node.close());
+}
+
+async function keysThrough(address: string): Promise<string[]> {
+  await using client = new TitanClient({ endpoints: [address], discovery: false });
   const storage = memoryStorage();
   await backup(client, storage, { stale: true });
   const keys: string[] = [];
   for await (const { key } of readBackup(storage)) keys.push(Buffer.from(key).toString());
-  await node.close();
   return keys;
 }
 
-test.each(["default", "other"])(
+test.each(["default", "other", "quorum"])(
   "a node that was removed while away keeps its write to keyspace %s",
   async (keyspace) => {
     const { cluster } = await rollBack(keyspace);
@@ -88,6 +92,16 @@ test.each(["default", "other"])(
     expect(await cluster.client("n1").get("lost")).toBeUndefined();
   },
 );
+
+test("a stale backup reads a quorum keyspace whose number the cluster has reused", async () => {
+  const { cluster } = await rollBack("quorum");
+  await cluster.client("n1").admin.createKeyspace("new");
+  await cluster.client("n1").admin.createKeyspace("newer");
+  await cluster.start("n3");
+  const { map } = partsOf(cluster.node("n3")).cluster;
+  await cluster.until("the fork is found", () => map.isForked === true);
+  expect(await keysThrough(cluster.endpoint("n3"))).toEqual(["lost"]);
+});
 
 test("a forked node serves again once the right disks are back and its marker is deleted", async () => {
   const { cluster, stopAll, startFrom } = await rollBack("other");

@@ -51,7 +51,12 @@ test("a node with a forked map keeps its hints to itself", async () => {
 async function backUp(world: QuorumNodes, at: number, stale: boolean) {
   const { map, calls, quorum } = world.node(at);
   const deps = {
-    view: { map: map.current, peers: quorum.parts.calls },
+    view: {
+      map: map.current,
+      peers: quorum.parts.calls,
+      nodeNumber: at,
+      isMapForked: () => map.isForked,
+    },
     router: { quorum: calls },
     clock: world.clock,
     localPins: { shardCountOf: () => 1 },
@@ -65,17 +70,15 @@ async function backUp(world: QuorumNodes, at: number, stale: boolean) {
   return { keys: entries.map(({ key }) => Buffer.from(key).toString()), unreadReplicas };
 }
 
-test.each([1, 3])("a stale backup whose pin is on node %i reads the forked node", async (at) => {
-  expect(await backUp(await forkedWorld(), at, true)).toEqual({ keys: ["own"], unreadReplicas: 0 });
-});
-
-test.each([1, 3])("it does so on node %i when the histories' epochs differ", async (at) => {
+test.each([0, 5])("a stale backup reads one history, with epochs %i apart", async (ahead) => {
   const world = await forkedWorld();
+  await world.node(1).put("k", "v");
   const { current } = world.node(1).map;
-  const epoch = current.epoch + 5;
+  const epoch = current.epoch + ahead;
   for (const node of [1, 2, 4])
     world.node(node).map.offer({ ...current, epoch, quorumFence: epoch });
-  expect((await backUp(world, at, true)).keys).toEqual(["own"]);
+  expect(await backUp(world, 3, true)).toEqual({ keys: ["own"], unreadReplicas: 2 });
+  expect(await backUp(world, 1, true)).toEqual({ keys: ["k"], unreadReplicas: 1 });
 });
 
 test("an ordinary backup leaves out a forked node, and needs a majority without it", async () => {

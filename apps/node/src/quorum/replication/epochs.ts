@@ -18,6 +18,7 @@ import { AREA, inArea } from "./store-keys.js";
 import type { SyncedStore } from "./synced-store.js";
 
 export interface EpochsDeps {
+  readonly self: number;
   readonly map: MapSource;
   readonly calls: PeerCalls;
   readonly clock: Timers;
@@ -134,21 +135,19 @@ export class Epochs {
   /**
    * `handler` starts with the store open, in the tick in which the epoch was checked.
    * @param keysOf the record keys of a request, which are prefetched
-   * @param isRescue whether a request is served at any epoch if this node's map has forked
+   * @param servesRescue whether this node's own requests are served even if its map has forked
    */
   serve<Request, Answer>(
     call: FencedCall<Request, Answer>,
     handler: (request: Request, scope: RequestScope, epoch: number) => Promise<NoInfer<Answer>>,
     keysOf: (request: Request) => Uint8Array[] = () => [],
-    isRescue?: (request: Request) => boolean,
+    servesRescue = false,
   ): void {
     this.#deps.calls.serve(call, async ({ epoch, request }, scope, from) => {
-      const isFenced = !(this.#deps.map.isForked && isRescue?.(request) === true);
-      if (isFenced) {
-        this.#refuseIfForked();
-        if (epoch > this.current) await this.#catchUp(from, epoch, scope);
-        this.#assertReached(epoch);
-      }
+      const isRescue = servesRescue && from === this.#deps.self;
+      if (!isRescue) this.#refuseIfForked();
+      if (epoch > this.current) await this.#catchUp(from, epoch, scope);
+      this.#assertReached(epoch);
       const loading = this.#store.prefetch(() =>
         keysOf(request).map((key) => inArea(AREA.records, key)),
       );
@@ -163,10 +162,10 @@ export class Epochs {
           this.#waitingCalls -= 1;
         }
       }
-      if (!isFenced) return handler(request, scope, this.current);
-      this.#refuseIfForked();
+      if (!isRescue) this.#refuseIfForked();
       this.check(epoch);
-      if (nodeOf(this.#deps.map.current, from)?.state === "left") {
+      const hasLeft = nodeOf(this.#deps.map.current, from)?.state === "left";
+      if (hasLeft && !this.#deps.map.isForked) {
         throw new KvError({ code: "CLUSTER_STATE", message: `node ${from} has left the cluster` });
       }
       return handler(request, scope, epoch);

@@ -11,7 +11,7 @@ import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { noMemory, takeMemory } from "../../model/memory-budget.js";
 import type { Deadline, RequestScope } from "../../model/request-scope.js";
 import { BYTES, lenient } from "../../peer/peer-call.js";
-import { lastFlag, RANGE_FIELDS } from "../../shard/commands/fields.js";
+import { RANGE_FIELDS } from "../../shard/commands/fields.js";
 import { MAX_CALL_BYTES } from "./batched-calls.js";
 import { fencedCall, isForkRefusal } from "./epochs.js";
 import type { QuorumParts } from "./quorum-parts.js";
@@ -39,8 +39,6 @@ const REQUEST = struct({
   range: struct({ keyspace: varint, ...RANGE_FIELDS }),
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
   shards: list(varint, 1),
-  /** It is sent only to a node that has refused the request because its map has forked. */
-  isRescue: lastFlag(),
 });
 /** A page is encoded while its records are read, since its size in bytes ends it. */
 const QUORUM_LIST = fencedCall(64, "quorumList", lenient(REQUEST), BYTES);
@@ -55,22 +53,24 @@ interface RecordPage {
 export function listQuorum(
   parts: QuorumParts,
   request: Pick<ValueOf<typeof REQUEST>, "range" | "page"> & {
-    readonly onForked?: ((node: number) => boolean) | undefined;
+    readonly onForked?: ((node: number) => void) | undefined;
   },
   shardsOf: (layout: ShardLayout) => readonly number[],
-  levels: QuorumSettings,
+  { r, w, sloppy }: QuorumSettings,
   deadline: Deadline,
 ): Promise<RecordPage> {
   const { calls, clock, epochs, placement } = parts;
   // A forked map shares no epochs with the peers, so its rescue reads only this node's records.
-  const isForked = parts.map.isForked && request.onForked !== undefined;
-  const { r, w, sloppy } = isForked ? { ...levels, r: 1 } : levels;
+  const { isForked } = parts.map;
   const reachable = (nodes: readonly number[]) =>
     nodes.filter((node) => (isForked ? node === parts.self : calls.isReachable(node)));
   return acrossEpochs(deadline, async () => {
     const shards = shardsOf(placement.table.layout);
-    const body = { range: request.range, page: request.page, shards, isRescue: undefined };
-    const strict = shards.flatMap((shard) => requirementsOf(placement.ofShard(shard), r, w));
+    const body = { range: request.range, page: request.page, shards };
+    const strict =
+      isForked && r === 1
+        ? [{ nodes: [parts.self], count: 1 }]
+        : shards.flatMap((shard) => requirementsOf(placement.ofShard(shard), r, w));
     // Hints are not in key order, so a sloppy quorum lists only the reachable holders.
     const requirements = sloppy && r !== "all" ? limitToReachable(strict, calls) : strict;
     const asked = reachable([...new Set(requirements.flatMap(({ nodes }) => nodes))]);
@@ -80,13 +80,8 @@ export function listQuorum(
     let isShort = false;
     for (const node of asked) {
       const scope = { timeoutMs: Math.max(1, deadline.leftMs), memory };
-      const epoch = epochs.current;
-      const askAgain = (error: unknown) => {
-        if (!isForkRefusal(error) || request.onForked?.(node) !== true) throw error;
-        return epochs.call(node, QUORUM_LIST, epoch, { ...body, isRescue: true }, scope);
-      };
-      const answer = epochs.call(node, QUORUM_LIST, epoch, body, scope);
-      (request.onForked === undefined ? answer : answer.catch(askAgain))
+      epochs
+        .call(node, QUORUM_LIST, epochs.current, body, scope)
         .then((response) => {
           if (tally.isSettled) return;
           // This node's own page has taken its memory already.
@@ -96,7 +91,10 @@ export function listQuorum(
           pages.push(decodePage(response));
           tally.succeed(node);
         })
-        .catch((error: unknown) => tally.fail(node, error));
+        .catch((error: unknown) => {
+          if (isForkRefusal(error)) request.onForked?.(node);
+          tally.fail(node, error);
+        });
     }
     await tally.done.catch((error: unknown) => {
       throw isShort ? noMemory() : error;
@@ -157,7 +155,7 @@ export function serveLists(parts: QuorumParts): void {
     writer.bytes(through ?? NO_BYTES);
     return writer.finish();
   };
-  epochs.serve(QUORUM_LIST, serve, undefined, ({ isRescue }) => isRescue === true);
+  epochs.serve(QUORUM_LIST, serve, undefined, true);
 }
 
 function decodePage(response: Uint8Array): RecordPage {

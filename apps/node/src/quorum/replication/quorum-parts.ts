@@ -14,7 +14,6 @@ import type { QuorumEngine } from "./synced-store.js";
 import type { ReserveQuota } from "./write-quota.js";
 
 export interface QuorumDeps extends EpochsDeps {
-  readonly self: number;
   readonly random: Random;
   readonly clusterClock: Pick<ClusterTime, "nowMs" | "isGuess" | "expiry">;
   readonly settings: {

@@ -300,7 +300,9 @@ export class ClusterPins {
       .filter(({ node, revision }) => node !== move?.add || revision > 0)
       .filter(({ revision }) => revision >= (origin?.revision ?? 0));
     pins.sort((a, b) => b.revision - a.revision);
-    return pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
+    // No peer may read the quorum records of a node whose map has forked.
+    const own = pins.find(({ node }) => node === view.nodeNumber && view.isMapForked?.());
+    return own ?? pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
   }
 
   #pinAt(node: number, shard: ShardToPin, request: PinShardsRequest, limits: RequestScope) {

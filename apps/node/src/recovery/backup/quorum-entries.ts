@@ -19,7 +19,7 @@ const NOTHING = new Uint8Array(0);
 const FORWARD = { start: NOTHING, end: NOTHING, cursor: NOTHING, reverse: false };
 
 interface ReaderDeps {
-  readonly view: Pick<ClusterView, "map" | "peers">;
+  readonly view: Pick<ClusterView, "map" | "peers" | "nodeNumber" | "isMapForked">;
   readonly router: Pick<Router, "quorum">;
   readonly clock: Pick<Cluster["clock"], "wallMs">;
   readonly localPins: Pick<LocalPins, "shardCountOf">;
@@ -38,7 +38,7 @@ export function checkReader(map: ClusterMap, { keyspaceId, quorum }: ReadPinRequ
 /**
  * Merges all reachable replicas, because any call may have written to a single one. It must run on
  * the node that holds the pin, by whose clock the times to live count.
- * @param forked nodes whose map has forked, which count as unreachable unless the backup is stale
+ * @param forked peers whose map has forked, which count as unreachable
  */
 export async function readQuorumPage(
   deps: ReaderDeps,
@@ -47,7 +47,7 @@ export async function readQuorumPage(
   forked: ReadonlySet<number> = new Set(),
 ): Promise<ReadPinResponse> {
   const { router, clock, localPins } = deps;
-  const { map, peers } = deps.view;
+  const { map, peers, nodeNumber } = deps.view;
   const { keyspaceId, pin, prefix, after, quorum } = request;
   const keyspace = keyspaceOf(map, keyspaceId);
   const pinned = localPins.shardCountOf(request);
@@ -65,7 +65,8 @@ export async function readQuorumPage(
   if (range === undefined) return { entries: [], more: false, lost: "" };
   // The shards that were split off since the pin hold a part of its range.
   const owners = new Set([shard, ...layout.descendantsOf(shard, shardCount - 1)]);
-  const isUnread = (node: number): boolean => forked.has(node) || !peers.isReachable(node);
+  const isUnread = (node: number): boolean =>
+    deps.view.isMapForked?.() ? node !== nodeNumber : forked.has(node) || !peers.isReachable(node);
   const places = map.shards
     .filter((place) => owners.has(place.shard))
     .map((place) => {
@@ -78,12 +79,7 @@ export async function readQuorumPage(
   const r = unreadReplicas === 0 ? "all" : isEnough ? Math.max(1, reachable) : "quorum";
   const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
   const refused = new Set(forked);
-  const onForked = (node: number): boolean => {
-    // A stale backup rescues the writes that only such a node has.
-    if (quorum?.stale === true) return true;
-    refused.add(node);
-    return false;
-  };
+  const onForked = (node: number): void => void refused.add(node);
   const listing = { range, page: PAGE, shard, shardCount, onForked };
   let page: Awaited<ReturnType<typeof router.quorum.list>>;
   try {
