@@ -27,6 +27,8 @@ import { EXCLUSIONS } from "./exclusions.mjs";
 const ROOT = join(import.meta.dirname, "..", "..");
 const VITEST = join(ROOT, "node_modules", "vitest", "vitest.mjs");
 const RELEASES = Object.keys(EXCLUSIONS);
+/** Source files that a released test reads as text, and where they are today. */
+const MOVED_SOURCES = { "src/services/join/enter-cluster.ts": "src/cluster/join/enter-cluster.ts" };
 const { values: flags, positionals: filters } = parseArgs({
   options: { all: { type: "boolean" }, release: { type: "string" } },
   allowPositionals: true,
@@ -94,6 +96,10 @@ function passes(cwd, mode, tests, exclusions) {
 function check(release, root) {
   const file = join(import.meta.dirname, `${release}-tests.json.br`);
   const packed = JSON.parse(brotliDecompressSync(readFileSync(file)));
+  for (const [before, today] of Object.entries(MOVED_SOURCES)) {
+    for (const test of Object.keys(packed.tests))
+      packed.files[test] = packed.files[test].replaceAll(before, today);
+  }
   unpack(packed, root);
   const selected = Object.keys(packed.tests).filter(
     (test) => filters.length === 0 || filters.some((part) => test.includes(part)),
