@@ -128,6 +128,7 @@ export class TwoPhaseCommit {
     const { deadline } = this.#call;
     const { rounds, maxMs } = QUOTA_RETRY;
     for (let round = 0; ; round += 1) {
+      const { leftMs } = deadline;
       try {
         return await this.#attempt();
       } catch (error) {
@@ -135,7 +136,8 @@ export class TwoPhaseCommit {
         if (!isContended(error) || round >= rounds) throw error;
         const pauseMs = equalJitterMs(this.#deps.random, round + 1, QUOTA_RETRY);
         // An attempt just before the deadline would replace this error with a timeout.
-        if (deadline.leftMs < pauseMs + maxMs) throw error;
+        const attemptMs = leftMs - deadline.leftMs;
+        if (deadline.leftMs < pauseMs + maxMs + 2 * attemptMs) throw error;
         await deadline.pause(pauseMs);
       }
     }
