@@ -56,7 +56,9 @@ async function rollBack(keyspace: string) {
 async function rescuedKeys(dataDir: string): Promise<string[]> {
   const node = await startNode({ dataDir, ...ANY_PORTS });
   onTestFinished(() => node.close());
-  return keysThrough(node.address).finally(() => node.close());
+  const keys = await keysThrough(node.address);
+  await node.close();
+  return keys;
 }
 
 async function keysThrough(address: string): Promise<string[]> {
