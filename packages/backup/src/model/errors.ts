@@ -47,6 +47,17 @@ export function isBackupError(error: unknown): error is BackupError {
   return (error as Partial<Error> | undefined)?.name === "BackupError";
 }
 
+/** Marks a failure of the storage that only an operator can correct. */
+export function permanent<Failure extends BackupError>(error: Failure): Failure {
+  return Object.assign(error, { isPermanent: true });
+}
+
+/** Whether retrying is useless, as with a wrong key, expired credentials or a denied request. */
+export function isPermanent(error: unknown): boolean {
+  if (!isBackupError(error)) return false;
+  return error.code === "BACKUP_KEY" || "isPermanent" in error || isPermanent(error.cause);
+}
+
 export function corrupt(name: string, problem: string): BackupError {
   const message = `${name} is damaged or was altered (${problem}): use another copy`;
   return new BackupError("BACKUP_CORRUPT", message);

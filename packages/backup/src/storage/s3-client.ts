@@ -12,7 +12,7 @@ import {
   waitFor,
 } from "@titan/platform";
 import { AwsV4Signer } from "aws4fetch";
-import { BackupError, io } from "../model/errors.js";
+import { BackupError, io, permanent } from "../model/errors.js";
 import { exchange, RequestFailure, readXml, textOf } from "./s3-http.js";
 import {
   bucketUrl,
@@ -290,7 +290,8 @@ export class S3Client {
     const tried = attempts > 1 ? ` after ${attempts} attempts` : "";
     const advice = adviceFor(failure);
     const message = `cannot ${action} ${this.urlOf(key)} at ${host}${tried}: ${reason}`;
-    return new S3Error(advice === undefined ? message : `${message}; ${advice}`, failure);
+    const error = new S3Error(advice === undefined ? message : `${message}; ${advice}`, failure);
+    return failure.isPermanent && error.code === "BACKUP_IO" ? permanent(error) : error;
   }
 }
 

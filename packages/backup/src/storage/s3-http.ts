@@ -57,6 +57,13 @@ export class RequestFailure extends Error {
     return status === 408 || status === 429 || TRANSIENT_CODES.has(code) || THROTTLING.test(code);
   }
 
+  /** Whether the store itself refuses the caller. A gateway's error page has no code. */
+  get isPermanent(): boolean {
+    const { status, code } = this;
+    if (this.isTransient || code === "") return false;
+    return [301, 400, 401, 403, 405, 501].includes(status) || code === "NoSuchBucket";
+  }
+
   /** Whether the server's certificate was refused. */
   get isUntrusted(): boolean {
     return this.status === 0 && UNTRUSTED.test(this.code);
