@@ -1,0 +1,79 @@
+/** The arguments and the result of each operation, in the order in which they are sent. */
+import type { ByteEntry } from "../../api/atomic/latest-state.js";
+import type {
+  DeleteRangeOptions,
+  IncrementOptions,
+  IncrementResult,
+  TakeOptions,
+  TxnRequest,
+} from "../../api/atomic/requests.js";
+import type { ByteResult } from "../../api/atomic/transaction.js";
+import type { MergeResult } from "../../engine/merge/merge.js";
+import type { ScanOptions, SyncMode } from "../../model/options.js";
+import type { BitcaskStats } from "../../model/stats.js";
+import type { Mark, Operation, Page, WireRange, WireRead, WireWrite } from "./protocol.js";
+
+type Bytes = Uint8Array;
+type Keys = readonly Bytes[];
+type Expiry = [ttlMs?: number | undefined, expiresAtMs?: number | undefined];
+/** The reads and ranges that others must not write during a turn. */
+export type Claim = readonly [reads: (readonly [key: Bytes])[], ranges: WireRange[]];
+
+/** An `id` names what the owner keeps for the caller until `release`. */
+interface Calls {
+  ping(): number;
+  release(id: number): void;
+  get(key: Bytes, snapshotId?: number): Bytes | undefined;
+  getEntry(key: Bytes): readonly [value: Bytes, ttlMs: number | undefined] | undefined;
+  getMany(keys: Keys, snapshotId: number | undefined, consistent: boolean): (Bytes | undefined)[];
+  has(key: Bytes, snapshotId?: number): boolean;
+  /** @returns its position, except from an owner of release 0.2.0 */
+  snapshot(id: number, isScan: boolean): number | undefined;
+  /** With `since`, it fails unless the range is as it was at that position. */
+  scan(id: number, range: ScanOptions, values: boolean, snapshotId?: number, since?: number): Page;
+  nextRows(id: number): Page;
+  watch(
+    id: number,
+    from: string,
+    to: string,
+    ...rest: [keysOnly: boolean, maxBytes: number, cursorId: number | undefined, Mark | undefined]
+  ): number;
+  stats(): BitcaskStats;
+  readLatest(id: number, keys: Keys, isFrozen?: boolean): WireRead[];
+  scanLatest(
+    id: number,
+    ...rest: [from: Bytes, to: Bytes, reverse: boolean, limit: number, isFrozen: boolean]
+  ): readonly [entries: WireRead[], hasMore: boolean];
+  freeze(id: number): void;
+  /** @returns the keys in conflict, if any */
+  validate(id: number, reads: WireRead[], ranges: WireRange[]): Keys | undefined;
+  awaitTurn(
+    id: number,
+    ...rest: [keys: Keys, contested: Keys, expectedMs: number, maxMs: number, Claim | undefined]
+  ): WireRead[];
+  awaitEntry(from: string, to: string): void;
+  merge(all: boolean): MergeResult;
+  sync(): void;
+  put(key: Bytes, value: Bytes, sync: SyncMode, ...expiry: Expiry): void;
+  delete(key: Bytes, sync: SyncMode): boolean;
+  batch(rows: (readonly [key: Bytes, value: Bytes | undefined, ...Expiry])[], sync: SyncMode): void;
+  txn(request: TxnRequest<Bytes>, sync: SyncMode): ByteResult;
+  increment(key: Bytes, delta: number, options: IncrementOptions): IncrementResult;
+  expire(key: Bytes, ttlMs: number | undefined, sync: SyncMode): boolean;
+  deleteRange(options: DeleteRangeOptions): number;
+  take(options: TakeOptions): ByteEntry[];
+  /** @returns the keys in conflict, if any */
+  commit(
+    id: number,
+    reads: WireRead[],
+    ranges: WireRange[],
+    ...rest: [writes: WireWrite[], sync: SyncMode, yields?: boolean, wantsNotice?: boolean]
+  ): Keys | undefined;
+}
+
+export type Arguments<O extends Operation> = Readonly<Parameters<Calls[O]>>;
+export type Result<O extends Operation> = ReturnType<Calls[O]>;
+
+type Unchecked<List> = { readonly [At in keyof List]: unknown };
+/** The arguments as the owner receives them: it has to check each before use. */
+export type Received<O extends Operation> = Unchecked<Parameters<Calls[O]>>;
