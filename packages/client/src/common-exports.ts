@@ -3,10 +3,13 @@ export type {
   ActiveTransaction,
   ActiveTransactionCallback,
   Change,
+  ErrorKind,
   JsonInput,
   JsonValue,
+  KeyValueStore,
   Remove,
   StandardSchema,
+  StoredEntry,
   Transaction,
   TransactionCallback,
   TransactionEntry,
@@ -15,7 +18,7 @@ export type {
   TransactionRange,
   ValueCodec,
 } from "@titan/kv-common";
-export { bytesValues, jsonValues, REMOVE, stringValues } from "@titan/kv-common";
+export { bytesValues, classifyError, jsonValues, REMOVE, stringValues } from "@titan/kv-common";
 export type { WatchPosition } from "./call/history-places.js";
 export type {
   AccessAdmin,

@@ -1,3 +1,7 @@
+export { classifyError, type ErrorKind } from "./api/errors.js";
+export type { KeyValueStore } from "./api/key-value-store.js";
+export type * from "./api/requests.js";
+export type * from "./api/watch.js";
 export {
   boundToBytes,
   CLIENT_ERROR_MARK,
@@ -10,7 +14,6 @@ export { type ConditionContext, casCondition, parseCondition } from "./condition
 export {
   type ComparedEntry,
   ComparedValue,
-  type Comparison,
   type Condition,
   conditionHolds,
   conditionTest,

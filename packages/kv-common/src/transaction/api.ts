@@ -1,8 +1,9 @@
 /** The public types of `transaction()`, shared by the store and the SDK. */
 
+import type { Key, OrderedRange, StoredEntry } from "../api/requests.js";
 import type { InputOf, ValueOf, ValuesOption } from "../values.js";
 
-export type Key = string | Uint8Array;
+export type { Key };
 
 export interface TransactionOptions {
   /** The deadline for all attempts together. @default 5000, or the client's `timeoutMs` */
@@ -23,23 +24,8 @@ export interface TransactionOptions {
   readonly independent?: boolean | undefined;
 }
 
-/** Selects keys in byte order. Bounds may be combined; all must hold. */
-export interface TransactionRange {
-  readonly prefix?: Key | undefined;
-  readonly gt?: Key | undefined;
-  readonly gte?: Key | undefined;
-  readonly lt?: Key | undefined;
-  readonly lte?: Key | undefined;
-  readonly reverse?: boolean | undefined;
-  readonly limit?: number | undefined;
-}
-
-export interface TransactionEntry<V, K extends Key = string> {
-  readonly key: K;
-  readonly value: V;
-  /** Milliseconds left to live; absent when the key does not expire. */
-  readonly ttlMs?: number;
-}
+export interface TransactionRange extends OrderedRange {}
+export interface TransactionEntry<V, K extends Key = string> extends StoredEntry<V, K> {}
 
 export interface TransactionPutOptions {
   /** Milliseconds that the value lives after the commit. @default it does not expire */
