@@ -50,12 +50,16 @@ export interface CutRecord {
   /** The sequence number of the record that has this cut's catalog. */
   readonly catalogAt: number;
   readonly catalog?: FeedCatalog | undefined;
+  /** Set if the follower took this cut in order to stop, so that no further one is due. */
+  readonly isLast?: true | undefined;
 }
 
 /** Says that nothing has changed since a cut. */
 export interface IdleRecord {
   readonly id: string;
   readonly throughMs: number;
+  /** How long the follower may wait before it renews this record, beyond its interval. */
+  readonly pauseMs?: number | undefined;
 }
 
 export interface BaseRecord {
@@ -113,6 +117,11 @@ export class FeedStore {
 
   get isEncrypted(): boolean {
     return this.#frames.isEncrypted;
+  }
+
+  /** Reads this feed's objects from another place. */
+  withStorage(storage: BackupStorage): FeedStore {
+    return new FeedStore(storage, this.#frames, this.identity);
   }
 
   baseStorage(name: string): BackupStorage {

@@ -29,6 +29,8 @@ const OPTIONS = {
   fullIntervalMs: true,
   retryForMs: true,
   keep: true,
+  spool: true,
+  spoolBytes: true,
 } as const;
 /** A cluster takes at most ten cuts per second. */
 const MIN_INTERVAL_MS = 100;

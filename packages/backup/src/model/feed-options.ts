@@ -2,6 +2,7 @@
 
 import type { BackupManifest, BackupPlan } from "./manifest.js";
 import type { BackupProgress, TransferOptions } from "./options.js";
+import type { BackupStorage } from "./storage.js";
 
 export interface FollowOptions extends Omit<TransferOptions, "resume" | "onProgress" | "signal"> {
   /** Stops the follower, after it has saved a last cut. @default it runs until it fails */
@@ -16,6 +17,13 @@ export interface FollowOptions extends Omit<TransferOptions, "resume" | "onProgr
   readonly keep?: number | undefined;
   /** Gives up when no cut could be saved for this long. @default one hour */
   readonly retryForMs?: number | undefined;
+  /**
+   * The directory in which cuts wait while the target is down. Backups may share it.
+   * @default `titan/spool` in `$XDG_STATE_HOME` or `~/.local/state`; memory for a target in memory
+   */
+  readonly spool?: string | BackupStorage | undefined;
+  /** The most that this backup keeps in the spool. 0 turns the spool off. @default 1 GiB */
+  readonly spoolBytes?: number | undefined;
   /** Called after each attempt to save a cut. The next waits for a promise that it returns. */
   readonly onProgress?: ((progress: FollowProgress) => unknown) | undefined;
 }
@@ -61,6 +69,10 @@ export interface FeedSummary {
   readonly selection: BackupPlan["selection"];
   /** Oldest first. Gaps lie between them. */
   readonly intervals: readonly FeedInterval[];
+  /** Files that are known to be missing or damaged. No listed moment needs them. */
+  readonly damage?: readonly string[];
+  /** When the quorum keyspaces of the latest moment were copied. Absent if there are none. */
+  readonly quorumCopiedAt?: string;
   /** The base backups, oldest first. Each is an ordinary backup, in `path` below the feed. */
   readonly bases: readonly {
     readonly path: string;
