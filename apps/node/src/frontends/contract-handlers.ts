@@ -13,6 +13,7 @@ import type { PlacedSettings } from "../model/settings/settings.js";
 import { createMonitoringService } from "../monitoring/log-level-service.js";
 import { createBackupService } from "../recovery/backup/backup-service.js";
 import { createFeedService } from "../recovery/feed/feed-service.js";
+import { createQuorumFeedService } from "../recovery/feed/quorum-feed-service.js";
 import type { Recovery } from "../recovery/open-recovery.js";
 import { createSnapshotService } from "../recovery/snapshots/snapshot-service.js";
 import { createStandbyService } from "../recovery/standby/standby-service.js";
@@ -41,6 +42,7 @@ export function createCallPath(setup: HandlerSetup): CallPath {
     ...createWatchService(opened, setup, settings.scanPageBytes),
     ...createBackupService(opened, calls, settings),
     ...createFeedService(opened, calls, requestTimeout),
+    ...createQuorumFeedService(opened, calls, requestTimeout),
     ...createSnapshotService(opened, calls, settings, toKvLimits(settings)),
     ...createClusterService({ ...setup, cluster: opened }, adminCalls),
     ...createStandbyService(opened, access, adminCalls),

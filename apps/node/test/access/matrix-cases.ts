@@ -174,6 +174,8 @@ export const CASES: {
   promoteStandby: ADMIN,
   takeCut: ADMIN,
   listChanges: ADMIN,
+  listQuorumChanges: ADMIN,
+  readQuorumChanges: ADMIN,
 
   getLogLevels: ADMIN,
   setLogLevel: ADMIN,

@@ -48,6 +48,8 @@ export interface UnaryCalls {
   restoreEntries: [proto.RestoreEntriesRequest, proto.RestoreEntriesResponse];
   takeCut: [proto.TakeCutRequest, proto.TakeCutResponse];
   listChanges: [proto.ListChangesRequest, proto.ListChangesResponse];
+  listQuorumChanges: [proto.ListQuorumChangesRequest, proto.ListQuorumChangesResponse];
+  readQuorumChanges: [proto.ReadQuorumChangesRequest, proto.ReadQuorumChangesResponse];
   getLogLevels: [proto.GetLogLevelsRequest, proto.GetLogLevelsResponse];
   setLogLevel: [proto.SetLogLevelRequest, proto.SetLogLevelResponse];
   createQuorumKeyspace: [proto.CreateQuorumKeyspaceRequest, proto.CreateQuorumKeyspaceResponse];

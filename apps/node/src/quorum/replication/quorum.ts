@@ -7,6 +7,7 @@ import { randomHex } from "@titan/platform";
 import { Epochs } from "./epochs.js";
 import { HintStore } from "./hint-store.js";
 import { HintedHandoff } from "./hinted-handoff.js";
+import { serveJournal } from "./journal-calls.js";
 import { LocalReplica } from "./local-replica.js";
 import { Placement } from "./placement.js";
 import { serveLists } from "./quorum-list.js";
@@ -53,6 +54,7 @@ export class Quorum {
     this.hints = new HintedHandoff(this.parts, hints, disk);
     serveWrites(this.parts);
     serveLists(this.parts);
+    serveJournal(this.parts, disk);
   }
 
   get isServing(): boolean {

@@ -7,7 +7,7 @@ const TOKEN_BYTES = 8;
 export const RECORD_KEY_HEADER_BYTES = TOKEN_BYTES + KEYSPACE_PREFIX_BYTES;
 
 /** The first byte of every key in the storage engine. */
-export const AREA = { actors: 0, records: 1, index: 2, hints: 3, damaged: 4 } as const;
+export const AREA = { actors: 0, records: 1, index: 2, hints: 3, damaged: 4, journal: 5 } as const;
 
 /** Records sort by token, so each shard is one range of them. */
 export function recordKey(keyspace: number, key: Uint8Array): Buffer {

@@ -30,6 +30,7 @@ import type {
   StoreStats,
 } from "../../shard/store/shard-store.js";
 import { Actors } from "./actors.js";
+import { Journal, type JournalPage } from "./journal.js";
 import {
   NO_BYTES,
   type QuorumRecord,
@@ -171,6 +172,8 @@ export class SyncedStore {
   readonly #deps: SyncedStoreDeps;
   readonly #observers = new Map<number | undefined, AreaObserver>();
   #engine: ShardStore | undefined;
+  /** Loaded on first use, so that a damaged index fails a batch and not the opening. */
+  #journal: Journal | undefined;
   #opening: Promise<void> | undefined;
   #isClosed = false;
   #isIndexDamaged = false;
@@ -285,6 +288,14 @@ export class SyncedStore {
     }
   }
 
+  /** The first call starts the journal. */
+  async readJournal(after: Uint8Array, maxBytes: number): Promise<JournalPage> {
+    const journal = (this.#journal ??= new Journal(this.#openEngine(), this.#deps.random));
+    journal.isWanted = true;
+    if (journal.last === undefined) await this.#nextBatch().synced;
+    return journal.read(after, maxBytes);
+  }
+
   /** Resolves when all earlier updates are durable or have failed. */
   async settled(): Promise<void> {
     await (this.#collecting ?? this.#syncing)?.synced.catch(() => undefined);
@@ -335,6 +346,7 @@ export class SyncedStore {
       this.#deps.onWriteFailed(error);
     }
     this.#engine = engine;
+    this.#journal = undefined;
   }
 
   #openEngine(): ShardStore {
@@ -372,12 +384,16 @@ export class SyncedStore {
     }
   }
 
-  #stage(name: string, change: Change): Promise<void> {
+  #nextBatch(): Batch {
     if (this.#collecting === undefined) {
       this.#collecting = new Batch();
       if (this.#syncing === undefined) this.#commitSoon();
     }
-    const batch = this.#collecting;
+    return this.#collecting;
+  }
+
+  #stage(name: string, change: Change): Promise<void> {
+    const batch = this.#nextBatch();
     const earlier = batch.changes.get(name);
     if (earlier === undefined) batch.changes.set(name, change);
     else earlier.after = change.after;
@@ -401,7 +417,11 @@ export class SyncedStore {
     this.#syncing = batch;
     try {
       await this.#deps.beforeCommit();
-      await engine.batch(toEngineChanges(batch, this.#deps.fence()), SYNC);
+      const changes = toEngineChanges(batch, this.#deps.fence());
+      const journal = (this.#journal ??= new Journal(engine, this.#deps.random));
+      const last = journal.append(batch.changes.values(), changes);
+      await engine.batch(changes, SYNC);
+      journal.last = last;
     } catch (error) {
       this.#fail(error);
       return;

@@ -12,6 +12,7 @@ export const SERVICES = {
   transaction: codec.TransactionServiceDefinition,
   backup: codec.BackupServiceDefinition,
   feed: codec.FeedServiceDefinition,
+  quorumFeed: codec.QuorumFeedServiceDefinition,
   monitoring: codec.MonitoringServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
   quorum: codec.QuorumServiceDefinition,
@@ -74,6 +75,8 @@ export type Methods = {
   readonly restoreEntries: codec.BackupServiceDefinition["methods"]["restoreEntries"];
   readonly takeCut: codec.FeedServiceDefinition["methods"]["takeCut"];
   readonly listChanges: codec.FeedServiceDefinition["methods"]["listChanges"];
+  readonly listQuorumChanges: codec.QuorumFeedServiceDefinition["methods"]["listQuorumChanges"];
+  readonly readQuorumChanges: codec.QuorumFeedServiceDefinition["methods"]["readQuorumChanges"];
   readonly getLogLevels: codec.MonitoringServiceDefinition["methods"]["getLogLevels"];
   readonly setLogLevel: codec.MonitoringServiceDefinition["methods"]["setLogLevel"];
   readonly pipeline: codec.PipelineServiceDefinition["methods"]["pipeline"];
@@ -107,6 +110,7 @@ export const METHODS: Methods = {
   ...codec.TransactionServiceDefinition.methods,
   ...codec.BackupServiceDefinition.methods,
   ...codec.FeedServiceDefinition.methods,
+  ...codec.QuorumFeedServiceDefinition.methods,
   ...codec.MonitoringServiceDefinition.methods,
   ...codec.PipelineServiceDefinition.methods,
   ...codec.QuorumServiceDefinition.methods,
@@ -612,6 +616,26 @@ export const CALLS = {
   },
   listChanges: {
     service: "feed",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  listQuorumChanges: {
+    service: "quorumFeed",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  readQuorumChanges: {
+    service: "quorumFeed",
     kind: "read",
     isUnary: true,
     isOnKeys: false,

@@ -7940,27 +7940,33 @@ function writeChangeSet($w: WireWriter, $m: feed.DeepPartial<feed.ChangeSet>): v
     checkCount($m.keyspaces);
     for (const $element of $m.keyspaces) { $w.open(10); writeKeyspaceChanges($w, $element); $w.close(); }
   }
+  if ($m.quorum != null) { $w.open(18); writeQuorumChangeSet($w, $m.quorum); $w.close(); }
 }
 
 function readChangeSet($r: WireReader, $end: number): feed.ChangeSet {
   let keyspaces: feed.ChangeSet["keyspaces"] = [];
+  let quorum: feed.ChangeSet["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(keyspaces, readKeyspaceChanges($r, $r.nestedEnd()));
         break;
+      case 18:
+        quorum = readQuorumChangeSet($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keyspaces };
+  return { keyspaces, quorum };
 }
 
 function completeChangeSet($m: feed.DeepPartial<feed.ChangeSet>): feed.ChangeSet {
   return {
     keyspaces: $m.keyspaces?.map(completeKeyspaceChanges) ?? [],
+    quorum: $m.quorum == null ? undefined : completeQuorumChangeSet($m.quorum),
   };
 }
 
@@ -8020,6 +8026,285 @@ export const KeyspaceChanges = /* @__PURE__ */ messageType<feed.KeyspaceChanges,
   completeKeyspaceChanges,
   writeKeyspaceChanges,
   readKeyspaceChanges,
+);
+
+function writeQuorumChangeSet($w: WireWriter, $m: feed.DeepPartial<feed.QuorumChangeSet>): void {
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.open(10); writeKeyspaceChanges($w, $element); $w.close(); }
+  }
+}
+
+function readQuorumChangeSet($r: WireReader, $end: number): feed.QuorumChangeSet {
+  let keyspaces: feed.QuorumChangeSet["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(keyspaces, readKeyspaceChanges($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspaces };
+}
+
+function completeQuorumChangeSet($m: feed.DeepPartial<feed.QuorumChangeSet>): feed.QuorumChangeSet {
+  return {
+    keyspaces: $m.keyspaces?.map(completeKeyspaceChanges) ?? [],
+  };
+}
+
+export type QuorumChangeSet = feed.QuorumChangeSet;
+export const QuorumChangeSet = /* @__PURE__ */ messageType<feed.QuorumChangeSet, feed.DeepPartial<feed.QuorumChangeSet>>(
+  completeQuorumChangeSet,
+  writeQuorumChangeSet,
+  readQuorumChangeSet,
+);
+
+function writeQuorumJournal($w: WireWriter, $m: feed.DeepPartial<feed.QuorumJournal>): void {
+  if ($m.node != null && !($m.node === 0)) $w.uint32(8, $m.node);
+  if ($m.position != null && !($m.position.length === 0)) $w.bytes(18, $m.position);
+  if ($m.read != null && !($m.read === false)) $w.bool(24, $m.read);
+}
+
+function readQuorumJournal($r: WireReader, $end: number): feed.QuorumJournal {
+  let node: feed.QuorumJournal["node"] = 0;
+  let position: feed.QuorumJournal["position"] = EMPTY_BYTES;
+  let read: feed.QuorumJournal["read"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        node = $r.uint32();
+        break;
+      case 18:
+        position = $r.bytes();
+        break;
+      case 24:
+        read = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { node, position, read };
+}
+
+function completeQuorumJournal($m: feed.DeepPartial<feed.QuorumJournal>): feed.QuorumJournal {
+  return {
+    node: $m.node ?? 0,
+    position: $m.position ?? EMPTY_BYTES,
+    read: $m.read ?? false,
+  };
+}
+
+export type QuorumJournal = feed.QuorumJournal;
+export const QuorumJournal = /* @__PURE__ */ messageType<feed.QuorumJournal, feed.DeepPartial<feed.QuorumJournal>>(
+  completeQuorumJournal,
+  writeQuorumJournal,
+  readQuorumJournal,
+);
+
+function writeListQuorumChangesRequest($w: WireWriter, $m: feed.DeepPartial<feed.ListQuorumChangesRequest>): void {
+  if ($m.journals != null) {
+    checkCount($m.journals);
+    for (const $element of $m.journals) { $w.open(10); writeQuorumJournal($w, $element); $w.close(); }
+  }
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.string(18, $element); }
+  }
+  if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(26, $m.prefix);
+}
+
+function readListQuorumChangesRequest($r: WireReader, $end: number): feed.ListQuorumChangesRequest {
+  let journals: feed.ListQuorumChangesRequest["journals"] = [];
+  let keyspaces: feed.ListQuorumChangesRequest["keyspaces"] = [];
+  let prefix: feed.ListQuorumChangesRequest["prefix"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(journals, readQuorumJournal($r, $r.nestedEnd()));
+        break;
+      case 18:
+        append(keyspaces, $r.stringVerify());
+        break;
+      case 26:
+        prefix = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { journals, keyspaces, prefix };
+}
+
+function completeListQuorumChangesRequest($m: feed.DeepPartial<feed.ListQuorumChangesRequest>): feed.ListQuorumChangesRequest {
+  return {
+    journals: $m.journals?.map(completeQuorumJournal) ?? [],
+    keyspaces: $m.keyspaces?.slice() ?? [],
+    prefix: $m.prefix ?? EMPTY_BYTES,
+  };
+}
+
+export type ListQuorumChangesRequest = feed.ListQuorumChangesRequest;
+export const ListQuorumChangesRequest = /* @__PURE__ */ messageType<feed.ListQuorumChangesRequest, feed.DeepPartial<feed.ListQuorumChangesRequest>>(
+  completeListQuorumChangesRequest,
+  writeListQuorumChangesRequest,
+  readListQuorumChangesRequest,
+);
+
+function writeListQuorumChangesResponse($w: WireWriter, $m: feed.DeepPartial<feed.ListQuorumChangesResponse>): void {
+  if ($m.journals != null) {
+    checkCount($m.journals);
+    for (const $element of $m.journals) { $w.open(10); writeQuorumJournal($w, $element); $w.close(); }
+  }
+  if ($m.keys != null) {
+    checkCount($m.keys);
+    for (const $element of $m.keys) { $w.bytes(18, $element); }
+  }
+  if ($m.more != null && !($m.more === false)) $w.bool(24, $m.more);
+  if ($m.lost != null && !($m.lost === false)) $w.bool(32, $m.lost);
+}
+
+function readListQuorumChangesResponse($r: WireReader, $end: number): feed.ListQuorumChangesResponse {
+  let journals: feed.ListQuorumChangesResponse["journals"] = [];
+  let keys: feed.ListQuorumChangesResponse["keys"] = [];
+  let more: feed.ListQuorumChangesResponse["more"] = false;
+  let lost: feed.ListQuorumChangesResponse["lost"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(journals, readQuorumJournal($r, $r.nestedEnd()));
+        break;
+      case 18:
+        append(keys, $r.bytes());
+        break;
+      case 24:
+        more = $r.bool();
+        break;
+      case 32:
+        lost = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { journals, keys, more, lost };
+}
+
+function completeListQuorumChangesResponse($m: feed.DeepPartial<feed.ListQuorumChangesResponse>): feed.ListQuorumChangesResponse {
+  return {
+    journals: $m.journals?.map(completeQuorumJournal) ?? [],
+    keys: $m.keys?.slice() ?? [],
+    more: $m.more ?? false,
+    lost: $m.lost ?? false,
+  };
+}
+
+export type ListQuorumChangesResponse = feed.ListQuorumChangesResponse;
+export const ListQuorumChangesResponse = /* @__PURE__ */ messageType<feed.ListQuorumChangesResponse, feed.DeepPartial<feed.ListQuorumChangesResponse>>(
+  completeListQuorumChangesResponse,
+  writeListQuorumChangesResponse,
+  readListQuorumChangesResponse,
+);
+
+function writeReadQuorumChangesRequest($w: WireWriter, $m: feed.DeepPartial<feed.ReadQuorumChangesRequest>): void {
+  if ($m.journals != null) {
+    checkCount($m.journals);
+    for (const $element of $m.journals) { $w.open(10); writeQuorumJournal($w, $element); $w.close(); }
+  }
+  if ($m.keys != null) {
+    checkCount($m.keys);
+    for (const $element of $m.keys) { $w.bytes(18, $element); }
+  }
+}
+
+function readReadQuorumChangesRequest($r: WireReader, $end: number): feed.ReadQuorumChangesRequest {
+  let journals: feed.ReadQuorumChangesRequest["journals"] = [];
+  let keys: feed.ReadQuorumChangesRequest["keys"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(journals, readQuorumJournal($r, $r.nestedEnd()));
+        break;
+      case 18:
+        append(keys, $r.bytes());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { journals, keys };
+}
+
+function completeReadQuorumChangesRequest($m: feed.DeepPartial<feed.ReadQuorumChangesRequest>): feed.ReadQuorumChangesRequest {
+  return {
+    journals: $m.journals?.map(completeQuorumJournal) ?? [],
+    keys: $m.keys?.slice() ?? [],
+  };
+}
+
+export type ReadQuorumChangesRequest = feed.ReadQuorumChangesRequest;
+export const ReadQuorumChangesRequest = /* @__PURE__ */ messageType<feed.ReadQuorumChangesRequest, feed.DeepPartial<feed.ReadQuorumChangesRequest>>(
+  completeReadQuorumChangesRequest,
+  writeReadQuorumChangesRequest,
+  readReadQuorumChangesRequest,
+);
+
+function writeReadQuorumChangesResponse($w: WireWriter, $m: feed.DeepPartial<feed.ReadQuorumChangesResponse>): void {
+  if ($m.changes != null && !($m.changes.length === 0)) $w.bytes(10, $m.changes);
+  if ($m.count != null && !($m.count === 0)) $w.uint32(16, $m.count);
+  if ($m.bytes != null && !($m.bytes === 0)) $w.uint64(24, $m.bytes);
+}
+
+function readReadQuorumChangesResponse($r: WireReader, $end: number): feed.ReadQuorumChangesResponse {
+  let changes: feed.ReadQuorumChangesResponse["changes"] = EMPTY_BYTES;
+  let count: feed.ReadQuorumChangesResponse["count"] = 0;
+  let bytes: feed.ReadQuorumChangesResponse["bytes"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        changes = $r.bytes();
+        break;
+      case 16:
+        count = $r.uint32();
+        break;
+      case 24:
+        bytes = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { changes, count, bytes };
+}
+
+function completeReadQuorumChangesResponse($m: feed.DeepPartial<feed.ReadQuorumChangesResponse>): feed.ReadQuorumChangesResponse {
+  return {
+    changes: $m.changes ?? EMPTY_BYTES,
+    count: $m.count ?? 0,
+    bytes: $m.bytes ?? 0,
+  };
+}
+
+export type ReadQuorumChangesResponse = feed.ReadQuorumChangesResponse;
+export const ReadQuorumChangesResponse = /* @__PURE__ */ messageType<feed.ReadQuorumChangesResponse, feed.DeepPartial<feed.ReadQuorumChangesResponse>>(
+  completeReadQuorumChangesResponse,
+  writeReadQuorumChangesResponse,
+  readReadQuorumChangesResponse,
 );
 
 function writeGetLogLevelsRequest($w: WireWriter, $m: monitoring.DeepPartial<monitoring.GetLogLevelsRequest>): void {
@@ -11407,6 +11692,30 @@ export const FeedServiceDefinition = {
   },
 } as const;
 export type FeedServiceDefinition = typeof FeedServiceDefinition;
+
+export const QuorumFeedServiceDefinition = {
+  name: "QuorumFeedService",
+  fullName: "titan.v1.QuorumFeedService",
+  methods: {
+    listQuorumChanges: {
+      name: "ListQuorumChanges",
+      requestType: /* @__PURE__ */ onTheWire(ListQuorumChangesRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ListQuorumChangesResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    readQuorumChanges: {
+      name: "ReadQuorumChanges",
+      requestType: /* @__PURE__ */ onTheWire(ReadQuorumChangesRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ReadQuorumChangesResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+  },
+} as const;
+export type QuorumFeedServiceDefinition = typeof QuorumFeedServiceDefinition;
 
 export const MonitoringServiceDefinition = {
   name: "MonitoringService",

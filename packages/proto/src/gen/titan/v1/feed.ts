@@ -101,6 +101,8 @@ export interface ListChangesResponse {
 export interface ChangeSet {
   /** The keyspaces that have changes. */
   keyspaces: KeyspaceChanges[];
+  /** Changes that are not at the cut. Release 0.2.0 ignores them. */
+  quorum?: QuorumChangeSet | undefined;
 }
 
 /** The changed keys of one keyspace. */
@@ -111,6 +113,62 @@ export interface KeyspaceChanges {
   puts: KeyValue[];
   /** The keys that do not. */
   deletes: Uint8Array[];
+}
+
+/** Keys of quorum keyspaces. If a key is repeated, its last state counts. */
+export interface QuorumChangeSet {
+  /** Their times to live count from the Unix epoch. */
+  keyspaces: KeyspaceChanges[];
+}
+
+/** How far a node's journal has been read. */
+export interface QuorumJournal {
+  /** The number of the node. */
+  node: number;
+  /** Opaque. Empty if the journal has never been read. */
+  position: Uint8Array;
+  /** Whether the node contributed to the page. */
+  read: boolean;
+}
+
+/** The page to read. */
+export interface ListQuorumChangesRequest {
+  /** From the previous page, if there is one. */
+  journals: QuorumJournal[];
+  /** The names of the keyspaces to list. Empty for all. */
+  keyspaces: string[];
+  /** Only keys that begin with this are listed. */
+  prefix: Uint8Array;
+}
+
+/** A page of changed keys. */
+export interface ListQuorumChangesResponse {
+  /** One for each node. Empty below feature level 8, and before the first quorum keyspace. */
+  journals: QuorumJournal[];
+  /** Opaque. Each stands for a keyspace and a key. */
+  keys: Uint8Array[];
+  /** Set if a journal that was read has more entries. */
+  more: boolean;
+  /** Set if changes were skipped, so that the keyspaces must be copied again. */
+  lost: boolean;
+}
+
+/** The keys to read. */
+export interface ReadQuorumChangesRequest {
+  /** From the page. Every node that contributed to it must respond. */
+  journals: QuorumJournal[];
+  /** Keys of that page. */
+  keys: Uint8Array[];
+}
+
+/** The state of the first keys of the request. */
+export interface ReadQuorumChangesResponse {
+  /** An encoded ChangeSet, which a backup stores as it is. */
+  changes: Uint8Array;
+  /** How many keys it has. The caller asks again for the rest. */
+  count: number;
+  /** The size of their keys and values. */
+  bytes: number;
 }
 
 export interface FeedServiceImplementation<CallContextExt = {}> {
@@ -131,6 +189,32 @@ export interface FeedServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<ListChangesRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<ListChangesResponse>;
+}
+
+export interface QuorumFeedServiceImplementation<CallContextExt = {}> {
+  /** Reads one page of every node's journal. The first call starts the journals. */
+  listQuorumChanges(
+    request: ListQuorumChangesRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<ListQuorumChangesResponse>>;
+  /** Reads the current values of listed keys. */
+  readQuorumChanges(
+    request: ReadQuorumChangesRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<ReadQuorumChangesResponse>>;
+}
+
+export interface QuorumFeedServiceClient<CallOptionsExt = {}> {
+  /** Reads one page of every node's journal. The first call starts the journals. */
+  listQuorumChanges(
+    request: DeepPartial<ListQuorumChangesRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<ListQuorumChangesResponse>;
+  /** Reads the current values of listed keys. */
+  readQuorumChanges(
+    request: DeepPartial<ReadQuorumChangesRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<ReadQuorumChangesResponse>;
 }
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;

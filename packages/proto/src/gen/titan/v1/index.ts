@@ -17,6 +17,7 @@ export type { KvExtensionServiceClient, KvExtensionServiceImplementation } from 
 export type { TransactionServiceClient, TransactionServiceImplementation } from "./kv.js";
 export type { BackupServiceClient, BackupServiceImplementation } from "./backup.js";
 export type { FeedServiceClient, FeedServiceImplementation } from "./feed.js";
+export type { QuorumFeedServiceClient, QuorumFeedServiceImplementation } from "./feed.js";
 export type { MonitoringServiceClient, MonitoringServiceImplementation } from "./monitoring.js";
 export type { PipelineServiceClient, PipelineServiceImplementation } from "./pipeline.js";
 export type { QuorumServiceClient, QuorumServiceImplementation } from "./quorum.js";
