@@ -3,9 +3,11 @@
  * `record-reader.ts`, `scan.ts` and `merge.ts`, which `store.ts` wires together.
  */
 
+import type { CallOptions } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import {
   batchRecords,
+  lenientOptions,
   MERGE_OPTIONS,
   PUT_OPTIONS,
   toExpiry,
@@ -13,6 +15,7 @@ import {
   toSyncMode,
   WRITE_OPTIONS,
 } from "../engine/call-arguments.js";
+import { hasLimits, limitWait, limitWrites } from "../engine/call-deadline.js";
 import type { MergeResult } from "../engine/merge/merge.js";
 import { openStore } from "../engine/open/open-store.js";
 import type { RecordReader } from "../engine/read/record-reader.js";
@@ -34,7 +37,8 @@ import {
   type WriteOptions,
 } from "../model/options.js";
 import type { BitcaskStats } from "../model/stats.js";
-import { AtomicCalls, Changes } from "./atomic/atomic-calls.js";
+import { Changes, localBackend } from "./atomic/atomic-calls.js";
+import { deleteKey, writeRecords } from "./atomic/single-key.js";
 import { streamBackup } from "./maintenance/backup.js";
 import {
   type CheckpointOptions,
@@ -42,6 +46,7 @@ import {
   makeCheckpoint,
 } from "./maintenance/checkpoint.js";
 import type { CreateView, OpenBitcask } from "./signatures.js";
+import { StoreApi } from "./store-api.js";
 import { TypedBitcask, viewsOf } from "./typed-bitcask.js";
 
 /** For adapters. `undefined` for a shared store, or one from another copy of this package. */
@@ -63,7 +68,7 @@ export let changesOf: (db: Bitcask) => Changes;
  * caller's. A small value's `buffer` is shared with other values and cannot be transferred: copy it
  * (`slice()`) first.
  */
-export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | string> {
+export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | string> {
   /** Gives these functions access without a public member. */
   static {
     queueOf = (db) => (#store in db ? db.#store.queue : undefined);
@@ -84,7 +89,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
       (access) => void (access === "write" ? this.#writable() : this.#readable("not-applied")),
       () => this.#readable(),
     );
-    super(changes, RAW_CODING);
+    super(localBackend(changes), RAW_CODING);
     this.#changes = changes;
     this.directory = directory;
     this.#store = store;
@@ -147,6 +152,8 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
       checkValue(value, store.options.maxValueBytes);
       checkOptions(options, PUT_OPTIONS, "put()");
       const expiresAt = options === undefined ? 0 : toExpiry(options, store.time);
+      if (hasLimits(options))
+        return writeRecords(this.#changes.begin().state, [{ key, value, expiresAt }], options);
       return store.queue.put(key, value, expiresAt, toSyncMode(options, store.options.sync));
     } catch (error) {
       return rejection(error);
@@ -159,6 +166,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
       const store = this.#writable();
       checkKey(key, store.options.maxKeyBytes);
       checkOptions(options, WRITE_OPTIONS, "delete()");
+      if (hasLimits(options)) return deleteKey(this.#changes.begin().state, key, options);
       return store.queue.delete(key, toSyncMode(options, store.options.sync));
     } catch (error) {
       return rejection(error);
@@ -175,6 +183,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
       const store = this.#writable();
       checkOptions(options, WRITE_OPTIONS, "batch()");
       const records = batchRecords(store, operations);
+      if (hasLimits(options)) return writeRecords(this.#changes.begin().state, records, options);
       const sync = toSyncMode(options, store.options.sync);
       return records.length === 0 ? Promise.resolve() : store.queue.batch(records, sync);
     } catch (error) {
@@ -193,9 +202,11 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /** As {@link Bitcask.getSync}, without blocking for large values. */
-  get(key: Uint8Array | string): Promise<Uint8Array | undefined> {
+  get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined> {
     try {
-      return Promise.resolve(this.#readerFor(key).getSoon(key));
+      const reader = this.#readerFor(key);
+      if (options === undefined) return Promise.resolve(reader.getSoon(key));
+      return this.#limit(lenientOptions(options, "get()"), () => reader.getSoon(key));
     } catch (error) {
       return rejection(error);
     }
@@ -207,8 +218,9 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /** As {@link Bitcask.get}, with the time of expiry. */
-  async getEntry(key: Uint8Array | string): Promise<Entry | undefined> {
-    return this.#readerFor(key).getEntry(key);
+  async getEntry(key: Uint8Array | string, options?: CallOptions): Promise<Entry | undefined> {
+    const reader = this.#readerFor(key);
+    return this.#limit(lenientOptions(options, "getEntry()"), () => reader.getEntry(key));
   }
 
   /**
@@ -224,10 +236,11 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
       const { reader, options: limits } = this.#readable();
       for (const key of keys) checkKey(key, limits.maxKeyBytes);
       const onDamage = toOnDamage(options);
-      if (options.consistent !== true) return reader.getMany(keys, onDamage);
+      if (options.consistent !== true)
+        return this.#limit(options, () => reader.getMany(keys, onDamage));
       const view = new FrozenView(this.#store);
       try {
-        return reader.at(view).getMany(keys, onDamage);
+        return this.#limit(options, () => reader.at(view).getMany(keys, onDamage));
       } finally {
         // All lookups are done, and reads under way pin their files.
         view.release();
@@ -292,9 +305,10 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /** Resolves once every write that resolved before the call is on stable storage. */
-  sync(): Promise<void> {
+  sync(options?: CallOptions): Promise<void> {
     try {
-      return this.#writable().queue.sync();
+      const { queue } = this.#writable();
+      return this.#limit(lenientOptions(options, "sync()"), () => queue.sync());
     } catch (error) {
       return rejection(error);
     }
@@ -305,14 +319,17 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
    * key, and removes those files. The active file is sealed first if it has dead bytes. Reads and
    * writes go on. A call joins a merge under way, unless it asks for `all` and that one does not.
    * With `all`, a memory index that has lost a quarter of its keys also shrinks, in one blocking step.
+   * `timeoutMs` and `signal` end the waiting, and the merge goes on.
    * @throws BitcaskError `BITCASK_DISK_FULL` when there is no room; the store is unharmed
    */
   async merge(options: MergeOptions = {}): Promise<MergeResult> {
     checkOptions(options, MERGE_OPTIONS, "merge()");
     const { merger, saver } = this.#writable();
-    if (options.all !== true) return merger.mergeAll(false);
-    const [, result] = await Promise.all([saver.shrinkIndex(), merger.mergeAll(true)]);
-    return result;
+    return this.#limit(options, async () => {
+      if (options.all !== true) return merger.mergeAll(false);
+      const [, result] = await Promise.all([saver.shrinkIndex(), merger.mergeAll(true)]);
+      return result;
+    });
   }
 
   /**
@@ -324,13 +341,14 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
    */
   async checkpoint(directory: string, options: CheckpointOptions = {}): Promise<CheckpointReport> {
     checkDirectory(directory);
-    const copy = makeCheckpoint(this.#writable(), directory, options);
-    this.#copies.add(copy);
-    try {
-      return await copy;
-    } finally {
-      this.#copies.delete(copy);
-    }
+    const store = this.#writable();
+    const limit = limitWrites(store.options.clock, options);
+    return limit((begin) => {
+      begin();
+      const copy = makeCheckpoint(store, directory, options);
+      this.#copies.add(copy);
+      return copy.finally(() => this.#copies.delete(copy));
+    });
   }
 
   /**
@@ -339,8 +357,11 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
    * them. End the loop, or call `return()`, to let merges remove the files again.
    * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record, …
    */
-  backup(): AsyncIterableIterator<Uint8Array> {
-    return streamBackup(this.#readable());
+  backup(options?: CallOptions): AsyncIterableIterator<Uint8Array> {
+    const chunks = streamBackup(this.#readable());
+    return hasLimits(lenientOptions(options, "backup()"))
+      ? this.#limitEach(options, chunks)
+      : chunks;
   }
 
   /** The store's current figures; see {@link BitcaskStats}. */
@@ -367,6 +388,23 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     const calls = [...this.#copies, ...this.#changes.stop()];
     if (calls.length > 0) await Promise.allSettled(calls);
     await this.#store.close();
+  }
+
+  #limit<T>(options: CallOptions | undefined, start: () => T | Promise<T>): Promise<T> {
+    return limitWait(this.#store.options.clock, options, start);
+  }
+
+  async *#limitEach<T>(
+    options: CallOptions | undefined,
+    items: AsyncGenerator<T, void>,
+  ): AsyncGenerator<T, void> {
+    const next = () => this.#limit(options, () => items.next());
+    try {
+      for (let item = await next(); item.done !== true; item = await next()) yield item.value;
+    } finally {
+      // Not awaited, since it waits for the step that may have timed out.
+      void items.return();
+    }
   }
 
   #readable(outcome?: "not-applied"): Store {

@@ -1,25 +1,28 @@
-import { type RawEntry, SKIPPED, skippingErrors } from "@titan/kv-common";
-import type { MergeResult } from "../engine/merge/merge.js";
+import {
+  type CallOptions,
+  type KeyValueStore,
+  type RawEntry,
+  SKIPPED,
+  skippingErrors,
+} from "@titan/kv-common";
+import { lenientOptions } from "../engine/call-arguments.js";
+import { limitWait } from "../engine/call-deadline.js";
 import type { EncodedRow } from "../engine/read/scan.js";
 import { accessToSnapshot, type ReadAccess, type Snapshot } from "../engine/read/snapshot.js";
+import type { Store } from "../engine/store.js";
 import { checkKey, toBytes } from "../model/bytes.js";
 import { type Coding, type ViewOptions, viewCoding } from "../model/coding.js";
 import type { Entry, Key, StoredEntry } from "../model/entries.js";
 import { rejection } from "../model/errors.js";
-import type {
-  MergeOptions,
-  PutOptions,
-  ReadOptions,
-  ScanOptions,
-  WriteOptions,
-} from "../model/options.js";
+import type { ReadOptions, ScanOptions } from "../model/options.js";
 import type { BitcaskStats } from "../model/stats.js";
 import type { StoreTime } from "../model/time/store-time.js";
-import { AtomicCalls, type Changes } from "./atomic/atomic-calls.js";
-import type { DecodeOptions, WriteOperation } from "./atomic/requests.js";
+import { type Changes, localBackend } from "./atomic/atomic-calls.js";
+import type { DecodeOptions } from "./atomic/requests.js";
 import type { Bitcask } from "./bitcask.js";
 import type { CheckpointOptions, CheckpointReport } from "./maintenance/checkpoint.js";
 import type { CreateView } from "./signatures.js";
+import { TypedApi } from "./typed-api.js";
 
 const NO_VALUE = new Uint8Array(0);
 
@@ -29,7 +32,10 @@ const NO_VALUE = new Uint8Array(0);
  * {@link Bitcask}. In addition, writing a value that does not fit is a `TypeError`, and reading one
  * fails with `BITCASK_DECODE_FAILED`.
  */
-export class TypedBitcask<V = string, K extends Key = string, W = V> extends AtomicCalls<V, K, W> {
+export class TypedBitcask<V = string, K extends Key = string, W = V>
+  extends TypedApi<V, K, W, ReadOptions & DecodeOptions, ScanOptions & DecodeOptions>
+  implements KeyValueStore<V, K, W>
+{
   /** The store of bytes underneath, for the Keyv adapter, say. Closing it closes the store. */
   readonly raw: Bitcask;
   /** The directory, as given to `Bitcask.open`. */
@@ -39,22 +45,16 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
   readonly #changes: Changes;
   readonly #coding: Coding<V, K, W>;
   readonly #reads: TypedReads<V, K>;
-  readonly #isView: boolean;
 
   constructor(raw: Bitcask, changes: Changes, coding: Coding<V, K, W>, role: "owner" | "view") {
-    super(changes, coding);
+    const reads = new TypedReads(raw, accessToStore(changes), coding, changes.store);
+    super(localBackend(changes), raw, reads, coding, role === "view");
     this.raw = raw;
     this.directory = raw.directory;
     this.view = viewsOf(raw, changes, coding.options);
     this.#changes = changes;
     this.#coding = coding;
-    this.#reads = new TypedReads(raw, accessToStore(changes), coding, changes.store.time);
-    this.#isView = role === "view";
-  }
-
-  /** The value of `key`, or `undefined`. */
-  get(key: Key): Promise<V | undefined> {
-    return this.#reads.get(key);
+    this.#reads = reads;
   }
 
   /** As `get`, blocking for one read of the disk. */
@@ -62,14 +62,9 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
     return this.#reads.getSync(key);
   }
 
-  /** The values of `keys` in their order, all as of the call. */
-  getMany(keys: readonly Key[], options?: ReadOptions & DecodeOptions): Promise<(V | undefined)[]> {
-    return this.#reads.getMany(keys, options);
-  }
-
   /** As `get`, with the key and its time to live. */
-  async getEntry(key: Key): Promise<StoredEntry<V, K> | undefined> {
-    return this.#toEntry(key, await this.raw.getEntry(key));
+  async getEntry(key: Key, options?: CallOptions): Promise<StoredEntry<V, K> | undefined> {
+    return this.#toEntry(key, await this.raw.getEntry(key, options));
   }
 
   /** As `getEntry`, blocking for one read of the disk. */
@@ -77,29 +72,9 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
     return this.#toEntry(key, this.raw.getEntrySync(key));
   }
 
-  /** Whether `key` exists. Reads no value; the answer is a promise, as in `@titan/client`. */
-  has(key: Key): Promise<boolean> {
-    return this.#reads.has(key);
-  }
-
   /** As `has`, without a promise. */
   hasSync(key: Key): boolean {
     return this.#reads.hasSync(key);
-  }
-
-  /** The entries of a range in byte order of their keys, as of the first `next()`. */
-  entries(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<StoredEntry<V, K>> {
-    return this.#reads.entries(options);
-  }
-
-  /** As `entries`, keys only. Reads no disk. */
-  keys(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<K> {
-    return this.#reads.keys(options);
-  }
-
-  /** As `entries`, values only. */
-  values(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<V> {
-    return this.#reads.values(options);
   }
 
   /** As `entries`, blocking for each read of the disk. */
@@ -114,39 +89,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
 
   /** The store as it is now, for reads that must fit together. It has to be released. */
   snapshot(): TypedSnapshot<V, K> {
-    return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store.time);
-  }
-
-  /** Stores `value` under `key`; see {@link Bitcask.put}. */
-  put(key: Key, value: W, options?: PutOptions): Promise<void> {
-    try {
-      return this.raw.put(key, this.#coding.encode(value), options);
-    } catch (error) {
-      return rejection(error);
-    }
-  }
-
-  /** Removes `key`. @returns whether it existed */
-  delete(key: Key, options?: WriteOptions): Promise<boolean> {
-    return this.raw.delete(key, options);
-  }
-
-  /** Applies all operations in order, or none; see {@link Bitcask.batch}. */
-  async batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void> {
-    const encoded = operations.map((one) =>
-      one.type === "put" ? { ...one, value: this.#coding.encode(one.value) } : one,
-    );
-    await this.raw.batch(encoded, options);
-  }
-
-  /** As {@link Bitcask.sync}. */
-  sync(): Promise<void> {
-    return this.raw.sync();
-  }
-
-  /** As {@link Bitcask.merge}. */
-  merge(options?: MergeOptions): Promise<MergeResult> {
-    return this.raw.merge(options);
+    return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store);
   }
 
   /** As {@link Bitcask.checkpoint}. */
@@ -155,22 +98,13 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
   }
 
   /** As {@link Bitcask.backup}. */
-  backup(): AsyncIterableIterator<Uint8Array> {
-    return this.raw.backup();
+  backup(options?: CallOptions): AsyncIterableIterator<Uint8Array> {
+    return this.raw.backup(options);
   }
 
   /** As {@link Bitcask.stats}. */
   stats(): BitcaskStats {
     return this.raw.stats();
-  }
-
-  /** As {@link Bitcask.close}. On a view it does nothing. */
-  close(): Promise<void> {
-    return this.#isView ? Promise.resolve() : this.raw.close();
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
   }
 
   #toEntry(key: Key, found: Entry | undefined): StoredEntry<V, K> | undefined {
@@ -202,14 +136,16 @@ function accessToStore(changes: Changes): ReadAccess {
   };
 }
 
-/** The reads that a typed store and its snapshots share. `TypedBitcask` documents them. */
+type Clocks = Pick<Store, "time" | "options">;
+
+/** The reads that a typed store and its snapshots share. `TypedApi` documents them. */
 class TypedReads<V, K extends Key> {
   readonly #source: Bitcask | Snapshot;
   readonly #access: ReadAccess;
   readonly #isText: boolean;
   readonly #coding: Coding<V, K, never>;
-  readonly #time: StoreTime;
-  readonly #toEntry = (row: EncodedRow) => toStoredEntry(row, this.#coding, this.#time);
+  readonly #store: Clocks;
+  readonly #toEntry = (row: EncodedRow) => toStoredEntry(row, this.#coding, this.#store.time);
   readonly #toKey = ({ key }: EncodedRow) => this.#coding.key(key);
   readonly #toValue = ({ key, value }: EncodedRow) => this.#coding.value(value, key);
 
@@ -217,16 +153,18 @@ class TypedReads<V, K extends Key> {
     source: Bitcask | Snapshot,
     access: ReadAccess,
     coding: Coding<V, K, never>,
-    time: StoreTime,
+    store: Clocks,
   ) {
     this.#source = source;
     this.#access = access;
     this.#isText = coding.codec.decodeText !== undefined;
     this.#coding = coding;
-    this.#time = time;
+    this.#store = store;
   }
 
-  get(key: Key): Promise<V | undefined> {
+  get(key: Key, options?: CallOptions): Promise<V | undefined> {
+    if (options !== undefined)
+      return this.#source.get(key, options).then((bytes) => this.#decode(bytes, key));
     try {
       const reader = this.#access.readerFor(key);
       const found = (this.#isText ? reader.cachedText(key) : undefined) ?? reader.getSoon(key);
@@ -258,8 +196,10 @@ class TypedReads<V, K extends Key> {
     });
   }
 
-  async has(key: Key): Promise<boolean> {
-    return this.#source.has(key);
+  async has(key: Key, options?: CallOptions): Promise<boolean> {
+    const exists = this.#source.has(key);
+    if (options === undefined) return exists;
+    return limitWait(this.#store.options.clock, lenientOptions(options, "has()"), () => exists);
   }
 
   hasSync(key: Key): boolean {
@@ -314,8 +254,8 @@ class TypedReads<V, K extends Key> {
 export class TypedSnapshot<V, K extends Key = string> extends TypedReads<V, K> {
   readonly #snapshot: Snapshot;
 
-  constructor(snapshot: Snapshot, coding: Coding<V, K, never>, time: StoreTime) {
-    super(snapshot, accessToSnapshot(snapshot), coding, time);
+  constructor(snapshot: Snapshot, coding: Coding<V, K, never>, store: Clocks) {
+    super(snapshot, accessToSnapshot(snapshot), coding, store);
     this.#snapshot = snapshot;
   }
 

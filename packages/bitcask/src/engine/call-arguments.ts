@@ -1,5 +1,7 @@
 /** Checks the options and operations that calls of a store take. Unknown names are refused. */
-import { checkOptions, type OptionNames } from "@titan/platform";
+
+import type { CallOptions } from "@titan/kv-common";
+import { checkOptions, type OptionNames, reasonOf } from "@titan/platform";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../files/format/record-format.js";
 import { checkKey, checkValue } from "../model/bytes.js";
 import { notApplied } from "../model/errors.js";
@@ -19,9 +21,14 @@ import type { StoreParts } from "./store-parts.js";
 import { mostBytes, plainBytes } from "./write/record-buffer.js";
 import type { QueuedRecord } from "./write/write-backlog.js";
 
-export const WRITE_OPTIONS: OptionNames<WriteOptions> = { sync: true };
-export const PUT_OPTIONS: OptionNames<PutOptions> = { ttlMs: true, expiresAtMs: true, sync: true };
-export const MERGE_OPTIONS: OptionNames<MergeOptions> = { all: true };
+export const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, signal: true };
+export const WRITE_OPTIONS: OptionNames<WriteOptions> = { sync: true, ...CALL_OPTIONS };
+export const PUT_OPTIONS: OptionNames<PutOptions> = {
+  ttlMs: true,
+  expiresAtMs: true,
+  ...WRITE_OPTIONS,
+};
+export const MERGE_OPTIONS: OptionNames<MergeOptions> = { all: true, ...CALL_OPTIONS };
 export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
   prefix: true,
   gte: true,
@@ -31,8 +38,14 @@ export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
   reverse: true,
   limit: true,
   onDamage: true,
+  consistent: true,
+  ...CALL_OPTIONS,
 };
-const READ_OPTIONS: OptionNames<ReadOptions> = { onDamage: true, consistent: true };
+const READ_OPTIONS: OptionNames<ReadOptions> = {
+  onDamage: true,
+  consistent: true,
+  ...CALL_OPTIONS,
+};
 /** The fields of a put. A deletion may have them too, and ignores the ones it does not need. */
 const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "put" }>> = {
   type: true,
@@ -45,9 +58,14 @@ const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "pu
 /** @throws TypeError for other options of `getMany`, or a wrong type */
 export function toOnDamage(options: ReadOptions): ReadOptions["onDamage"] {
   checkOptions(options, READ_OPTIONS, "getMany");
-  if (typeof (options.consistent ?? false) !== "boolean")
-    throw new TypeError("consistent must be true or false");
+  checkConsistent(options);
   return checkOnDamage(options);
+}
+
+/** @throws TypeError */
+export function checkConsistent({ consistent }: Pick<ReadOptions, "consistent">): void {
+  if (typeof (consistent ?? false) !== "boolean")
+    throw new TypeError("consistent must be true or false");
 }
 
 /** The durability that a write asks for. @throws TypeError */
@@ -136,8 +154,35 @@ export function toList<T>(list: readonly T[] | undefined, name: string): readonl
   throw new TypeError(`${name} must be an array`);
 }
 
-/** @throws TypeError unless `signal` is left out or an AbortSignal */
-export function checkSignal(signal: AbortSignal | undefined): void {
+/** @throws TypeError, RangeError for a wrong `timeoutMs` or `signal` */
+export function checkLimits({ timeoutMs, signal }: CallOptions): void {
+  checkDuration(timeoutMs, "timeoutMs");
   if (signal === undefined || typeof signal?.addEventListener === "function") return;
   throw new TypeError("signal must be an AbortSignal");
+}
+
+/** Checks the names of a call's options, and its limits. @throws TypeError, RangeError */
+export function checkCall(options: CallOptions | undefined, known: object, call: string): void {
+  checkOptions(options, known, call);
+  if (options) checkLimits(options);
+}
+
+const warnedCalls = new Set<string>();
+
+/**
+ * For calls that were released without options and ignored any further argument, such as the index
+ * that `Array.map` passes. An unknown option only causes a warning, once for each kind of call.
+ */
+export function lenientOptions(
+  options: CallOptions | undefined,
+  call: string,
+): CallOptions | undefined {
+  if (typeof options !== "object") return undefined;
+  try {
+    if (!warnedCalls.has(call)) checkOptions(options, CALL_OPTIONS, call);
+  } catch (error) {
+    warnedCalls.add(call);
+    process.emitWarning(reasonOf(error), "TitanOptionWarning");
+  }
+  return options;
 }

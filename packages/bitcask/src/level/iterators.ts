@@ -31,6 +31,7 @@ export interface IteratorRequest extends LevelRange, SnapshotRequest {
   readonly values?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly limit: number;
+  readonly consistent?: unknown;
 }
 
 /** A stored key, and its value unless the scan is of keys only. */
@@ -52,7 +53,7 @@ export class SnapshotScan {
   constructor(store: LevelStore, request: IteratorRequest, hasValues: boolean) {
     const { limit, snapshot } = request;
     this.request = request;
-    this.#range = toScanOptions(request);
+    this.#range = { ...toScanOptions(request), consistent: request.consistent !== false };
     this.#snapshot =
       snapshot?.source ??
       ("isRaw" in store ? store.snapshotForScan() : markAsScan(store.snapshot()));

@@ -1,5 +1,6 @@
 /** How a store or a view converts keys and values, and how it reports those that do not fit. */
 import {
+  type KeysOption,
   type ResolvedCodec,
   resolveValues,
   stringValues,
@@ -10,11 +11,7 @@ import { asBuffer, toBytes } from "./bytes.js";
 import type { Key, StoredEntry } from "./entries.js";
 import { BitcaskError, type BitcaskErrorInit } from "./errors.js";
 
-/** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
-export type KeysOption = "string" | "bytes";
-
-/** The type of keys that a {@link KeysOption} stands for. */
-export type KeyOf<O extends KeysOption> = O extends "bytes" ? Uint8Array : string;
+export type { KeyOf, KeysOption } from "@titan/kv-common";
 
 /** The types of a store's keys and values. */
 export interface ViewOptions {

@@ -2,6 +2,8 @@
  * Settings of a store. Defaults live in one constant; `resolveOptions` checks everything once, so
  * that no inner code meets an optional or a nonsense value.
  */
+
+import type { CallOptions, OrderedRange } from "@titan/kv-common";
 import {
   type Clock,
   checkOptions,
@@ -192,7 +194,7 @@ export interface InternalOptions extends BitcaskOptions {
   readonly cacheGroup?: object | undefined;
 }
 
-export interface WriteOptions {
+export interface WriteOptions extends CallOptions {
   /** @default the store's `sync` */
   readonly sync?: SyncMode | undefined;
 }
@@ -205,23 +207,19 @@ export interface PutOptions extends WriteOptions {
   readonly expiresAtMs?: number | undefined;
 }
 
-/** Bounds and order of a scan. Bounds may be combined; all must hold. */
-export interface ScanOptions {
-  readonly prefix?: Uint8Array | string | undefined;
-  readonly gt?: Uint8Array | string | undefined;
-  readonly gte?: Uint8Array | string | undefined;
-  readonly lt?: Uint8Array | string | undefined;
-  readonly lte?: Uint8Array | string | undefined;
-  /** Descending instead of ascending byte order. @default false */
-  readonly reverse?: boolean | undefined;
-  /** Most entries yielded, 0 or more. @default no limit */
-  readonly limit?: number | undefined;
+/** Bounds may be combined; all must hold. `timeoutMs` bounds each wait for entries. */
+export interface ScanOptions extends OrderedRange, CallOptions {
+  /**
+   * With `false`, a scan of a shared store always continues from its last key under the next owner,
+   * and may then show later writes. Other scans show one instant anyway. @default true
+   */
+  readonly consistent?: boolean | undefined;
   /** Called for each entry whose value cannot be read; the scan leaves it out. @default such an
    *  entry ends the scan with an error that names its `key` */
   readonly onDamage?: ((error: BitcaskError) => void) | undefined;
 }
 
-export interface MergeOptions {
+export interface MergeOptions extends CallOptions {
   /** Rewrites every file, whatever it holds, and shrinks the index. @default false */
   readonly all?: boolean | undefined;
 }
@@ -233,7 +231,7 @@ export interface RecordEncoding {
 }
 
 /** Options of reads of many keys. */
-export interface ReadOptions {
+export interface ReadOptions extends CallOptions {
   /**
    * Also judges the expiry of all keys at one moment. Writes never come between the keys of a call,
    * even without this. @default false

@@ -1,6 +1,5 @@
-export { REMOVE } from "@titan/kv-common";
+export { type CallOptions, classifyError, type KeyValueStore, REMOVE } from "@titan/kv-common";
 export { BitcaskError, type BitcaskErrorCode, isBitcaskError } from "../model/errors.js";
-export type { CallOptions } from "./api/handle.js";
 export type { SharedReadOptions, SharedScanOptions, SharedSnapshot } from "./api/reads.js";
 export type { SharedBitcask } from "./api/shared-bitcask.js";
 export type { SharedBytes } from "./api/signatures.js";

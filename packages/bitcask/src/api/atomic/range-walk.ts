@@ -1,14 +1,15 @@
 /** Walks a range of the latest state in order, merging the index with the queued puts. */
 
 import { AFTER_ALL_KEYS, prefixEnd, type TextSpan } from "@titan/kv-common";
-import { checkOptions, type OptionNames } from "@titan/platform";
-import { toSyncMode } from "../../engine/call-arguments.js";
+import type { OptionNames } from "@titan/platform";
+import { toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
+import { limitWrites } from "../../engine/call-deadline.js";
 import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
 import { deleteInBatches } from "../../engine/write/range-deletion.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
-import type { ScanOptions } from "../../model/options.js";
+import type { ScanOptions, WriteOptions } from "../../model/options.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { Holds } from "./holds.js";
 import {
@@ -103,7 +104,7 @@ export const RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
   gte: true,
   lt: true,
   lte: true,
-  sync: true,
+  ...WRITE_OPTIONS,
 };
 
 /** `deleteRange` ignores holds, but an empty table of them lets it seek past queued deletions. */
@@ -112,11 +113,11 @@ const emptyHolds = new WeakMap<LatestState, Holds>();
 /** `deleteRange`: one pass over a range, in batches of bounded size. */
 export async function deleteRange(
   state: LatestState,
-  options: DeleteRangeOptions,
+  range: BoundedRange,
+  options: WriteOptions,
 ): Promise<number> {
   const settings = state.store.options;
-  checkOptions(options, RANGE_OPTIONS, "deleteRange()");
-  const range = toBoundedRange(options, "deleteRange()");
+  const limit = limitWrites(settings.clock, options);
   const holds = emptyHolds.get(state) ?? new Holds(state);
   emptyHolds.set(state, holds);
   const sync = toSyncMode(options, settings.sync);
@@ -134,13 +135,16 @@ export async function deleteRange(
   let from: string | undefined = range.from;
   const batch = async (maxKeys: number): Promise<number> => {
     const rest = { ...range, from: from as string };
-    const decide = (): ReturnType<typeof nextBatch> => {
+    const decide = (begin: () => void): ReturnType<typeof nextBatch> => {
+      begin();
       const end = endOfStep(state, rest);
       const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
       return nextBatch(versions, { maxBytes, maxKeys }, end);
     };
     const reads = warmRange(state, rest, { rows: host.maxKeys + 1, hiddenKeys: MAX_HIDDEN_KEYS });
-    const { count, next } = await state.change(0, sync, decide, reads);
+    const { count, next } = await limit((begin) =>
+      state.change(0, sync, () => decide(begin), reads),
+    );
     from = next;
     return count;
   };

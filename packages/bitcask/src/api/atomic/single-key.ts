@@ -1,21 +1,34 @@
-/** `increment`, `expire` and `persist`. Counters are stored as decimal text, as in a cluster. */
+/** Writes that are decided in one step. Counters are stored as decimal text, as in a cluster. */
 import { checkCounter, counterSum, type ResolvedCodec } from "@titan/kv-common";
-import { checkOptions, type OptionNames } from "@titan/platform";
-import { checkDuration, toExpiry, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
-import { keyBytes, valueBytes } from "../../model/bytes.js";
+import type { OptionNames } from "@titan/platform";
+import {
+  checkCall,
+  checkDuration,
+  toExpiry,
+  toSyncMode,
+  WRITE_OPTIONS,
+} from "../../engine/call-arguments.js";
+import { hasLimits, limitWrites } from "../../engine/call-deadline.js";
+import { sizeOf } from "../../engine/write/waiting-calls.js";
+import type { QueuedRecord } from "../../engine/write/write-backlog.js";
+import { toBytes, valueBytes } from "../../model/bytes.js";
 import type { Key } from "../../model/entries.js";
 import { notApplied } from "../../model/errors.js";
 import type { WriteOptions } from "../../model/options.js";
-import type { Decision, LatestState, Version } from "./latest-state.js";
+import { type Decision, deletionOf, type LatestState, type Version } from "./latest-state.js";
 import type { IncrementOptions, IncrementResult } from "./requests.js";
 
-const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true, sync: true };
+const OPTIONS: OptionNames<IncrementOptions> = {
+  ttlMs: true,
+  initialTtlMs: true,
+  ...WRITE_OPTIONS,
+};
 
 /** @throws TypeError, RangeError */
 export function checkIncrement(delta: number, options: IncrementOptions): void {
   if (typeof delta !== "number") throw new TypeError(`delta must be a number, got ${typeof delta}`);
   if (!Number.isSafeInteger(delta)) throw new RangeError(`delta must be a safe integer: ${delta}`);
-  checkOptions(options, OPTIONS, "increment()");
+  checkCall(options, OPTIONS, "increment()");
   const { ttlMs, initialTtlMs } = options;
   if (ttlMs !== undefined && initialTtlMs !== undefined) {
     throw new TypeError("specify ttlMs or initialTtlMs, not both");
@@ -24,25 +37,30 @@ export function checkIncrement(delta: number, options: IncrementOptions): void {
   checkDuration(ttlMs, "ttlMs");
 }
 
+/** @returns the sum, and its stored form */
+export function addToCounter(
+  codec: ResolvedCodec<unknown>,
+  stored: Uint8Array | undefined,
+  delta: number,
+  maxValueBytes: number,
+): { sum: number; value: Uint8Array } {
+  const sum = counterSum(stored, delta, (message) => notApplied("BITCASK_NOT_A_COUNTER", message));
+  checkCounter(codec, stored, sum);
+  return { sum, value: valueBytes(String(sum), maxValueBytes) };
+}
+
 export function increment(
   state: LatestState,
   codec: ResolvedCodec<unknown>,
-  givenKey: Key,
+  key: Uint8Array,
   delta: number,
-  options: IncrementOptions = {},
+  options: IncrementOptions,
 ): Promise<IncrementResult> {
   const { time, options: settings } = state.store;
-  const key = keyBytes(givenKey, settings.maxKeyBytes);
-  checkIncrement(delta, options);
   const { ttlMs, initialTtlMs } = options;
   const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, time);
   return changeKey(state, key, options, (old) => {
-    const stored = old?.read();
-    const sum = counterSum(stored, delta, (message) =>
-      notApplied("BITCASK_NOT_A_COUNTER", message),
-    );
-    checkCounter(codec, stored, sum);
-    const value = valueBytes(String(sum), settings.maxValueBytes);
+    const { sum, value } = addToCounter(codec, old?.read(), delta, settings.maxValueBytes);
     const expiresAt = old !== undefined && ttlMs === undefined ? old.expiresAt : newExpiry;
     return { records: [{ key, value, expiresAt }], result: { value: sum } };
   });
@@ -55,14 +73,11 @@ export function increment(
  */
 export function setExpiry(
   state: LatestState,
-  givenKey: Key,
+  key: Uint8Array,
   ttlMs: number | undefined,
   options: WriteOptions | undefined,
 ): Promise<boolean> {
-  const { time, options: settings } = state.store;
-  const key = keyBytes(givenKey, settings.maxKeyBytes);
-  checkOptions(options, WRITE_OPTIONS, ttlMs === undefined ? "persist()" : "expire()");
-  const expiresAt = toExpiry({ ttlMs }, time);
+  const expiresAt = toExpiry({ ttlMs }, state.store.time);
   return changeKey(state, key, options, (old) => {
     if (old === undefined) return { records: [], result: false };
     return { records: [{ key, value: old.read(), expiresAt }], result: true };
@@ -75,11 +90,49 @@ function changeKey<T>(
   options: WriteOptions | undefined,
   decide: (old: Version | undefined) => Decision<T>,
 ): Promise<T> {
-  const sync = toSyncMode(options, state.store.options.sync);
-  return state.change(
-    key.length,
-    sync,
-    () => decide(state.find(key)),
-    state.store.reader.warm([key]),
-  );
+  const reads = state.store.reader.warm([key]);
+  return changeWithin(state, key.length, options, () => decide(state.find(key)), reads);
+}
+
+/** A `put` or `batch` that can be withdrawn while it waits for room in the queue. */
+export function writeRecords(
+  state: LatestState,
+  records: readonly QueuedRecord[],
+  options: WriteOptions,
+): Promise<void> {
+  return changeWithin(state, sizeOf(records).bytes, options, () => ({
+    records,
+    result: undefined,
+  }));
+}
+
+/** A `delete` that can be withdrawn while it waits for room in the queue. */
+export function deleteKey(state: LatestState, given: Key, options: WriteOptions): Promise<boolean> {
+  const key = toBytes(given, "key");
+  const decide = (): Decision<boolean> => ({
+    records: [deletionOf(key)],
+    result: state.find(key) !== undefined,
+  });
+  return changeWithin(state, key.length, options, decide, state.store.keydir.prefetch?.([key]));
+}
+
+/** `LatestState.change` with the call's `sync`, `timeoutMs` and `signal`. */
+export function changeWithin<T>(
+  state: LatestState,
+  bytes: number,
+  options: WriteOptions | undefined,
+  decide: () => Decision<T>,
+  reads?: Promise<void>,
+): Promise<T> {
+  const settings = state.store.options;
+  const sync = toSyncMode(options, settings.sync);
+  if (!hasLimits(options)) return state.change(bytes, sync, decide, reads);
+  const limit = limitWrites(settings.clock, options);
+  return limit((begin) => {
+    const decideInTime = (): Decision<T> => {
+      begin();
+      return decide();
+    };
+    return state.change(bytes, sync, decideInTime, reads);
+  });
 }

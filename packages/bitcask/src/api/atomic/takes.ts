@@ -1,10 +1,8 @@
 /** `take`: hands the first entries of a range to one caller, and removes or holds them. */
-import { takeDecodable } from "@titan/kv-common";
-import { checkOptions, type OptionNames } from "@titan/platform";
-import { checkDuration, checkSignal, toSyncMode } from "../../engine/call-arguments.js";
+
+import type { OptionNames } from "@titan/platform";
+import { checkCall, checkDuration } from "../../engine/call-arguments.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
-import { type Coding, decodeEntry } from "../../model/coding.js";
-import type { Key, StoredEntry } from "../../model/entries.js";
 import { notApplied } from "../../model/errors.js";
 import { Holds } from "./holds.js";
 import {
@@ -17,6 +15,7 @@ import {
 import { warmRange } from "./range-reads.js";
 import { type BoundedRange, freeVersions, RANGE_OPTIONS, toBoundedRange } from "./range-walk.js";
 import type { TakeOptions } from "./requests.js";
+import { changeWithin } from "./single-key.js";
 import { WaitingTakes } from "./waiting-takes.js";
 
 const OPTIONS: OptionNames<TakeOptions> = {
@@ -26,15 +25,14 @@ const OPTIONS: OptionNames<TakeOptions> = {
   holdMs: true,
   waitMs: true,
   onError: true,
-  signal: true,
 };
 const MAX_LIMIT = 1000;
 
 /** @throws TypeError, RangeError */
 export function checkTake(options: TakeOptions): BoundedRange {
-  checkOptions(options, OPTIONS, "take()");
+  checkCall(options, OPTIONS, "take()");
   const range = toBoundedRange(options, "take()");
-  const { limit = 1, holdMs, waitMs = 0, signal } = options;
+  const { limit = 1, holdMs, waitMs = 0 } = options;
   if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT) {
     throw new RangeError(`limit must be an integer from 1 to ${MAX_LIMIT}: ${limit}`);
   }
@@ -42,21 +40,7 @@ export function checkTake(options: TakeOptions): BoundedRange {
   if (typeof waitMs !== "number" || !(waitMs >= 0)) {
     throw new RangeError(`waitMs must be a number of 0 or more: ${waitMs}`);
   }
-  checkSignal(signal);
   return range;
-}
-
-/** Calls `take` until it gives entries that decode. Only the first round waits. */
-export function takeDecoded<V, K extends Key, Options extends TakeOptions>(
-  coding: Coding<V, K, never>,
-  options: Options,
-  take: (options: Options) => Promise<ByteEntry[]>,
-): Promise<StoredEntry<V, K>[]> {
-  return takeDecodable(options ?? {}, {
-    take: (isFirst) => take(isFirst ? options : { ...options, waitMs: 0 }),
-    decode: (entry: ByteEntry) => decodeEntry(coding, entry, { outcome: "applied" }),
-    failure: (error, taken) => Object.assign(error as Error, { taken }),
-  });
 }
 
 export class Takes {
@@ -70,17 +54,12 @@ export class Takes {
     this.waiting = new WaitingTakes(state, this.#holds);
   }
 
-  take(options: TakeOptions): Promise<ByteEntry[]> {
-    const range = checkTake(options);
+  take(range: BoundedRange, options: TakeOptions): Promise<ByteEntry[]> {
     const { limit = 1, holdMs, waitMs = 0, signal } = options;
-    const sync = toSyncMode(options, this.#state.store.options.sync);
-    const decide = (): Decision<ByteEntry[]> => {
-      if (signal?.aborted) throw notApplied("BITCASK_ABORTED", "take() was aborted", signal.reason);
-      return this.#decide(range, limit, holdMs);
-    };
+    const decide = (): Decision<ByteEntry[]> => this.#decide(range, limit, holdMs);
     const extent = { rows: limit, bytes: this.#state.store.options.maxBatchBytes };
     const attempt = () =>
-      this.#state.change(0, sync, decide, warmRange(this.#state, range, extent));
+      changeWithin(this.#state, 0, options, decide, warmRange(this.#state, range, extent));
     return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
   }
 

@@ -11,12 +11,13 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import { batchRecords, toList } from "../../engine/call-arguments.js";
 import type { Store } from "../../engine/store.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
-import { keyBytes, toBytes } from "../../model/bytes.js";
+import { keyBytes } from "../../model/bytes.js";
 import { type Coding, decodeEntry } from "../../model/coding.js";
 import type { Key, TxnAnswer, TxnResult } from "../../model/entries.js";
-import type { SyncMode } from "../../model/options.js";
+import type { WriteOptions } from "../../model/options.js";
 import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
 import type { CasRequest, CasResult, TxnCompare, TxnOperation, TxnRequest } from "./requests.js";
+import { changeWithin } from "./single-key.js";
 
 const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = {
   if: true,
@@ -36,16 +37,24 @@ interface Operation extends QueuedRecord {
   readonly value: Uint8Array | undefined;
 }
 
-export function transact<W>(
+/** An operation of a `txn`, encoded. Its expiry is not checked yet. */
+export type Step = TxnOperation<Uint8Array> & { readonly key: Uint8Array };
+
+export interface ByteTxn {
+  readonly conditions: readonly KeyCondition[];
+  readonly onSuccess: readonly Step[];
+  readonly onFailure: readonly Step[];
+}
+
+export function transact(
   state: LatestState,
-  request: TxnRequest<W>,
-  coding: Coding<unknown, Key, W>,
-  sync: SyncMode,
+  request: ByteTxn,
+  options: WriteOptions | undefined,
 ): Promise<ByteResult> {
   const { store } = state;
-  const conditions = toConditions(request, coding, store.options.maxKeyBytes);
-  const onSuccess = toOperations(store, toList(request.then, "then"), coding);
-  const onFailure = toOperations(store, toList(request.otherwise, "otherwise"), coding);
+  const { conditions } = request;
+  const onSuccess = toOperations(store, request.onSuccess);
+  const onFailure = toOperations(store, request.onFailure);
   const bytes = [...conditions, ...onSuccess, ...onFailure].reduce(
     (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
     0,
@@ -57,7 +66,7 @@ export function transact<W>(
     return perform(state, succeeded ? onSuccess : onFailure, succeeded);
   };
   const reads = store.keydir.persistent && warm(store, conditions, [...onSuccess, ...onFailure]);
-  return state.change(bytes, sync, decide, reads);
+  return changeWithin(state, bytes, options, decide, reads);
 }
 
 /** Fetches from a slow disk the values that are compared or returned, and looks up other keys. */
@@ -77,20 +86,27 @@ function warm(
   return values && entries ? values.then(() => entries) : (values ?? entries);
 }
 
-/** Checks the field names of a request, and encodes its conditions. */
-export function toConditions<W>(
+/** Checks the field names of a request, and encodes it. */
+export function toByteTxn<W>(
   request: TxnRequest<W>,
   coding: Coding<unknown, Key, W>,
   maxKeyBytes: number,
-): KeyCondition[] {
+): ByteTxn {
   checkOptions(request, TXN_FIELDS, "txn()");
-  return Array.from(toList(request.if, "if")).flatMap((given) =>
+  const conditions = Array.from(toList(request.if, "if")).flatMap((given) =>
     parseCondition(given, conditionContext(coding)).map((condition) => ({
       value: undefined,
       ...condition,
       key: keyBytes(given.key, maxKeyBytes),
     })),
   );
+  const toStep = (one: TxnOperation<W>): Step => {
+    const key = keyBytes(one.key, maxKeyBytes);
+    if (one.type === "get") checkOptions(one, { type: true, key: true }, "a get of txn()");
+    return one.type === "put" ? { ...one, key, value: coding.encode(one.value) } : { ...one, key };
+  };
+  const onSuccess = toList(request.then, "then").map(toStep);
+  return { conditions, onSuccess, onFailure: toList(request.otherwise, "otherwise").map(toStep) };
 }
 
 function conditionContext<W>(coding: Coding<unknown, Key, W>): ConditionContext {
@@ -142,25 +158,14 @@ function toCompared(version: Version | undefined): ComparedEntry | undefined {
   };
 }
 
-function toOperations<W>(
-  store: Store,
-  given: readonly TxnOperation<W>[],
-  coding: Coding<unknown, Key, W>,
-): Operation[] {
-  const writes = given
-    .filter((one) => one.type !== "get")
-    .map((one) => (one.type === "put" ? { ...one, value: coding.encode(one.value) } : one));
+function toOperations(store: Store, steps: readonly Step[]): Operation[] {
+  const writes = steps.filter((one) => one.type !== "get");
   const records = batchRecords(store, writes);
   let next = 0;
-  return given.map((operation) => {
-    const { type } = operation;
-    const key = keyBytes(operation.key, store.options.maxKeyBytes);
-    if (type === "get") {
-      checkOptions(operation, { type: true, key: true }, "a get of txn()");
-      return { type, key, value: undefined, expiresAt: 0 };
-    }
-    const { value, expiresAt } = records[next++] as QueuedRecord;
-    return { type, key, value: value === undefined ? value : toBytes(value, "value"), expiresAt };
+  return steps.map((step) => {
+    const { type, key } = step;
+    const expiresAt = type === "get" ? 0 : (records[next++] as QueuedRecord).expiresAt;
+    return { type, key, value: type === "put" ? step.value : undefined, expiresAt };
   });
 }
 

@@ -13,9 +13,9 @@ import {
   retryConflicts,
   type UpdateCoding,
 } from "@titan/kv-common";
-import { checkOptions, Deadline, type OptionNames, turnOfEventLoop } from "@titan/platform";
-import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../../engine/call-arguments.js";
-import { keyBytes, valueBytes } from "../../model/bytes.js";
+import { Deadline, turnOfEventLoop } from "@titan/platform";
+import { toExpiry, toSyncMode } from "../../engine/call-arguments.js";
+import { valueBytes } from "../../model/bytes.js";
 import type { Coding } from "../../model/coding.js";
 import type { Key } from "../../model/entries.js";
 import { type BitcaskError, notApplied } from "../../model/errors.js";
@@ -23,12 +23,6 @@ import type { SyncMode } from "../../model/options.js";
 import { deletionOf, type LatestState, toKeyText } from "./latest-state.js";
 import type { UpdateOptions } from "./requests.js";
 
-export const UPDATE_OPTIONS: OptionNames<UpdateOptions> = {
-  ttlMs: true,
-  timeoutMs: true,
-  signal: true,
-  sync: true,
-};
 export const DEFAULT_TIMEOUT_MS = 5000;
 
 /** An attempt that needs no retry. Its answer is given once `stored` has resolved. */
@@ -50,20 +44,14 @@ export class Update<V, W> {
   constructor(
     state: LatestState,
     coding: Coding<V, Key, W>,
-    key: Key,
+    key: Uint8Array,
     change: Change<V, W>,
     options: UpdateOptions = {},
   ) {
     const settings = state.store.options;
-    if (typeof change !== "function")
-      throw new TypeError("update() requires a function: old => next");
-    checkOptions(options, UPDATE_OPTIONS, "update()");
     const { ttlMs, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
-    checkDuration(ttlMs, "ttlMs");
-    checkDuration(timeoutMs, "timeoutMs");
-    checkSignal(signal);
     this.#state = state;
-    this.#key = keyBytes(key, settings.maxKeyBytes);
+    this.#key = key;
     this.#coding = updateCoding(coding, this.#key, settings.maxValueBytes);
     this.#keyText = toKeyText(this.#key);
     this.#change = change;

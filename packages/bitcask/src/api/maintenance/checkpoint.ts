@@ -4,7 +4,9 @@
  * sealed when there is much of it.
  */
 
+import type { CallOptions } from "@titan/kv-common";
 import { checkOptions, createSyncedFile, posixCode, unlinkIfPresent } from "@titan/platform";
+import { CALL_OPTIONS } from "../../engine/call-arguments.js";
 import type { ImageCopy } from "../../engine/open/image-saver.js";
 import type { Store } from "../../engine/store.js";
 import { dataFileName, hintFileName } from "../../files/data-file.js";
@@ -22,7 +24,8 @@ const MAX_COPIED_BYTES = 1024 * 1024;
 /** A copy with an image is about to be opened, which the hint of the sealed file would slow down. */
 const HINT_DELAY_MS = 2_000;
 
-export interface CheckpointOptions {
+/** A copy that has begun goes on, as a queued write does, whatever `timeoutMs` and `signal` say. */
+export interface CheckpointOptions extends CallOptions {
   /** The index of the copy. If it differs, the first opening builds it. @default the store's */
   readonly index?: BitcaskOptions["index"];
   /**
@@ -46,7 +49,7 @@ export async function makeCheckpoint(
   directory: string,
   options: CheckpointOptions,
 ): Promise<CheckpointReport> {
-  checkOptions(options, { index: true, indexImage: true }, "checkpoint()");
+  checkOptions(options, { index: true, indexImage: true, ...CALL_OPTIONS }, "checkpoint()");
   const mode = resolveOptions({ index: options.index }).index ?? store.parts.manifest.current.index;
   const index = mode === "disk" ? mode : undefined;
   const { indexImage } = resolveOptions({ indexImage: options.indexImage ?? false });

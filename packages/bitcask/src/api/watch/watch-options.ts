@@ -1,7 +1,7 @@
 /** Checks the options of `watch()`. */
 import { type TextSpan } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
-import { checkDuration, checkSignal, toList } from "../../engine/call-arguments.js";
+import { checkDuration, checkLimits, toList } from "../../engine/call-arguments.js";
 import type { Interest } from "../../engine/change-feed.js";
 import { keyBytes } from "../../model/bytes.js";
 import { BitcaskError } from "../../model/errors.js";
@@ -24,6 +24,7 @@ export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
   maxBufferedBytes: true,
   from: true,
   giveUpAfterMs: true,
+  timeoutMs: true,
   signal: true,
   onError: true,
 };
@@ -44,7 +45,7 @@ export function toWatchSettings(options: WatchOptions, maxKeyBytes: number): Wat
   if (typeof keysOnly !== "boolean") throw new TypeError("keysOnly must be true or false");
   if (onError !== undefined && typeof onError !== "function")
     throw new TypeError("onError must be a function");
-  checkSignal(signal);
+  checkLimits(options);
   checkDuration(maxBufferedBytes, "maxBufferedBytes");
   checkDuration(progressIntervalMs, "progressIntervalMs");
   if (progressIntervalMs < MIN_PROGRESS_MS) {

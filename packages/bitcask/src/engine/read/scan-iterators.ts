@@ -12,6 +12,7 @@ interface Steps {
   readonly isOnDisk: boolean;
   pause(): Promise<void> | undefined;
   step<T>(toResult: (walk: this) => T): T | typeof END;
+  limit<T>(wait: Promise<T>): Promise<T>;
   endIfLast(): void;
   leavesOut(error: unknown): boolean;
   end(): unknown;
@@ -24,27 +25,31 @@ function takeRow<W extends Steps, T>(
 ): T | typeof END | Promise<T | typeof END> {
   try {
     const pause = walk.isOnDisk ? walk.pause() : undefined;
-    if (pause !== undefined) return pause.then(() => takeRow(walk, toResult));
+    if (pause !== undefined)
+      return walk.limit(pause).then(
+        () => takeRow(walk, toResult),
+        (error: unknown) => fail(walk, error),
+      );
     const row = walk.step(toResult);
     if (!(row instanceof Promise)) {
       walk.endIfLast();
       return row;
     }
-    return row.then(
+    return walk.limit(row).then(
       (result) => {
         walk.endIfLast();
         return result;
       },
-      (error: unknown) => {
-        if (walk.leavesOut(error)) return takeRow(walk, toResult);
-        walk.end();
-        throw error;
-      },
+      (error: unknown) => (walk.leavesOut(error) ? takeRow(walk, toResult) : fail(walk, error)),
     );
   } catch (error) {
-    walk.end();
-    return rejection(error);
+    return fail(walk, error);
   }
+}
+
+function fail(walk: Steps, error: unknown): Promise<never> {
+  walk.end();
+  return rejection(error);
 }
 
 function toIteratorResult<T>(row: T | typeof END): IteratorResult<T> {
@@ -156,15 +161,12 @@ export class DecodedScan<W extends Steps, Row, T> implements AsyncIterableIterat
       if (value === SKIPPED) return undefined;
       if (!(value instanceof Promise)) return { done: false, value };
       // Like `yield`, it waits for a promise that a codec returns.
-      return (value as Promise<T>).then(toIteratorResult, (error: unknown) => this.#fail(error));
+      return (value as Promise<T>).then(toIteratorResult, (error: unknown) =>
+        fail(this.#walk, error),
+      );
     } catch (error) {
-      return this.#fail(error);
+      return fail(this.#walk, error);
     }
-  }
-
-  #fail(error: unknown): Promise<never> {
-    this.#walk.end();
-    return rejection(error);
   }
 
   #wait<R>(answer: Promise<R>): Promise<R> {

@@ -1,7 +1,7 @@
 /** Ordered walks over a frozen view of the store. */
 
-import type { SKIPPED } from "@titan/kv-common";
-import { checkOptions, turnOfEventLoop } from "@titan/platform";
+import type { CallOptions, SKIPPED } from "@titan/kv-common";
+import { turnOfEventLoop } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import type { FileView } from "../../files/file-set.js";
 import {
@@ -16,7 +16,8 @@ import type { KeyedEntry } from "../../model/entries.js";
 import { checkOnDamage, type ScanOptions } from "../../model/options.js";
 import type { StoreTime } from "../../model/time/store-time.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import { SCAN_OPTIONS } from "../call-arguments.js";
+import { checkCall, checkConsistent, SCAN_OPTIONS } from "../call-arguments.js";
+import { callAborted, hasLimits, limitWait } from "../call-deadline.js";
 import type { StoreParts } from "../store-parts.js";
 import { ScanHistory } from "./read-ahead.js";
 import { isLostValue, type RecordReader } from "./record-reader.js";
@@ -138,6 +139,7 @@ class Walk {
   #view: FrozenView | undefined;
   readonly #ownsView: boolean;
   readonly #onDamage: ScanOptions["onDamage"];
+  readonly #limits: CallOptions | undefined;
   #hasEnded = false;
   #slices: WorkSlices | undefined;
   #steps = 0;
@@ -154,7 +156,9 @@ class Walk {
     this.isOnDisk = store.keydir.persistent !== undefined;
     this.#view = view;
     this.#ownsView = view === undefined;
-    checkOptions(options, SCAN_OPTIONS, "a scan");
+    checkCall(options, SCAN_OPTIONS, "a scan");
+    checkConsistent(options);
+    this.#limits = hasLimits(options) ? { ...options } : undefined;
     this.#onDamage = checkOnDamage(options);
     this.#range = toRange(options);
     this.#remaining = toLimit(options);
@@ -211,9 +215,15 @@ class Walk {
     return this.#pause;
   }
 
+  /** Bounds a wait for the disk by the scan's `timeoutMs` and `signal`. */
+  limit<T>(wait: Promise<T>): Promise<T> {
+    return limitWait(this.#store.parts.options.clock, this.#limits, () => wait);
+  }
+
   #cursorIfUnfinished(): IndexCursor | undefined {
     if (this.#hasEnded) return undefined;
     this.#store.assertReadable();
+    if (this.#limits?.signal?.aborted) throw callAborted(this.#limits.signal);
     if (this.#remaining === 0 || this.#range === undefined) return undefined;
     this.#view ??= this.#freeze();
     return this.#cursor ?? this.#open(this.#range, this.#view);

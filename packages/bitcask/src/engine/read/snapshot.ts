@@ -1,8 +1,10 @@
+import type { CallOptions } from "@titan/kv-common";
 import { checkKey } from "../../model/bytes.js";
 import type { KeyedEntry } from "../../model/entries.js";
 import { rejection } from "../../model/errors.js";
 import type { ReadOptions, ScanOptions } from "../../model/options.js";
-import { toOnDamage } from "../call-arguments.js";
+import { lenientOptions, toOnDamage } from "../call-arguments.js";
+import { limitWait } from "../call-deadline.js";
 import type { Store } from "../store.js";
 import type { RecordReader } from "./record-reader.js";
 import { FrozenView, Scans } from "./scan.js";
@@ -66,9 +68,13 @@ export class Snapshot {
   }
 
   /** As {@link Bitcask.get}. */
-  get(key: Uint8Array | string): Promise<Uint8Array | undefined> {
+  get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined> {
     try {
-      return Promise.resolve(this.#readerFor(key).getSoon(key));
+      const reader = this.#readerFor(key);
+      if (options === undefined) return Promise.resolve(reader.getSoon(key));
+      return limitWait(this.#store.options.clock, lenientOptions(options, "get()"), () =>
+        reader.getSoon(key),
+      );
     } catch (error) {
       return rejection(error);
     }
@@ -82,7 +88,10 @@ export class Snapshot {
     try {
       this.#store.assertReadable();
       for (const key of keys) checkKey(key, this.#store.options.maxKeyBytes);
-      return this.#reader.getMany(keys, toOnDamage(options));
+      const onDamage = toOnDamage(options);
+      return limitWait(this.#store.options.clock, options, () =>
+        this.#reader.getMany(keys, onDamage),
+      );
     } catch (error) {
       return rejection(error);
     }

@@ -1,58 +1,33 @@
-/** `txn` and `batch`. The owner decides the conditions, unless one needs the caller's schema or codec. */
+/** `txn`. The owner decides the conditions, unless one needs the caller's schema or codec. */
 import { type BufferedWrite, conditionTest, toLatin1 } from "@titan/kv-common";
-import { checkOptions } from "@titan/platform";
-import type { TxnOperation, TxnRequest, WriteOperation } from "../../api/atomic/requests.js";
-import { type ByteResult, type KeyCondition, toConditions } from "../../api/atomic/transaction.js";
-import { batchRecords, type ExpiryTime, toList } from "../../engine/call-arguments.js";
-import { toBytes } from "../../model/bytes.js";
-import type { Coding } from "../../model/coding.js";
-import type { Key, TxnAnswer } from "../../model/entries.js";
+import type { TxnCompare } from "../../api/atomic/requests.js";
+import {
+  type ByteResult,
+  type ByteTxn,
+  type KeyCondition,
+  type Step,
+} from "../../api/atomic/transaction.js";
+import { batchRecords, type ExpiryTime } from "../../engine/call-arguments.js";
+import type { TxnAnswer } from "../../model/entries.js";
 import type { WriteOptions } from "../../model/options.js";
-import type { CallControl } from "../member/member.js";
 import type { LatestRead } from "../wire/protocol.js";
-import type { CallOptions, Handle } from "./handle.js";
+import type { Handle } from "./handle.js";
 import { changeOptimistically } from "./optimistic.js";
-
-interface Step {
-  readonly type: "put" | "delete" | "get";
-  readonly key: Uint8Array;
-  readonly value?: Uint8Array;
-  readonly ttlMs?: number | undefined;
-  readonly expiresAtMs?: number | undefined;
-}
 
 /** Serves to check expiries. The owner converts them by the store's own time. */
 export const ANY_TIME: ExpiryTime = { now: () => 0, fromWall: (wallMs) => wallMs };
 
-/** Checks the writes of a batch against the store's limits, and encodes them. */
-export function toWrites<W>(
-  { options }: Handle,
-  given: readonly WriteOperation<W>[],
-  coding: Coding<unknown, Key, W>,
-): Step[] {
-  const writes = given.map((one) =>
-    one.type === "put" ? { ...one, value: coding.encode(one.value) } : one,
-  );
-  batchRecords({ options, time: ANY_TIME }, writes);
-  return writes.map((one): Step => {
-    const key = toBytes(one.key, "key");
-    return one.type === "put" ? { ...one, key } : { type: "delete", key };
-  });
-}
-
-export function transact<W>(
+export function transact(
   handle: Handle,
-  request: TxnRequest<W>,
-  coding: Coding<unknown, Key, W>,
-  options: (CallOptions & WriteOptions) | undefined,
-  control: CallControl | undefined,
+  request: ByteTxn,
+  options: WriteOptions | undefined,
 ): Promise<ByteResult> {
-  const conditions = toConditions(request, coding, handle.options.maxKeyBytes);
-  const then = toSteps(handle, toList(request.then, "then"), coding);
-  const otherwise = toSteps(handle, toList(request.otherwise, "otherwise"), coding);
+  const { conditions } = request;
+  const then = checkSteps(handle, request.onSuccess);
+  const otherwise = checkSteps(handle, request.onFailure);
   if (!conditions.some((condition) => condition.type === "value" && condition.refine)) {
     const plain = { if: conditions.map(toCompare), then, otherwise };
-    return handle.member.call("txn", [plain, handle.syncOf(options)], control);
+    return handle.call("txn", [plain, handle.syncOf(options)], options);
   }
   const read = [...conditions, ...[...then, ...otherwise].filter(({ type }) => type !== "put")];
   const keys = [...new Map(read.map(({ key }) => [toLatin1(key), key])).values()];
@@ -74,23 +49,15 @@ export function transact<W>(
   });
 }
 
-function toSteps<W>(
-  handle: Handle,
-  given: readonly TxnOperation<W>[],
-  coding: Coding<unknown, Key, W>,
-): Step[] {
-  const writes = given.filter((one) => one.type !== "get");
-  const encoded = toWrites(handle, writes, coding);
-  let next = 0;
-  return given.map((one) => {
-    if (one.type !== "get") return encoded[next++] as Step;
-    checkOptions(one, { type: true, key: true }, "a get of txn()");
-    return { type: "get", key: handle.key(one.key) };
-  });
+/** Checks the writes against the store's limits, and drops the fields that deletions ignore. */
+function checkSteps({ options }: Handle, steps: readonly Step[]): Step[] {
+  const writes = steps.filter((one) => one.type !== "get");
+  batchRecords({ options, time: ANY_TIME }, writes);
+  return steps.map((one) => (one.type === "put" ? one : { type: one.type, key: one.key }));
 }
 
 /** A condition as the owner's store of bytes takes it. */
-function toCompare(condition: KeyCondition): object {
+function toCompare(condition: KeyCondition): TxnCompare<Uint8Array> {
   const { key } = condition;
   if (condition.type !== "value")
     return { key, exists: condition.type === "exists" && condition.exists };
@@ -101,7 +68,7 @@ function toCompare(condition: KeyCondition): object {
 function perform(state: Map<string, Partial<LatestRead>>, steps: readonly Step[], wallMs: number) {
   const writes = new Map<string, BufferedWrite>();
   const answers = steps.map((step): TxnAnswer<Uint8Array, Uint8Array> => {
-    const { type, key, expiresAtMs } = step;
+    const { type, key } = step;
     const name = toLatin1(key);
     const old = state.get(name) ?? {};
     if (type === "get") {
@@ -111,11 +78,13 @@ function perform(state: Map<string, Partial<LatestRead>>, steps: readonly Step[]
         entry: entry && old.ttlMs !== undefined ? { ...entry, ttlMs: old.ttlMs } : entry,
       };
     }
-    const ttlMs = expiresAtMs === undefined ? step.ttlMs : Math.ceil(expiresAtMs - wallMs);
+    const put = type === "put" ? step : undefined;
+    const expiresAtMs = put?.expiresAtMs;
+    const ttlMs = expiresAtMs === undefined ? put?.ttlMs : Math.ceil(expiresAtMs - wallMs);
     const isExpired = ttlMs !== undefined && ttlMs <= 0;
     const write = isExpired
       ? { key, value: undefined, ttlMs: undefined, keepTtl: false }
-      : { key, value: step.value, ttlMs, keepTtl: false };
+      : { key, value: put?.value, ttlMs, keepTtl: false };
     writes.set(name, write);
     state.set(name, write);
     return type === "put" ? { type } : { type, existed: old.value !== undefined };

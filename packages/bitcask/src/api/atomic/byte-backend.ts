@@ -1,0 +1,58 @@
+import type {
+  ActiveTransactionCallback,
+  Change,
+  ResolvedCodec,
+  TransactionCoding,
+  TransactionOptions as TransactionLimits,
+} from "@titan/kv-common";
+import type { Coding } from "../../model/coding.js";
+import type { Key } from "../../model/entries.js";
+import type { ResolvedOptions, SyncMode, WriteOptions } from "../../model/options.js";
+import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "../watch/api.js";
+import type { ByteEntry } from "./latest-state.js";
+import type { BoundedRange } from "./range-walk.js";
+import type {
+  DeleteRangeOptions,
+  IncrementOptions,
+  IncrementResult,
+  TakeOptions,
+  UpdateOptions,
+} from "./requests.js";
+import type { ByteResult, ByteTxn } from "./transaction.js";
+
+/**
+ * Where `StoreApi` has its calls done: in this process, or by the owner of a shared store. Arguments
+ * are checked and encoded. A coding is passed only where the caller's code has to see values.
+ */
+export interface ByteBackend {
+  readonly options: ResolvedOptions;
+  /** Runs `call` at once, unless the store refuses it. An exception becomes a rejection. */
+  admit<T>(call: () => Promise<T>, access?: "read"): Promise<T>;
+  update<V, W>(
+    coding: Coding<V, Key, W>,
+    key: Uint8Array,
+    change: Change<V, W>,
+    options?: UpdateOptions,
+  ): Promise<V | undefined>;
+  transaction<T, V, K extends Key, W, Fake extends "tx">(
+    coding: TransactionCoding<V, K, W>,
+    callback: ActiveTransactionCallback<T, V, K, W, Fake>,
+    limits: TransactionLimits,
+    sync: SyncMode,
+  ): Promise<T>;
+  watch<V, K extends Key>(
+    coding: Coding<V, K, never>,
+    options?: WatchOptions,
+  ): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
+  txn(request: ByteTxn, options?: WriteOptions): Promise<ByteResult>;
+  increment(
+    codec: ResolvedCodec<unknown>,
+    key: Uint8Array,
+    delta: number,
+    options: IncrementOptions,
+  ): Promise<IncrementResult>;
+  /** Without `ttlMs`, it removes the expiry. */
+  setExpiry(key: Uint8Array, ttlMs: number | undefined, options?: WriteOptions): Promise<boolean>;
+  deleteRange(range: BoundedRange, options: DeleteRangeOptions): Promise<number>;
+  take(range: BoundedRange, options: TakeOptions): Promise<ByteEntry[]>;
+}

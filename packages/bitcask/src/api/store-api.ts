@@ -1,0 +1,261 @@
+import {
+  type ActiveTransactionCallback,
+  type Change,
+  listEntries,
+  type TransactionCoding,
+  takeDecodable,
+} from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
+import {
+  checkCall,
+  checkDuration,
+  PUT_OPTIONS,
+  toSyncMode,
+  WRITE_OPTIONS,
+} from "../engine/call-arguments.js";
+import { keyBytes } from "../model/bytes.js";
+import { type Coding, decodeEntry } from "../model/coding.js";
+import type { Key, StoredEntry, TxnResult } from "../model/entries.js";
+import type { PutOptions, WriteOptions } from "../model/options.js";
+import type { ByteBackend } from "./atomic/byte-backend.js";
+import type { ByteEntry } from "./atomic/latest-state.js";
+import { RANGE_OPTIONS, toBoundedRange } from "./atomic/range-walk.js";
+import type {
+  CasRequest,
+  CasResult,
+  DeleteRangeOptions,
+  IncrementOptions,
+  IncrementResult,
+  PutEntry,
+  TakeOptions,
+  TransactionOptions,
+  TxnRequest,
+  UpdateOptions,
+  WriteOperation,
+} from "./atomic/requests.js";
+import { checkIncrement } from "./atomic/single-key.js";
+import { checkTake } from "./atomic/takes.js";
+import { casResult, casTransaction, decodeAnswers, toByteTxn } from "./atomic/transaction.js";
+import { transactionCoding } from "./atomic/transaction-backend.js";
+import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch/api.js";
+
+const UPDATE_OPTIONS: OptionNames<UpdateOptions> = { ttlMs: true, ...WRITE_OPTIONS };
+const TRANSACTION_OPTIONS: OptionNames<TransactionOptions> = {
+  maxAttempts: true,
+  readOnly: true,
+  independent: true,
+  ...WRITE_OPTIONS,
+};
+const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
+  key: true,
+  value: true,
+  ttlMs: true,
+  expiresAtMs: true,
+};
+
+/**
+ * The calls that read and write in one step, for embedded and shared stores alike. Each sees
+ * the writes that were called before it, awaited or not, and fails if one of them is refused by the
+ * disk. They block while they read a value. Besides the codes that they name, all can fail with
+ * those of `put` and `get`.
+ */
+export abstract class StoreApi<V, K extends Key, W> {
+  readonly #backend: ByteBackend;
+  readonly #coding: Coding<V, K, W>;
+  readonly #transactionCoding: TransactionCoding<V, K, W>;
+
+  protected constructor(backend: ByteBackend, coding: Coding<V, K, W>) {
+    this.#backend = backend;
+    this.#coding = coding;
+    this.#transactionCoding = transactionCoding(coding, backend.options);
+  }
+
+  abstract batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void>;
+
+  /**
+   * Stores entries, `[key, value]` pairs or a `Map` as one batch. The call's expiry applies to
+   * entries without their own.
+   * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE`
+   */
+  async putMany(
+    entries: Iterable<PutEntry<W> | readonly [Key, W]>,
+    options: PutOptions = {},
+  ): Promise<void> {
+    checkOptions(options, PUT_OPTIONS, "putMany()");
+    const { sync, timeoutMs, signal } = options;
+    await this.batch(toPuts(entries, options), { sync, timeoutMs, signal });
+  }
+
+  /**
+   * Replaces the value of `key` with what `change` makes of it, losing no concurrent write.
+   * `change` gets its own copy and may be async. It is called again if the key changes meanwhile,
+   * so later calls may overtake this one. Returning `undefined` leaves the key as it is, and
+   * `REMOVE` deletes it.
+   * @returns the value afterwards
+   * @throws what `change` throws; BitcaskError `BITCASK_TIMEOUT`, `BITCASK_ABORTED`,
+   *   `BITCASK_DECODE_FAILED`. Nothing is written in these cases.
+   */
+  update(key: Key, change: Change<V, W>, options?: UpdateOptions): Promise<V | undefined> {
+    return this.#write("update()", options, UPDATE_OPTIONS, () => {
+      if (typeof change !== "function")
+        throw new TypeError("update() requires a function: old => next");
+      checkDuration(options?.ttlMs, "ttlMs");
+      return this.#backend.update(this.#coding, this.#key(key), change, options ?? undefined);
+    });
+  }
+
+  /**
+   * Runs `callback` as a serializable transaction over any keys, and returns its result once its
+   * writes are stored as one batch. It runs again if anything that it read has changed, so it should
+   * have no effects except through `tx`. In a read-only store it may only read. With `readOnly` it
+   * runs once, on a snapshot, and can also fail with the codes of `snapshot()`.
+   * @throws what `callback` throws; BitcaskError `BITCASK_TIMEOUT`, `BITCASK_ABORTED`,
+   *   `BITCASK_CONFLICT`, `BITCASK_TRANSACTION_TOO_LARGE`, `BITCASK_TRANSACTION_MISUSED`. Nothing is
+   *   written in these cases.
+   */
+  transaction<T, Fake extends "tx" = never>(
+    callback: ActiveTransactionCallback<T, V, K, W, Fake>,
+    options?: TransactionOptions,
+  ): Promise<T> {
+    return this.#backend.admit(() => {
+      checkOptions(options, TRANSACTION_OPTIONS, "transaction()");
+      const sync = toSyncMode(options, this.#backend.options.sync);
+      const { timeoutMs, signal, maxAttempts, readOnly, independent } = options ?? {};
+      const limits = { timeoutMs, signal, maxAttempts, readOnly, independent };
+      return this.#backend.transaction(this.#transactionCoding, callback, limits, sync);
+    }, "read");
+  }
+
+  /**
+   * Yields the changes of a key or range as they become visible. It starts when the first event is
+   * requested, and keeps the process alive while it waits for one.
+   * @throws BitcaskError `BITCASK_COMPACTED`, `BITCASK_ABORTED`, `BITCASK_DECODE_FAILED`,
+   *   `BITCASK_READ_ONLY`; `BITCASK_CLOSED` after the last change of a store that was closed
+   */
+  watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
+  watch(
+    options?: WatchOptions & { readonly keysOnly?: false | undefined },
+  ): Watch<WatchEvent<V, K>>;
+  watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>> {
+    return this.#backend.watch(this.#coding, options);
+  }
+
+  /**
+   * Stores a value or removes the key, if the key is as expected. As with `put`, a value stored
+   * without `ttlMs` does not expire.
+   * @throws BitcaskError `BITCASK_DECODE_FAILED` when the value found instead does not decode
+   */
+  async cas(key: Key, request: CasRequest<W>, options?: WriteOptions): Promise<CasResult<V, K>> {
+    checkOptions(options, WRITE_OPTIONS, "cas()");
+    return casResult(await this.txn(casTransaction(key, request, this.#coding), options));
+  }
+
+  /**
+   * Does the operations of `then` if all conditions hold, and those of `otherwise` if not. Their
+   * writes are one batch, also across a crash.
+   * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE`; `BITCASK_DECODE_FAILED` for the answer of a
+   *   "get", with outcome "applied" if the transaction has written, and its `result` as bytes
+   */
+  txn(request: TxnRequest<W>, options?: WriteOptions): Promise<TxnResult<V, K>> {
+    return this.#write("txn()", options, WRITE_OPTIONS, async () => {
+      const encoded = toByteTxn(request, this.#coding, this.#backend.options.maxKeyBytes);
+      return decodeAnswers(this.#coding, await this.#backend.txn(encoded, options));
+    });
+  }
+
+  /**
+   * Adds the integer `delta` to a counter, which is stored as decimal text. An absent key counts
+   * as 0.
+   * @throws BitcaskError `BITCASK_NOT_A_COUNTER`; TypeError if the sum does not fit the schema
+   */
+  increment(key: Key, delta = 1, options?: IncrementOptions): Promise<IncrementResult> {
+    return this.#backend.admit(() => {
+      const bytes = this.#key(key);
+      checkIncrement(delta, options ?? {});
+      return this.#backend.increment(this.#coding.codec, bytes, delta, options ?? {});
+    });
+  }
+
+  /**
+   * Makes `key` expire in `ttlMs` milliseconds. It costs as much as a put of the key's value.
+   * @returns whether the key exists
+   */
+  expire(key: Key, ttlMs: number, options?: WriteOptions): Promise<boolean> {
+    return this.#write("expire()", options, WRITE_OPTIONS, () => {
+      if (typeof ttlMs !== "number")
+        throw new TypeError("expire() requires a number of milliseconds");
+      checkDuration(ttlMs, "ttlMs");
+      return this.#backend.setExpiry(this.#key(key), ttlMs, options);
+    });
+  }
+
+  /** Removes the expiry of `key`, at the cost of a put. @returns whether the key exists */
+  persist(key: Key, options?: WriteOptions): Promise<boolean> {
+    return this.#write("persist()", options, WRITE_OPTIONS, () =>
+      this.#backend.setExpiry(this.#key(key), undefined, options),
+    );
+  }
+
+  /**
+   * Deletes the keys of a range, in batches. It is not atomic as a whole: keys that are written
+   * meanwhile may stay or go, and a failure after the first batch has the outcome "unknown".
+   * @returns how many keys it deleted
+   * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
+   *   `BITCASK_TOO_MANY_SNAPSHOTS`
+   */
+  deleteRange(options: DeleteRangeOptions): Promise<number> {
+    return this.#write("deleteRange()", options, RANGE_OPTIONS, () =>
+      this.#backend.deleteRange(toBoundedRange(options, "deleteRange()"), options),
+    );
+  }
+
+  /**
+   * Gives the first entries of a range to this caller only, and removes them, or holds them for
+   * `holdMs`. The result is empty only if there is nothing to take.
+   * With `holdMs`, entries that do not decode stay held and are skipped with a process warning.
+   * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
+   *   `BITCASK_TOO_MANY_SNAPSHOTS`, `BITCASK_OVERLOADED` beyond 100,000 holds, `BITCASK_ABORTED`;
+   *   `BITCASK_DECODE_FAILED` with outcome "applied" and all entries as bytes in `taken`, if there
+   *   is no `onError` and a bad entry was removed, or only bad entries were found
+   */
+  take(options: TakeOptions): Promise<StoredEntry<V, K>[]> {
+    return this.#backend.admit(() => {
+      const range = checkTake(options);
+      // It takes until entries decode. Only the first round waits.
+      return takeDecodable(options, {
+        take: (isFirst) => this.#backend.take(range, isFirst ? options : { ...options, waitMs: 0 }),
+        decode: (entry: ByteEntry) => decodeEntry(this.#coding, entry, { outcome: "applied" }),
+        failure: (error, taken) => Object.assign(error as Error, { taken }),
+      });
+    });
+  }
+
+  #key(key: Key): Uint8Array {
+    return keyBytes(key, this.#backend.options.maxKeyBytes);
+  }
+
+  #write<T>(
+    call: string,
+    options: WriteOptions | undefined,
+    known: object,
+    start: () => Promise<T>,
+  ): Promise<T> {
+    return this.#backend.admit(() => {
+      checkCall(options, known, call);
+      return start();
+    });
+  }
+}
+
+/** The batch that does a `putMany`. */
+function toPuts<W>(
+  entries: Iterable<PutEntry<W> | readonly [Key, W]>,
+  options: PutOptions,
+): WriteOperation<W>[] {
+  return listEntries<PutEntry<W>, Key, W>(entries).map((entry: PutEntry<W>) => {
+    checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
+    const hasExpiry = entry.ttlMs !== undefined || entry.expiresAtMs !== undefined;
+    const { ttlMs, expiresAtMs } = hasExpiry ? entry : options;
+    return { type: "put", key: entry.key, value: entry.value, ttlMs, expiresAtMs };
+  });
+}

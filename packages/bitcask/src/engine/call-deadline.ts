@@ -1,0 +1,91 @@
+/**
+ * The `timeoutMs` and `signal` of a call. Both end a read, and a write that still waits for room in
+ * the queue, which is then "not-applied". A queued write cannot be withdrawn: the signal no longer
+ * ends it, so that the caller learns the result, and a timeout has the outcome "unknown".
+ */
+import type { CallOptions } from "@titan/kv-common";
+import { type Clock, onAbort } from "@titan/platform";
+import { BitcaskError } from "../model/errors.js";
+import { checkLimits } from "./call-arguments.js";
+
+export function hasLimits(options: CallOptions | undefined): options is CallOptions {
+  return options?.timeoutMs !== undefined || options?.signal !== undefined;
+}
+
+export function callAborted(signal: AbortSignal, outcome?: "not-applied"): BitcaskError {
+  const message = "the call was aborted";
+  return new BitcaskError({ code: "BITCASK_ABORTED", message, cause: signal.reason, outcome });
+}
+
+/** Bounds a read, or work that continues harmlessly once its caller has given up. */
+export function limitWait<T>(
+  clock: Clock,
+  options: CallOptions | undefined,
+  start: () => T | Promise<T>,
+): Promise<T> {
+  if (!hasLimits(options)) return Promise.resolve(start());
+  return new CallDeadline(clock, options, undefined).run(start);
+}
+
+/** Bounds a write. Just before it takes effect, it calls `begin`, which throws if it is too late. */
+export type WriteLimit = <T>(start: (begin: () => void) => Promise<T>) => Promise<T>;
+
+const ignore = (): void => undefined;
+const UNLIMITED: WriteLimit = (start) => start(ignore);
+
+/** Successive writes through the result share one deadline. */
+export function limitWrites(clock: Clock, options: CallOptions | undefined): WriteLimit {
+  if (!hasLimits(options)) return UNLIMITED;
+  const deadline = new CallDeadline(clock, options, "not-applied");
+  return (start) => deadline.run(start);
+}
+
+class CallDeadline {
+  readonly #clock: Clock;
+  readonly #options: CallOptions;
+  readonly #outcome: "not-applied" | undefined;
+  /** Set by the first `run`, if there is a timeout. */
+  #endMs: number | undefined;
+
+  constructor(clock: Clock, { timeoutMs, signal }: CallOptions, outcome?: "not-applied") {
+    this.#clock = clock;
+    this.#options = { timeoutMs, signal };
+    this.#outcome = outcome;
+  }
+
+  async run<T>(start: (begin: () => void) => T | Promise<T>): Promise<T> {
+    const { timeoutMs, signal } = this.#options;
+    checkLimits(this.#options);
+    if (signal?.aborted) throw callAborted(signal, this.#outcome);
+    const nowMs = this.#clock.monotonicMs();
+    const endMs = (this.#endMs ??= timeoutMs && nowMs + timeoutMs);
+    if (endMs !== undefined && nowMs >= endMs) throw this.#timedOut(false);
+    let failure: BitcaskError | undefined;
+    let hasBegun = false;
+    const work = start(() => {
+      if (failure !== undefined) throw failure;
+      hasBegun = true;
+    });
+    if (!(work instanceof Promise)) return work;
+    const cancels: (() => void)[] = [];
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        const fail = (error: BitcaskError): void => reject((failure ??= error));
+        work.then(resolve, reject);
+        if (endMs !== undefined)
+          cancels.push(this.#clock.schedule(endMs - nowMs, () => fail(this.#timedOut(hasBegun))));
+        if (signal !== undefined)
+          cancels.push(onAbort(signal, () => hasBegun || fail(callAborted(signal, this.#outcome))));
+      });
+    } finally {
+      for (const cancel of cancels) cancel();
+    }
+  }
+
+  #timedOut(hasBegun: boolean): BitcaskError {
+    const detail = hasBegun ? "; its write has begun and may still be stored" : "";
+    const message = `the call did not complete within ${this.#options.timeoutMs} ms${detail}`;
+    const outcome = hasBegun ? "unknown" : this.#outcome;
+    return new BitcaskError({ code: "BITCASK_TIMEOUT", message, outcome });
+  }
+}

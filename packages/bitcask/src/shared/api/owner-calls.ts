@@ -1,0 +1,93 @@
+/** The backend of a shared store: it sends each call to the owner, which may be this process. */
+import { checkCounter, constrainsCounters } from "@titan/kv-common";
+import type { ByteBackend } from "../../api/atomic/byte-backend.js";
+import type { ByteStore } from "../../api/typed-api.js";
+import {
+  batchRecords,
+  CALL_OPTIONS,
+  checkCall,
+  MERGE_OPTIONS,
+  PUT_OPTIONS,
+  toExpiry,
+  WRITE_OPTIONS,
+} from "../../engine/call-arguments.js";
+import { toBytes, valueBytes } from "../../model/bytes.js";
+import { SharedBackend } from "./backend.js";
+import type { Handle } from "./handle.js";
+import { incrementChecked, update } from "./optimistic.js";
+import { boundsOf } from "./reads.js";
+import { SharedWatch } from "./shared-watch.js";
+import { take } from "./take.js";
+import { ANY_TIME, transact } from "./txn.js";
+
+export function ownerBackend(handle: Handle): ByteBackend {
+  return {
+    options: handle.options,
+    admit: (call) => handle.write(call),
+    update: (coding, key, change, options) => update(handle, coding, key, change, options),
+    transaction(coding, callback, limits, sync) {
+      // Giving way costs an attempt, and only a true conflict may use up a limited number of them.
+      const backend = new SharedBackend(handle, sync, limits.maxAttempts === undefined);
+      const { transactions } = handle.membership;
+      return limits.readOnly === true
+        ? transactions.runReadOnly(backend, coding, callback, limits)
+        : transactions.run(backend, coding, callback, limits);
+    },
+    watch: (coding, options) => new SharedWatch(handle, coding, options),
+    txn: (request, options) => transact(handle, request, options),
+    increment(codec, key, delta, options) {
+      if (constrainsCounters(codec)) return incrementChecked(handle, codec, key, delta, options);
+      const { ttlMs, initialTtlMs } = options;
+      const request = { ttlMs, initialTtlMs, sync: handle.syncOf(options) };
+      // A schema that rejects all numbers alike only gets a warning.
+      checkCounter(codec, undefined, delta);
+      return handle.call("increment", [key, delta, request], options);
+    },
+    setExpiry: (key, ttlMs, options) =>
+      handle.call("expire", [key, ttlMs, handle.syncOf(options)], options),
+    deleteRange: (_, options) =>
+      handle.call("deleteRange", [{ ...boundsOf(options), sync: handle.syncOf(options) }], options),
+    take: (range, options) => take(handle, range, options),
+  };
+}
+
+export function ownerBytes(handle: Handle): ByteStore {
+  return {
+    put: (key, value, options) =>
+      handle.write(() => {
+        checkCall(options, PUT_OPTIONS, "put()");
+        const bytes = valueBytes(value, handle.options.maxValueBytes);
+        const args = [handle.key(key), bytes, handle.syncOf(options)] as const;
+        if (!options || toExpiry(options, ANY_TIME) === 0) return handle.call("put", args, options);
+        return handle.call("put", [...args, options.ttlMs, options.expiresAtMs], options);
+      }),
+    delete: (key, options) =>
+      handle.write(() => {
+        checkCall(options, WRITE_OPTIONS, "delete()");
+        const args = [handle.key(key), handle.syncOf(options)] as const;
+        return handle.paced(handle.call("delete", args, options));
+      }),
+    batch: (operations, options) =>
+      handle.write(() => {
+        checkCall(options, WRITE_OPTIONS, "batch()");
+        batchRecords({ options: handle.options, time: ANY_TIME }, operations);
+        const rows = operations.map((one) => {
+          const put = one.type === "put" ? one : undefined;
+          const value = put && toBytes(put.value, "value");
+          return [toBytes(one.key, "key"), value, put?.ttlMs, put?.expiresAtMs] as const;
+        });
+        return handle.call("batch", [rows, handle.syncOf(options)], options);
+      }),
+    sync: (options) =>
+      handle.write(() => {
+        checkCall(options, CALL_OPTIONS, "sync()");
+        return handle.call("sync", [], options);
+      }),
+    merge: (options) =>
+      handle.write(() => {
+        checkCall(options, MERGE_OPTIONS, "merge()");
+        return handle.call("merge", [options?.all === true], options);
+      }),
+    close: () => handle.close(),
+  };
+}
