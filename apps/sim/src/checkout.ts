@@ -1,6 +1,8 @@
 /** The entry for this checkout: what the checks need beyond the exports of the first release. */
 export * as backups from "@titan/client/backup";
 export { openFeed } from "../../../packages/backup/src/continuous/feed.js";
+export { backup as backUpOver } from "../../../packages/backup/src/create/backup.js";
+export { connectionOf } from "../../../packages/client/src/backup/connection.js";
 export { TokenRanges, tokenOf } from "../../../packages/ring/src/index.js";
 export { layoutAt, layoutOf } from "../../node/src/model/map/shard-layout.js";
 export { PeerNetwork } from "../../node/src/peer/peer-network.js";

@@ -129,6 +129,8 @@ export function describe(manifest: BackupManifest): string {
   if (quorum.length > 0)
     lines.push(`quorum     ${quorum.join(", ")}: read key by key, not as a snapshot`);
   if (stale) lines.push("STALE      read without a majority: acknowledged writes may be missing");
+  else if (manifest.ordered === false)
+    lines.push("UNORDERED  may hold a write but not an earlier one (full disks or older nodes)");
   if (manifest.rescue !== undefined) lines.push(...verdictLines(manifest.rescue));
   if (manifest.incomplete !== undefined) {
     lines.push(`INCOMPLETE ${manifest.incomplete.join(", ")}: acknowledged writes may be missing`);

@@ -5,8 +5,8 @@ import type { RoutingSetup } from "../routing/open-routing.js";
 import type { Router } from "../routing/router.js";
 import { ShardAccess } from "../routing/shard-access.js";
 import { type ClusterView, ShardRoutes } from "../routing/shard-routes.js";
-import { BackupCuts } from "./backup/backup-cuts.js";
 import { ClusterPins, type PageReader, servePins } from "./backup/cluster-pins.js";
+import { GatedPins } from "./backup/gated/gated-pins.js";
 import { LocalPins } from "./backup/local-pins.js";
 import { readQuorumPage } from "./backup/quorum-entries.js";
 import { RescuePins } from "./backup/rescue/rescue-pins.js";
@@ -48,10 +48,11 @@ export function openRecovery(setup: RecoverySetup): Recovery {
   servePins(peers, localPins, read);
   const routes = new ShardRoutes(view);
   const routing = { view, clock, random, routes, access: new ShardAccess(view) };
-  const pins = new ClusterPins({ view, local: localPins, cuts: new BackupCuts(routing), clock });
   const rescue = new RescuePins({ view, clock, local: localPins }, peers);
   const cuts = new Cuts({ ...routing, replica });
   cuts.serve(peers);
+  const gated = new GatedPins(routing);
+  const pins = new ClusterPins({ view, local: localPins, cuts, gated, clock });
   const leases = new SnapshotLeases({
     clock,
     limits: {

@@ -142,9 +142,9 @@ test("transactions resume after a backup's node and client die with the gate clo
   const keys = (prefix: string) => [keyOn(cluster, 0, prefix), keyOn(cluster, 1, prefix)] as const;
   await preparePuts(cluster, keys("slow"), { patienceMs: 60_000 });
   const abort = new AbortController();
-  const ended = backup(connect(cluster, ["n3"]), at("dead"), { signal: abort.signal }).catch(
-    (error: unknown) => error,
-  );
+  const ended = released
+    .backup(connect(cluster, ["n3"], released), at("dead"), { signal: abort.signal })
+    .catch((error: unknown) => error);
   let probes = 0;
   await expect
     .poll(() => preparePuts(cluster, keys(`${probes++}`)).catch(String), { timeout: 30_000 })
@@ -168,5 +168,29 @@ test("a node that refuses writes for lack of disk space can still be backed up",
   await expect
     .poll(() => client.put("k", "v").catch((error: unknown) => error), { timeout: 30_000 })
     .toMatchObject({ reason: "DISK_FULL" });
-  expect(await backup(client, at("full"))).toMatchObject({ stale: false, shards: { length: 2 } });
+  expect(await backup(client, at("full"))).toMatchObject({
+    stale: false,
+    ordered: false,
+    shards: { length: 2 },
+  });
+});
+
+test("a backup never holds a write without an earlier one, also when it is resumed", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 2 });
+  const client = connect(cluster);
+  const putInOrder = async (value: string): Promise<void> => {
+    for (const shard of [0, 1]) await client.put(keyOn(cluster, shard), value);
+  };
+  await putInOrder("old");
+  let pages = 0;
+  const onProgress = () => ++pages === 2 && Promise.reject(new Error("interrupted"));
+  await expect(backup(client, at("order"), { onProgress })).rejects.toThrow("interrupted");
+  await putInOrder("new");
+  await cluster.stop("n1");
+  await cluster.start("n1");
+
+  const { ordered } = await backup(client, at("order"), { resume: true });
+  const values: string[] = [];
+  for await (const { value } of readBackup(at("order"))) values.push(Buffer.from(value).toString());
+  expect([values, ordered]).toEqual([["new", "new"], true]);
 });

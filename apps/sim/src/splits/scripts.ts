@@ -12,6 +12,7 @@ import { unsettled } from "../placement-check.js";
 import { KEYSPACE } from "../quorum/guarantees.js";
 import { runClient } from "../quorum/phases.js";
 import type { Stage } from "../quorum/stage.js";
+import { gatedBackup } from "../transactions/workloads.js";
 import { requestShards, tagsOfRanges } from "./phases.js";
 
 /** The calls have to outlast a split. */
@@ -128,7 +129,7 @@ async function putKeys(stage: Stage, keyspace: string): Promise<string[]> {
 /** Both shards split and all snapshots are lost while a backup is copying the first shard. */
 async function backupAcrossSplit(stage: Stage): Promise<void> {
   const { cluster } = stage;
-  const { backup, readBackup } = cluster.releases.checkout.backups;
+  const { readBackup } = cluster.releases.checkout.backups;
   const keys = await putKeys(stage, "default");
   const client = new SimClient(cluster, "c1");
   let phase: "starting" | "paused" | "resumed" = "starting";
@@ -138,8 +139,8 @@ async function backupAcrossSplit(stage: Stage): Promise<void> {
     while (isPaused()) await client.sleep(100);
   };
   const done = runClient(client, async () => {
-    const copy = (stream: Parameters<typeof backup>[1]) =>
-      backup(client.sdk, stream, { onProgress });
+    const copy = (stream: Parameters<typeof gatedBackup>[2]) =>
+      gatedBackup(cluster, client.sdk, stream, { onProgress });
     const found = await backupContents(copy, readBackup);
     const missing = found && keys.find((key) => !found.has(key));
     if (missing !== undefined) client.fail("backups", `the backup lacks ${missing}`);

@@ -1,5 +1,6 @@
 /** Runs the testkit's transaction workloads on simulated clients. */
 import type { TitanClient } from "@titan/client";
+import type { BackupOptions, BackupStream } from "@titan/client/backup";
 import {
   backupContents,
   CROSS_SHARD_COMMITS,
@@ -34,8 +35,21 @@ function follow(cluster: SimCluster, watch: (sdk: TitanClient) => Promise<void>)
   });
 }
 
+/** Backs up as release 0.2.0 does, which asks for no cut. Recovery runs check the backups from cuts. */
+export function gatedBackup(
+  { releases }: SimCluster,
+  sdk: TitanClient,
+  stream: BackupStream,
+  options: BackupOptions,
+): Promise<unknown> {
+  const connection = releases.checkout.connectionOf(sdk);
+  const call: typeof connection.call = (method, request, ...rest) =>
+    connection.call(method, { ...request, ordered: undefined }, ...rest);
+  return releases.checkout.backUpOver({ ...connection, call }, stream, options);
+}
+
 function environmentOf(cluster: SimCluster, name: string): Environment {
-  const { backup, readBackup } = cluster.releases.checkout.backups;
+  const { readBackup } = cluster.releases.checkout.backups;
   const prefix = `${name}/`;
   // A slow copy lets faults destroy the snapshots that it has yet to read.
   const onProgress = () => currentProcess().sleep(cluster.world.dice.pick([0, 0, 1_500]));
@@ -45,7 +59,8 @@ function environmentOf(cluster: SimCluster, name: string): Environment {
     expiryToleranceMs: () => cluster.time.toleranceMs,
     backup: (db) =>
       backupContents(
-        (stream) => backup(db as TitanClient, stream, { prefix, timeoutMs: 4_000, onProgress }),
+        (stream) =>
+          gatedBackup(cluster, db as TitanClient, stream, { prefix, timeoutMs: 4_000, onProgress }),
         readBackup,
       ),
     follow: (watch) => follow(cluster, watch),

@@ -92,7 +92,7 @@ export async function backup(
         throw new BackupError("BACKUP_SHARD_UNAVAILABLE", cause.message, { cause });
       }
       await options.onWarning?.(
-        "the snapshots of a shard are lost, so the backup starts over to keep transactions whole",
+        "the snapshots of a shard are lost, so the backup starts over to stay consistent",
       );
       await sink.discard();
     } finally {
@@ -146,7 +146,7 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
     } else if (writer.tally.manifest === undefined) {
       pins.current = Math.max(0, writer.tally.shards.length - 1);
       pins.prefer(writer.tally.start?.rescue?.pins ?? []);
-      await pins.recover({ begun: writer.tally.shards.at(-1)?.pin });
+      await pins.recover(plan, writer.tally.shards);
     } else pins.current = shardCount;
     const copy = { ...job, plan, pins, partlyRead: new Set<string>() };
     for (; pins.current < pins.shardCount; pins.current += 1) await copyShard(copy);
@@ -156,7 +156,8 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
     const { doubts } = writer.tally;
     if (doubts.length > 0) await options.onWarning?.(inDoubtWarning(doubts));
     if (writer.tally.maySplitTransactions) await options.onWarning?.(SPLIT_TRANSACTIONS);
-    const manifest = await writer.finish(plan);
+    const isOfCut = writer.tally.shards.every(({ pin }) => pin?.cut !== undefined);
+    const manifest = await writer.finish({ ...plan, ordered: isOfCut || pins.shardCount === 1 });
     if (!stale && isEverything(selection)) await reportBackup(calls, Date.parse(plan.startedAt));
     return manifest;
   } catch (error) {
@@ -201,7 +202,7 @@ async function copyShard(copy: Copy): Promise<void> {
       const message = `reading shard ${shard} failed ${losses} times (${lost})`;
       throw new BackupError("BACKUP_SHARD_UNAVAILABLE", `${message}: run \`titan doctor\``);
     }
-    await pins.recover({ lost: pin });
+    await pins.recover(copy.plan, writer.tally.shards, pin);
   }
 }
 
@@ -256,6 +257,8 @@ function baseRevision(base: BackupManifest | undefined, pin: ShardPin, keyspaceI
   if (base === undefined || !base.keyspaces.some(({ id }) => id === keyspaceId)) return 0;
   // The base has writes that were only prepared at its revision, in place of the older values.
   if (base.rescue?.completedParts) return 0;
+  // So may a base from a cut, and a stale replica may not have applied them yet.
+  if (base.ordered === true && base.shards.length > 1 && pin.stale === true) return 0;
   // A stale node may not know of a split, and then this shard has keys of a later one of the base.
   if (base.shards.length + base.missingShards.length > (pin.shardCount ?? Infinity)) return 0;
   const revision = base.shards.find(({ shard }) => shard === pin.shard)?.revision ?? 0;

@@ -1,16 +1,19 @@
 /** The snapshots that the nodes hold for one backup. */
 
 import type { PinShardsRequest, ShardPin } from "@titan/proto";
+import type { Tally } from "../format/records.js";
 import { isSamePin } from "../format/rescue.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { type ClientError, isClientError } from "../model/connection.js";
 import { BackupError } from "../model/errors.js";
-import type { BackupKeyspace } from "../model/manifest.js";
+import type { BackupKeyspace, BackupPlan } from "../model/manifest.js";
+import { selectKeyspaces } from "../model/options.js";
 
 const RENEW_MS = 10_000;
 const RELEASE_MS = 2_000;
 /** A call that failed may have pinned shards that this client has not heard of. */
 const PAST_ALL_SHARDS = 2 ** 32 - 1;
+const ORDERED = { ordered: true };
 
 interface PinsInit {
   readonly backupId: string;
@@ -45,7 +48,7 @@ export class Pins {
 
   /** Pins all shards that the cluster has by now. @returns all keyspaces */
   takeAll(): Promise<readonly BackupKeyspace[]> {
-    return this.#take({ avoidNode: 0, allShards: true });
+    return this.#take({ avoidNode: 0, allShards: true, ...(!this.#init.stale && ORDERED) });
   }
 
   /** In the order of their shards. */
@@ -66,7 +69,7 @@ export class Pins {
 
   /** Pins the remaining shards that have no pin, in one call. */
   async #take(
-    how: Pick<PinShardsRequest, "avoidNode" | "allShards" | "shardCount">,
+    how: Pick<PinShardsRequest, "avoidNode" | "allShards" | "shardCount" | "ordered">,
   ): Promise<readonly BackupKeyspace[]> {
     const { backupId, stale, allowMissingShards } = this.#init;
     const shards = this.#unpinned().map((shard) => ({ shard }));
@@ -82,14 +85,49 @@ export class Pins {
     throw new BackupError("BACKUP_SHARD_UNAVAILABLE", message);
   }
 
-  /** Finds the pins that the nodes still hold, and replaces the others. It prefers `begun`. */
-  async recover({
-    lost,
-    begun,
-  }: {
-    lost?: ShardPin | undefined;
-    begun?: ShardPin | undefined;
-  }): Promise<void> {
+  /**
+   * Finds the pins that the nodes still hold, and replaces the others.
+   * @param copied the shards so far, of which the last is the current one
+   * @param lost its pin, if that has failed. Otherwise that pin is preferred.
+   */
+  async recover(plan: BackupPlan, copied: Tally["shards"], lost?: ShardPin): Promise<void> {
+    const last = copied.at(-1)?.pin;
+    if (last === undefined ? plan.stale : last.cut === undefined) {
+      return this.#recoverWithoutCut(lost, lost ? undefined : last);
+    }
+    if (last !== undefined && (await this.#findCut(last, lost !== undefined))) return;
+    const { shardCount } = this;
+    this.#pins.clear();
+    const ids = (keyspaces: readonly BackupKeyspace[]) => keyspaces.map(({ id }) => id).join();
+    const keyspaces = selectKeyspaces(await this.takeAll(), plan.selection, "cluster");
+    // The backup continues at the new cut if all that it has copied is the same there.
+    const isUnchanged = copied.slice(0, this.current).every(({ pin }, shard) => {
+      const {
+        latestChange = Infinity,
+        revision = 0,
+        shardCount: count,
+      } = this.#pins.get(shard) ?? {};
+      return count === shardCount && pin && latestChange <= pin.revision && pin.revision < revision;
+    });
+    if (isUnchanged && ids(keyspaces) === ids(plan.keyspaces)) return;
+    // Every shard has just answered, so a node that could not be reached may be back.
+    this.shardCount = shardCount;
+    if (last !== undefined && (await this.#findCut(last, lost !== undefined))) return;
+    const message = "a shard's snapshots are lost, and the data has changed: start a new backup";
+    throw this.#calls.connection.failedPrecondition(message, { snapshot: "lost" });
+  }
+
+  /** @returns whether each remaining shard still has a pin of the same cut as `last` */
+  async #findCut(last: ShardPin, hasFailed: boolean): Promise<boolean> {
+    const { pins } = await this.#renew(last.cut);
+    const rank = ({ node }: ShardPin): number => Number((node === last.node) !== hasFailed);
+    this.#pins.clear();
+    for (const pin of pins.sort((a, b) => rank(a) - rank(b))) this.#pins.set(pin.shard, pin);
+    return this.#unpinned().length === 0;
+  }
+
+  /** For stale backups, and for those that the nodes have pinned with gates. */
+  async #recoverWithoutCut(lost: ShardPin | undefined, begun: ShardPin | undefined): Promise<void> {
     if ((lost ?? begun)?.unrecorded === true) {
       const message =
         "the snapshots that were taken on full disks cannot be replaced: start a new backup";
@@ -119,8 +157,8 @@ export class Pins {
     await this.#calls.read("renewPins", request, { timeoutMs: RELEASE_MS }).catch(() => {});
   }
 
-  #renew() {
-    const request = { backupId: this.#init.backupId, fromShard: this.current };
+  #renew(cut?: string) {
+    const request = { backupId: this.#init.backupId, fromShard: this.current, cut };
     return this.#calls.read("renewPins", request);
   }
 
@@ -133,7 +171,7 @@ export class Pins {
   }
 }
 
-/** Whether a pin cannot be replaced without splitting a transaction. */
+/** Whether a pin cannot be replaced without making the backup inconsistent. */
 export function isSnapshotLost(error: unknown): error is ClientError {
   return isClientError(error) && error.metadata["snapshot"] === "lost";
 }

@@ -46,6 +46,11 @@ export interface BackupPlan {
   readonly keyspaces: readonly BackupKeyspace[];
   /** The directory of dated backups that this one was added to by `titan backup --keep`. */
   readonly series?: string;
+  /**
+   * Whether all shards were read at one instant. If not, the backup may hold a write and miss an
+   * earlier one. It is set when the backup ends, except by earlier releases.
+   */
+  readonly ordered?: boolean;
 }
 
 /** What a stale backup has found out about partial transactions. */

@@ -30,6 +30,10 @@ export const FEATURE_LEVELS = {
   forkDetection: 8,
   /** The HTTP API reads cursors that name their listing. */
   listCursors: 8,
+  /** Nodes pin the views of a cut for a backup. */
+  orderedBackups: 8,
+  /** Nodes keep a journal of changed quorum keys once a continuous backup asks for it. */
+  quorumJournals: 8,
   /** Peers know the calls that keep a resent write from running on a second node. */
   writeClaims: 8,
 } as const;

@@ -13,8 +13,9 @@ import type { Freshness } from "../../shard/shard-replica.js";
 import { decodeStoredRecord } from "../../shard/state/stored-record.js";
 import { PREPARED_PREFIX } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
-import { cutLost, shardsChanged } from "./backup-cuts.js";
-import { type PinSource, pinShard, type ShardSnapshot } from "./shard-pin.js";
+import { Leases } from "../cuts/leases.js";
+import { cutLost, shardsChanged } from "./gated/backup-gates.js";
+import { type PinSource, pinMark, pinShard, type ShardSnapshot } from "./shard-pin.js";
 
 interface LocalPinsDeps extends PinSource {
   readonly self: number;
@@ -25,15 +26,6 @@ interface Pinned extends ShardSnapshot {
   readonly pin: ShardPin;
   /** Set if the replica is behind a split: keys from this token on belong to other pins. */
   readonly endToken: bigint | undefined;
-}
-
-interface Lease {
-  /** Retries may overlap, so a shard has a pin for each cut that was tried. */
-  readonly pins: Set<Pinned>;
-  readonly cancel: () => void;
-  readonly openedMs: number;
-  /** Set once its pins were released to free memory. */
-  isFreed: boolean;
 }
 
 const LEASE_MS = 600_000;
@@ -53,16 +45,18 @@ const ANY_AGE: Freshness = { type: "stale", maxStalenessMs: 0, atLeast: 0 };
 
 export class LocalPins {
   readonly #deps: LocalPinsDeps;
-  readonly #leases = new Map<string, Lease>();
+  /** Retries may overlap, so a shard has a pin for each cut that was tried. */
+  readonly #leases: Leases<Set<Pinned>>;
 
   constructor(deps: LocalPinsDeps) {
     this.#deps = deps;
+    this.#leases = new Leases(deps.clock, LEASE_MS, (pins) => {
+      for (const { view } of pins) view.release();
+    });
   }
 
   get oldestAgeMs(): number {
-    const nowMs = this.#deps.clock.monotonicMs();
-    const holding = [...this.#leases.values()].filter(({ pins }) => pins.size > 0);
-    return Math.max(0, ...holding.map(({ openedMs }) => nowMs - openedMs));
+    return this.#leases.oldestAgeMs;
   }
 
   isForked(shard: number): boolean {
@@ -71,13 +65,7 @@ export class LocalPins {
 
   /** Their backups continue on other replicas or with new pins, or start over. */
   freeMemory(ageMs: number): void {
-    const latestMs = this.#deps.clock.monotonicMs() - ageMs;
-    for (const lease of this.#leases.values()) {
-      if (lease.openedMs > latestMs) continue;
-      for (const { view } of lease.pins) view.release();
-      lease.pins.clear();
-      lease.isFreed = true;
-    }
+    this.#leases.endFromAge(ageMs, "memory");
   }
 
   /**
@@ -91,14 +79,15 @@ export class LocalPins {
     limits: RequestScope,
   ): Promise<ShardPin> {
     const { self: node, clock } = this.#deps;
-    const { shard, shardCount } = wanted;
+    const { shard, shardCount, mark } = wanted;
     if (wanted.probe === true) return this.#probe(shard, limits);
     const fits = (lastCommit = 0): boolean => stale || lastCommit === (wanted.lastCommit ?? 0);
     const held = (): ShardPin | undefined => {
+      if (mark !== undefined) return undefined;
       // Nodes of earlier releases give no count.
       const earlier = this.#pinsOf(id, shard)
         .filter(({ pin }) => (pin.shardCount ?? shardCount) === (shardCount ?? pin.shardCount))
-        .find(({ pin, view }) => view.isOpen && fits(pin.lastCommit));
+        .find(({ pin, view }) => view.isOpen && pin.cut === undefined && fits(pin.lastCommit));
       if (earlier === undefined) return undefined;
       this.#extend(id);
       return earlier.pin;
@@ -106,7 +95,9 @@ export class LocalPins {
     const spare = held();
     if (spare !== undefined) return spare;
     const freshness: Freshness = stale ? ANY_AGE : { type: "linearizable" };
-    const snapshot = await pinShard(this.#deps, wanted, freshness, limits);
+    const snapshot = await (mark === undefined
+      ? pinShard(this.#deps, wanted, freshness, limits)
+      : pinMark(this.#deps, mark, limits));
     const { view, revision, lastCommit, keys } = snapshot;
     try {
       const concurrent = held();
@@ -116,7 +107,7 @@ export class LocalPins {
       }
       if (!fits(lastCommit)) throw cutLost();
       const pinnedAtMs = Math.floor(clock.wallMs());
-      const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys };
+      const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys, ...snapshot.ofCut };
       if (lastCommit > 0) pin.lastCommit = lastCommit;
       if (stale) pin.stale = true;
       if (shardCount !== undefined) pin.shardCount = shardCount;
@@ -155,13 +146,13 @@ export class LocalPins {
 
   /** Releases the pins below `fromShard`. @returns the others */
   renew(id: string, fromShard: number): ShardPin[] {
-    if (!this.#leases.has(id)) return [];
+    if (this.#leases.get(id) === undefined) return [];
     const pins = this.#extend(id);
     for (const held of pins) {
       if (held.pin.shard < fromShard) held.view.release();
       if (!held.view.isOpen) pins.delete(held);
     }
-    if (pins.size === 0) this.#release(id);
+    if (pins.size === 0) this.#leases.end(id, "released");
     return [...pins].map(({ pin }) => pin);
   }
 
@@ -169,7 +160,7 @@ export class LocalPins {
   async read(request: ReadPinRequest): Promise<ReadPinResponse> {
     const held = this.#find(request);
     if (held === undefined) {
-      return lostPin(this.#leases.get(request.backupId)?.isFreed === true ? FREED : NOT_HELD);
+      return lostPin(this.#leases.endOf(request.backupId) === "memory" ? FREED : NOT_HELD);
     }
     // The base's revision of the parent says nothing about later writes to a child.
     if (request.sinceRevision > (held.splitRevision ?? Infinity)) throw shardsChanged();
@@ -188,7 +179,7 @@ export class LocalPins {
   }
 
   releaseAll(): void {
-    for (const id of this.#leases.keys()) this.#release(id);
+    this.#leases.endFromAge(0, "released");
   }
 
   async #probe(shard: number, limits: RequestScope): Promise<ShardPin> {
@@ -222,32 +213,17 @@ export class LocalPins {
   }
 
   #pinsOf(id: string, shard: number | undefined): Pinned[] {
-    return [...(this.#leases.get(id)?.pins ?? [])].filter(({ pin }) => pin.shard === shard);
+    return [...(this.#leases.get(id) ?? [])].filter(({ pin }) => pin.shard === shard);
   }
 
-  #extend(id: string): Lease["pins"] {
-    const lease = this.#leases.get(id);
-    if (lease === undefined && this.#leases.size >= MAX_BACKUPS) {
+  #extend(id: string): Set<Pinned> {
+    if (this.#leases.get(id) === undefined && this.#leases.size >= MAX_BACKUPS) {
       const message =
         `${MAX_BACKUPS} backups are running or were interrupted in the last ten minutes: ` +
         "resume one of them, or wait";
       throw new KvError({ code: "CLUSTER_STATE", message });
     }
-    lease?.cancel();
-    const pins = lease?.pins ?? new Set<Pinned>();
-    const { clock } = this.#deps;
-    const cancel = clock.schedule(LEASE_MS, () => this.#release(id));
-    const openedMs = lease !== undefined && pins.size > 0 ? lease.openedMs : clock.monotonicMs();
-    this.#leases.set(id, { pins, cancel, openedMs, isFreed: lease?.isFreed ?? false });
-    return pins;
-  }
-
-  #release(id: string): void {
-    const lease = this.#leases.get(id);
-    if (lease === undefined) return;
-    lease.cancel();
-    for (const { view } of lease.pins) view.release();
-    this.#leases.delete(id);
+    return this.#leases.extend(id, new Set());
   }
 }
 

@@ -5,22 +5,27 @@
  * Its pin of that shard is *merged*: it also covers the local replicas of the newer shards.
  */
 
-import type { ShardToPin } from "@titan/proto";
+import type { ShardPin, ShardToPin } from "@titan/proto";
+import { decode, struct, text } from "../../model/layout.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { noReplica } from "../../routing/shard-access.js";
+import { SHARD_CUT } from "../../shard/cut/cut-types.js";
 import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
 import { readShardHead } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import type { KeyRange, StoreView } from "../../shard/store/shard-store.js";
-import { mergeCommits, shardsChanged } from "./backup-cuts.js";
+import { mergeCommits, shardsChanged } from "./gated/backup-gates.js";
+
+/** The `mark` of a `ShardToPin`. */
+export const MARK_TO_PIN = struct({ cut: text, part: SHARD_CUT });
+
+type Replica = Pick<OpenShardReplica, "pin" | "status"> & Partial<OpenShardReplica>;
 
 export interface PinSource {
-  readonly replica: (
-    shard: number,
-  ) => (Pick<OpenShardReplica, "pin" | "status"> & { readonly isForked?: boolean }) | undefined;
+  readonly replica: (shard: number) => Replica | undefined;
   readonly map: () => Pick<ClusterMap, "shards">;
 }
 
@@ -41,6 +46,25 @@ export interface ShardSnapshot {
   readonly end: bigint | undefined;
   /** Set if it is merged: from this revision on, its shards count separately. */
   readonly splitRevision?: number;
+  readonly ofCut?: Pick<ShardPin, "cut" | "latestChange" | "unrecorded">;
+}
+
+/** Claims this node's view of a cut. @throws KvError those of a claim */
+export async function pinMark(
+  source: PinSource,
+  mark: Uint8Array,
+  limits: RequestScope,
+): Promise<ShardSnapshot> {
+  const { cut, part } = decode(MARK_TO_PIN, mark);
+  const { shard, revision, nowMs: logMs } = part;
+  const replica = source.replica(shard);
+  if (replica?.cuts === undefined) throw noReplica(shard);
+  const { keys } = replica.status();
+  const view = await replica.cuts.claim(part, limits);
+  const { nowMs, latestChange } = replica.cuts.describe(part);
+  // With `unrecorded`, a client of release 0.2.0 starts over instead of resuming with gates.
+  const ofCut = { cut, latestChange, unrecorded: true };
+  return { view, revision, lastCommit: 0, keys, nowMs, logMs, end: undefined, ofCut };
 }
 
 /** @throws KvError those of a read; `CLUSTER_STATE` if the shard has split and cannot be merged */

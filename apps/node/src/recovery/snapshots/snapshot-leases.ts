@@ -10,6 +10,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import { waitFor } from "../../model/waiting.js";
 import type { ShardCut } from "../../shard/cut/cut-types.js";
 import type { CutView } from "../../shard/cut/cut-view.js";
+import { type EndReason, Leases } from "../cuts/leases.js";
 import type { HoldAnswer, HoldCall } from "./snapshot-bodies.js";
 
 export interface LeaseLimits {
@@ -39,8 +40,6 @@ interface Lease {
   readonly forBackup: boolean;
   /** The names of the allowances that it counts against. */
   readonly pools: readonly string[];
-  readonly openedMs: number;
-  renewedMs: number;
 }
 
 export const LEASE_MS = 30_000;
@@ -50,7 +49,6 @@ const CLAIM_MS = 5_000;
 /** A replica that lags does not delay the answer about the others for longer. */
 const ANSWER_MS = 200;
 const SWEEP_MS = 1_000;
-const REMEMBERED_ENDS = 4_096;
 
 const END_REASONS = {
   released: "it was released",
@@ -59,8 +57,6 @@ const END_REASONS = {
   disk: "it was ended to free disk space (less than twice --min-free-bytes is left)",
   memory: "it was ended to free memory (its old versions do not fit --max-key-memory)",
 } as const;
-
-export type EndReason = keyof typeof END_REASONS;
 
 export class SnapshotLeases {
   /** How many snapshots have ended on this node, for metrics. */
@@ -72,18 +68,16 @@ export class SnapshotLeases {
     memory: 0,
   };
   readonly #deps: SnapshotLeasesDeps;
-  /** Oldest first. */
-  readonly #leases = new Map<string, Lease>();
+  readonly #leases: Leases<Lease>;
   readonly #cuts = new Map<string, HeldCut>();
   readonly #pools = new Map<string, Pool>();
-  /** Explains a loss, and refuses a hold that its release has overtaken. */
-  readonly #ended = new Map<string, EndReason>();
   #cancelSweep: (() => void) | undefined;
   #isCheckingDisk = false;
   #isStopped = false;
 
   constructor(deps: SnapshotLeasesDeps) {
     this.#deps = deps;
+    this.#leases = new Leases(deps.clock, LEASE_MS, (lease, reason) => this.#onEnd(lease, reason));
   }
 
   get size(): number {
@@ -91,8 +85,7 @@ export class SnapshotLeases {
   }
 
   get oldestAgeMs(): number {
-    const [oldest] = this.#leases.values();
-    return oldest === undefined ? 0 : this.#deps.clock.monotonicMs() - oldest.openedMs;
+    return this.#leases.oldestAgeMs;
   }
 
   /**
@@ -113,11 +106,11 @@ export class SnapshotLeases {
 
   /** @throws KvError that the snapshot is lost */
   renew(id: Uint8Array): void {
-    this.#find(id).renewedMs = this.#deps.clock.monotonicMs();
+    this.#leases.extend(nameOf(id), this.#find(id));
   }
 
   release(id: Uint8Array): void {
-    this.#end(nameOf(id), "released");
+    this.#leases.end(nameOf(id), "released");
   }
 
   /** @throws KvError as {@link SnapshotLeases.views} */
@@ -143,19 +136,19 @@ export class SnapshotLeases {
   }
 
   freeMemory(ageMs: number): void {
-    this.#endOpenedBy(this.#deps.clock.monotonicMs() - ageMs, "memory");
+    this.#leases.endFromAge(ageMs, "memory");
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const name of this.#leases.keys()) this.#end(name, "released");
+    this.#leases.endFromAge(0, "released");
   }
 
   #find(id: Uint8Array): Lease {
     const name = nameOf(id);
     const lease = this.#leases.get(name);
     if (lease !== undefined) return lease;
-    const reason = this.#isStopped ? undefined : this.#ended.get(name);
+    const reason = this.#isStopped ? undefined : this.#leases.endOf(name);
     throw snapshotLost(
       reason ? END_REASONS[reason] : "it has expired, or its nodes were restarted or replaced",
     );
@@ -166,7 +159,7 @@ export class SnapshotLeases {
     if (this.#isStopped)
       throw new KvError({ code: "NOT_SERVING", message: "the node is stopping" });
     const name = nameOf(id);
-    const reason = this.#ended.get(name);
+    const reason = this.#leases.endOf(name);
     if (reason !== undefined) throw snapshotLost(END_REASONS[reason]);
     const cut =
       source.type === "snapshot" ? this.#find(source.id).cut : this.#cutOf(source.id, forBackup);
@@ -179,9 +172,7 @@ export class SnapshotLeases {
     for (const allowance of allowances) this.#pools.get(allowance[0])?.check(cut, allowance);
     const pools = allowances.map(([pool]) => pool);
     for (const pool of pools) this.#pools.set(pool, (this.#pools.get(pool) ?? new Pool()).add(cut));
-    const nowMs = clock.monotonicMs();
-    const lease = { cut, forBackup, pools, openedMs: nowMs, renewedMs: nowMs };
-    this.#leases.set(name, lease);
+    const lease = this.#leases.extend(name, { cut, forBackup, pools });
     this.#cuts.set(cut.id, cut);
     cut.leases += 1;
     if (source.type === "cut")
@@ -214,39 +205,22 @@ export class SnapshotLeases {
 
   #sweep(): void {
     const { clock, limits } = this.#deps;
-    const nowMs = clock.monotonicMs();
     this.#cancelSweep = clock.schedule(SWEEP_MS, () => this.#sweep());
-    for (const [name, { renewedMs, openedMs, forBackup }] of this.#leases) {
-      if (nowMs - renewedMs >= LEASE_MS) this.#end(name, "expired");
-      else if (!forBackup && nowMs - openedMs >= limits.maxAgeMs) this.#end(name, "age");
-    }
-    if (this.oldestAgeMs >= LEASE_MS && !this.#isCheckingDisk) void this.#freeDisk(nowMs);
+    this.#leases.endFromAge(limits.maxAgeMs, "age", ({ forBackup }) => forBackup);
+    if (this.oldestAgeMs >= LEASE_MS && !this.#isCheckingDisk) void this.#freeDisk();
   }
 
   /** A view keeps the files that merges replace, which must not cost the writers their disk. */
-  async #freeDisk(nowMs: number): Promise<void> {
+  async #freeDisk(): Promise<void> {
     this.#isCheckingDisk = true;
     const isLow = await this.#deps.isDiskLow();
     this.#isCheckingDisk = false;
-    if (isLow) this.#endOpenedBy(nowMs - LEASE_MS, "disk");
+    if (isLow) this.#leases.endFromAge(LEASE_MS, "disk");
   }
 
-  #endOpenedBy(latestMs: number, reason: EndReason): void {
-    for (const [name, { openedMs }] of this.#leases) {
-      if (openedMs <= latestMs) this.#end(name, reason);
-    }
-  }
-
-  #end(name: string, reason: EndReason): void {
-    if (!this.#ended.has(name)) this.#ended.set(name, reason);
-    const [oldest] = this.#ended.keys();
-    if (this.#ended.size > REMEMBERED_ENDS) this.#ended.delete(oldest as string);
-    const lease = this.#leases.get(name);
-    if (lease === undefined) return;
-    const { cut } = lease;
-    this.#leases.delete(name);
+  #onEnd({ cut, pools }: Lease, reason: EndReason): void {
     this.ends[reason] += 1;
-    for (const pool of lease.pools) {
+    for (const pool of pools) {
       if (this.#pools.get(pool)?.remove(cut) === 0) this.#pools.delete(pool);
     }
     cut.leases -= 1;

@@ -8,7 +8,7 @@ import { toShardError } from "../replica-errors.js";
 import { readKeys, readPage } from "../shard-reads.js";
 import type { PageSize, ReadEntry, RowSource, ShardPage, ShardRange } from "../shard-replica.js";
 import { RowScan } from "../shard-scan.js";
-import type { StoreReader } from "../store/shard-store.js";
+import type { KeyRange, StoreReader } from "../store/shard-store.js";
 import type { CutStore } from "./cut-store.js";
 import { type ShardCut, viewLost } from "./cut-types.js";
 
@@ -38,6 +38,10 @@ export class CutView {
   /** The stored records with the overlay, including expired ones. Walks leave out foreign keys. */
   get store(): StoreReader {
     return this.#records.store;
+  }
+
+  entriesSync(range: KeyRange): ReturnType<StoreReader["entriesSync"]> {
+    return this.#state().db.entriesSync(range);
   }
 
   /** For merging several views row by row. */

@@ -163,6 +163,13 @@ export class ReplicaCuts {
     }
   }
 
+  /** For a claimed view: the shard's clock now, and a revision after which the view has no change. */
+  describe({ revision, nowMs, committed }: ShardCut): { nowMs: number; latestChange: number } {
+    const { machine, shardClock } = this.#deps;
+    const latestChange = committed.length > 0 ? revision : Math.min(revision, machine.latestChange);
+    return { nowMs: Math.max(nowMs, shardClock.nowMs()), latestChange };
+  }
+
   async #awaitFinishes(
     cut: ShardCut,
     { view, finishes }: MarkedView,

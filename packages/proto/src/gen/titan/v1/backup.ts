@@ -32,7 +32,7 @@ export interface ShardPin {
   stale?:
     | boolean
     | undefined;
-  /** Set if the backup's cut could not be written. A lost pin then cannot be replaced. */
+  /** Set if the backup's cut was not written. A lost pin then cannot be replaced. */
   unrecorded?:
     | boolean
     | undefined;
@@ -41,7 +41,15 @@ export interface ShardPin {
     | boolean
     | undefined;
   /** How many shards the backup has. The pin covers what its shard owned when there were that many. */
-  shardCount?: number | undefined;
+  shardCount?:
+    | number
+    | undefined;
+  /** Set if it is a view of a cut. The pins with the same value show all shards at one instant. */
+  cut?:
+    | string
+    | undefined;
+  /** With `cut`: no key of the snapshot was written or removed after this revision. */
+  latestChange?: number | undefined;
 }
 
 /** A keyspace at the time of a backup. */
@@ -77,7 +85,11 @@ export interface ShardToPin {
     | string
     | undefined;
   /** Between nodes: the pin also covers what the shard has given to shards from `shard_count` on. */
-  merge?: boolean | undefined;
+  merge?:
+    | boolean
+    | undefined;
+  /** Between nodes, from feature level 8: the cut whose view is pinned (docs/formats/peer-calls.md). */
+  mark?: Uint8Array | undefined;
 }
 
 /** The shards to pin. A replica that is already pinned for this backup keeps its pin. */
@@ -99,7 +111,14 @@ export interface PinShardsRequest {
     | boolean
     | undefined;
   /** For a later call: the `shard_count` of the backup's pins. */
-  shardCount?: number | undefined;
+  shardCount?:
+    | number
+    | undefined;
+  /**
+   * With `all_shards`: takes a new cut and pins its views, which cannot be replaced singly. It is
+   * ignored with `stale`, below feature level 8 and on full disks; the pins then have no `cut`.
+   */
+  ordered?: boolean | undefined;
 }
 
 /** The pins that were taken. */
@@ -116,6 +135,8 @@ export interface RenewPinsRequest {
   backupId: string;
   /** The pins of shards below this number are released. */
   fromShard: number;
+  /** The response lists only the pins that have this `cut`. */
+  cut?: string | undefined;
 }
 
 /** The pins that were renewed. */

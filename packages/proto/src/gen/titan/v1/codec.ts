@@ -6800,6 +6800,8 @@ function writeShardPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardPin>):
   if ($m.unrecorded != null) { $w.bool(64, $m.unrecorded); }
   if ($m.hasPrepared != null) { $w.bool(72, $m.hasPrepared); }
   if ($m.shardCount != null) { $w.uint32(80, $m.shardCount); }
+  if ($m.cut != null) { $w.string(90, $m.cut); }
+  if ($m.latestChange != null) { $w.uint64(96, $m.latestChange); }
 }
 
 function readShardPin($r: WireReader, $end: number): backup.ShardPin {
@@ -6813,6 +6815,8 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
   let unrecorded: backup.ShardPin["unrecorded"] = undefined;
   let hasPrepared: backup.ShardPin["hasPrepared"] = undefined;
   let shardCount: backup.ShardPin["shardCount"] = undefined;
+  let cut: backup.ShardPin["cut"] = undefined;
+  let latestChange: backup.ShardPin["latestChange"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6846,12 +6850,18 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
       case 80:
         shardCount = $r.uint32();
         break;
+      case 90:
+        cut = $r.stringVerify();
+        break;
+      case 96:
+        latestChange = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, node, revision, pinnedAtMs, keys, lastCommit, stale, unrecorded, hasPrepared, shardCount };
+  return { shard, node, revision, pinnedAtMs, keys, lastCommit, stale, unrecorded, hasPrepared, shardCount, cut, latestChange };
 }
 
 function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.ShardPin {
@@ -6866,6 +6876,8 @@ function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.Shard
     unrecorded: $m.unrecorded ?? undefined,
     hasPrepared: $m.hasPrepared ?? undefined,
     shardCount: $m.shardCount ?? undefined,
+    cut: $m.cut ?? undefined,
+    latestChange: $m.latestChange ?? undefined,
   };
 }
 
@@ -6934,6 +6946,7 @@ function writeShardToPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardToPi
   if ($m.shardCount != null) { $w.uint32(32, $m.shardCount); }
   if ($m.endToken != null) { $w.string(42, $m.endToken); }
   if ($m.merge != null) { $w.bool(48, $m.merge); }
+  if ($m.mark != null) { $w.bytes(58, $m.mark); }
 }
 
 function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
@@ -6943,6 +6956,7 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
   let shardCount: backup.ShardToPin["shardCount"] = undefined;
   let endToken: backup.ShardToPin["endToken"] = undefined;
   let merge: backup.ShardToPin["merge"] = undefined;
+  let mark: backup.ShardToPin["mark"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6964,12 +6978,15 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
       case 48:
         merge = $r.bool();
         break;
+      case 58:
+        mark = $r.bytes();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, lastCommit, probe, shardCount, endToken, merge };
+  return { shard, lastCommit, probe, shardCount, endToken, merge, mark };
 }
 
 function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.ShardToPin {
@@ -6980,6 +6997,7 @@ function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.S
     shardCount: $m.shardCount ?? undefined,
     endToken: $m.endToken ?? undefined,
     merge: $m.merge ?? undefined,
+    mark: $m.mark ?? undefined,
   };
 }
 
@@ -7001,6 +7019,7 @@ function writePinShardsRequest($w: WireWriter, $m: backup.DeepPartial<backup.Pin
   if ($m.allowUnrecorded != null) { $w.bool(40, $m.allowUnrecorded); }
   if ($m.allShards != null) { $w.bool(48, $m.allShards); }
   if ($m.shardCount != null) { $w.uint32(56, $m.shardCount); }
+  if ($m.ordered != null) { $w.bool(64, $m.ordered); }
 }
 
 function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsRequest {
@@ -7011,6 +7030,7 @@ function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsReq
   let allowUnrecorded: backup.PinShardsRequest["allowUnrecorded"] = undefined;
   let allShards: backup.PinShardsRequest["allShards"] = undefined;
   let shardCount: backup.PinShardsRequest["shardCount"] = undefined;
+  let ordered: backup.PinShardsRequest["ordered"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7035,12 +7055,15 @@ function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsReq
       case 56:
         shardCount = $r.uint32();
         break;
+      case 64:
+        ordered = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { backupId, shards, stale, avoidNode, allowUnrecorded, allShards, shardCount };
+  return { backupId, shards, stale, avoidNode, allowUnrecorded, allShards, shardCount, ordered };
 }
 
 function completePinShardsRequest($m: backup.DeepPartial<backup.PinShardsRequest>): backup.PinShardsRequest {
@@ -7052,6 +7075,7 @@ function completePinShardsRequest($m: backup.DeepPartial<backup.PinShardsRequest
     allowUnrecorded: $m.allowUnrecorded ?? undefined,
     allShards: $m.allShards ?? undefined,
     shardCount: $m.shardCount ?? undefined,
+    ordered: $m.ordered ?? undefined,
   };
 }
 
@@ -7110,11 +7134,13 @@ export const PinShardsResponse = /* @__PURE__ */ messageType<backup.PinShardsRes
 function writeRenewPinsRequest($w: WireWriter, $m: backup.DeepPartial<backup.RenewPinsRequest>): void {
   if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
   if ($m.fromShard != null && !($m.fromShard === 0)) $w.uint32(16, $m.fromShard);
+  if ($m.cut != null) { $w.string(26, $m.cut); }
 }
 
 function readRenewPinsRequest($r: WireReader, $end: number): backup.RenewPinsRequest {
   let backupId: backup.RenewPinsRequest["backupId"] = "";
   let fromShard: backup.RenewPinsRequest["fromShard"] = 0;
+  let cut: backup.RenewPinsRequest["cut"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7124,18 +7150,22 @@ function readRenewPinsRequest($r: WireReader, $end: number): backup.RenewPinsReq
       case 16:
         fromShard = $r.uint32();
         break;
+      case 26:
+        cut = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { backupId, fromShard };
+  return { backupId, fromShard, cut };
 }
 
 function completeRenewPinsRequest($m: backup.DeepPartial<backup.RenewPinsRequest>): backup.RenewPinsRequest {
   return {
     backupId: $m.backupId ?? "",
     fromShard: $m.fromShard ?? 0,
+    cut: $m.cut ?? undefined,
   };
 }
 

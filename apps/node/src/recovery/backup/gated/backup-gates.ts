@@ -14,18 +14,18 @@
 
 import { randomHex } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
-import { KvError } from "../../model/kv/kv-error.js";
-import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
-import type { ShardLayout } from "../../model/map/shard-layout.js";
-import { Deadline, type RequestScope } from "../../model/request-scope.js";
-import type { RoutingDeps } from "../../routing/attempts.js";
-import { ShardRequests } from "../../routing/shard-requests.js";
+import { KvError } from "../../../model/kv/kv-error.js";
+import { isSnapshotLost } from "../../../model/kv/snapshot-id.js";
+import type { ShardLayout } from "../../../model/map/shard-layout.js";
+import { Deadline, type RequestScope } from "../../../model/request-scope.js";
+import type { RoutingDeps } from "../../../routing/attempts.js";
+import { ShardRequests } from "../../../routing/shard-requests.js";
 
 /** For each shard, its last cross-shard commit that the backup includes, or 0. */
-export type Cut = readonly number[];
+export type LastCommits = readonly number[];
 
 /** Pins every shard at the cut. */
-type PinAll = (cut: Cut, limits: RequestScope) => Promise<void>;
+type PinAll = (cut: LastCommits, limits: RequestScope) => Promise<void>;
 
 /** Reads a shard's state linearizably. */
 type Probe = (shard: number, limits: RequestScope) => Promise<ShardPin>;
@@ -47,7 +47,7 @@ const MAX_POLL_MS = 100;
 /** Keeps sums of revisions exact. */
 const COMMIT_MODULUS = 2 ** 52;
 
-export class BackupCuts {
+export class BackupGates {
   readonly #deps: RoutingDeps;
   readonly #requests: ShardRequests;
 
@@ -57,7 +57,7 @@ export class BackupCuts {
   }
 
   /** @returns an empty cut if none is recorded */
-  async find(backupId: string, limits: RequestScope): Promise<Cut> {
+  async find(backupId: string, limits: RequestScope): Promise<LastCommits> {
     try {
       return await this.#record(backupId, [], limits);
     } catch (error) {
@@ -66,7 +66,11 @@ export class BackupCuts {
   }
 
   /** Writes nothing. @returns undefined if transactions are in progress */
-  async observe(layout: ShardLayout, probe: Probe, limits: RequestScope): Promise<Cut | undefined> {
+  async observe(
+    layout: ShardLayout,
+    probe: Probe,
+    limits: RequestScope,
+  ): Promise<LastCommits | undefined> {
     const deadline = new Deadline(this.#deps.clock, limits);
     const round = () =>
       Promise.all(shardsOf(layout).map((shard) => probe(shard, deadline.limits())));
@@ -85,7 +89,7 @@ export class BackupCuts {
     shards: Pick<Gates, "layout" | "shardCount">,
     pinAll: PinAll,
     limits: RequestScope,
-  ): Promise<Cut> {
+  ): Promise<LastCommits> {
     const { layout } = shards;
     const deadline = new Deadline(this.#deps.clock, limits);
     // A retry of this call must not open its gates.
@@ -111,7 +115,7 @@ export class BackupCuts {
     }
   }
 
-  async #pinBehindGates(gates: Gates, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
+  async #pinBehindGates(gates: Gates, pinAll: PinAll, limits: RequestScope): Promise<LastCommits> {
     const hold = new Deadline(this.#deps.clock, limits);
     try {
       const { layout, shardCount } = gates;
@@ -127,8 +131,8 @@ export class BackupCuts {
     }
   }
 
-  async #drain(gates: Gates, hold: Deadline): Promise<Cut> {
-    let cut: Cut = [];
+  async #drain(gates: Gates, hold: Deadline): Promise<LastCommits> {
+    let cut: LastCommits = [];
     for (let round = 0; ; round += 1) {
       const holdMs = Math.max(1, Math.ceil(hold.leftMs));
       const shards = await Promise.all(this.#setGates(gates, holdMs, hold.limits()));
@@ -150,7 +154,11 @@ export class BackupCuts {
     });
   }
 
-  async #record(backupId: string, commits: Cut, limits: RequestScope): Promise<Cut> {
+  async #record(
+    backupId: string,
+    commits: LastCommits,
+    limits: RequestScope,
+  ): Promise<LastCommits> {
     const body = { type: "backup-cut", id: Buffer.from(backupId, "hex"), commits } as const;
     return (await this.#requests.write(REGISTER_SHARD, body, undefined, limits)).commits;
   }

@@ -1,0 +1,74 @@
+/** Chooses the replicas that pin a shard, and calls them. */
+
+import { PinShardsRequest, ShardPin, type ShardToPin } from "@titan/proto";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
+import { holdersOf } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import { type PeerCall, peerCall, protobuf } from "../../peer/peer-call.js";
+import type { ClusterView } from "../../routing/shard-routes.js";
+import { shardsChanged } from "./gated/backup-gates.js";
+
+type PinCall = PeerCall<PinShardsRequest, ShardPin>;
+const REQUEST = protobuf(PinShardsRequest);
+export const PIN_SHARD: PinCall = peerCall(40, "pinShard", "plain", REQUEST, protobuf(ShardPin));
+
+export function pinOn(
+  view: ClusterView,
+  node: number,
+  shard: ShardToPin,
+  request: PinShardsRequest,
+  limits: RequestScope,
+): Promise<ShardPin> {
+  const wanted = needsMerging(request) ? { ...shard, merge: true } : shard;
+  return view.peers.call(node, PIN_SHARD, { ...request, shards: [wanted] }, limits);
+}
+
+/** The nodes that keep a shard, best first. This node is best, because its pages save a hop. */
+export function rankHolders(view: ClusterView, shard: number, avoidNode: number): number[] {
+  const { map, nodeNumber, peers } = view;
+  const place = map.shards[shard];
+  if (place === undefined) throw invalidField("shards", `there is no shard ${shard}`);
+  const rank = (node: number): number => {
+    if (!peers.isReachable(node)) return 3;
+    if (node === avoidNode) return 2;
+    return node === nodeNumber ? 0 : 1;
+  };
+  return [...holdersOf(place)].sort((a, b) => rank(a) - rank(b));
+}
+
+/** A backup that resumes with the count of an outdated map would omit the newer shards. */
+export function checkCount(
+  view: ClusterView,
+  { allShards, shards, shardCount }: PinShardsRequest,
+  count: number,
+): void {
+  if (allShards === true || count === layoutOf(view.map).foundingCount) return;
+  const known = shardCount ?? Math.max(...shards.map(({ shard }) => shard + 1));
+  if (known !== count) throw shardsChanged();
+}
+
+/** Best first. If none is known to be reachable, one is tried anyway. */
+export function reachableHolders(view: ClusterView, shard: number): number[] {
+  return rankHolders(view, shard, 0).filter((node, at) => at === 0 || view.peers.isReachable(node));
+}
+
+/** Clients of earlier releases cannot add shards to a backup. */
+export function needsMerging({ allShards, shardCount }: PinShardsRequest): boolean {
+  return allShards !== true && shardCount === undefined;
+}
+
+/** The most informative of the replicas' errors. @throws any unexpected one */
+export function pinFailure(shard: number, errors: readonly unknown[]): KvError {
+  const known = errors.map((error) => {
+    if (error instanceof KvError) return error;
+    throw error;
+  });
+  const cause =
+    known.find(isSnapshotLost) ?? known.find(({ code }) => code !== "NOT_IMPLEMENTED") ?? known[0];
+  const { code = "NO_LEADER", metadata = {} } = cause ?? {};
+  const why = code === "NOT_IMPLEMENTED" ? "upgrade the nodes that host it" : cause?.message;
+  const message = `shard ${shard} cannot be backed up: ${why}`;
+  return new KvError({ code, message, metadata }, { cause });
+}
