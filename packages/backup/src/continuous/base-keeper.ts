@@ -1,4 +1,4 @@
-/** Takes a feed's base backups when they are due, beside its deltas. */
+/** Takes a feed's base backups beside its deltas, when they are due or the last one is damaged. */
 
 import { backoffMs, randomHex, reasonOf, waitFor } from "@titan/platform";
 import { backup } from "../create/backup.js";
@@ -10,13 +10,13 @@ import {
   pendingName,
   startOfBase,
 } from "../format/feed-names.js";
-import { DATA_FILE, MANIFEST_FILE } from "../format/sources.js";
+import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import { verifyBackup } from "../format/verify.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
-import { isBackupError } from "../model/errors.js";
+import { isBackupError, isPermanent } from "../model/errors.js";
 import type { BackupManifest } from "../model/manifest.js";
 import type { BackupOptions, BackupProgress } from "../model/options.js";
-import { listNames } from "../model/storage.js";
+import { FeedChecker, type Verdict } from "./feed-checker.js";
 import { type BaseRecord, type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
 import { removeBase } from "./retention.js";
 import type { FeedBase, FeedCut } from "./types.js";
@@ -53,7 +53,17 @@ export class BaseKeeper {
   /** The base that is being taken, or that was interrupted. */
   unfinished: Unfinished | undefined;
   copying: BackupProgress | undefined;
+  /** At the last check, the last restorable time, or else since when there has been none. */
+  protectedMs: number | undefined;
+  /** The failure of a base that waiting cannot cure. */
+  fatal: Error | undefined;
   readonly #deps: BaseKeeperDeps;
+  readonly #checker: FeedChecker;
+  #verdict: Verdict | undefined;
+  /** The base from which the latest moment is restored. */
+  #usable: FeedBase | undefined;
+  /** Why that base has to be replaced. */
+  #damage: string | undefined;
   #failures = 0;
   /** By the monotonic clock. */
   #retryAtMs = -Infinity;
@@ -61,35 +71,91 @@ export class BaseKeeper {
 
   constructor(deps: BaseKeeperDeps) {
     this.#deps = deps;
+    this.#checker = new FeedChecker(deps.store, deps.calls.clock, deps.options);
   }
 
   async load(): Promise<void> {
     const { store } = this.#deps;
-    const entries = await store.entries();
+    const verdict = await this.#checker.judge();
+    await this.#accept(verdict);
+    const { entries } = verdict.planner;
     this.newest = entries.findLast(({ run }) => run !== 0);
     const lastFrom = entries.at(-1)?.from ?? 0;
     const name = (await store.baseNames()).findLast((one) => (startOfBase(one) ?? 0) > lastFrom);
     if (name !== undefined) this.unfinished = { name, stalls: 0, cutsToWait: RIVAL_CUTS };
   }
 
-  isDue({ run, timeMs }: Pick<FeedCut, "run" | "timeMs">): boolean {
+  leadsTo({ run }: FeedCut): boolean {
+    return this.#usable?.run === run;
+  }
+
+  /** How much older the quorum keyspaces are than a cut that is current at `throughMs`. */
+  quorumLagMs(cut: FeedCut, throughMs: number): number {
+    const base = this.#usable;
+    const keyspaces = (this.#verdict?.plan?.catalog ?? base?.manifest)?.keyspaces;
+    const hasQuorum = cut.quorum !== undefined || keyspaces?.some(({ quorum }) => quorum);
+    return base && hasQuorum
+      ? Math.max(0, throughMs - quorumThroughMs({ cut, base, throughMs }))
+      : 0;
+  }
+
+  get isCheckDue(): boolean {
+    return this.#checker.isDue;
+  }
+
+  /** Damage makes a base due. It must not run at the same time as {@link take}. */
+  async check(isBeforeBase = false): Promise<void> {
+    const { options, warn } = this.#deps;
+    try {
+      await this.#accept(await this.#checker.check(isBeforeBase));
+    } catch (error) {
+      if (!options.signal?.aborted) await warn(`the backup was not checked: ${reasonOf(error)}`);
+    }
+  }
+
+  async #accept(verdict: Verdict): Promise<void> {
+    const { store, warn } = this.#deps;
+    const { planner, plan, damage } = verdict;
+    this.#verdict = verdict;
+    this.#usable = plan?.base;
+    this.protectedMs =
+      plan?.throughMs ??
+      (await planner.lastMs()) ??
+      (await store.readableCut(1))?.cut.timeMs ??
+      planner.entries[0]?.readyMs;
+    if (damage === undefined || this.#damage !== undefined) return;
+    this.#damage = damage;
+    await warn(`the backup is damaged, so a new base backup is taken: ${damage}`);
+  }
+
+  isDue(cut: Pick<FeedCut, "run" | "timeMs" | "quorum">): boolean {
     const { calls, baseIntervalMs } = this.#deps;
     const nowMs = calls.clock.monotonicMs();
     if (nowMs < this.#retryAtMs) return false;
-    if (this.newest?.run !== run) return true;
-    return timeMs - this.newest.readyMs >= baseIntervalMs && nowMs >= this.#restedAtMs;
+    const base = this.#usable;
+    if (base?.run !== cut.run || this.#damage !== undefined) return true;
+    if (needsQuorumBase(cut, base)) return true;
+    return cut.timeMs - base.readyMs >= baseIntervalMs && nowMs >= this.#restedAtMs;
   }
 
   /** It reports a failure as a warning, and the base is due again a little later. */
   async take(): Promise<void> {
     const { calls, options, warn } = this.#deps;
+    // After a failure, protecting the newest writes is more urgent than reading old ones again.
+    await this.check(this.#failures === 0);
     const startedMs = calls.clock.monotonicMs();
     let isUseful = false;
     try {
       const entry = await this.#take();
       isUseful = entry.run !== 0;
-      if (isUseful) this.newest = entry;
+      if (isUseful) {
+        this.newest = entry;
+        this.#usable = entry;
+        this.#damage = undefined;
+        this.protectedMs = entry.readyMs;
+      }
     } catch (error) {
+      if (isPermanent(error)) this.fatal = error as Error;
       if (!options.signal?.aborted) await warn(`a base backup failed: ${reasonOf(error)}`);
     } finally {
       this.copying = undefined;
@@ -101,7 +167,7 @@ export class BaseKeeper {
     this.#restedAtMs = nowMs + (nowMs - startedMs);
   }
 
-  async #take(): Promise<BaseEntry> {
+  async #take(): Promise<FeedBase> {
     const { calls, store, nextCut } = this.#deps;
     const now = await nextCut();
     const resumed = await this.#resumable(now);
@@ -122,15 +188,16 @@ export class BaseKeeper {
         resume: !!kept,
       });
       const ready = await this.#firstReady(start, await nextCut(), manifest);
-      await store.storage.delete(pendingName(name));
+      // A bucket may forbid deletes, and a marker beside an index entry means nothing.
+      await store.storage.delete(pendingName(name)).catch(() => {});
       // A second follower may have taken it for abandoned.
-      if (!(await this.#isPresent(name))) store.missing(`bases/${name}`);
+      const size = await store.baseSize(name);
       const run = ready.run === start.cut.run ? ready.run : 0;
       const entry = { name, isFull, from, ready: ready.sequence, readyMs: ready.timeMs, run };
-      const record: BaseRecord = { manifest, parent: parent?.name };
+      const record = { manifest, parent: parent?.name, size } satisfies BaseRecord;
       await store.storage.write(entryName(entry), await store.encode(entryName(entry), record));
       this.unfinished = undefined;
-      return entry;
+      return { ...entry, ...record };
     } catch (error) {
       if (!isWorthResuming(base, error)) await this.#discard(name).catch(() => {});
       throw error;
@@ -145,7 +212,7 @@ export class BaseKeeper {
       this.copying = progress;
       if (progress.phase === "backup") base.stalls = 0;
     };
-    if (!more.resume || !(await this.#isPresent(base.name))) {
+    if (!more.resume || (await unlessDamaged(store.baseSize(base.name))) === undefined) {
       const own = { ...options, ...more, onProgress };
       const mayResume = (error: unknown): boolean => isWorthResuming(base, error);
       const manifest = await backup(calls.connection, storage, own, mayResume);
@@ -166,8 +233,8 @@ export class BaseKeeper {
     if (start === undefined || cut.timeMs - start.cut.timeMs >= fullIntervalMs) return undefined;
     const isFull = (await this.#planAt(start)).parent === undefined;
     // After a gap, a full base leads to no cut, but a quick incremental one can build on it.
-    if (isFull !== isFullBase(base.name) || (!isFull && start.cut.run !== cut.run))
-      return undefined;
+    const isOutdated = start.cut.run !== cut.run || needsQuorumBase(cut, { from });
+    if (isFull !== isFullBase(base.name) || (!isFull && isOutdated)) return undefined;
     for (; base.cutsToWait; base.cutsToWait -= 1) {
       await waitFor(calls.clock, RIVAL_PAUSE_MS, options.signal);
       await nextCut();
@@ -200,14 +267,9 @@ export class BaseKeeper {
     const full = (await store.entries()).findLast(({ isFull }) => isFull);
     if (full === undefined || full.from < lineage) return undefined;
     if (Math.abs(cut.timeMs - full.readyMs) >= fullIntervalMs) return undefined;
-    const base = await unlessDamaged(store.base(full));
+    const base = this.#verdict && (await unlessDamaged(this.#verdict.planner.base(full)));
     const isAlike = base?.manifest.selection.keyspaces?.join() === keyspaces?.join();
-    return isAlike && (await this.#isPresent(full.name)) ? base : undefined;
-  }
-
-  async #isPresent(name: string): Promise<boolean> {
-    const names = await listNames(this.#deps.store.baseStorage(name));
-    return names.includes(DATA_FILE) && names.includes(MANIFEST_FILE);
+    return isAlike ? base : undefined;
   }
 
   /**

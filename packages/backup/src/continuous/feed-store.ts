@@ -16,7 +16,7 @@ import {
   parseEntryName,
 } from "../format/feed-names.js";
 import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "../format/frames.js";
-import { bytesOf } from "../format/sources.js";
+import { bytesOf, DATA_FILE, MANIFEST_FILE } from "../format/sources.js";
 import { BackupError, corrupt, isBackupError } from "../model/errors.js";
 import type { BackupManifest } from "../model/manifest.js";
 import type { VerifyOptions } from "../model/options.js";
@@ -44,6 +44,8 @@ export interface CutRecord {
   readonly lineage: number;
   /** The number of gaps so far, and when the last one ended. */
   readonly gaps: { readonly count: number; readonly lastMs?: number | undefined };
+  /** The last earlier cut that may end a period without cuts. */
+  readonly resumedAt?: number | undefined;
   readonly asOfMs: number;
   /** The number of further objects with data. */
   readonly parts: number;
@@ -65,6 +67,7 @@ export interface IdleRecord {
 export interface BaseRecord {
   readonly manifest: BackupManifest;
   readonly parent?: string | undefined;
+  readonly size?: number | undefined;
 }
 
 interface Opened<Record> {
@@ -212,8 +215,16 @@ export class FeedStore {
 
   async base(entry: BaseEntry): Promise<FeedBase> {
     const name = entryName(entry);
-    const { manifest, parent } = (await this.record<BaseRecord>(name)) ?? this.missing(name);
-    return { ...entry, manifest, parent };
+    const { manifest, parent, size } = (await this.record<BaseRecord>(name)) ?? this.missing(name);
+    return { ...entry, manifest, parent, size };
+  }
+
+  /** The size of a base's data file. @throws BackupError if the base lacks a file */
+  async baseSize(base: string): Promise<number> {
+    const sizes = new Map<string, number>();
+    for await (const { name, size } of this.baseStorage(base).list()) sizes.set(name, size);
+    const size = sizes.get(DATA_FILE) ?? this.missing(`${BASES}${base}/${DATA_FILE}`);
+    return sizes.has(MANIFEST_FILE) ? size : this.missing(`${BASES}${base}/${MANIFEST_FILE}`);
   }
 
   /**
@@ -223,13 +234,13 @@ export class FeedStore {
   async lastWhere(
     first: CutRecord,
     last: number,
-    holds: (cut: FeedCut) => boolean,
+    holds: (cut: FeedCut, record: CutRecord) => boolean,
   ): Promise<CutRecord> {
     let found = first;
     // The answer is often the last one.
     for (let high = last, probe = last; high > found.cut.sequence; ) {
       const record = await this.readableCut(probe);
-      if (record !== undefined && holds(record.cut)) found = record;
+      if (record !== undefined && holds(record.cut, record)) found = record;
       else high = probe - 1;
       probe = Math.ceil((found.cut.sequence + high) / 2);
     }
@@ -237,8 +248,12 @@ export class FeedStore {
   }
 
   missing(name: string): never {
+    throw this.absence(name);
+  }
+
+  absence(name: string): BackupError {
     const message = `${locationOf(this.storage, name)} is missing from the backup: use another copy`;
-    throw new BackupError("BACKUP_INCOMPLETE", message);
+    return new BackupError("BACKUP_INCOMPLETE", message);
   }
 }
 

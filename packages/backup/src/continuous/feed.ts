@@ -8,9 +8,10 @@ import { BackupError, corrupt } from "../model/errors.js";
 import type { FeedInterval } from "../model/feed-options.js";
 import { VERIFY_OPTIONS, type VerifyOptions } from "../model/options.js";
 import { type BackupStorage, locationOf } from "../model/storage.js";
+import { type Findings, loadFindings } from "./damage.js";
 import { type CutRecord, FeedStore } from "./feed-store.js";
 import { isFeed, toStorage } from "./location.js";
-import { intervalsOf, planFor, withLastMoment } from "./timeline.js";
+import { type OpenPlan, Planner } from "./planner.js";
 import type {
   Delta,
   DeltaPage,
@@ -76,17 +77,37 @@ export class Feed {
     this.#options = options;
   }
 
-  /** The periods that can be restored, oldest first. Gaps lie between them. */
-  intervals(): Promise<FeedInterval[]> {
-    return intervalsOf(this.#store);
+  /** @param findings by default, those that verifications have saved */
+  async planner(findings?: Findings): Promise<Planner> {
+    const store = this.#store;
+    const seen = { entries: await store.entries(), head: await store.head() };
+    return new Planner(store, this, { ...seen, findings: findings ?? (await loadFindings(store)) });
+  }
+
+  /** The periods that can be restored, oldest first. It lists all deltas. */
+  async intervals(): Promise<FeedInterval[]> {
+    return (await (await this.planner()).survey()).intervals;
+  }
+
+  /** The end of the last of those periods. It lists only the deltas since the last base. */
+  async lastMs(): Promise<number | undefined> {
+    return (await this.planner()).lastMs();
   }
 
   /**
    * Selects the last cut that was complete by a time, in milliseconds since the Unix epoch.
    * @throws BackupError `BACKUP_MISMATCH`, with the nearest times that work, if no interval has it
    */
-  plan(at: number | "latest"): Promise<FeedPlan> {
-    return planFor(this.#store, at);
+  async plan(at: number | "latest"): Promise<FeedPlan> {
+    return (await this.planner(new Map())).plan(at);
+  }
+
+  /**
+   * Checks every byte that a moment needs, and falls back to older bases. It ignores saved findings,
+   * since the files may have been repaired.
+   */
+  async open(at: number | "latest", planner?: Planner): Promise<OpenPlan> {
+    return (planner ?? (await this.planner(new Map()))).open(at, this.#options);
   }
 
   /** The finished bases, oldest first. */
@@ -116,27 +137,8 @@ export class Feed {
 
   /** Checks every byte that a plan needs. @returns its base, which the caller closes */
   async verify({ base, cut }: FeedPlan): Promise<Chain> {
-    const done = { keys: 0, bytes: 0 };
-    for await (const delta of this.checkedDeltas(base, cut.sequence)) {
-      done.keys += delta.cut.changes;
-      done.bytes += delta.cut.bytes;
-      const fraction = (delta.cut.sequence - base.from) / (cut.sequence - base.from);
-      await this.#options.onProgress?.({ phase: "verify", ...done, fraction });
-    }
+    for await (const _ of this.deltas(base.from, cut.sequence));
     return this.openBase(base);
-  }
-
-  /** The deltas from a base on. An error about damage names the last moment before it. */
-  async *checkedDeltas(base: FeedBase, through: number): AsyncGenerator<Delta, void> {
-    let goodMs: number | undefined;
-    try {
-      for await (const delta of this.deltas(base.from, through)) {
-        if (delta.cut.sequence >= base.ready) goodMs = delta.cut.timeMs;
-        yield delta;
-      }
-    } catch (error) {
-      throw goodMs === undefined ? error : withLastMoment(error, goodMs);
-    }
   }
 
   /** The deltas after one cut up to another, in order. Each is checked whole before it is given. */
@@ -237,6 +239,9 @@ async function* pagesOf(
   asOfMs: number,
 ): AsyncGenerator<DeltaPage> {
   for await (const frame of frames) {
-    for (const changes of ChangeSet.decode(frame).keyspaces) yield { ...changes, asOfMs };
+    const { keyspaces, quorum } = ChangeSet.decode(frame);
+    for (const changes of keyspaces) yield { ...changes, asOfMs };
+    // The times to live of quorum keys count from the Unix epoch.
+    for (const changes of quorum?.keyspaces ?? []) yield { ...changes, asOfMs: 0 };
   }
 }

@@ -1,19 +1,22 @@
 /** Lists and verifies a continuous backup. */
 
-import { BASES, type BaseEntry } from "../format/feed-names.js";
+import { BASES } from "../format/feed-names.js";
+import { quorumThroughMs } from "../format/quorum-state.js";
 import { inspectBackup } from "../format/verify.js";
 import { BackupError, corrupt } from "../model/errors.js";
 import type { FeedSummary, VerifiedFeed } from "../model/feed-options.js";
 import type { VerifyOptions } from "../model/options.js";
 import type { BackupStorage } from "../model/storage.js";
+import { saveFindings, toDamage } from "./damage.js";
 import { Feed, openStore } from "./feed.js";
-import type { FeedStore } from "./feed-store.js";
-import { cutAfter, intervalsOf, isoOf } from "./timeline.js";
+import { type FeedStore, unlessDamaged } from "./feed-store.js";
+import type { Planner } from "./planner.js";
+import { isoOf } from "./timeline.js";
 import type { FeedBase } from "./types.js";
 
 /**
- * Says which moments of a continuous backup can be restored. It reads little, and so does not find
- * all damage.
+ * Says which moments of a continuous backup can be restored. It finds missing files, and knows the
+ * damage that {@link verifyFeed} or the follower has found.
  * @throws BackupError
  */
 export async function inspectFeed(
@@ -21,11 +24,12 @@ export async function inspectFeed(
   options: VerifyOptions = {},
 ): Promise<FeedSummary> {
   const store = await openStore(location, options, "inspectFeed()");
-  return summarize(store, await store.entries());
+  return (await summarize(store, await new Feed(store, options).planner())).summary;
 }
 
 /**
  * Checks every byte of a continuous backup that a restore could need. A follower may be running.
+ * Damage is recorded in the backup, so that the list and the follower take it into account.
  * @throws BackupError
  */
 export async function verifyFeed(
@@ -33,66 +37,51 @@ export async function verifyFeed(
   options: VerifyOptions = {},
 ): Promise<VerifiedFeed> {
   const store = await openStore(location, options, "verifyFeed()");
-  const feed = new Feed(store, options);
-  const bases = await feed.bases();
-  const summary = await summarize(store, bases);
-  const { manifest } = (await feed.plan("latest")).base;
-  const head = await store.head();
-  let deltas = 0;
-  for (const [at, base] of bases.entries()) {
-    if (base.run !== 0 && base.run !== bases.slice(0, at).findLast(({ run }) => run !== 0)?.run) {
-      deltas += await verifyRun(store, feed, base, head, options);
-    }
-    await verifyBase(store, base, bases, options);
+  const planner = await new Feed(store, options).planner(new Map());
+  for (const entry of planner.entries) {
+    const base = await unlessDamaged(planner.base(entry));
+    if (base === undefined) continue;
+    await verifyBase(store, base, options).catch((error: unknown) => {
+      planner.findings.set(base.name, toDamage(error));
+    });
+    // A parent that has lost its index entry has no turn of its own.
+    if (planner.isOrphan(base)) await (await planner.readBase(base))?.close();
   }
-  return { ...summary, deltas, manifest };
+  const deltas = await planner.readSpans(options);
+  const { summary, cause } = await summarize(store, planner);
+  const isSaved = await saveFindings(store, planner.findings);
+  if (cause === undefined) {
+    return { ...summary, deltas, manifest: (await planner.plan("latest")).base.manifest };
+  }
+  const left = summary.intervals.map(({ from, to }) => `${from} to ${to}`).join(", ");
+  const unsaved = isSaved ? "" : ". The backup is not writable, so its list may show more";
+  const message = `${cause.message}. What can be restored: ${left || "nothing"}${unsaved}`;
+  throw new BackupError(cause.code, message, { cause });
 }
 
-async function summarize(store: FeedStore, entries: readonly BaseEntry[]): Promise<FeedSummary> {
+/** @returns also the first damage, as `cause` */
+async function summarize(store: FeedStore, planner: Planner) {
   const { id, clusterId, selection } = store.identity;
-  const bases = entries.map(({ name, isFull, readyMs }) => ({
+  const bases = planner.entries.map(({ name, isFull, readyMs }) => ({
     path: BASES + name,
     kind: isFull ? ("full" as const) : ("incremental" as const),
     time: isoOf(readyMs),
   }));
-  const intervals = await intervalsOf(store);
-  return { id, clusterId, encrypted: store.isEncrypted, selection, intervals, bases };
+  const { intervals, damage } = await planner.survey();
+  const last = intervals.at(-1);
+  const plan = last && (await unlessDamaged(planner.plan(Date.parse(last.to))));
+  const hasQuorum = plan?.catalog.keyspaces.some(({ quorum }) => quorum !== undefined);
+  const summary: FeedSummary = {
+    ...{ id, clusterId, encrypted: store.isEncrypted, selection, intervals, bases },
+    ...(damage.length > 0 && { damage: damage.map(({ message }) => message) }),
+    ...(plan && hasQuorum && { quorumCopiedAt: isoOf(quorumThroughMs(plan)) }),
+  };
+  return { summary, cause: damage[0] };
 }
 
-/** @param first the first base of a run. @returns the number of deltas */
-async function verifyRun(
-  store: FeedStore,
-  feed: Feed,
-  first: FeedBase,
-  head: number,
-  { onProgress }: VerifyOptions,
-): Promise<number> {
-  const start = await store.cutRecord(first.from);
-  await store.catalogOf(start);
-  const { cut: end } = await store.lastWhere(start, head, ({ run }) => run === first.run);
-  const done = { keys: 0, bytes: 0 };
-  for await (const { cut } of feed.checkedDeltas(first, end.sequence)) {
-    done.keys += cut.changes;
-    done.bytes += cut.bytes;
-    const fraction = (cut.sequence - first.from) / (end.sequence - first.from);
-    await onProgress?.({ phase: "verify", ...done, fraction });
-  }
-  // The search also ends before a cut that is unreadable.
-  if (end.sequence < head) await cutAfter(store, end);
-  return end.sequence - first.from;
-}
-
-async function verifyBase(
-  store: FeedStore,
-  { name, parent, manifest }: FeedBase,
-  all: readonly FeedBase[],
-  options: VerifyOptions,
-): Promise<void> {
-  const storage = store.baseStorage(name);
-  if ((await inspectBackup(storage, options)).manifest.checksum !== manifest.checksum) {
+async function verifyBase(store: FeedStore, base: FeedBase, options: VerifyOptions): Promise<void> {
+  const storage = store.baseStorage(base.name);
+  if ((await inspectBackup(storage, options)).manifest.checksum !== base.manifest.checksum) {
     throw corrupt(storage.location, "it was replaced by another backup");
   }
-  if (parent === undefined || all.some((one) => one.manifest.id === manifest.baseId)) return;
-  const message = `${storage.location} builds on ${BASES}${parent}, which is missing`;
-  throw new BackupError("BACKUP_INCOMPLETE", `${message}: use another copy`);
 }

@@ -13,10 +13,12 @@ import {
   startOfBase,
 } from "../format/feed-names.js";
 import { DATA_FILE, MANIFEST_FILE } from "../format/sources.js";
-import { verifyBackup } from "../format/verify.js";
 import type { VerifyOptions } from "../model/options.js";
 import { listNames } from "../model/storage.js";
-import type { FeedStore } from "./feed-store.js";
+import { saveFindings } from "./damage.js";
+import { Feed } from "./feed.js";
+import { type FeedStore, unlessDamaged } from "./feed-store.js";
+import type { FeedBase } from "./types.js";
 
 export interface Retention extends VerifyOptions {
   readonly keep: number | undefined;
@@ -53,21 +55,39 @@ export async function removeBase(store: FeedStore, name: string): Promise<void> 
 }
 
 /** @returns the entries that are kept */
-async function dropEntries(store: FeedStore, retention: Retention): Promise<BaseEntry[]> {
-  const { keep = Infinity, settledMs, encryptionKey, signal } = retention;
-  const entries = await store.entries();
-  const settled = entries.findLast(({ run, readyMs }) => run !== 0 && readyMs <= settledMs);
-  const fulls = entries.filter(({ isFull }) => isFull);
+async function dropEntries(store: FeedStore, retention: Retention): Promise<readonly BaseEntry[]> {
+  const { keep, settledMs, encryptionKey, signal } = retention;
+  if (keep === undefined) return store.entries();
+  const planner = await new Feed(store, { encryptionKey, signal }).planner();
+  const { entries } = planner;
+  // A base that is missing or damaged replaces no other.
+  const bases: FeedBase[] = [];
+  for (const entry of entries) {
+    const base = await unlessDamaged(planner.base(entry));
+    if (base !== undefined) bases.push(base);
+  }
+  const settled = bases.findLast(({ run, readyMs }) => run !== 0 && readyMs <= settledMs);
+  const fulls = bases.filter(({ isFull }) => isFull);
   const oldest = fulls
     .slice(0, Math.max(0, fulls.length - keep + 1))
     .findLast(({ ready }) => ready <= (settled?.ready ?? 0));
-  if (oldest === undefined || oldest === entries[0]) return entries;
-  const newer = entries.slice(entries.indexOf(oldest));
-  const needed = new Set<string | undefined>();
-  for (const entry of newer) needed.add(entry.name).add((await store.base(entry)).parent);
+  if (oldest === undefined) return entries;
+  const needed = new Set([
+    ...entries.filter(({ ready }) => ready >= oldest.ready).map(({ name }) => name),
+    ...bases.slice(bases.indexOf(oldest)).map(({ parent }) => parent),
+  ]);
   const obsolete = entries.filter(({ name }) => !needed.has(name));
   if (obsolete.length === 0) return entries;
-  await verifyBackup(store.baseStorage(oldest.name), { encryptionKey, signal });
+  try {
+    await (await planner.readBase(oldest))?.close();
+    // This throws what the reading has found.
+    await planner.base(oldest);
+    const { plan, chain } = await planner.open("latest");
+    await chain.close();
+    if (plan.base.ready < oldest.ready || plan.damage.length > 0) return entries;
+  } finally {
+    await saveFindings(store, planner.findings);
+  }
   // An incremental backup goes before the one that it builds on.
   for (const entry of obsolete.reverse()) await store.storage.delete(entryName(entry));
   return entries.filter(({ name }) => needed.has(name));

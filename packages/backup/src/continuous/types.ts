@@ -2,6 +2,7 @@
 
 import type { KeyValue } from "@titan/proto";
 import type { BaseEntry } from "../format/feed-names.js";
+import type { QuorumState } from "../format/quorum-state.js";
 import type { ClusterSettings } from "../model/cluster-calls.js";
 import type { BackupKeyspace, BackupManifest, BackupPlan } from "../model/manifest.js";
 
@@ -30,6 +31,7 @@ export interface FeedCut {
   readonly changes: number;
   /** The size of their keys and values. */
   readonly bytes: number;
+  readonly quorum?: QuorumState | undefined;
 }
 
 /** The keyspaces, quotas and access rules at a cut. */
@@ -43,7 +45,8 @@ export interface FeedCatalog {
 
 /**
  * A part of a delta. Each key has its state at the delta's cut, so the pages of one delta may be
- * applied in any order. A key may be listed twice, with the same state.
+ * applied in any order. A key may be listed twice, with the same state. Pages of quorum keyspaces
+ * must stay in order, since a later one may have a newer state.
  */
 export interface DeltaPage {
   readonly keyspaceId: number;
@@ -71,6 +74,8 @@ export interface FeedBase extends BaseEntry {
   readonly manifest: BackupManifest;
   /** The name of the full backup that an incremental one builds on. */
   readonly parent: string | undefined;
+  /** The size of its data file. Release 0.2.0 did not record it. */
+  readonly size: number | undefined;
 }
 
 /** How to restore a moment: the base, then the deltas after `base.from` through `cut`. */
@@ -81,8 +86,10 @@ export interface FeedPlan {
   /** The time of the cut by a node's clock, by which keys expire. */
   readonly asOfMs: number;
   readonly catalog: FeedCatalog;
-  /** It also has the copy of the quorum keyspaces, which was complete by the time of the cut. */
+  /** The newest usable base. Its copy of the quorum keyspaces was complete by the time of the cut. */
   readonly base: FeedBase;
+  /** Why newer bases cannot be used. */
+  readonly damage: readonly string[];
 }
 
 /** What follows a cut. */

@@ -15,7 +15,15 @@ export async function reportBackup(calls: ClusterCalls, momentMs: number): Promi
   await send(calls, { backupAgeMs: ageOf(calls, momentMs) });
 }
 
-type FeedState = Pick<FollowProgress, "location" | "lagMs" | "isRestorable" | "gaps" | "lastGapMs">;
+type FeedState = Pick<
+  FollowProgress,
+  "location" | "lagMs" | "isRestorable" | "gaps" | "lastGapMs"
+> & {
+  /** The last restorable time, which counts while the saved state is not restorable. */
+  readonly protectedMs?: number | undefined;
+  /** How much older the quorum keyspaces are than the saved state. */
+  readonly quorumLagMs?: number;
+};
 
 /**
  * Reports a follower's state every 30 s, and soon after a gap, until `signal` fires.
@@ -34,9 +42,10 @@ export async function reportFeed(
     await waitFor(clock, LOOK_MS, signal);
     if (signal.aborted) return;
     const nowMs = clock.monotonicMs();
-    const { location, lagMs, isRestorable, gaps, lastGapMs } = read();
+    const { location, lagMs, isRestorable, gaps, lastGapMs, protectedMs, quorumLagMs = 0 } = read();
     // Deltas that no base leads to protect nothing yet.
-    if (isRestorable) restorableMs = nowMs - lagMs;
+    if (isRestorable) restorableMs = nowMs - lagMs - quorumLagMs;
+    else if (protectedMs !== undefined) restorableMs = nowMs - ageOf(calls, protectedMs);
     if (nowMs < last.dueMs && gaps === last.gaps && isRestorable === last.isRestorable) continue;
     const feed = {
       target: location.slice(-MAX_TARGET_LENGTH),

@@ -6,25 +6,24 @@
 import { sleep, throwIfAborted } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
+import { isoOf, MAX_LAG_MS } from "../continuous/timeline.js";
 import type { DeltaPage, FeedPlan } from "../continuous/types.js";
+import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import type { Page } from "../format/verify.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { aged } from "../model/entries.js";
 import { mismatch } from "../model/errors.js";
-import type { BackupKeyspace, BackupManifest } from "../model/manifest.js";
+import type { BackupKeyspace } from "../model/manifest.js";
 import { type RestoreOptions, toSelection } from "../model/options.js";
 import { KeyTable, nameOf } from "./key-table.js";
 import {
   type Chosen,
   choose,
   hasPrefix,
-  isCopied,
   type RestoreSource,
   type SourcePage,
 } from "./restore-source.js";
 
-/** A moment this recent may still be on its way to the backup. */
-const MAX_LAG_MS = 5_000;
 const MAX_SKEW_MS = 1_000;
 const POLL_MS = 250;
 const DELETED = -1;
@@ -37,29 +36,40 @@ export async function momentSource(
   options: RestoreOptions,
 ): Promise<RestoreSource> {
   if (atMs !== undefined) await awaitMoment(calls, feed, atMs);
-  const plan = await feed.plan(atMs ?? "latest");
-  const { cut, catalog, base } = plan;
-  const { manifest } = base;
+  const planner = await feed.planner(new Map());
+  const { cut, catalog, base } = await planner.plan(atMs ?? "latest");
   const restoredAt = new Date(cut.timeMs).toISOString();
   checkKeyspaces(catalog.keyspaces, options, restoredAt);
-  const chosen = choose({ manifest, keyspaces: catalog.keyspaces }, options);
+  const chosen = choose({ manifest: base.manifest, keyspaces: catalog.keyspaces }, options);
   await options.onMoment?.(restoredAt);
-  const chain = await feed.verify(plan);
+  // The same planner arrives at the same cut, though perhaps from an older base.
+  const { plan, chain } = await feed.open(atMs ?? "latest", planner);
+  const { manifest } = plan.base;
   const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
   const parts = { base: () => chain.pages(), deltas: () => deltaPages(feed, plan) };
-  // Writes to quorum keyspaces cause no cuts, so the cut's time would understate a copy's age.
+  // Before level 8, quorum writes cause no cuts, so the cut's time would understate a copy's age.
   const askedMs = atMs ?? plan.throughMs;
   const lags = lagWarnings(plan, askedMs);
-  const copies = quorum.map((one) => quorumWarning(one, manifest, askedMs));
-  const isCopyOld = askedMs - Date.parse(manifest.startedAt) > MAX_LAG_MS;
+  const quorumMs = quorumThroughMs(plan);
+  // If the deltas have all quorum writes since the base, they have all of a newer keyspace.
+  const hasChanges = cut.quorum !== undefined && !needsQuorumBase(cut, plan.base);
+  const uncopied = hasChanges
+    ? []
+    : quorum.filter(({ id }) => manifest.keyspaces.every((one) => one.id !== id));
+  const copies = quorum.map((one) =>
+    quorumWarning(one, uncopied.includes(one) ? undefined : quorumMs, askedMs),
+  );
+  const isCopyOld = askedMs - quorumMs > MAX_LAG_MS;
+  const fallbacks = plan.damage.map((damage) => `an older base backup is used, because ${damage}`);
   return {
     manifest,
     keyspaces: catalog.keyspaces,
     settings: catalog.settings,
     revision: Math.max(0, ...cut.revisions),
-    warnings: [...lags, ...clockWarnings(plan, atMs ?? Infinity), ...copies],
+    warnings: [...fallbacks, ...lags, ...clockWarnings(plan, atMs ?? Infinity), ...copies],
     outdated: [...lags, ...(isCopyOld ? copies : [])],
-    moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: manifest.startedAt }) },
+    moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: isoOf(quorumMs) }) },
+    ...(uncopied.length > 0 && { uncopied }),
     cut: cut.sequence,
     pages: () => fold(parts, chosen, plan.asOfMs),
     close: () => chain.close(),
@@ -80,13 +90,13 @@ function checkKeyspaces(
   );
 }
 
+/** A recent moment may still be on its way to the backup. */
 async function awaitMoment(calls: ClusterCalls, feed: Feed, atMs: number): Promise<void> {
   const waitMs = atMs + MAX_LAG_MS - calls.wallMs();
   if (waitMs > 2 * MAX_LAG_MS) return;
   const endMs = calls.clock.monotonicMs() + waitMs;
   while (calls.clock.monotonicMs() < endMs) {
-    const latest = (await feed.intervals()).at(-1);
-    if (latest !== undefined && Date.parse(latest.to) >= atMs) return;
+    if (((await feed.lastMs()) ?? -Infinity) >= atMs) return;
     await sleep(calls.clock, POLL_MS);
     throwIfAborted(calls.options.signal);
   }
@@ -109,13 +119,16 @@ function clockWarnings({ asOfMs }: FeedPlan, atMs: number): string[] {
   ];
 }
 
-function quorumWarning(keyspace: BackupKeyspace, manifest: BackupManifest, atMs: number): string {
-  const [{ name }, { startedAt }] = [keyspace, manifest];
-  if (!isCopied(keyspace, manifest)) {
+function quorumWarning(
+  { name }: BackupKeyspace,
+  copiedMs: number | undefined,
+  atMs: number,
+): string {
+  if (copiedMs === undefined) {
     return `quorum keyspace "${name}" had not been copied by that moment, so it has no keys in the backup`;
   }
-  const seconds = Math.max(0, Math.ceil((atMs - Date.parse(startedAt)) / 1000));
-  return `quorum keyspace "${name}" comes from the copy of ${startedAt}, ${seconds} s before the requested time`;
+  const seconds = Math.max(0, Math.ceil((atMs - copiedMs) / 1000));
+  return `quorum keyspace "${name}" comes from the copy of ${isoOf(copiedMs)}, ${seconds} s before the requested time`;
 }
 
 async function* deltaPages(feed: Feed, { base, cut }: FeedPlan): AsyncGenerator<DeltaPage> {

@@ -32,7 +32,8 @@ function checkFeed(feed: ContinuousBackupStatus): readonly Observation[] {
     const advice = `Start \`titan backup --follow\` again. ${FORGET}`;
     found.push(warning("troubles", `${behind}, and its follower is silent.`, advice));
   } else if (lagMs > MAX_LAG_MS) {
-    const advice = "Read the follower's messages: its target may be slow, full or unreachable.";
+    const advice =
+      "Read the follower's messages: its target may be slow, full, unreachable or damaged, or its quorum keyspaces may be behind.";
     found.push(warning("troubles", `${behind}.`, advice));
   }
   if (lastGapAgeMs < RECENT_GAP_MS) {

@@ -96,8 +96,7 @@ export class Rig {
   /** What a restore of that moment would write. */
   async restored(at: number | "latest", encryptionKey?: string): Promise<State> {
     const feed = await openFeed(this.storage, { encryptionKey });
-    const plan = await feed.plan(at);
-    const chain = await feed.verify(plan);
+    const { plan, chain } = await feed.open(at);
     const state = new Map<string, string>();
     for await (const { entries } of chain.pages()) {
       for (const { key, value } of entries) state.set(text(key), text(value));

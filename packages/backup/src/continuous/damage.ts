@@ -1,0 +1,41 @@
+/** The damage that only reading a whole file shows. It is saved for those who read less. */
+
+import { BackupError, type BackupErrorCode, isBackupError } from "../model/errors.js";
+import { type FeedStore, unlessDamaged } from "./feed-store.js";
+
+/** By the name of a base, or the sequence number of a delta. */
+export type Findings = Map<string | number, BackupError>;
+
+interface DamageRecord {
+  readonly findings: readonly { of: string | number; code: BackupErrorCode; message: string }[];
+}
+
+const DAMAGE_FILE = "damage";
+const MAX_FINDINGS = 10_000;
+
+export async function loadFindings(store: FeedStore): Promise<Findings> {
+  const { findings = [] } = (await unlessDamaged(store.record<DamageRecord>(DAMAGE_FILE))) ?? {};
+  return new Map(findings.map(({ of, code, message }) => [of, new BackupError(code, message)]));
+}
+
+/** Writes only if something has changed. @returns false if the storage refuses that */
+export async function saveFindings(store: FeedStore, found: Findings): Promise<boolean> {
+  const saved = await loadFindings(store);
+  if (saved.size === found.size && [...found.keys()].every((of) => saved.has(of))) return true;
+  const findings = [...found].map(([of, { code, message }]) => ({ of, code, message }));
+  const bytes = await store.encode(DAMAGE_FILE, { findings: findings.slice(-MAX_FINDINGS) });
+  return store.storage.write(DAMAGE_FILE, bytes).then(
+    () => true,
+    () => false,
+  );
+}
+
+/**
+ * Within a feed, a file with another format or key is damage too.
+ * @throws the error itself if it says nothing about the file, as in an outage
+ */
+export function toDamage(error: unknown): BackupError {
+  if (!isBackupError(error) || ["BACKUP_IO", "BACKUP_DISK_FULL"].includes(error.code)) throw error;
+  if (error.code === "BACKUP_INCOMPLETE") return error;
+  return new BackupError("BACKUP_CORRUPT", error.message);
+}

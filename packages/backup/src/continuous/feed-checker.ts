@@ -1,0 +1,79 @@
+/** Checks, at a bounded rate, that the latest moment of a follower's feed can be restored. */
+
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import type { VerifyOptions } from "../model/options.js";
+import { saveFindings, toDamage } from "./damage.js";
+import { Feed } from "./feed.js";
+import { type FeedStore, unlessDamaged } from "./feed-store.js";
+import type { Planner } from "./planner.js";
+import type { FeedPlan } from "./types.js";
+
+export interface Verdict {
+  readonly planner: Planner;
+  /** Undefined if the latest moment cannot be restored. */
+  readonly plan: FeedPlan | undefined;
+  /** Why a new base is needed. */
+  readonly damage: string | undefined;
+}
+
+const CHECK_MS = 60_000;
+/** On average, bases are read at no more than 1 MB of keys and values per second. */
+const BYTES_PER_MS = 1_000;
+
+export class FeedChecker {
+  readonly #store: FeedStore;
+  readonly #clock: ClusterCalls["clock"];
+  readonly #feed: Feed;
+  /** By the monotonic clock. */
+  #checkAtMs = -Infinity;
+  #readAtMs = -Infinity;
+
+  constructor(
+    store: FeedStore,
+    clock: ClusterCalls["clock"],
+    { encryptionKey, signal }: VerifyOptions,
+  ) {
+    this.#store = store;
+    this.#clock = clock;
+    this.#feed = new Feed(store, { encryptionKey, signal });
+  }
+
+  get isDue(): boolean {
+    return this.#clock.monotonicMs() >= this.#checkAtMs;
+  }
+
+  /** The first check reads every byte, and so does one before a base if the rate allows it. */
+  async check(isBeforeBase: boolean): Promise<Verdict> {
+    const nowMs = this.#clock.monotonicMs();
+    const shouldRead = this.#readAtMs === -Infinity || (isBeforeBase && nowMs >= this.#readAtMs);
+    this.#checkAtMs = nowMs + CHECK_MS;
+    const planner = await this.#feed.planner();
+    if (!shouldRead) return this.judge(planner);
+    // The next base builds on this one, even if it leads to no cut.
+    const entry = planner.entries.findLast(({ isFull }) => isFull);
+    const full = entry && (await unlessDamaged(planner.base(entry)));
+    this.#readAtMs = nowMs + (full?.manifest.bytes ?? 0) / BYTES_PER_MS;
+    const opened = await unlessDamaged(planner.open("latest"));
+    await opened?.chain.close();
+    const base = opened?.plan.base;
+    if (base?.isFull === false) this.#readAtMs += base.manifest.bytes / BYTES_PER_MS;
+    if (full !== undefined && full.name !== (base?.parent ?? base?.name)) {
+      await (await planner.readBase(full))?.close();
+    }
+    await saveFindings(this.#store, planner.findings);
+    return this.judge(planner);
+  }
+
+  /** It reads only listings and a few records. */
+  async judge(given?: Planner): Promise<Verdict> {
+    const planner = given ?? (await this.#feed.planner());
+    try {
+      const plan = await planner.plan("latest");
+      return { planner, plan, damage: plan.damage[0] };
+    } catch (error) {
+      const { message } = toDamage(error);
+      const hasBase = planner.entries.some(({ run }) => run !== 0);
+      return { planner, plan: undefined, damage: hasBase ? message : undefined };
+    }
+  }
+}

@@ -1,0 +1,205 @@
+import { createHash } from "node:crypto";
+import { expect, test } from "vitest";
+import { deltaName } from "../../../backup/src/format/feed-names.js";
+import { permanent } from "../../../backup/src/model/errors.js";
+import {
+  type BackupClient,
+  BackupError,
+  inspectFeed,
+  restore,
+  verifyFeed,
+} from "../../src/backup/index.js";
+import { Rig } from "./rig.js";
+
+const SEEDS = Number(process.env["TITAN_RUNS"] ?? 1);
+const FIRST_SEED = Number(process.env["TITAN_SEED"] ?? 0);
+const KINDS = ["removed", "truncated", "corrupted"] as const;
+const iso = (timeMs: number): string => new Date(timeMs).toISOString();
+
+type Draw = (below: number) => number;
+
+function drawsOf(seed: number): Draw {
+  let count = 0;
+  return (below) =>
+    createHash("sha256").update(`${seed}/${count++}`).digest().readUInt32BE() % below;
+}
+
+function damage(rig: Rig, name: string, kind: (typeof KINDS)[number], draw = drawsOf(0)): void {
+  const bytes = rig.objects.get(name) ?? new Uint8Array(1);
+  const at = draw(Math.max(1, bytes.length));
+  if (kind === "removed") rig.objects.delete(name);
+  else if (kind === "truncated") rig.objects.set(name, bytes.subarray(0, at));
+  else
+    rig.objects.set(
+      name,
+      bytes.map((byte, place) => byte ^ Number(place === at)),
+    );
+}
+
+/** Two runs with full and incremental bases, and the cluster's state at and between the cuts. */
+async function history(draw: Draw) {
+  const rig = new Rig();
+  const moments = new Map<number, object>();
+  for (const seconds of [6, 2]) {
+    rig.floor = rig.log.push({ key: "unseen", value: `${seconds}` });
+    const follower = rig.follow({ baseIntervalMs: 2_000 + draw(900), fullIntervalMs: 5_000 });
+    await rig.clock.advanceAsync(0);
+    for (let second = 0; second < seconds; second += 1) {
+      rig.put(`k${draw(7)}`, undefined);
+      await rig.busy(1);
+      moments.set(rig.nowMs + draw(2) * 500, rig.state());
+    }
+    await rig.clock.advanceAsync(1_000);
+    await follower.stop();
+    moments.set(rig.nowMs + 500, rig.state());
+    await rig.clock.advanceAsync(1_000);
+  }
+  await rig.clock.advanceAsync(60_000);
+  return { rig, moments };
+}
+
+async function expectRefusal(rig: Rig, at: number, label: string): Promise<void> {
+  const calls: string[] = [];
+  const call = async (method: string, request: { entries?: unknown[] }) => {
+    // A request without entries only asks whether the server can restore.
+    if (request.entries?.length !== 0) calls.push(method);
+    return { answer: { keyspaces: [], shards: [], nodes: [] } };
+  };
+  const caller = { context: { clock: rig.clock }, options: { endpoints: [] }, call };
+  const client = { shared: { caller } } as unknown as BackupClient;
+  await expect(rig.restored(at), label).rejects.toBeInstanceOf(BackupError);
+  await expect(restore(client, rig.storage, { at }), label).rejects.toMatchObject({
+    name: "BackupError",
+    outcome: "not-applied",
+  });
+  expect(
+    calls.filter((method) => !/^(get|list)/.test(method)),
+    label,
+  ).toEqual([]);
+}
+
+test.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
+  "with any file damaged, exactly the moments listed after a verification restore (seed %i)",
+  async (seed) => {
+    const draw = drawsOf(seed);
+    const { rig, moments } = await history(draw);
+    const [whole, names] = [new Map(rig.objects), rig.names(/./)];
+    const single = names.flatMap((name) => KINDS.map((kind) => [{ name, kind }]));
+    const several = Array.from({ length: 15 }, () =>
+      [1, 2, 3].flatMap(() => single[draw(single.length)]!),
+    );
+    let restored = 0;
+    for (const faults of [...single, ...several]) {
+      rig.objects.clear();
+      for (const [name, bytes] of whole) rig.objects.set(name, bytes);
+      for (const { name, kind } of faults) damage(rig, name, kind, draw);
+      await verifyFeed(rig.storage).catch((error) => expect(error).toBeInstanceOf(BackupError));
+      const isLost = faults.some(({ name }) => name === "feed.titan");
+      const intervals = isLost ? [] : (await inspectFeed(rig.storage)).intervals;
+      for (const [at, state] of moments) {
+        const label = `${iso(at)} with ${JSON.stringify(faults)}`;
+        if (intervals.some(({ from, to }) => from <= iso(at) && iso(at) <= to)) {
+          await expect(rig.restored(at), label).resolves.toEqual(state);
+          restored += 1;
+        } else await expectRefusal(rig, at, label);
+      }
+    }
+    expect(restored).toBeGreaterThan((single.length * moments.size) / 2);
+  },
+  120_000,
+);
+
+async function started(options: Parameters<Rig["follow"]>[0] = {}) {
+  const rig = new Rig();
+  rig.put("first", "1");
+  const follower = rig.follow(options);
+  await rig.busy(6);
+  return { rig, follower, data: rig.names(/data/).at(-1) ?? "" };
+}
+
+test.each(KINDS)("a restore falls back from a %s base", async (kind) => {
+  const { rig, follower, data } = await started({ baseIntervalMs: 3_000 });
+  await follower.stop();
+  damage(rig, data, kind);
+  expect(await rig.restored("latest")).toEqual(rig.state());
+});
+
+test("a copy whose index is ahead of its other files restores its last cut", async () => {
+  const { rig, follower } = await started({ baseIntervalMs: 7_000 });
+  const [copy, state] = [new Map(rig.objects), rig.state()];
+  await rig.busy(4);
+  await follower.stop();
+  for (const name of rig.names(/^(bases|deltas)/)) if (!copy.has(name)) rig.objects.delete(name);
+  expect(await rig.restored("latest")).toEqual(state);
+  expect((await inspectFeed(rig.storage)).damage).toHaveLength(1);
+});
+
+test("a repaired file restores at once, and is listed after the next verification", async () => {
+  const { rig, follower, data } = await started();
+  await follower.stop();
+  const bytes = rig.objects.get(data)!;
+  damage(rig, data, "corrupted");
+  await expect(verifyFeed(rig.storage)).rejects.toThrow("What can be restored: nothing");
+  rig.objects.set(data, bytes);
+  expect(await rig.restored("latest")).toEqual(rig.state());
+  await verifyFeed(rig.storage);
+  expect((await inspectFeed(rig.storage)).intervals).toHaveLength(1);
+});
+
+test.each(KINDS)("a follower replaces a %s base at its start", async (kind) => {
+  const { rig, follower, data } = await started();
+  await follower.stop();
+  damage(rig, data, kind);
+  rig.follow();
+  await rig.busy(3);
+  expect(await rig.restored("latest")).toEqual(rig.state());
+  expect(rig.warnings).toEqual([expect.stringContaining("the backup is damaged")]);
+});
+
+test("a follower builds on no corrupted base", async () => {
+  const { rig, data } = await started({ baseIntervalMs: 8_000 });
+  damage(rig, data, "corrupted");
+  await rig.busy(5);
+  expect((await inspectFeed(rig.storage)).bases.map(({ kind }) => kind)).toEqual(["full", "full"]);
+});
+
+test.each(["base", "delta"])("a lost %s counts as lag until it is replaced", async (what) => {
+  const { rig, follower, data } = await started();
+  rig.objects.delete(what === "base" ? data : deltaName(4));
+  rig.onCall = (method) => method === "readPin" && Promise.reject(new Error("no node"));
+  await rig.busy(60);
+  expect(follower.progress?.isRestorable).toBe(false);
+  expect(rig.reports.at(-1)?.lagMs).toBeGreaterThan(55_000);
+  rig.onCall = undefined;
+  await rig.busy(20);
+  expect(await rig.restored("latest")).toEqual(rig.state());
+  expect(rig.reports.at(-1)?.lagMs).toBeLessThan(2_000);
+});
+
+test("periods without cuts are not listed", async () => {
+  const { rig } = await started();
+  const ends: string[] = [];
+  for (let outage = 0; outage < 2; outage += 1) {
+    ends.push((await inspectFeed(rig.storage)).intervals.at(-1)?.to ?? "");
+    rig.onCall = () => Promise.reject(new Error("no node"));
+    await rig.busy(10);
+    rig.onCall = undefined;
+    await rig.busy(5);
+  }
+  const { intervals } = await verifyFeed(rig.storage);
+  expect(intervals.slice(0, -1).map(({ to }) => to)).toEqual(ends);
+});
+
+test("a follower needs no deletes, and ends if it may not write a base", async () => {
+  const rig = new Rig();
+  const denied = permanent(new BackupError("BACKUP_IO", "access denied"));
+  rig.onStorage = async (operation, _, run) =>
+    operation === "delete" ? Promise.reject(denied) : run();
+  const follower = rig.follow({ baseIntervalMs: 3_000 });
+  await rig.busy(8);
+  expect([await rig.restored("latest"), rig.warnings]).toEqual([rig.state(), []]);
+  rig.onStorage = async (_, name, run) =>
+    name.endsWith(".pending") ? Promise.reject(denied) : run();
+  await rig.busy(8);
+  expect(follower.error).toBe(denied);
+});
