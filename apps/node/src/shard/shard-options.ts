@@ -11,6 +11,11 @@ const MIB = 1024 * 1024;
 /** A batch is at most `flushBytes` plus one command, which the size of a log entry bounds. */
 const MAX_STORE_BATCH_BYTES = 1024 * MIB;
 
+interface Cipher {
+  seal(plain: Uint8Array, place: string): Uint8Array;
+  unseal(sealed: Uint8Array, place: string): Buffer | undefined;
+}
+
 const DEFAULTS = {
   /** The largest value of a user; at least what any node admits. */
   maxValueBytes: 64 * MIB,
@@ -26,6 +31,8 @@ const DEFAULTS = {
   maxOpenFiles: 32,
   /** Further options of the store, such as encryption. */
   store: {} as EngineOptions,
+  /** Encrypts the journal of the history. */
+  cipher: undefined as Cipher | undefined,
 };
 
 /** Replicas that are given the same `recentValues` share its bound. */

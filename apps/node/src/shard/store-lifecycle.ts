@@ -4,6 +4,7 @@ import { isIndexDamage } from "../model/kv/engine-failure.js";
 import { KvError } from "../model/kv/kv-error.js";
 import type { CommandRunner } from "./commands/command-runner.js";
 import { toHistoryFile } from "./history/earlier-history.js";
+import { HistoryJournal } from "./history/history-journal.js";
 import { type HistoryLoaderDeps, prepareHistory } from "./history/history-loader.js";
 import { installSnapshot, type ReceivedSnapshot } from "./install-snapshot.js";
 import { lostStore } from "./replica-errors.js";
@@ -60,6 +61,7 @@ export class StoreLifecycle {
   readonly #deps: LifecycleDeps;
   readonly #owner: Owner;
   readonly #storeOptions: StoreOptions;
+  readonly #journal: HistoryJournal;
   #opened: Opened | undefined;
   #loss: KvError | undefined;
   #phase: "running" | "stopping" | "closed" = "running";
@@ -72,6 +74,8 @@ export class StoreLifecycle {
     this.#deps = deps;
     this.#owner = owner;
     this.directory = new ShardDirectory(deps.ports.fileSystem, deps.directory);
+    const { ports, directory, options } = deps;
+    this.#journal = new HistoryJournal(ports.fileSystem, directory, owner.history, options.cipher);
     this.#storeOptions = {
       ...storeOptions(deps.options, deps.ports),
       // The node reopens a failed group, which rebuilds the index. The timer leaves the failed call.
@@ -152,7 +156,7 @@ export class StoreLifecycle {
     }
     this.#loss = undefined;
     old?.store.abandon(notOpen());
-    await old?.db.close();
+    await Promise.all([this.#journal.clear(), old?.db.close()]);
     await this.directory.remove(oldPath);
     this.#owner.onChange();
   }
@@ -181,6 +185,7 @@ export class StoreLifecycle {
       }
       // The history is saved last, so that it is never ahead of the store.
       await this.directory.saveHistory(toHistoryFile(this.#owner.revision(), history));
+      await this.#journal.clear();
     } catch (error) {
       this.#deps.onCloseFailed?.(error);
       // The log is compacted only after `sync`, so no data is lost, and watches can restart. One
@@ -189,6 +194,7 @@ export class StoreLifecycle {
       this.#opened = undefined;
       this.#owner.history.reset(this.#owner.revision());
       this.#owner.onChange();
+      await this.#journal.close();
     }
   }
 
@@ -214,7 +220,7 @@ export class StoreLifecycle {
         this.#deps,
         this.#owner.history,
         db,
-        this.directory,
+        { directory: this.directory, journal: this.#journal },
         {
           onDue: () => this.startLoadingHistory(),
           onLoaded: () => {
@@ -227,6 +233,7 @@ export class StoreLifecycle {
     } catch (error) {
       // Otherwise its lock would make every later attempt fail.
       await db.close().catch(() => undefined);
+      await this.#journal.close();
       if (mayRetry && isIndexDamage(error)) return this.#open(false);
       throw error;
     }
@@ -242,14 +249,17 @@ export class StoreLifecycle {
     const opened = this.#opened;
     this.#opened = undefined;
     await opened?.db.close().catch(() => undefined);
+    await this.#journal.clear();
   }
 
   /** @returns the index of the last command in `db` */
   #attach(db: ShardStore): number {
     if (this.#earlyDamage !== undefined) throw this.#earlyDamage;
-    const store = new BufferedStore(db, {
+    const store: BufferedStore = new BufferedStore(db, {
       clock: this.#deps.ports.clock,
       options: this.#deps.options,
+      beforeWrite: ({ index, revisionOffset = 0, nowMs }) =>
+        this.#journal.record(store, index + revisionOffset, nowMs),
       onStalled: (error) => this.#deps.onStalled?.(error),
       onFailed: (error) => this.#failGroup?.(error),
     });

@@ -122,6 +122,7 @@ export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): 
       budget: new HistoryBudget((replicas) => historyPlanOf(memory, replicas)),
     },
     recentValues: new RecentValues(memory.bufferBytes),
+    cipher: keys,
     store: {
       ...cache,
       indexMemory: new IndexMemory(memory.indexBytes),

@@ -22,7 +22,7 @@ import { withSealedFiles } from "../security/encryption/sealed-files.js";
 import type { SyncableLog } from "../security/encryption/sealed-log.js";
 import { resolveShardOptions, type ShardOptions, storeOptions } from "../shard/shard-options.js";
 import { openShardStore, wasSalvaged } from "../shard/store/bitcask-store.js";
-import { removeTree, ShardDirectory } from "../shard/store/shard-directory.js";
+import { JOURNALS, removeTree, ShardDirectory } from "../shard/store/shard-directory.js";
 import type { ShardStore } from "../shard/store/shard-store.js";
 import { isLoss } from "../shard/store/store-errors.js";
 import { type OpenLogDeps, openLog } from "./open-log.js";
@@ -149,6 +149,7 @@ async function rewriteShard(job: StoreJob, path: string): Promise<boolean> {
   const shard = new ShardDirectory(fileSystem, path);
   const history = fileSystem.join(path, "history");
   if ((await fileSystem.stat(history)) !== undefined) await rewriteFile(job, history);
+  for (const name of JOURNALS) await unlinkIfPresent(fileSystem, fileSystem.join(path, name));
   const options = storeOptions(resolveShardOptions(job.shard), job.ports);
   return rewriteStore(async () =>
     (await shard.open()) ? openShardStore(shard.store, options) : undefined,

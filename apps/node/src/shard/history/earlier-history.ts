@@ -1,7 +1,7 @@
 /**
- * The changes from before a replica was opened: from the file of a clean stop, or else rebuilt from
- * the log. Only watches that resume need them, so a start does not wait for them. They are loaded
- * when they are first asked for, or a little later.
+ * The changes from before a replica was opened: from the file of a clean stop or from the journal, or
+ * else rebuilt from the log. Only watches and backups that resume need them, so a start does not wait
+ * for them. They are loaded when they are first asked for, or a little later.
  */
 
 import { type Clock, MalformedBytes } from "@titan/platform";
@@ -22,13 +22,13 @@ import { effectAt } from "../state/transaction-records.js";
 import type { StoreView } from "../store/shard-store.js";
 import type { Branch, Finish, Part } from "../transaction-types.js";
 
-const INDEX_BYTES = 8;
+export const INDEX_BYTES = 8;
 
 interface EarlierSource {
   /** The index at which the store was opened. */
   readonly index: number;
   readonly view: StoreView;
-  /** The result of {@link toHistoryFile}, if there was a clean stop. */
+  /** The result of {@link toHistoryFile}, if there was a clean stop or a journal. */
   readonly file: Uint8Array | undefined;
   /** The commands up to the index, the newest first. */
   readonly commands: Iterable<Command>;

@@ -8,6 +8,7 @@ import type { EnginePorts } from "../store/bitcask-store.js";
 import type { ShardDirectory } from "../store/shard-directory.js";
 import type { ShardStore } from "../store/shard-store.js";
 import { loadEarlier } from "./earlier-history.js";
+import type { HistoryJournal } from "./history-journal.js";
 
 /** Loading starts after one to two times this delay, which staggers the shards. */
 const LOAD_DELAY_MS = 3_000;
@@ -26,13 +27,15 @@ export async function prepareHistory(
   { options, ports, commands }: HistoryLoaderDeps,
   history: ChangeHistory,
   db: ShardStore,
-  directory: ShardDirectory,
+  { directory, journal }: { readonly directory: ShardDirectory; readonly journal: HistoryJournal },
   events: { onDue(): void; onLoaded(): void },
 ): Promise<() => Promise<void>> {
   const { index, revisionOffset = 0 } = readShardHead(db);
   const revision = index + revisionOffset;
   history.reset(revision);
-  const file = await directory.takeHistory(2 * options.history.bytes + FILE_OVERHEAD_BYTES);
+  const saved = await directory.takeHistory(2 * options.history.bytes + FILE_OVERHEAD_BYTES);
+  const recovered = directory.hasJournal ? await journal.recover(revision) : undefined;
+  const file = saved ?? recovered;
   const source = { index, file, commands: commands?.(index) ?? [], view: db.snapshot() };
   const delayMs = LOAD_DELAY_MS + ports.random.nextInt(LOAD_DELAY_MS);
   const cancel = ports.clock.schedule(delayMs, () => events.onDue());

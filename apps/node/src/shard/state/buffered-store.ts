@@ -44,6 +44,8 @@ type BackingStore = StoreReader & Pick<ShardStore, "batch" | "snapshot">;
 interface BufferedStoreDeps {
   readonly clock: Pick<Clock, "schedule">;
   readonly options: { readonly bufferBytes: number; readonly bufferMs: number };
+  /** Called before the buffer is written, which waits for a promise that it returns. */
+  readonly beforeWrite?: (head: ShardHead) => Promise<void> | undefined;
   /** Called after each attempt to write to a full disk. */
   readonly onStalled: (error: unknown) => void;
   /** Called when a write has failed for good. */
@@ -213,6 +215,9 @@ export class BufferedStore implements StoreReader {
     this.#throwIfFailed();
     if (this.#head === undefined) return;
     const operations = this.#unwritten();
+    const preparing = this.#deps.beforeWrite?.(this.#head);
+    if (preparing !== undefined) await preparing;
+    this.#throwIfFailed();
     while (!(await this.#tryBatch(operations))) this.#throwIfFailed();
     this.#buffer.clear();
     this.#bytes = 0;

@@ -63,7 +63,7 @@ const NOTHING = new Uint8Array(0);
 /** Stored records from this size on are kept apart. */
 const LARGE_BYTES = 8 * 1024;
 /** version (1 byte), floor (f64) */
-const ENCODED_HEADER_BYTES = 9;
+export const ENCODED_HEADER_BYTES = 9;
 const VERSION = 2;
 /** This version leaves out large values that the store has. It is never sent to other nodes. */
 const VERSION_WITH_REFERENCES = 3;
@@ -189,15 +189,24 @@ export class ChangeHistory {
   /**
    * Encodes the newest changes within the limits. All of them must have been applied.
    * @param withReferences leaves out large values, for a reader that opens this very store
+   * @param after leaves out changes up to this revision; "recent" keeps as many as a snapshot has
    */
-  encode(lookup: Lookup, { withReferences }: { readonly withReferences: boolean }): Uint8Array {
+  encode(
+    lookup: Lookup,
+    {
+      withReferences,
+      after = 0,
+    }: { readonly withReferences: boolean; readonly after?: number | "recent" },
+  ): Uint8Array {
     const records: Uint8Array[] = [];
     let bytes = 0;
-    let floor = this.#floor;
-    const maxBytes = Math.min(this.#limits.bytes, withReferences ? Infinity : MAX_SENT_BYTES);
+    let floor = Math.max(this.#floor, after === "recent" ? 0 : after);
+    const isWhole = withReferences && after !== "recent";
+    const maxBytes = Math.min(this.#limits.bytes, isWhole ? Infinity : MAX_SENT_BYTES);
     for (const place of this.#newestFirst()) {
-      const record = encodeRecord(place, lookup, withReferences);
       const revision = revisionAt(place.segment.bytes, place.at);
+      if (revision <= floor) break;
+      const record = encodeRecord(place, lookup, withReferences);
       bytes += record?.length ?? 0;
       if (record === undefined || bytes > maxBytes) {
         floor = revision;

@@ -10,6 +10,8 @@ import { DamagedDirectory, synced } from "./store-errors.js";
 
 const CURRENT = "current";
 const HISTORY = "history";
+/** The older and the newer file of the history's journal. */
+export const JOURNALS = ["journal.old", "journal"] as const;
 const CLONE_NOTE = "clone";
 const DIVERGENT = "divergent";
 const MAX_NOTE_BYTES = 256;
@@ -20,6 +22,8 @@ const MAX_CURRENT_BYTES = 64;
 
 export class ShardDirectory {
   readonly path: string;
+  /** Whether the last opening found a journal. */
+  hasJournal = false;
   readonly #fileSystem: FileSystem;
   #number = 0;
   #nextNumber = 1;
@@ -43,6 +47,8 @@ export class ShardDirectory {
     const number = bytes === undefined ? 0 : parseCurrent(bytes, this.path);
     this.#number = number;
     const keep = new Set([CURRENT, HISTORY, CLONE_NOTE, DIVERGENT, `store-${number}`]);
+    if (number > 0) for (const name of JOURNALS) keep.add(name);
+    this.hasJournal = JOURNALS.some((name) => names.includes(name));
     const leftovers = names.filter((name) => !keep.has(name));
     // Until the name `current` is durable, a power cut could bring back one that names a leftover.
     if (leftovers.length > 0) await synced(syncNames(this.#fileSystem, this.path), this.path);
@@ -155,7 +161,8 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
   if ((await fileSystem.stat(fileSystem.join(path, DIVERGENT))) !== undefined) {
     const kept = `${path}.${DIVERGENT}`;
     await removeTree(fileSystem, kept);
-    await unlinkIfPresent(fileSystem, fileSystem.join(path, HISTORY));
+    for (const name of [HISTORY, ...JOURNALS])
+      await unlinkIfPresent(fileSystem, fileSystem.join(path, name));
     await fileSystem.rename(path, kept);
     await synced(syncNames(fileSystem, fileSystem.join(path, "..")), path);
     return;
