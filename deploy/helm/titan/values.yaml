@@ -173,6 +173,8 @@ continuousBackup:
   storageSecret: ""
   # Secret whose key `key` encrypts the backup.
   encryptionSecret: ""
+  # Holds up to 1 GiB of changes while the destination is down. The default, an `emptyDir`, is lost with the pod.
+  spoolVolume: {}
   # Number of daily full backups to keep, each with the changes after it.
   # @schema {"minimum": 1}
   keep: 7

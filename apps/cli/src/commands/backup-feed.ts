@@ -5,6 +5,7 @@ import { counted, formatDuration } from "@titan/platform";
 import { Interrupted, UsageError } from "../errors.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
+import { parseSize } from "../quantities.js";
 import { readKey, type TransferFlags, transferOptions, withProgress } from "./backup-shared.js";
 
 export interface FollowFlags extends TransferFlags {
@@ -14,6 +15,8 @@ export interface FollowFlags extends TransferFlags {
   readonly baseInterval?: number;
   readonly fullInterval?: number;
   readonly retryFor?: number;
+  readonly spoolDir?: string;
+  readonly spoolSize?: number;
 }
 
 const DURATIONS = ["interval", "baseInterval", "fullInterval", "retryFor"] as const;
@@ -34,6 +37,10 @@ export function addFollowOptions(command: CliCommand): void {
     .durationOption(
       "--retry-for <time>",
       "with --follow, give up after failing so long (default 1h)",
+    )
+    .option("--spool-dir <dir>", "with --follow, where cuts wait while the target is down")
+    .option("--spool-size <size>", "with --follow, the most to keep there (default 1GiB)", (text) =>
+      parseSize(text, "--spool-size"),
     );
 }
 
@@ -42,15 +49,17 @@ export function planFollow(command: CliCommand, path: string): Work | undefined 
   const flags = command.optsWithGlobals<FollowFlags>();
   for (const option of command.givenOptions(...ALSO_WITH_FOLLOW)) {
     const duration = DURATIONS.find((one) => one === option.attributeName());
-    if (duration === undefined) {
+    if (duration === undefined && !option.long?.startsWith("--spool-")) {
       if (flags.follow) throw new UsageError(`--follow cannot be used with ${option.long}`);
     } else if (!flags.follow) throw new UsageError(`${option.long} needs --follow`);
-    else if ((flags[duration] ?? 0) < MIN_DURATION_MS) {
+    else if (duration !== undefined && (flags[duration] ?? 0) < MIN_DURATION_MS) {
       throw new UsageError(`${option.long} must be at least ${MIN_DURATION_MS}ms`);
     }
   }
   if (!flags.follow) return undefined;
   if (path === "-") throw new UsageError("--follow needs a directory");
+  if (/^$|^s3:|:\/\//i.test(flags.spoolDir ?? "."))
+    throw new UsageError("--spool-dir takes a local directory");
   return (context) => runFollow(context, path, flags);
 }
 
@@ -68,6 +77,8 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
       baseIntervalMs: flags.baseInterval,
       fullIntervalMs: flags.fullInterval,
       retryForMs: flags.retryFor,
+      spool: flags.spoolDir,
+      spoolBytes: flags.spoolSize,
       signal: AbortSignal.any([call.signal, terminated.signal]),
       onProgress: progressReporter(context),
       onWarning: async (message) => {
@@ -77,7 +88,7 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
     });
     const text = last.isRestorable
       ? `the backup ends at ${isoOf(last.throughMs)}`
-      : "its base backup is unfinished, and starts over at the next run";
+      : "its base backup is unfinished, and continues at the next run";
     await print.done(`Stopped; ${text}`, toEvent("stopped", last));
   } finally {
     stopListening();

@@ -35,14 +35,23 @@ containers:
       {{- if $secrets.access }}
       - {name: TITAN_TOKEN_FILE, value: /etc/titan/access/token}
       {{- end }}
+      {{- if .spool }}
+      - {name: XDG_STATE_HOME, value: /spool}
+      {{- end }}
     volumeMounts:
       - {name: tmp, mountPath: /tmp}
+      {{- if .spool }}
+      - {name: spool, mountPath: /spool}
+      {{- end }}
       {{- if (.backup).volume }}
       - {name: backups, mountPath: /backups}
       {{- end }}
       {{- include "titan.secretMounts" $secrets | nindent 6 }}
 volumes:
   - {name: tmp, emptyDir: {}}
+  {{- with .spool }}
+  - {{ merge (dict "name" "spool") . | toJson }}
+  {{- end }}
   {{- with (.backup).volume }}
   - {{ merge (dict "name" "backups") . | toJson }}
   {{- end }}

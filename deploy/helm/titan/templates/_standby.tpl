@@ -6,7 +6,7 @@
   {{- .values.url | default (print "/backups/" .directory) }}
 {{- end }}
 
-{{/* One pod that runs the CLI for good. Takes root, component, args, backup and optionally command. */}}
+{{/* One pod that runs the CLI for good. Takes root, component, args, backup and optionally command and spool. */}}
 {{- define "titan.cliDeployment" -}}
 {{- $args := concat .args (.backup.args | default list) }}
 {{- if .backup.encryptionSecret }}{{ $args = append $args "--encryption-key-file=/etc/titan/backup-key/key" }}{{ end }}
@@ -38,7 +38,8 @@ spec:
 {{- $directory := printf "%s.%s-continuous" (include "titan.name" .) .Release.Namespace }}
 {{- $location := include "titan.feedLocation" (dict "name" "continuousBackup" "values" $backup "directory" $directory) }}
 {{- $args := list "backup" $location "--follow" "--keep" (int ($backup.keep | default 7)) }}
-{{- include "titan.cliDeployment" (dict "root" . "component" "follower" "args" $args "backup" $backup) }}
+{{- $spool := $backup.spoolVolume | default (dict "emptyDir" dict) }}
+{{- include "titan.cliDeployment" (dict "root" . "component" "follower" "args" $args "backup" $backup "spool" $spool) }}
 {{- end }}
 
 {{- define "titan.restorer" -}}

@@ -9,8 +9,10 @@ import { IDLE_FILE, MAX_ENDPOINTS } from "../format/feed-names.js";
 import { type ClusterCalls, readSettings } from "../model/cluster-calls.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
+import { isUrl } from "../storage/open-storage.js";
 import { DeltaWriter } from "./delta-writer.js";
 import type { CutRecord, FeedStore, IdleRecord, Writer } from "./feed-store.js";
+import type { Spool } from "./spool.js";
 import { isoOf } from "./timeline.js";
 import type { FeedCatalog } from "./types.js";
 
@@ -24,21 +26,42 @@ const MAX_SKEW_MS = 5_000;
 const RELEASE_MS = 2_000;
 /** One cut of an older follower may be the late write of one that has crashed. */
 const SIGHTINGS_TO_YIELD = 2;
+/** Object stores charge for each write, so an idle follower renews its note ever less often. */
+const MAX_IDLE_PAUSE_MS = 10_000;
 const ROLLED_BACK = "the cluster may have gone back to an earlier state";
+
+/** A cut for a base has the catalog, so that earlier ones may go. Only a regular one may be omitted. */
+export type Purpose = "regular" | "base" | "last";
+
+/** What the target has. */
+interface Stored {
+  readonly head: number;
+  readonly last: CutRecord | undefined;
+  readonly throughMs: number;
+}
 
 interface Taken {
   readonly answer: TakeCutResponse;
   readonly timeMs: number;
+  /** When the round began, by the monotonic clock. */
+  readonly startedMs: number;
+  readonly purpose: Purpose;
 }
 
 export class CutWriter {
-  /** The newest cut; undefined if there is none, or it is unreadable. */
+  /** The newest cut, which may be spooled; undefined if there is none, or it is unreadable. */
   last: CutRecord | undefined;
   /** Until when `last` is known to have been current. */
   throughMs = 0;
+  stored: Stored = { head: 0, last: undefined, throughMs: 0 };
+  /** Resolves with whether `last` has reached the target. */
+  outcome: Promise<boolean> = Promise.resolve(true);
+  /** When the stored state was last known to be the cluster's, by the monotonic clock. */
+  savedMs: number;
   readonly saved = { changes: 0, bytes: 0 };
   readonly #calls: ClusterCalls;
   readonly #store: FeedStore;
+  readonly #spool: Spool;
   readonly #warn: (message: string) => Promise<unknown>;
   readonly #intervalMs: number;
   #writer: Writer | undefined;
@@ -47,12 +70,18 @@ export class CutWriter {
   #checkedMs = -Infinity;
   /** The catalog of `last`, if this process wrote that. */
   #known: { readonly epoch: number; readonly catalog: FeedCatalog } | undefined;
+  /** The spool's count of drops when the head was read. Undefined if it must be read again. */
+  #drops: number | undefined;
+  /** When the last changes were found, and when the idle note is due, by the monotonic clock. */
+  #changedMs: number;
+  #idleDueMs = -Infinity;
   #sightings = 0;
   #hasWarnedOfSkew = false;
 
   constructor(
     calls: ClusterCalls,
     store: FeedStore,
+    spool: Spool,
     warn: (message: string) => Promise<unknown>,
     intervalMs: number,
   ) {
@@ -60,38 +89,36 @@ export class CutWriter {
     this.#calls = calls;
     this.#store = store;
     this.#warn = warn;
+    this.#spool = spool;
+    this.savedMs = calls.clock.monotonicMs();
+    this.#changedMs = this.savedMs;
   }
 
   /**
    * Saves a cut, or notes that the last one is still current.
-   * @param forBase takes a cut in any case, and includes the catalog so that earlier ones may go
    * @returns false if another follower was faster, and the call should be repeated
    */
-  async advance(forBase: boolean): Promise<boolean> {
+  async advance(purpose: Purpose): Promise<boolean> {
     const calls = this.#calls;
-    // The monotonic clock misses the time in which the machine was suspended.
-    const pausedMs = Math.max(
-      calls.clock.monotonicMs() - this.#checkedMs,
-      calls.wallMs() - this.throughMs,
-    );
-    if (pausedMs > STALE_MS) await this.#findHead();
+    const startedMs = calls.clock.monotonicMs();
+    await this.#checkHead();
     const { last } = this;
-    const mayBeIdle = !forBase && (last?.cut.changes ?? 0) < BUSY_CHANGES;
+    const mayBeIdle = purpose === "regular" && (last?.cut.changes ?? 0) < BUSY_CHANGES;
     const askedMs = calls.wallMs();
     const answer = await calls.read("takeCut", {
       revisions: last?.cut.revisions.map((revision, shard) => ({ shard, revision })) ?? [],
       unlessEpoch: mayBeIdle ? this.#known?.epoch : undefined,
     });
-    const taken = { answer, timeMs: calls.wallMs() };
+    const taken = { answer, timeMs: calls.wallMs(), startedMs, purpose };
     const release = this.#hold(answer);
     try {
       checkCluster(this.#store, answer.clusterId);
       const isIdle = last !== undefined && answer.snapshotId.length === 0;
       if (!isIdle) await this.#checkSkew(answer.wallMs, askedMs, taken.timeMs);
       const isDone = isIdle
-        ? await this.#noteIdle(last, askedMs)
-        : await this.#save(taken, forBase);
-      this.#checkedMs = isDone ? calls.clock.monotonicMs() : -Infinity;
+        ? await this.#noteIdle(last, askedMs, startedMs)
+        : await this.#save(taken);
+      if (!isDone) this.#drops = undefined;
       return isDone;
     } catch (error) {
       // A write that failed may have happened.
@@ -103,22 +130,72 @@ export class CutWriter {
   }
 
   /** Continues after the newest cut, whoever wrote it. */
-  async #findHead(): Promise<void> {
-    const store = this.#store;
-    let head = await store.head();
+  async #checkHead(): Promise<void> {
+    const [calls, spool] = [this.#calls, this.#spool];
+    if (this.#writer === undefined) await this.#resume();
+    // The monotonic clock misses the time in which the machine was suspended.
+    const pausedMs = Math.max(
+      calls.clock.monotonicMs() - this.#checkedMs,
+      calls.wallMs() - this.throughMs,
+    );
+    if (this.#drops !== spool.drops) {
+      await spool.flush();
+      this.#continueFrom(await this.#readHead());
+    } else if (pausedMs > STALE_MS) {
+      this.#checkedMs = -Infinity;
+      const answer = await spool.ask(() => this.#readHead());
+      if (answer !== undefined) this.#continueFrom(answer.result);
+    }
+  }
+
+  async #resume(): Promise<void> {
     // The number of a cut that has been lost is not used again, since a base may refer to it.
-    if (this.#writer === undefined)
-      head = Math.max(head, (await store.entries()).at(-1)?.ready ?? 0);
-    head = Math.max(head, this.#head);
-    if (head > this.#head) {
-      const record = await store.readableCut(head);
-      if (record !== undefined) this.#checkWriter(record.writer);
-      this.throughMs = record === undefined ? 0 : await store.idleThrough(record);
-      this.last = record;
-      this.#head = head;
+    this.#continueFrom(await this.#readHead((await this.#store.entries()).at(-1)?.ready));
+    this.#writer = { id: randomHex(this.#calls.random, 16), since: this.#head + 1 };
+    const record = await this.#spool.load();
+    if (record !== undefined && record.cut.sequence > this.#head) this.#add(record, this.savedMs);
+  }
+
+  async #readHead(atLeast = 0): Promise<Stored> {
+    const store = this.#store;
+    const head = Math.max(await store.head(), atLeast);
+    if (head <= this.stored.head) return this.stored;
+    const last = await store.readableCut(head);
+    return { head, last, throughMs: last === undefined ? 0 : await store.idleThrough(last) };
+  }
+
+  #continueFrom(stored: Stored): void {
+    if (stored.head > this.stored.head && stored.last) this.#checkWriter(stored.last.writer);
+    if (stored.last !== this.last) {
+      this.throughMs = stored.throughMs;
       this.#known = undefined;
     }
-    this.#writer ??= { id: randomHex(this.#calls.random, 16), since: head + 1 };
+    this.stored = stored;
+    this.last = stored.last;
+    this.#head = stored.head;
+    this.#drops = this.#spool.drops;
+    this.#checkedMs = this.#calls.clock.monotonicMs();
+  }
+
+  /** Continues after a cut, which counts as saved only once the target has it. */
+  #add(last: CutRecord, startedMs: number): void {
+    const { sequence: head, timeMs: throughMs, changes, bytes } = last.cut;
+    this.last = last;
+    this.throughMs = throughMs;
+    this.#head = head;
+    this.#checkedMs = this.#calls.clock.monotonicMs();
+    this.#idleDueMs = -Infinity;
+    if (changes > 0) this.#changedMs = this.#checkedMs;
+    const outcome = this.#spool.outcomeOf(last) ?? this.#drops === this.#spool.drops;
+    this.outcome = Promise.resolve(outcome).then((isStored) => {
+      if (isStored) {
+        this.stored = { head, last, throughMs };
+        this.savedMs = startedMs;
+        this.saved.changes += changes;
+        this.saved.bytes += bytes;
+      } else this.#drops = undefined;
+      return isStored;
+    });
   }
 
   /** Of two followers, the one that started later stops. */
@@ -132,41 +209,54 @@ export class CutWriter {
     throw new BackupError("BACKUP_NOT_EMPTY", `${message}: stop it, or use another target`);
   }
 
-  async #noteIdle({ id }: CutRecord, throughMs: number): Promise<boolean> {
+  async #noteIdle({ id }: CutRecord, askedMs: number, nowMs: number): Promise<boolean> {
     const store = this.#store;
-    if ((await store.readableCut(this.#head + 1)) !== undefined) return false;
-    if (throughMs <= this.throughMs) return true;
-    const record: IdleRecord = { id, throughMs };
-    await store.storage.write(IDLE_FILE, await store.encode(IDLE_FILE, record));
+    const throughMs = Math.max(this.throughMs, askedMs);
     this.throughMs = throughMs;
-    return true;
+    // Unless it is spooled or was dropped, the last cut is stored.
+    if (this.stored.last?.id !== id) return true;
+    const answer = await this.#spool.ask(async () => {
+      if ((await store.readableCut(this.stored.head + 1)) !== undefined) return false;
+      if (throughMs > this.stored.throughMs && nowMs >= this.#idleDueMs) {
+        const maxMs = isUrl(store.storage.location) ? MAX_IDLE_PAUSE_MS : 0;
+        const pauseMs = Math.round(Math.min(maxMs, nowMs - this.#changedMs));
+        const record: IdleRecord = { id, throughMs, pauseMs };
+        await store.storage.write(IDLE_FILE, await store.encode(IDLE_FILE, record));
+        this.stored = { ...this.stored, throughMs };
+        this.#idleDueMs = nowMs + pauseMs;
+      }
+      this.savedMs = nowMs;
+      if (this.#checkedMs > -Infinity) this.#checkedMs = nowMs;
+      return true;
+    });
+    return answer?.result !== false;
   }
 
-  async #save(taken: Taken, forBase: boolean): Promise<boolean> {
+  async #save(taken: Taken): Promise<boolean> {
     const { answer } = taken;
     const sequence = this.#head + 1;
     const id = randomHex(this.#calls.random, 16);
-    const delta = new DeltaWriter(this.#store, sequence, id);
+    const delta = new DeltaWriter(this.#store, this.#spool, sequence, id);
     const catalog = await this.#catalogAt(answer);
     const gap = await this.#copy(delta, taken, catalog).catch(async (error: unknown) => {
       await delta.discard();
       throw error;
     });
-    const isNew = gap !== undefined || forBase || catalog !== this.#known?.catalog;
+    const isNew = gap !== undefined || taken.purpose === "base" || catalog !== this.#known?.catalog;
     const record = this.#recordOf(taken, { id, delta, gap, catalog: isNew ? catalog : undefined });
-    if (!(await delta.close(record))) {
+    const isDirect = (): boolean =>
+      this.#checkedMs > -Infinity &&
+      this.#drops === this.#spool.drops &&
+      this.stored.last === this.last;
+    if (!(await delta.close(record, isDirect))) {
       // An earlier attempt of the same request may have created it.
       if ((await this.#store.readableCut(sequence))?.id !== id) await delta.discard();
       return false;
     }
     const lostFromMs = this.throughMs;
-    this.last = record;
-    this.throughMs = record.cut.timeMs;
-    this.#head = sequence;
+    this.#add(record, taken.startedMs);
     // After a rollback, the same epoch may stand for another catalog.
     this.#known = gap === ROLLED_BACK ? undefined : { epoch: answer.epoch, catalog };
-    this.saved.changes += delta.changes;
-    this.saved.bytes += delta.bytes;
     if (gap === undefined || sequence === 1) return true;
     const from = lostFromMs === 0 ? "" : ` from ${isoOf(lostFromMs)}`;
     await this.#warn(
@@ -195,7 +285,7 @@ export class CutWriter {
   }
 
   #recordOf(
-    { answer, timeMs: takenMs }: Taken,
+    { answer, timeMs: takenMs, purpose }: Taken,
     made: Pick<CutRecord, "id" | "catalog"> & { delta: DeltaWriter; gap: string | undefined },
   ): CutRecord {
     const { last, throughMs } = this;
@@ -224,6 +314,7 @@ export class CutWriter {
       parts: delta.parts,
       catalogAt: catalog === undefined && before !== undefined ? before.catalogAt : sequence,
       catalog,
+      isLast: purpose === "last" || undefined,
     };
   }
 

@@ -4,6 +4,7 @@ import type { ListChangesRequest, ListChangesResponse, TakeCutResponse } from "@
 import { deltaName, partName } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import type { CutRecord, FeedStore } from "./feed-store.js";
+import type { Spool } from "./spool.js";
 
 const SHARDS_AT_ONCE = 16;
 const FRAME_BYTES = 1024 * 1024;
@@ -21,13 +22,15 @@ export class DeltaWriter {
   /** Whether a shard's past does not include the previous cut. */
   hasDiverged = false;
   readonly #store: FeedStore;
+  readonly #spool: Spool;
   readonly #sequence: number;
   readonly #id: string;
   #pages: Uint8Array[] = [];
   #pendingBytes = 0;
 
-  constructor(store: FeedStore, sequence: number, id: string) {
+  constructor(store: FeedStore, spool: Spool, sequence: number, id: string) {
     this.#store = store;
+    this.#spool = spool;
     this.#sequence = sequence;
     this.#id = id;
   }
@@ -71,11 +74,14 @@ export class DeltaWriter {
     return !hasOverflowed;
   }
 
-  /** @returns false if the feed already has a cut of that number */
-  async close(record: CutRecord): Promise<boolean> {
+  /**
+   * @param isDirect whether the target is known to have all that the cut builds on
+   * @returns false if the feed already has a cut of that number
+   */
+  async close(record: CutRecord, isDirect: () => boolean): Promise<boolean> {
     const name = deltaName(this.#sequence);
     const bytes = await this.#store.encode(name, record, this.#takeFrames());
-    return this.#store.storage.create(name, bytes);
+    return this.#spool.put(name, bytes, isDirect());
   }
 
   /** Forgets all changes. It never fails, since retention also removes parts that are left. */
@@ -83,7 +89,7 @@ export class DeltaWriter {
     this.#takeFrames();
     for (; this.parts > 0; this.parts -= 1) {
       const name = partName(this.#sequence, this.#id, this.parts - 1);
-      await this.#store.storage.delete(name).catch(() => {});
+      await this.#spool.discard(name);
     }
     this.changes = 0;
     this.bytes = 0;
@@ -98,7 +104,7 @@ export class DeltaWriter {
     if (this.#pendingBytes < PART_BYTES) return;
     const name = partName(this.#sequence, this.#id, this.parts);
     this.parts += 1;
-    await this.#store.storage.write(name, await this.#store.encode(name, {}, this.#takeFrames()));
+    await this.#spool.put(name, await this.#store.encode(name, {}, this.#takeFrames()), true);
   }
 
   /** Encoded change sets that are joined are a change set again. */

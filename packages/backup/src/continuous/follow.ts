@@ -1,13 +1,17 @@
 /** Starts or resumes a continuous backup. */
 
-import { checkOptions, onAbort, randomHex } from "@titan/platform";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { checkOptions, onAbort, randomHex, reasonOf } from "@titan/platform";
 import { FEED_FILE } from "../format/feed-names.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
 import { isEverything, selectKeyspaces, TRANSFER_OPTIONS, toSelection } from "../model/options.js";
-import { type BackupStorage, listNames } from "../model/storage.js";
+import { type BackupStorage, isStorage, listNames } from "../model/storage.js";
+import { memoryStorage } from "../storage/memory-storage.js";
+import { isUrl } from "../storage/open-storage.js";
 import { checkCluster } from "./cut-writer.js";
 import { FeedStore } from "./feed-store.js";
 import { Follower, type Timing } from "./follower.js";
@@ -34,8 +38,9 @@ const OPTIONS = {
 } as const;
 /** A cluster takes at most ten cuts per second. */
 const MIN_INTERVAL_MS = 100;
-/** How long the last cut may take after the signal. */
-const STOP_MS = 5_000;
+/** How long the last cut may take after the signal. Kubernetes kills a pod after 30 s. */
+const STOP_MS = 25_000;
+const SPOOL_BYTES = 1024 ** 3;
 
 /** Documented where `@titan/client/backup` exports it. */
 export async function followBackup(
@@ -55,11 +60,41 @@ export async function followBackup(
   };
   const stopListening = signal && onAbort(signal, stop);
   try {
+    const { root, maxBytes } = await openSpool(storage, options);
     const store = await openOrCreate(calls, storage, options);
-    return await new Follower(calls, store, options, timing).run();
+    // The id comes from the target, and must not lead out of the directory.
+    const spool = { local: root.at(store.identity.id.replace(/\W/g, "_")), maxBytes };
+    return await new Follower(calls, store, options, timing, spool).run(end.signal);
   } finally {
     stopListening?.();
     cancel?.();
+    // A request to the target may still hang.
+    end.abort();
+  }
+}
+
+/** Tries the directory at once, so that an outage is not the first to show that it is unusable. */
+async function openSpool(target: BackupStorage, options: FollowOptions) {
+  const { spool, spoolBytes: maxBytes = SPOOL_BYTES } = options;
+  if (!Number.isSafeInteger(maxBytes) || maxBytes < 0)
+    throw new RangeError("spoolBytes must be a non-negative integer");
+  if (isStorage(spool)) return { root: spool, maxBytes };
+  if (spool !== undefined && (typeof spool !== "string" || spool === "" || isUrl(spool)))
+    throw new TypeError("spool must be a local directory");
+  if (maxBytes === 0 || (spool === undefined && target.location.startsWith("memory:")))
+    return { root: memoryStorage(), maxBytes };
+  try {
+    const state = () => process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
+    const root = toStorage(spool ?? join(state(), "titan", "spool"));
+    await root.write(".titan-probe", new Uint8Array(0));
+    await root.delete(".titan-probe");
+    return { root, maxBytes };
+  } catch (error) {
+    if (spool !== undefined) throw error;
+    await options.onWarning?.(
+      `there is no spool, so an outage of the target may cause a gap: set --spool-dir (${reasonOf(error)})`,
+    );
+    return { root: memoryStorage(), maxBytes: 0 };
   }
 }
 

@@ -1,18 +1,19 @@
 /** The follower's loop. It saves a cut at each interval, and starts bases and retention beside it. */
 
-import { backoffMs, reasonOf, waitFor } from "@titan/platform";
+import { backoffMs, onAbort, reasonOf, unlessAborted, waitFor } from "@titan/platform";
 import { reportFeed } from "../create/status-report.js";
 import { FEED_FILE } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
-import { isBackupError, mismatch } from "../model/errors.js";
+import { BackupError, isBackupError, isPermanent, mismatch, permanent } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
-import { anotherWriter, locationOf } from "../model/storage.js";
+import { anotherWriter, type BackupStorage, locationOf } from "../model/storage.js";
 import { BaseKeeper } from "./base-keeper.js";
-import { CutWriter } from "./cut-writer.js";
+import { CutWriter, type Purpose } from "./cut-writer.js";
 import type { CutRecord, FeedStore } from "./feed-store.js";
 import { isFeed } from "./location.js";
 import { prune } from "./retention.js";
+import { Spool } from "./spool.js";
 import { protectedThrough } from "./timeline.js";
 
 export type Timing = Readonly<
@@ -20,7 +21,7 @@ export type Timing = Readonly<
 >;
 
 interface Request {
-  resolve(record: CutRecord): void;
+  resolve(record: Promise<CutRecord>): void;
   reject(reason: unknown): void;
 }
 
@@ -31,6 +32,11 @@ const ROUNDS_BEFORE_PRUNING = 5;
 const MAX_CONFLICTS = 8;
 const CHECK_TARGET_MS = 10_000;
 const USUAL_INTERVAL_MS = 1_000;
+/** A target that is behind for a shorter time, without failing, causes no warning. */
+const WARN_AFTER_MS = 5_000;
+/** The longest interval that a slow target causes. */
+const MAX_PACE_MS = 10_000;
+const BASES_AT_STOP = 3;
 const FATAL = new Set([
   "BACKUP_MISMATCH",
   "BACKUP_NOT_EMPTY",
@@ -44,6 +50,7 @@ export class Follower {
   readonly #options: FollowOptions;
   readonly #timing: Timing;
   readonly #cuts: CutWriter;
+  readonly #spool: Spool;
   readonly #bases: BaseKeeper;
   /** Ends the work beside the loop. */
   readonly #background = new AbortController();
@@ -52,24 +59,32 @@ export class Follower {
   #wake: (() => void) | undefined;
   #rounds = 0;
   #isPruningDue = true;
-  /** When the last successful round began, by the monotonic clock. */
-  #savedMs: number;
-  /** When the target was last known to have the feed, by the same clock. */
+  /** When the target was last known to have the feed, by the monotonic clock. */
   #checkedMs: number;
   #error: string | undefined;
+  /** Set while cuts are not being saved. The time is when that began, by the monotonic clock. */
+  #outage: { readonly sinceMs: number; hasWarned: boolean } | undefined;
+  /** A failure beside the loop that ends the follower. */
+  #fatal: { readonly error: unknown } | undefined;
 
-  constructor(calls: ClusterCalls, store: FeedStore, options: FollowOptions, timing: Timing) {
+  constructor(
+    calls: ClusterCalls,
+    store: FeedStore,
+    options: FollowOptions,
+    timing: Timing,
+    spool: { readonly local: BackupStorage; readonly maxBytes: number },
+  ) {
     this.#calls = calls;
     this.#store = store;
     this.#options = options;
     this.#timing = timing;
-    this.#savedMs = calls.clock.monotonicMs();
-    this.#checkedMs = this.#savedMs;
+    this.#checkedMs = calls.clock.monotonicMs();
     const warn = (message: string) => this.#warn(message);
     const { encryptionKey, keyspaces, prefix, timeoutMs } = options;
     const { signal } = this.#background;
     const { access } = store.identity;
-    this.#cuts = new CutWriter(calls, store, warn, timing.intervalMs);
+    this.#spool = new Spool({ ...spool, clock: calls.clock, target: store, signal, warn });
+    this.#cuts = new CutWriter(calls, store, this.#spool, warn, timing.intervalMs);
     this.#bases = new BaseKeeper({
       ...{ calls, store, warn, ...timing },
       options: { encryptionKey, keyspaces, prefix, access, timeoutMs, signal, onWarning: warn },
@@ -77,21 +92,31 @@ export class Follower {
     });
   }
 
-  /** Resolves when the signal has stopped it. */
-  async run(): Promise<FollowProgress> {
+  /** Resolves when the signal has stopped it. @param deadline ends the attempt to save a last cut */
+  async run(deadline: AbortSignal): Promise<FollowProgress> {
     const { signal } = this.#options;
     await this.#bases.load();
     // Otherwise a follower that keeps restarting would never report a lag.
     const protectedMs = await protectedThrough(this.#store);
-    this.#savedMs -= Math.max(0, this.#calls.wallMs() - (protectedMs ?? Infinity));
+    this.#cuts.savedMs -= Math.max(0, this.#calls.wallMs() - (protectedMs ?? Infinity));
     const excusedMs = Math.max(0, this.#timing.intervalMs - USUAL_INTERVAL_MS);
     const read = () => this.#progress();
     const reporting = reportFeed(this.#calls, read, excusedMs, this.#background.signal);
+    const stopListening = onAbort(deadline, () => this.#background.abort(deadline.reason));
     try {
       await this.#loop();
-      if (await this.#round()) await this.#warn(`no last cut was saved: ${this.#error}`);
+      await this.#finish().catch((cause: unknown) => {
+        const reason = deadline.aborted
+          ? (this.#spool.failure?.error ?? "it took too long")
+          : cause;
+        const message = `the backup may lack the last writes (${reasonOf(reason)}): run the follower again before you rely on it`;
+        throw new BackupError(isBackupError(reason) ? reason.code : "BACKUP_IO", message, {
+          cause,
+        });
+      });
       return this.#progress();
     } finally {
+      stopListening();
       this.#background.abort(signal?.reason);
       this.#request?.reject(this.#background.signal.reason);
       await Promise.allSettled([reporting, ...this.#tasks.values()]);
@@ -101,43 +126,89 @@ export class Follower {
   async #loop(): Promise<void> {
     const { clock } = this.#calls;
     const { signal } = this.#options;
-    const { intervalMs, retryForMs } = this.#timing;
     const isStopping = (): boolean => signal?.aborted === true;
     for (let failures = 0; !isStopping(); ) {
       const startedMs = clock.monotonicMs();
-      const failure = await this.#round();
-      if (failure !== undefined && !isStopping()) {
-        const { error } = failure;
-        const isOverdue = clock.monotonicMs() - this.#savedMs >= retryForMs;
-        if (this.#rounds === 0 || isOverdue || isFatal(error)) throw error;
-        if (failures === 0) await this.#warn(`no cut is being saved; retrying: ${this.#error}`);
-      }
-      if (failure === undefined && failures > 0) await this.#warn("cuts are being saved again");
+      const failure = await this.#round().catch((error: unknown) => ({ error }));
       failures = failure === undefined ? 0 : failures + 1;
+      await this.#judge(this.#fatal ?? failure ?? this.#spool.failure, startedMs);
+      if (failure === undefined) this.#rounds += 1;
       if (!isStopping()) this.#startTasks();
       await this.#options.onProgress?.(this.#progress());
+      // The spool empties only if cuts are taken more slowly than they are uploaded.
+      const paceMs = Math.min(MAX_PACE_MS, 2 * (this.#spool.uploadMs ?? 0));
+      const dueMs = startedMs + Math.max(this.#timing.intervalMs, paceMs);
       if (failures > 0) await waitFor(clock, backoffMs(failures, BACKOFF), signal);
-      else await this.#pause(startedMs + intervalMs - clock.monotonicMs());
+      else await this.#pause(dueMs - clock.monotonicMs(), signal);
     }
   }
 
-  /** @returns the failure, if nothing was saved */
-  async #round(): Promise<{ readonly error: unknown } | undefined> {
-    const startedMs = this.#calls.clock.monotonicMs();
-    const request = this.#request;
-    try {
-      await this.#checkTarget();
-      await this.#advance(request !== undefined);
-    } catch (error) {
-      this.#error = reasonOf(error);
-      return { error };
+  /** Reports the start and the end of an outage. @throws a failure that is not retried */
+  async #judge(failure: { readonly error: unknown } | undefined, startedMs: number): Promise<void> {
+    if (failure === undefined && !this.#spool.isBehind) {
+      if (this.#outage?.hasWarned) await this.#warn("cuts are being saved again");
+      this.#outage = undefined;
+      this.#error = undefined;
+      return;
     }
-    this.#rounds += 1;
-    this.#savedMs = startedMs;
-    this.#error = undefined;
+    const slow = `${this.#store.storage.location} is slow or does not answer`;
+    const { error } = failure ?? { error: new BackupError("BACKUP_IO", slow) };
+    this.#error = reasonOf(error);
+    if (this.#options.signal?.aborted) return;
+    this.#outage ??= { sinceMs: startedMs, hasWarned: false };
+    const sinceMs = Math.max(this.#outage.sinceMs, this.#spool.uploadedMs, this.#cuts.savedMs);
+    const stalledMs = this.#calls.clock.monotonicMs() - sinceMs;
+    const isAtStart = failure !== undefined && this.#rounds === 0;
+    if (isAtStart || stalledMs >= this.#timing.retryForMs || isFatal(error)) throw error;
+    if (this.#outage.hasWarned || (failure === undefined && stalledMs < WARN_AFTER_MS)) return;
+    this.#outage.hasWarned = true;
+    await this.#warn(`no cut is being saved; retrying: ${this.#error}`);
+  }
+
+  /** Stores a last cut, and a base if the backup would otherwise lack writes from before the stop. */
+  async #finish(): Promise<void> {
+    const { signal } = this.#background;
+    let stoppedAt: number | undefined;
+    for (let bases = 0; ; bases += 1) {
+      await this.#advance("last");
+      if (isPermanent(this.#spool.failure?.error)) await this.#spool.flush();
+      const last = await this.#storedCut();
+      stoppedAt ??= last.cut.sequence;
+      this.#error = undefined;
+      if (!(await this.#needsBase(last, stoppedAt))) return;
+      if (bases === BASES_AT_STOP) throw new Error("they need a new base backup, which has failed");
+      this.#start("base", () => this.#bases.take());
+      void this.#tasks.get("base")?.then(() => this.#wake?.());
+      while (this.#tasks.has("base")) {
+        await this.#pause(this.#timing.intervalMs, signal);
+        signal.throwIfAborted();
+        await this.#round();
+      }
+    }
+  }
+
+  /** A first base that is unfinished is left to the next run: nobody relies on that backup yet. */
+  async #needsBase(last: CutRecord, stoppedAt: number): Promise<boolean> {
+    const { newest } = this.#bases;
+    if (newest === undefined) return (await this.#store.entries()).some(({ run }) => run !== 0);
+    if (newest.run !== last.cut.run) return true;
+    const { keyspaces } = await this.#store.catalogOf(last);
+    return keyspaces.some(({ quorum }) => quorum) && newest.from < stoppedAt;
+  }
+
+  async #round(): Promise<void> {
+    const request = this.#request;
+    await this.#checkTarget();
+    await this.#advance(request === undefined ? "regular" : "base");
     if (request !== undefined) this.#request = undefined;
-    request?.resolve(this.#cuts.last as CutRecord);
-    return undefined;
+    request?.resolve(this.#storedCut());
+  }
+
+  /** Resolves with the newest cut, once the target has it. */
+  async #storedCut(): Promise<CutRecord> {
+    const { last, outcome } = this.#cuts;
+    if (await unlessAborted(outcome, this.#background.signal)) return last as CutRecord;
+    throw new BackupError("BACKUP_IO", "a spooled cut was dropped");
   }
 
   /** Writes would still succeed, but nothing could be restored from them. */
@@ -145,23 +216,22 @@ export class Follower {
     const nowMs = this.#calls.clock.monotonicMs();
     if (nowMs - this.#checkedMs < CHECK_TARGET_MS) return;
     const { storage } = this.#store;
-    if (!(await isFeed(storage))) {
-      throw mismatch(
-        `${locationOf(storage, FEED_FILE)} has disappeared: if the backup was deleted, use a new target`,
-      );
-    }
-    this.#checkedMs = nowMs;
+    await this.#spool.ask(async () => {
+      const message = `${locationOf(storage, FEED_FILE)} has disappeared: if the backup was deleted, use a new target`;
+      if (!(await isFeed(storage))) throw permanent(mismatch(message));
+      this.#checkedMs = nowMs;
+    });
   }
 
-  async #advance(forBase: boolean): Promise<void> {
-    for (let conflicts = 0; !(await this.#cuts.advance(forBase)); conflicts += 1) {
+  async #advance(purpose: Purpose): Promise<void> {
+    for (let conflicts = 0; !(await this.#cuts.advance(purpose)); conflicts += 1) {
       if (conflicts === MAX_CONFLICTS) throw anotherWriter(this.#store.storage.location);
     }
   }
 
-  #pause(delayMs: number): Promise<void> | undefined {
+  #pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> | undefined {
     if (this.#request !== undefined) return undefined;
-    return waitFor(this.#calls.clock, Math.max(0, delayMs), this.#options.signal, (wake) => {
+    return waitFor(this.#calls.clock, Math.max(0, delayMs), signal, (wake) => {
       this.#wake = wake;
     });
   }
@@ -177,22 +247,26 @@ export class Follower {
 
   #startTasks(): void {
     const { last, throughMs } = this.#cuts;
+    // A target that is merely slow must get its bases too.
+    const isWorking = this.#outage?.hasWarned !== true || this.#spool.uploadMs !== undefined;
     if (last === undefined) return;
-    if (this.#error === undefined && this.#bases.isDue({ run: last.cut.run, timeMs: throughMs })) {
+    if (isWorking && this.#bases.isDue({ ...last.cut, timeMs: throughMs })) {
       this.#start("base", async () => {
         await this.#bases.take();
         this.#isPruningDue = true;
       });
     }
     if (this.#isPruningDue && this.#rounds >= ROUNDS_BEFORE_PRUNING) {
-      this.#start("prune", () => this.#prune(throughMs));
+      this.#start("prune", () => this.#prune(this.#cuts.stored.throughMs));
     }
   }
 
   #start(name: "base" | "prune", task: () => Promise<void>): void {
     if (this.#tasks.has(name)) return;
-    // Only the caller's `onWarning` can fail here.
-    const running = task().catch(() => {});
+    // Other failures are reported as warnings, unless the caller's `onWarning` itself fails.
+    const running = task().catch((error: unknown) => {
+      if (isPermanent(error)) this.#fatal = { error };
+    });
     this.#tasks.set(
       name,
       running.finally(() => this.#tasks.delete(name)),
@@ -213,14 +287,15 @@ export class Follower {
   }
 
   #progress(): FollowProgress {
-    const { last, throughMs, saved } = this.#cuts;
+    const { stored, saved, savedMs } = this.#cuts;
+    const { last, throughMs } = stored;
     const { newest, copying } = this.#bases;
     return {
       id: this.#store.identity.id,
       location: this.#store.storage.location,
       sequence: last?.cut.sequence ?? 0,
       throughMs,
-      lagMs: Math.round(this.#calls.clock.monotonicMs() - this.#savedMs),
+      lagMs: Math.round(this.#calls.clock.monotonicMs() - savedMs),
       isRestorable: last !== undefined && newest?.run === last.cut.run,
       gaps: last?.gaps.count ?? 0,
       lastGapMs: last?.gaps.lastMs,
@@ -237,5 +312,6 @@ export class Follower {
 }
 
 function isFatal(error: unknown): boolean {
+  if (isPermanent(error)) return true;
   return (isBackupError(error) || isClientError(error)) && FATAL.has(error.code);
 }

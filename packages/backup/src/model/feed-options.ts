@@ -5,7 +5,10 @@ import type { BackupProgress, TransferOptions } from "./options.js";
 import type { BackupStorage } from "./storage.js";
 
 export interface FollowOptions extends Omit<TransferOptions, "resume" | "onProgress" | "signal"> {
-  /** Stops the follower, after it has saved a last cut. @default it runs until it fails */
+  /**
+   * Stops the follower. It saves a last cut, and rejects if it cannot within 25 seconds.
+   * @default it runs until it fails
+   */
   readonly signal?: AbortSignal | undefined;
   /** The time from one cut to the next. @default 1_000 */
   readonly intervalMs?: number | undefined;

@@ -2,11 +2,13 @@
 
 import { onTimeoutOrAbort, reasonOf } from "@titan/platform";
 import type { Feed } from "../continuous/feed.js";
+import { type FeedStore, type IdleRecord, unlessDamaged } from "../continuous/feed-store.js";
+import type { FeedCut } from "../continuous/types.js";
 import { DELTAS, deltaName, IDLE_FILE, MAX_ENDPOINTS } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import type { Probe } from "../model/connection.js";
 import { isBackupError, mismatch } from "../model/errors.js";
-import { type BackupStorage, readObject } from "../model/storage.js";
+import { readObject } from "../model/storage.js";
 import { pause } from "./follow-restore.js";
 
 /** A follower may still be storing its last cut, so what it writes at first does not count. */
@@ -68,19 +70,25 @@ async function askNode(
 /**
  * Watches the backup, since the clocks of two sites may differ. Only a follower's interval that is too
  * long to wait for is judged by the clock.
- * @returns the primary's addresses, if the backup has a moment
+ * @returns the primary's addresses, if the backup has a moment, and the last cut of a clean stop
  * @throws BackupError `BACKUP_MISMATCH` if the primary may be running
  */
 export async function checkStopped(
   calls: ClusterCalls,
   feed: Feed,
-  storage: BackupStorage,
-): Promise<readonly string[] | undefined> {
+  store: FeedStore,
+): Promise<{ endpoints: readonly string[] | undefined; lastCut: FeedCut | undefined }> {
+  const { storage } = store;
   const plan = await feed.plan("latest").catch((error: unknown) => {
     if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
   });
-  const quietMs = Math.max(QUIET.minMs, QUIET.intervals * (plan?.cut.intervalMs ?? 0));
-  const isWatchable = quietMs <= QUIET.maxMs;
+  const head = await store.readableCut(await store.head());
+  const lastCut = head?.isLast && head.cut;
+  const note = await unlessDamaged(store.record<IdleRecord>(IDLE_FILE));
+  const pauseMs = (note?.id === head?.id && note?.pauseMs) || 0;
+  const dueMs = lastCut ? 0 : QUIET.intervals * (plan?.cut.intervalMs ?? 0);
+  const quietMs = Math.max(QUIET.minMs, dueMs) + pauseMs;
+  const isWatchable = dueMs <= QUIET.maxMs;
   if (plan !== undefined && !isWatchable && calls.wallMs() < plan.throughMs + quietMs) {
     const time = new Date(plan.throughMs).toISOString();
     throw mismatch(
@@ -102,5 +110,5 @@ export async function checkStopped(
       `the backup is still growing, so the primary is running, and both clusters would accept writes: ${ADVICE}`,
     );
   }
-  return plan?.catalog.endpoints;
+  return { endpoints: plan?.catalog.endpoints, lastCut };
 }

@@ -2,8 +2,8 @@
 
 import { checkOptions } from "@titan/platform";
 import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/proto";
-import { type Feed, openFeed } from "../continuous/feed.js";
-import { toStorage } from "../continuous/location.js";
+import { Feed, openStore } from "../continuous/feed.js";
+import type { FeedCut } from "../continuous/types.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, isBackupError, mismatch } from "../model/errors.js";
@@ -39,6 +39,8 @@ interface Job {
   readonly calls: ClusterCalls;
   readonly options: PromoteOptions;
   readonly warn: (message: string) => Promise<void>;
+  /** The cut with which the follower stopped cleanly. A planned switch must reach it. */
+  readonly lastCut?: FeedCut | undefined;
 }
 
 const OPTIONS = { ...STANDBY_OPTIONS, force: true, acceptPartial: true, minToken: true } as const;
@@ -86,8 +88,11 @@ async function run(
   first: GetStandbyResponse,
 ): Promise<Promotion> {
   const { calls, options } = job;
-  const { feed, endpoints = positionOf(first.progress)?.endpoints ?? [] } =
-    location === undefined ? {} : await inspect(job, location, first).catch(withAdvice);
+  const {
+    feed,
+    lastCut,
+    endpoints = positionOf(first.progress)?.endpoints ?? [],
+  } = location === undefined ? {} : await inspect(job, location, first).catch(withAdvice);
   const clusterId = feed?.identity.clusterId ?? first.progress?.primaryClusterId ?? "";
   if (options.force !== true) await job.warn(await checkSilent(calls, { clusterId, endpoints }));
   for (let attempt = 1; ; attempt += 1) {
@@ -95,7 +100,10 @@ async function run(
     if (state.promotion !== undefined) return state.promotion;
     if (feed === undefined) checkWhole(state.progress, options);
     try {
-      return await promoteIn(await StandbyTerm.claimer(calls, state, true)(), feed, job);
+      return await promoteIn(await StandbyTerm.claimer(calls, state, true)(), feed, {
+        ...job,
+        lastCut,
+      });
     } catch (error) {
       // A restorer has started at the same time, or another promotion is running.
       if (!isSuperseded(error) || attempt === CLAIMS) throw error;
@@ -109,6 +117,11 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
   try {
     if (feed !== undefined) progress = await drain(term, feed, job).catch(withAdvice);
     checkWhole(progress, options);
+    if (progress?.partial === false && progress.momentMs < (job.lastCut?.timeMs ?? 0)) {
+      throw mismatch(
+        `the follower stopped at ${toIso(job.lastCut?.timeMs)}, but the backup leads only to ${toIso(progress.momentMs)}: run the follower until it has saved a base backup, or give up the later writes with --force`,
+      );
+    }
   } catch (error) {
     // If this fails too, restorers wait until the promotion is repeated.
     if (!isSuperseded(error)) await term.release().catch(() => {});
@@ -139,11 +152,11 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
 /** Changes nothing. */
 async function inspect(job: Job, location: string | BackupStorage, state: GetStandbyResponse) {
   const { encryptionKey, signal, force } = job.options;
-  const storage = toStorage(location, signal);
-  const feed = await openFeed(storage, { encryptionKey, signal });
+  const store = await openStore(location, { encryptionKey, signal }, "promote()");
+  const feed = new Feed(store, { encryptionKey, signal });
   checkPrimary(state.progress, feed.identity);
-  const endpoints = force === true ? undefined : await checkStopped(job.calls, feed, storage);
-  return { feed, endpoints };
+  const stopped = force === true ? undefined : await checkStopped(job.calls, feed, store);
+  return { feed, endpoints: stopped?.endpoints, lastCut: stopped?.lastCut };
 }
 
 /** Applies all closed deltas and the newest copy of the quorum keyspaces. */

@@ -351,11 +351,11 @@ describe("faults", () => {
     expect(String(follower.error)).toContain("feed.titan has disappeared");
   });
 
-  test("a stop that saves no last cut says so", async () => {
+  test("a stop that saves no last cut fails", async () => {
     const { rig, follower } = await started();
     rig.onCall = (method) => method === "takeCut" && failing("BACKUP_IO");
     await follower.stop();
-    expect(rig.warnings).toEqual(["no last cut was saved: the target fails"]);
+    expect(String(follower.error)).toContain("may lack the last writes (the target fails)");
   });
 
   test("restarts do not hide the lag of a backup whose base never finishes", async () => {

@@ -1,0 +1,131 @@
+import { sleep } from "@titan/platform";
+import { expect, test, vi } from "vitest";
+import { permanent } from "../../../backup/src/model/errors.js";
+import {
+  BackupError,
+  type FollowOptions,
+  memoryStorage,
+  verifyFeed,
+} from "../../src/backup/index.js";
+import { Rig } from "./rig.js";
+
+const down = () => Promise.reject(new BackupError("BACKUP_IO", "the target fails"));
+
+async function started(options: FollowOptions = {}, rig = new Rig()) {
+  const files = new Map<string, Uint8Array>();
+  const follow = () => rig.follow({ spool: memoryStorage({ objects: files }), ...options });
+  const follower = follow();
+  await rig.busy(3);
+  return { rig, files, follow, follower };
+}
+
+/** Writes while the cluster remembers only the last few seconds. */
+async function forgetful(rig: Rig, seconds: number): Promise<void> {
+  for (let second = 0; second < seconds; second += 1) {
+    await rig.busy(1);
+    rig.floor = Math.max(0, rig.log.length - 8);
+  }
+}
+
+test.each(["fails", "hangs"])("a target that %s causes lag, but no gap", async (kind) => {
+  const { rig, files, follower } = await started();
+  const { throughMs, sequence } = follower.progress!;
+  rig.onStorage = kind === "fails" ? down : () => sleep(rig.clock, 41_000).then(down);
+  await forgetful(rig, 40);
+  const [during, state] = [rig.nowMs, rig.state()];
+  expect(follower.progress).toMatchObject({ throughMs, sequence, lagMs: 40_000 });
+  rig.onStorage = undefined;
+  await forgetful(rig, 5);
+  expect(follower.progress).toMatchObject({ gaps: 0, lagMs: 0, error: undefined });
+  expect([await rig.restored(during), files.size, rig.warnings.length]).toEqual([state, 0, 2]);
+});
+
+test.each(["intact", "damaged", "missing", "outdated"])(
+  "a stop during an outage fails, and the next run finds a spooled cut %s",
+  async (kind) => {
+    const { rig, files, follow, follower } = await started();
+    rig.onStorage = down;
+    await rig.busy(10);
+    await Promise.all([follower.stop(), rig.clock.advanceAsync(26_000)]);
+    expect(String(follower.error)).toContain("may lack the last writes (the target fails)");
+    rig.onStorage = undefined;
+    const [name, bytes] = [...files][3]!;
+    if (kind === "intact") rig.floor = rig.log.length;
+    if (kind === "damaged") files.set(name, bytes.subarray(0, -1));
+    if (kind === "missing") files.delete(name);
+    if (kind === "outdated") await rig.follow().stop();
+    const next = follow();
+    await rig.busy(3);
+    await verifyFeed(rig.storage);
+    expect([await rig.restored("latest"), next.progress?.gaps, files.size]).toEqual([
+      rig.state(),
+      0,
+      0,
+    ]);
+  },
+);
+
+test("a full spool warns, and keeps what it has", async () => {
+  const { rig, files, follower } = await started({ spoolBytes: 15_000 });
+  rig.onStorage = down;
+  await rig.busy(3);
+  const [during, state] = [rig.nowMs, rig.state()];
+  await rig.busy(9);
+  expect([files.size, rig.warnings[1]]).toEqual([3, expect.stringContaining("it is full")]);
+  rig.onStorage = undefined;
+  await rig.busy(6);
+  await follower.stop();
+  expect([await rig.restored(during), await rig.restored("latest")]).toEqual([state, rig.state()]);
+});
+
+test.each([0, 1e6])(
+  "a slow target gets a base and keeps up, with a spool of %i bytes",
+  async (spoolBytes) => {
+    const rig = new Rig();
+    rig.onStorage = (_operation, _name, run) => sleep(rig.clock, 1_200).then(run);
+    const { follower } = await started({ spoolBytes }, rig);
+    await rig.busy(120);
+    expect(follower.progress).toMatchObject({ isRestorable: true, gaps: 0 });
+    expect(follower.progress?.lagMs).toBeLessThan(20_000);
+  },
+);
+
+test("the spool of an encrypted backup shows no data", async () => {
+  const { rig, files, follower } = await started({ encryptionKey: "k".repeat(32) });
+  const until = (holds: () => unknown) =>
+    vi.waitUntil(async () => (await rig.busy(1), holds()), 60_000);
+  await until(() => follower.progress?.isRestorable);
+  rig.onStorage = down;
+  rig.put("a-secret", "a-secret");
+  await until(() => files.size > 2);
+  expect(Buffer.concat([...files.values()]).includes("a-secret")).toBe(false);
+});
+
+test("a stop after a gap takes the base that the last writes need", async () => {
+  const { rig, follower } = await started();
+  rig.floor = rig.log.push({ key: "unseen", value: "1" });
+  expect(await follower.stop()).toMatchObject({ gaps: 1, isRestorable: true });
+  expect(await rig.restored("latest")).toEqual(rig.state());
+});
+
+test("a permanent failure ends the follower", async () => {
+  const { rig, follower } = await started();
+  rig.onStorage = () => Promise.reject(permanent(new BackupError("BACKUP_IO", "expired")));
+  await rig.busy(1);
+  expect([String(follower.error), rig.clock.timerCount]).toEqual(["BackupError: expired", 0]);
+});
+
+test("an idle follower writes to object storage every ten seconds, and a change at once", async () => {
+  const rig = new Rig();
+  Object.assign(rig.storage, { location: "s3://in/memory" });
+  await started({}, rig);
+  await rig.clock.advanceAsync(20_000);
+  let writes = 0;
+  rig.onStorage = async (operation, _name, run) => (
+    (writes += Number(operation === "write")), run()
+  );
+  await rig.clock.advanceAsync(60_000);
+  expect(writes).toBe(6);
+  await rig.busy(1);
+  expect(await rig.restored(rig.nowMs)).toEqual(rig.state());
+});
