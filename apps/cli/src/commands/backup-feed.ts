@@ -151,7 +151,8 @@ export async function verifyIfFeed(
   return true;
 }
 
-function linesOf({ id, clusterId, encrypted, selection, intervals, bases }: FeedSummary): string[] {
+function linesOf(summary: FeedSummary): string[] {
+  const { id, clusterId, encrypted, selection, intervals, bases, damage = [] } = summary;
   const lines = [
     `backup     ${id}, continuous, ${encrypted ? "encrypted" : "not encrypted"}`,
     `cluster    ${clusterId}`,
@@ -167,8 +168,10 @@ function linesOf({ id, clusterId, encrypted, selection, intervals, bases }: Feed
     if (before !== undefined) lines.push(`GAP        ${period(before.to, from)}`);
     lines.push(`restorable ${period(from, to)}`);
   }
-  if (intervals.length === 0) lines.push("restorable nothing yet: no base backup is finished");
-  return lines;
+  const reason = damage.length > 0 ? "" : " yet: no base backup is finished";
+  if (intervals.length === 0) lines.push(`restorable nothing${reason}`);
+  if (summary.quorumCopiedAt) lines.push(`quorum     keyspaces as of ${summary.quorumCopiedAt}`);
+  return [...lines, ...damage.map((one) => `DAMAGE     ${one}`)];
 }
 
 function period(from: string, to: string): string {

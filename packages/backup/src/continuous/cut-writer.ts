@@ -12,6 +12,8 @@ import { PROGRESS_KEYSPACE } from "../model/options.js";
 import { isUrl } from "../storage/open-storage.js";
 import { DeltaWriter } from "./delta-writer.js";
 import type { CutRecord, FeedStore, IdleRecord, Writer } from "./feed-store.js";
+import type { QuorumState } from "../format/quorum-state.js";
+import { copyQuorumChanges } from "./quorum-changes.js";
 import type { Spool } from "./spool.js";
 import { isoOf } from "./timeline.js";
 import type { FeedCatalog } from "./types.js";
@@ -40,12 +42,19 @@ interface Stored {
   readonly throughMs: number;
 }
 
-interface Taken {
+interface Round {
+  readonly purpose: Purpose;
+  /** By the monotonic clock. */
+  readonly startedMs: number;
+  /** The id of the next cut. */
+  readonly id: string;
+  readonly delta: DeltaWriter;
+}
+
+interface Taken extends Round {
   readonly answer: TakeCutResponse;
   readonly timeMs: number;
-  /** When the round began, by the monotonic clock. */
-  readonly startedMs: number;
-  readonly purpose: Purpose;
+  readonly quorum: QuorumState | undefined;
 }
 
 export class CutWriter {
@@ -58,6 +67,8 @@ export class CutWriter {
   outcome: Promise<boolean> = Promise.resolve(true);
   /** When the stored state was last known to be the cluster's, by the monotonic clock. */
   savedMs: number;
+  /** Why the last round may have missed writes to quorum keyspaces. */
+  quorumProblem: string | undefined;
   readonly saved = { changes: 0, bytes: 0 };
   readonly #calls: ClusterCalls;
   readonly #store: FeedStore;
@@ -102,14 +113,27 @@ export class CutWriter {
     const calls = this.#calls;
     const startedMs = calls.clock.monotonicMs();
     await this.#checkHead();
+    const id = randomHex(calls.random, 16);
+    const delta = new DeltaWriter(this.#store, this.#spool, this.#head + 1, id);
+    try {
+      return await this.#take({ purpose, startedMs, id, delta });
+    } finally {
+      if (!delta.isClosed) await delta.discard();
+    }
+  }
+
+  async #take(round: Round): Promise<boolean> {
+    const calls = this.#calls;
+    const { purpose, startedMs } = round;
+    const { state: quorum, needsCut } = await this.#copyQuorum(round);
     const { last } = this;
-    const mayBeIdle = purpose === "regular" && (last?.cut.changes ?? 0) < BUSY_CHANGES;
+    const mayBeIdle = purpose === "regular" && !needsCut && (last?.cut.changes ?? 0) < BUSY_CHANGES;
     const askedMs = calls.wallMs();
     const answer = await calls.read("takeCut", {
       revisions: last?.cut.revisions.map((revision, shard) => ({ shard, revision })) ?? [],
       unlessEpoch: mayBeIdle ? this.#known?.epoch : undefined,
     });
-    const taken = { answer, timeMs: calls.wallMs(), startedMs, purpose };
+    const taken = { ...round, answer, timeMs: calls.wallMs(), quorum };
     const release = this.#hold(answer);
     try {
       checkCluster(this.#store, answer.clusterId);
@@ -127,6 +151,22 @@ export class CutWriter {
     } finally {
       await release();
     }
+  }
+
+  async #copyQuorum({ purpose, delta }: Round) {
+    const before = this.last?.cut.quorum;
+    if (before === undefined && !this.#known?.catalog.keyspaces.some(({ quorum }) => quorum)) {
+      this.quorumProblem = undefined;
+      return { state: undefined, needsCut: false };
+    }
+    const { selection } = this.#store.identity;
+    const place = { before, throughMs: this.throughMs, sequence: this.#head + 1 };
+    const round = { ...place, selection, intervalMs: this.#intervalMs, isLast: purpose === "last" };
+    const copied = await copyQuorumChanges(this.#calls, round, (page) => delta.add(page));
+    if (copied.problem !== undefined && this.quorumProblem === undefined && !round.isLast)
+      await this.#warn(`the backup of the quorum keyspaces is falling behind: ${copied.problem}`);
+    this.quorumProblem = copied.problem;
+    return copied;
   }
 
   /** Continues after the newest cut, whoever wrote it. */
@@ -233,15 +273,10 @@ export class CutWriter {
   }
 
   async #save(taken: Taken): Promise<boolean> {
-    const { answer } = taken;
+    const { answer, id, delta } = taken;
     const sequence = this.#head + 1;
-    const id = randomHex(this.#calls.random, 16);
-    const delta = new DeltaWriter(this.#store, this.#spool, sequence, id);
     const catalog = await this.#catalogAt(answer);
-    const gap = await this.#copy(delta, taken, catalog).catch(async (error: unknown) => {
-      await delta.discard();
-      throw error;
-    });
+    const gap = await this.#copy(delta, taken, catalog);
     const isNew = gap !== undefined || taken.purpose === "base" || catalog !== this.#known?.catalog;
     const record = this.#recordOf(taken, { id, delta, gap, catalog: isNew ? catalog : undefined });
     const isDirect = (): boolean =>
@@ -271,6 +306,7 @@ export class CutWriter {
     const keyspaces = catalog.keyspaces.flatMap(({ id, quorum }) => (quorum ? [] : { id }));
     const prefix = Buffer.from(this.#store.identity.selection.prefix, "hex");
     if (last === undefined || answer.since.length === 0) {
+      await delta.discard();
       const onlyEras = { ...answer, since: answer.revisions };
       await delta.copy(this.#calls, onlyEras, [], { keyspaces: [], prefix });
       return last === undefined ? "its last cut is missing or damaged" : ROLLED_BACK;
@@ -285,7 +321,7 @@ export class CutWriter {
   }
 
   #recordOf(
-    { answer, timeMs: takenMs, purpose }: Taken,
+    { answer, timeMs: takenMs, purpose, quorum }: Taken,
     made: Pick<CutRecord, "id" | "catalog"> & { delta: DeltaWriter; gap: string | undefined },
   ): CutRecord {
     const { last, throughMs } = this;
@@ -303,6 +339,7 @@ export class CutWriter {
         intervalMs: this.#intervalMs,
         changes: delta.changes,
         bytes: delta.bytes,
+        ...(quorum && { quorum }),
       },
       id,
       previous: last && { id: last.id, throughMs },

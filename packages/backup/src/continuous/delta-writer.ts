@@ -21,6 +21,8 @@ export class DeltaWriter {
   readonly eras: number[] = [];
   /** Whether a shard's past does not include the previous cut. */
   hasDiverged = false;
+  /** Whether the cut may exist, so that its parts must stay. */
+  isClosed = false;
   readonly #store: FeedStore;
   readonly #spool: Spool;
   readonly #sequence: number;
@@ -63,7 +65,7 @@ export class DeltaWriter {
           if (page.diverged) this.hasDiverged = true;
           if (page.overflowed) hasOverflowed = true;
           if (isUseless()) break;
-          await this.#add(page);
+          await this.add(page);
           [position, era] = [page.next, undefined];
         }
       }
@@ -81,6 +83,7 @@ export class DeltaWriter {
   async close(record: CutRecord, isDirect: () => boolean): Promise<boolean> {
     const name = deltaName(this.#sequence);
     const bytes = await this.#store.encode(name, record, this.#takeFrames());
+    this.isClosed = true;
     return this.#spool.put(name, bytes, isDirect());
   }
 
@@ -95,7 +98,7 @@ export class DeltaWriter {
     this.bytes = 0;
   }
 
-  async #add({ changes, count, bytes }: ListChangesResponse): Promise<void> {
+  async add({ changes, count, bytes }: Pick<ListChangesResponse, "changes" | "count" | "bytes">): Promise<void> {
     if (count === 0) return;
     this.changes += count;
     this.bytes += bytes;

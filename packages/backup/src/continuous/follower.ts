@@ -173,6 +173,7 @@ export class Follower {
       await this.#advance("last");
       if (isPermanent(this.#spool.failure?.error)) await this.#spool.flush();
       const last = await this.#storedCut();
+      if (this.#cuts.quorumProblem !== undefined) throw new Error(this.#cuts.quorumProblem);
       stoppedAt ??= last.cut.sequence;
       this.#error = undefined;
       if (!(await this.#needsBase(last, stoppedAt))) return;
@@ -193,7 +194,7 @@ export class Follower {
     if (newest === undefined) return (await this.#store.entries()).some(({ run }) => run !== 0);
     if (newest.run !== last.cut.run) return true;
     const { keyspaces } = await this.#store.catalogOf(last);
-    return keyspaces.some(({ quorum }) => quorum) && newest.from < stoppedAt;
+    return keyspaces.some(({ quorum }) => quorum) && newest.from < (last.cut.quorum?.since ?? stoppedAt);
   }
 
   async #round(): Promise<void> {

@@ -1,13 +1,12 @@
 /** Tells whether a primary is still running: by its backup, and by asking its nodes. */
 
 import { onTimeoutOrAbort, reasonOf } from "@titan/platform";
-import type { Feed } from "../continuous/feed.js";
 import { type FeedStore, type IdleRecord, unlessDamaged } from "../continuous/feed-store.js";
 import type { FeedCut } from "../continuous/types.js";
 import { DELTAS, deltaName, IDLE_FILE, MAX_ENDPOINTS } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import type { Probe } from "../model/connection.js";
-import { isBackupError, mismatch } from "../model/errors.js";
+import { mismatch } from "../model/errors.js";
 import { readObject } from "../model/storage.js";
 import { pause } from "./follow-restore.js";
 
@@ -70,32 +69,29 @@ async function askNode(
 /**
  * Watches the backup, since the clocks of two sites may differ. Only a follower's interval that is too
  * long to wait for is judged by the clock.
- * @returns the primary's addresses, if the backup has a moment, and the last cut of a clean stop
+ * @returns the primary's addresses, if the backup has a cut, and the last cut of a clean stop
  * @throws BackupError `BACKUP_MISMATCH` if the primary may be running
  */
 export async function checkStopped(
   calls: ClusterCalls,
-  feed: Feed,
   store: FeedStore,
 ): Promise<{ endpoints: readonly string[] | undefined; lastCut: FeedCut | undefined }> {
   const { storage } = store;
-  const plan = await feed.plan("latest").catch((error: unknown) => {
-    if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
-  });
   const head = await store.readableCut(await store.head());
   const lastCut = head?.isLast && head.cut;
   const note = await unlessDamaged(store.record<IdleRecord>(IDLE_FILE));
   const pauseMs = (note?.id === head?.id && note?.pauseMs) || 0;
-  const dueMs = lastCut ? 0 : QUIET.intervals * (plan?.cut.intervalMs ?? 0);
+  const dueMs = lastCut ? 0 : QUIET.intervals * (head?.cut.intervalMs ?? 0);
   const quietMs = Math.max(QUIET.minMs, dueMs) + pauseMs;
   const isWatchable = dueMs <= QUIET.maxMs;
-  if (plan !== undefined && !isWatchable && calls.wallMs() < plan.throughMs + quietMs) {
-    const time = new Date(plan.throughMs).toISOString();
+  const throughMs = head === undefined ? 0 : await store.idleThrough(head);
+  if (!isWatchable && calls.wallMs() < throughMs + quietMs) {
+    const time = new Date(throughMs).toISOString();
     throw mismatch(
       `the primary was running at ${time}, and its next cut is not overdue: ${ADVICE}`,
     );
   }
-  let after = plan === undefined ? undefined : deltaName(plan.cut.sequence);
+  let after = head && deltaName(head.cut.sequence);
   const look = async (): Promise<string> => {
     for await (const { name } of storage.list({ prefix: DELTAS, after })) after = name;
     const idle = await readObject(storage, IDLE_FILE);
@@ -110,5 +106,6 @@ export async function checkStopped(
       `the backup is still growing, so the primary is running, and both clusters would accept writes: ${ADVICE}`,
     );
   }
-  return { endpoints: plan?.catalog.endpoints, lastCut };
+  const catalog = head && (await unlessDamaged(store.catalogOf(head)));
+  return { endpoints: catalog?.endpoints, lastCut };
 }

@@ -155,7 +155,7 @@ async function inspect(job: Job, location: string | BackupStorage, state: GetSta
   const store = await openStore(location, { encryptionKey, signal }, "promote()");
   const feed = new Feed(store, { encryptionKey, signal });
   checkPrimary(state.progress, feed.identity);
-  const stopped = force === true ? undefined : await checkStopped(job.calls, feed, store);
+  const stopped = force === true ? undefined : await checkStopped(job.calls, store);
   return { feed, endpoints: stopped?.endpoints, lastCut: stopped?.lastCut };
 }
 

@@ -155,7 +155,7 @@ describe("gaps", () => {
     const { intervals, bases } = await verifyFeed(rig.storage);
     expect(bases.map(({ kind }) => kind)).toEqual(["full", "incremental"]);
     await expect(rig.restored(stoppedMs + 2_000)).rejects.toThrow(
-      `the nearest times that work are ${iso(stoppedMs)} and ${intervals[1]?.from}`,
+      `the nearest times that work are ${iso(stoppedMs + 1)} and ${intervals[1]?.from}`,
     );
     expect(await rig.restored(stoppedMs)).toEqual(before);
     expect(await rig.restored(rig.nowMs)).toEqual(rig.state());
