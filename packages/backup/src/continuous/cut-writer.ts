@@ -6,16 +6,16 @@
 import { randomHex } from "@titan/platform";
 import type { TakeCutResponse } from "@titan/proto";
 import { IDLE_FILE, MAX_ENDPOINTS } from "../format/feed-names.js";
+import type { QuorumState } from "../format/quorum-state.js";
 import { type ClusterCalls, readSettings } from "../model/cluster-calls.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
 import { isUrl } from "../storage/open-storage.js";
 import { DeltaWriter } from "./delta-writer.js";
 import type { CutRecord, FeedStore, IdleRecord, Writer } from "./feed-store.js";
-import type { QuorumState } from "../format/quorum-state.js";
 import { copyQuorumChanges } from "./quorum-changes.js";
 import type { Spool } from "./spool.js";
-import { isoOf } from "./timeline.js";
+import { isoOf, lastResumption } from "./timeline.js";
 import type { FeedCatalog } from "./types.js";
 
 /** After a delta with this many changes, it is not worth asking whether anything has changed. */
@@ -343,6 +343,7 @@ export class CutWriter {
       },
       id,
       previous: last && { id: last.id, throughMs },
+      resumedAt: before && lastResumption(before),
       writer: this.#writer as Writer,
       eras: delta.eras,
       lineage: last === undefined || made.gap === ROLLED_BACK ? sequence : last.lineage,

@@ -98,7 +98,11 @@ export class DeltaWriter {
     this.bytes = 0;
   }
 
-  async add({ changes, count, bytes }: Pick<ListChangesResponse, "changes" | "count" | "bytes">): Promise<void> {
+  async add({
+    changes,
+    count,
+    bytes,
+  }: Pick<ListChangesResponse, "changes" | "count" | "bytes">): Promise<void> {
     if (count === 0) return;
     this.changes += count;
     this.bytes += bytes;

@@ -14,7 +14,6 @@ import type { CutRecord, FeedStore } from "./feed-store.js";
 import { isFeed } from "./location.js";
 import { prune } from "./retention.js";
 import { Spool } from "./spool.js";
-import { protectedThrough } from "./timeline.js";
 
 export type Timing = Readonly<
   Record<"intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "retryForMs", number>
@@ -64,8 +63,6 @@ export class Follower {
   #error: string | undefined;
   /** Set while cuts are not being saved. The time is when that began, by the monotonic clock. */
   #outage: { readonly sinceMs: number; hasWarned: boolean } | undefined;
-  /** A failure beside the loop that ends the follower. */
-  #fatal: { readonly error: unknown } | undefined;
 
   constructor(
     calls: ClusterCalls,
@@ -97,10 +94,14 @@ export class Follower {
     const { signal } = this.#options;
     await this.#bases.load();
     // Otherwise a follower that keeps restarting would never report a lag.
-    const protectedMs = await protectedThrough(this.#store);
+    const { protectedMs } = this.#bases;
     this.#cuts.savedMs -= Math.max(0, this.#calls.wallMs() - (protectedMs ?? Infinity));
     const excusedMs = Math.max(0, this.#timing.intervalMs - USUAL_INTERVAL_MS);
-    const read = () => this.#progress();
+    const read = () => {
+      const { last, throughMs } = this.#cuts.stored;
+      const quorumLagMs = last ? this.#bases.quorumLagMs(last.cut, throughMs) : 0;
+      return { ...this.#progress(), protectedMs: this.#bases.protectedMs, quorumLagMs };
+    };
     const reporting = reportFeed(this.#calls, read, excusedMs, this.#background.signal);
     const stopListening = onAbort(deadline, () => this.#background.abort(deadline.reason));
     try {
@@ -131,7 +132,8 @@ export class Follower {
       const startedMs = clock.monotonicMs();
       const failure = await this.#round().catch((error: unknown) => ({ error }));
       failures = failure === undefined ? 0 : failures + 1;
-      await this.#judge(this.#fatal ?? failure ?? this.#spool.failure, startedMs);
+      if (this.#bases.fatal !== undefined) throw this.#bases.fatal;
+      await this.#judge(failure ?? this.#spool.failure, startedMs);
       if (failure === undefined) this.#rounds += 1;
       if (!isStopping()) this.#startTasks();
       await this.#options.onProgress?.(this.#progress());
@@ -191,10 +193,13 @@ export class Follower {
   /** A first base that is unfinished is left to the next run: nobody relies on that backup yet. */
   async #needsBase(last: CutRecord, stoppedAt: number): Promise<boolean> {
     const { newest } = this.#bases;
-    if (newest === undefined) return (await this.#store.entries()).some(({ run }) => run !== 0);
-    if (newest.run !== last.cut.run) return true;
+    if (newest === undefined) return false;
+    if (!this.#tasks.has("base")) await this.#bases.check();
+    if (!this.#bases.leadsTo(last.cut)) return true;
     const { keyspaces } = await this.#store.catalogOf(last);
-    return keyspaces.some(({ quorum }) => quorum) && newest.from < (last.cut.quorum?.since ?? stoppedAt);
+    return (
+      keyspaces.some(({ quorum }) => quorum) && newest.from < (last.cut.quorum?.since ?? stoppedAt)
+    );
   }
 
   async #round(): Promise<void> {
@@ -256,6 +261,8 @@ export class Follower {
         await this.#bases.take();
         this.#isPruningDue = true;
       });
+    } else if (this.#error === undefined && this.#bases.isCheckDue) {
+      this.#start("base", () => this.#bases.check());
     }
     if (this.#isPruningDue && this.#rounds >= ROUNDS_BEFORE_PRUNING) {
       this.#start("prune", () => this.#prune(this.#cuts.stored.throughMs));
@@ -264,10 +271,8 @@ export class Follower {
 
   #start(name: "base" | "prune", task: () => Promise<void>): void {
     if (this.#tasks.has(name)) return;
-    // Other failures are reported as warnings, unless the caller's `onWarning` itself fails.
-    const running = task().catch((error: unknown) => {
-      if (isPermanent(error)) this.#fatal = { error };
-    });
+    // Only the caller's `onWarning` can fail here.
+    const running = task().catch(() => {});
     this.#tasks.set(
       name,
       running.finally(() => this.#tasks.delete(name)),
@@ -297,7 +302,7 @@ export class Follower {
       sequence: last?.cut.sequence ?? 0,
       throughMs,
       lagMs: Math.round(this.#calls.clock.monotonicMs() - savedMs),
-      isRestorable: last !== undefined && newest?.run === last.cut.run,
+      isRestorable: last !== undefined && this.#bases.leadsTo(last.cut),
       gaps: last?.gaps.count ?? 0,
       lastGapMs: last?.gaps.lastMs,
       lastBaseMs: newest?.readyMs,

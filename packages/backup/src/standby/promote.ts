@@ -163,7 +163,7 @@ async function inspect(job: Job, location: string | BackupStorage, state: GetSta
 async function drain(term: StandbyTerm, feed: Feed, { options, warn }: Job) {
   const loader = new StandbyLoader(term, feed, { access: options.access, warn });
   // With `force`, the backup may grow as fast as it is applied.
-  const lastMs = Date.parse((await feed.intervals()).at(-1)?.to ?? "");
+  const lastMs = (await feed.lastMs()) ?? Number.NaN;
   let result = await loader.advance();
   while (result === "behind" && !((loader.progress?.momentMs ?? 0) > lastMs))
     result = await loader.advance();

@@ -145,7 +145,7 @@ describe("gaps", () => {
 
   test("an overflow is a gap that names its neighbours and ends with a new base", async () => {
     const { rig, follower } = await started();
-    await rig.clock.advanceAsync(3_000);
+    await rig.clock.advanceAsync(3_500);
     await follower.stop();
     const [stoppedMs, before] = [rig.nowMs, rig.state()];
     await rig.busy(5);
@@ -155,7 +155,7 @@ describe("gaps", () => {
     const { intervals, bases } = await verifyFeed(rig.storage);
     expect(bases.map(({ kind }) => kind)).toEqual(["full", "incremental"]);
     await expect(rig.restored(stoppedMs + 2_000)).rejects.toThrow(
-      `the nearest times that work are ${iso(stoppedMs + 1)} and ${intervals[1]?.from}`,
+      `the nearest times that work are ${iso(stoppedMs)} and ${intervals[1]?.from}`,
     );
     expect(await rig.restored(stoppedMs)).toEqual(before);
     expect(await rig.restored(rig.nowMs)).toEqual(rig.state());
