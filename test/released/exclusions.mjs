@@ -87,6 +87,11 @@ export const EXCLUSIONS = {
   ],
   "9c69d673": [
     {
+      file: "apps/node/test/standby/standby.long.test.ts",
+      test: "it follows keyspaces and quorum copies, and reloads when deltas are gone",
+      corrected: "After a gap, a standby deleted its only good copy and refused reads.",
+    },
+    {
       file: "apps/node/test/grpc-web/fetch-client.long.test.ts",
       test: "is unknown, and with exactlyOnce happens once",
       corrected:

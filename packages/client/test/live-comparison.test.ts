@@ -27,6 +27,7 @@ async function compare(client: TitanClient, entries: KeyValue[], more: Partial<C
     yield { keyspaceId: 1, asOfMs: calls.wallMs(), entries };
   }
   const actions: string[] = [];
+  const doubtful: string[] = [];
   for await (const { keys } of differences({
     calls,
     source: { pages } as unknown as RestoreSource,
@@ -38,11 +39,13 @@ async function compare(client: TitanClient, entries: KeyValue[], more: Partial<C
     ttl: "deadline",
     ...more,
   })) {
+    for (const { mayBeLock, wanted } of keys)
+      if (mayBeLock) doubtful.push(Buffer.from(wanted.key).toString());
     actions.push(
       ...keys.map(({ action, wanted }) => `${Buffer.from(wanted.key).toString()} ${action}`),
     );
   }
-  return { actions: actions.sort(), passes };
+  return { actions: actions.sort(), doubtful: doubtful.sort(), passes };
 }
 
 test("keys that do not fit into one table are each compared once", async () => {
@@ -76,8 +79,8 @@ test("held locks stay, and tokens that look like them do not", async () => {
     ...["lock/saved", "token/saved", "token/shortened"].map((key) => entry(key, "old", HOUR_MS)),
   ]);
   expect(actions).toEqual([
-    "earlier/new locks",
-    "earlier/saved locks",
+    "earlier/new deleted",
+    "earlier/saved overwritten",
     "lock/new locks",
     "lock/saved locks",
     "token/new deleted",
@@ -86,18 +89,13 @@ test("held locks stay, and tokens that look like them do not", async () => {
   ]);
 });
 
-test("without force, no key that may be a lock of an earlier release changes", async () => {
+test("changes of keys that may be locks of an earlier release are flagged", async () => {
   await using server = createTestServer();
   const client = server.client();
   for (const key of ["new", "saved"]) await client.put(key, TOKEN, { ttlMs: HOUR_MS });
   await client.put("too-long", TOKEN, { ttlMs: 25 * HOUR_MS });
   const saved = [entry("saved", "old"), entry("released", TOKEN, HOUR_MS)];
-  expect((await compare(client, saved, { sparesDoubtful: true })).actions).toEqual([
-    "new locks",
-    "released locks",
-    "saved locks",
-    "too-long deleted",
-  ]);
+  expect((await compare(client, saved)).doubtful).toEqual(["new", "released", "saved"]);
 });
 
 test.each([true, false])(

@@ -344,6 +344,66 @@ test("a later restore takes over from a stalled one, also on shards that split m
   expect(new Set(await client.getMany(keys))).toEqual(new Set(["1"]));
 });
 
+test.each(KINDS)(
+  "%s: a restore into an empty keyspace yields to a later one",
+  async (kind, settings) => {
+    const keyspace = `yields-${kind}`;
+    await client.admin.createKeyspace(keyspace, settings);
+    const [view, path, keyspaces] = [
+      client.view({ keyspace }),
+      join(directory, keyspace),
+      [keyspace],
+    ];
+    await view.put("0", "later");
+    await backup(client, `${path}-later`, { keyspaces });
+    // Each key is a batch, and four are sent at once.
+    for (let at = 0; at < 6; at += 1) await view.put(`${at}`, "v".repeat(300_000));
+    await backup(client, path, { keyspaces });
+    await client.admin.dropKeyspace(keyspace);
+    const onProgress = midway(() =>
+      restore(client, `${path}-later`, { keyspaces, existing: "replace" }),
+    );
+    await expect(restore(client, path, { onProgress })).rejects.toThrow("has taken over");
+    const refusal = await restore(client, path, { resume: true }).then(() => "resumed", String);
+    expect(refusal).toContain("cannot be resumed");
+    await client.admin.dropKeyspace(/titan-restore-\w+/.exec(refusal)![0]);
+    expect(await contents(keyspace)).toEqual({ 0: "later" });
+  },
+);
+
+test("a short-lived key that looks like a lock is refused or restored, and never skipped", async () => {
+  const { view, path } = await damaged("brief");
+  await view.put("token", "a".repeat(32), { ttlMs: 60_000 });
+  await backup(client, `${path}-2`, { keyspaces: ["brief"] });
+  await view.delete("token");
+  const run = (more: RestoreOptions) =>
+    restore(client, `${path}-2`, { keyspaces: ["brief"], ...more });
+  await expect(run({ existing: "keep" })).rejects.toThrow("two holders");
+  await expect(run({ existing: "replace" })).rejects.toThrow("--force");
+  await run({ existing: "replace", force: true });
+  expect(await view.get("token")).toBe("a".repeat(32));
+});
+
+test("every kind of restore names the grants that its keyspace lacks", async () => {
+  const [keyspace, path] = ["granted", join(directory, "granted")];
+  const grants = [{ permission: "read", keyspace, prefix: "o/" }] as const;
+  await client.admin.createKeyspace(keyspace);
+  await client.access.setMode("permissive");
+  await client.access.grantRole("clerk", grants);
+  await backup(client, path, { keyspaces: [keyspace], access: true });
+  await client.admin.dropKeyspace(keyspace);
+  const told = async (options: RestoreOptions) =>
+    (await restore(client, path, options)).warnings?.join();
+  for (const options of [{}, { existing: "keep" }] as const)
+    expect(await told(options)).toContain(
+      "titan role grant clerk read --keyspace granted --prefix=o/",
+    );
+  expect(await told({ into: "ungranted" })).toContain("clerk read --keyspace ungranted");
+  await client.access.grantRole("clerk", grants);
+  expect(await told({ existing: "keep" })).toBe("");
+  await client.access.setMode("off");
+});
+
 test("protected keys do not go into an open cluster unasked, and its users stay", async () => {
   const { token } = await client.access
     .createUser("admin", { roles: ["admin"] })

@@ -74,6 +74,7 @@ test("a takeover needs the fence on a majority of each shard", async () => {
     const parts = { self: 1, map, meta, calls, clock: world.clock, repair: { adopt } };
     return fenceQuorumWrites(parts as never, SCOPE);
   };
-  await expect(fence([3, 4, 5])).resolves.toBeUndefined();
+  await expect(fence([4, 5])).resolves.toBeUndefined();
+  await expect(fence([3, 4, 5])).resolves.toBe("n3");
   await expect(fence([2, 3])).rejects.toMatchObject({ code: "QUORUM_UNAVAILABLE" });
 });

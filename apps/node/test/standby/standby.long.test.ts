@@ -309,7 +309,7 @@ test.concurrent("it follows keyspaces and quorum copies, and reloads when deltas
     "the reload",
     async () => reads.length > 0 && (await stateOf(to)) === "following",
   );
-  expect(reads[0]).toMatchObject(refusal("loading"));
+  expect(reads[0]).toBe("1");
   expect(await contents(to)).toEqual({ kept: "1" });
   await reloader.stop();
 

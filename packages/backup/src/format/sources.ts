@@ -177,7 +177,7 @@ async function openStream(
 }
 
 /** The file has no name, so even a killed process leaves nothing behind. */
-async function openSpool(): Promise<FileHandle> {
+export async function openSpool(): Promise<FileHandle> {
   const path = join(tmpdir(), `titan-restore-${randomUUID()}`);
   const file = await open(path, "ax+", 0o600);
   await unlink(path);

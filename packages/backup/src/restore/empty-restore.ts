@@ -1,28 +1,24 @@
 /** Restores where there are no keys. It writes final values only, so any write may be repeated. */
 
-import type {
-  ClusterCapacity,
-  GetStatusResponse,
-  KeyValue,
-  RestoreEntriesRequest,
-} from "@titan/proto";
+import type { KeyValue, RestoreEntriesRequest } from "@titan/proto";
 import { type ClusterCalls, quotasOf, restoreQuotas } from "../model/cluster-calls.js";
 import { aged, sizeOf } from "../model/entries.js";
-import { partlyRestored } from "../model/errors.js";
 import {
   isEverything,
   type RestoreOptions,
   type RestoreResult,
   toSelection,
 } from "../model/options.js";
+import { toRestoredKey } from "./restore-changes.js";
 import { checkLimits } from "./restore-limits.js";
+import { endWrites, inspectTarget, RestorePipeline } from "./restore-pipeline.js";
 import {
   type AccessPlan,
+  missingGrants,
   planAccess,
   protectionWarnings,
   restoreAccess,
 } from "./restore-protection.js";
-import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
 import { choose, hasPrefix, type RestoreSource, sourceWarnings } from "./restore-source.js";
 import {
   type Checkpoint,
@@ -32,28 +28,24 @@ import {
   type RestorePlan,
   RestoreTarget,
 } from "./restore-target.js";
+import {
+  BATCHES_IN_FLIGHT,
+  type KeyChanges,
+  type Scope,
+  SteppedWriter,
+  sendAll,
+  type Write,
+} from "./stepped-writer.js";
 
 const BATCH_BYTES = 512 * 1024;
 const BATCH_KEYS = 2048;
-const BATCHES_IN_FLIGHT = 4;
 const BATCHES_PER_CHECKPOINT = 16;
 
-interface Job {
-  readonly calls: ClusterCalls;
-  readonly source: RestoreSource;
+interface Job extends Pick<RestorePipeline, "calls" | "source" | "options" | "cluster"> {
+  readonly pipeline: RestorePipeline;
   readonly plan: RestorePlan;
   readonly target: RestoreTarget;
-  readonly options: RestoreOptions;
-  readonly status: GetStatusResponse;
-  readonly capacity: ClusterCapacity | undefined;
   readonly resumed: Readonly<Checkpoint> | undefined;
-}
-
-interface Prepared {
-  readonly access: AccessPlan;
-  readonly warnings: string[];
-  /** The progress once all is written. */
-  readonly expected: Checkpoint;
 }
 
 /** @param progressKeyspace by default, it is named after the backup and the options */
@@ -72,64 +64,69 @@ export async function restoreIntoEmpty(
     ...(progressKeyspace !== undefined && { progressKeyspace }),
   };
   const target = new RestoreTarget(calls, plan);
-  // An empty write shows that the node can restore and that the caller may.
-  const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", {
-    keyspace: "",
-    entries: [],
-    withCapacity: true,
-  });
-  const status = await calls.read("getStatus", {});
-  const supportsQuorum = maxSiblingBytes > 0;
-  const support = { status, supportsQuorum, exemptsProgress: capacity?.exemptsProgress };
-  const saved = await target.check(options.resume === true, support);
+  const cluster = await inspectTarget(calls, false);
+  const pipeline = new RestorePipeline(calls, source, options, cluster);
+  const saved = await target.check(options.resume === true, cluster);
   // If retention has changed the base of a moment, positions differ, and the keys are written again.
-  const resumed = (saved?.baseId ?? manifest.id) === manifest.id ? saved : NO_PROGRESS;
-  const job = { calls, source, plan, target, options, status, capacity, resumed };
-  const prepared = await prepare(job, maxSiblingBytes);
-  if (options.dryRun) return { ...resultOf(job, prepared, prepared.expected, []), dryRun: true };
-  return run(job, prepared).catch((error: unknown) => {
-    throw partlyRestored(calls.connection, error);
-  });
+  const isSameBase = (saved?.baseId ?? manifest.id) === manifest.id;
+  const resumed = isSameBase ? saved : { ...NO_PROGRESS, fence: saved?.fence };
+  const job = { calls, source, plan, target, options, cluster, pipeline, resumed };
+  const { access, scope, planned } = await prepare(job);
+  return pipeline.run(
+    planned,
+    () => openWriter(job, scope),
+    (writer) => write(job, access, writer),
+  );
 }
 
 /** Makes the checks that can refuse a restore. It writes nothing. */
-async function prepare(job: Job, maxSiblingBytes: number): Promise<Prepared> {
-  const { calls, source, plan, target, options, status, resumed } = job;
-  const access = await planAccess(calls, source.settings, status, {
+async function prepare(job: Job) {
+  const { calls, source, plan, target, options, cluster, resumed } = job;
+  const { settings } = source;
+  const access = await planAccess(calls, settings, cluster.status, {
     access: options.access,
     isWholeCluster: plan.isWholeCluster,
     mayBeUnconfirmed: options.resume === true && resumed === undefined,
   });
-  const { quotas } = await calls.read("listQuotas", {});
   const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT;
-  const limits = {
-    status,
-    quotas,
-    maxSiblingBytes,
-    nodes: job.capacity?.nodes,
+  const [expected, filled] = [{ ...(resumed ?? NO_PROGRESS) }, new Set<string>()];
+  async function* preview(): AsyncGenerator<RestoreEntriesRequest> {
+    for await (const batch of batches(job, expected)) {
+      filled.add(batch.keyspace);
+      yield batch;
+      await report(job, "verify", expected);
+    }
+  }
+  const tight = await checkLimits(preview(), mayExist, {
+    ...cluster,
     spaceCheck: options.spaceCheck,
-  };
-  const expected = { ...(resumed ?? NO_PROGRESS) };
-  const warnings = [
-    ...(await checkLimits(previewBatches(job, expected), mayExist, limits)),
+  });
+  const scope = plan.keyspaces.filter(({ name }) => filled.has(name));
+  if (resumed?.fence && (await SteppedWriter.highestRun(calls, scope)) > resumed.fence.run)
+    throw target.superseded();
+  const accessMode = access.mode ?? cluster.status.accessMode;
+  const names = new Map(plan.keyspaces.map(({ name }) => [name, name]));
+  const importsRoles = access.rules.length > 0;
+  await job.pipeline.warn(
+    ...tight,
     ...access.warnings,
-    ...protectionWarnings(source.settings, status),
+    ...(accessMode === "off" ? [] : await missingGrants(calls, settings, names, importsRoles)),
+    ...protectionWarnings(settings, cluster.status),
     ...target.warnings,
     ...omissions(job),
     ...sourceWarnings(source, plan),
-  ];
-  for (const warning of warnings) await options.onWarning?.(warning);
-  return { access, warnings, expected };
+  );
+  return { access, scope, planned: { keys: expected.keys, expired: expected.expired, accessMode } };
 }
 
-async function* previewBatches(
-  job: Job,
-  progress: Checkpoint,
-): AsyncGenerator<RestoreEntriesRequest> {
-  for await (const batch of batches(job, progress)) {
-    yield batch;
-    await report(job, "verify", progress);
-  }
+/** @returns undefined for a cluster that has no fences */
+async function openWriter({ pipeline, target, cluster, resumed }: Job, scope: Scope) {
+  // Another restore may have begun during the checks, and could write until the takeover.
+  if (resumed === undefined) await target.check(false, cluster);
+  if (!cluster.hasFences) return undefined;
+  const writer = await pipeline.openWriter(scope, resumed?.fence);
+  if (resumed === undefined) await target.check(false, cluster);
+  return writer;
 }
 
 async function report(
@@ -153,42 +150,34 @@ function* omissions({ source, plan }: Job): Generator<string> {
   }
 }
 
-async function run(job: Job, prepared: Prepared): Promise<RestoreResult> {
-  const { access, warnings } = prepared;
-  const { calls, source, plan, target, options, status, resumed } = job;
+async function write(job: Job, access: AccessPlan, writer: SteppedWriter | undefined) {
+  const { calls, source, plan, target, resumed } = job;
   // An open cluster is closed first. Otherwise users come last, which keeps applications out.
   let keptAccess = access.mode && (await restoreAccess(calls, access));
-  const nodeTimeMs = latestNodeTime(status, job.capacity?.wallMs);
-  const fencing = await raiseRevisions(calls, source, nodeTimeMs, options.minToken);
-  if (fencing !== undefined) {
-    warnings.push(fencing);
-    await options.onWarning?.(fencing);
-  }
-  const progress = { ...(resumed ?? NO_PROGRESS) };
+  await job.pipeline.raiseRevisions();
+  // Without a recorded run, nothing shows whether another restore has written since.
+  const onlyAbsent = resumed?.fence?.onlyAbsent ?? resumed !== undefined;
+  // An attempt takes one step for its keys and one for its fence.
+  const fence = writer && { run: writer.position.run, step: writer.position.step + 2, onlyAbsent };
+  const progress = { ...(resumed ?? NO_PROGRESS), fence };
   // Once a dropped keyspace exists again, nothing else shows that the checkpoint is void.
-  if (resumed === NO_PROGRESS) await save(job, progress);
+  if (resumed?.position === 0) await save(job, progress);
   await target.createKeyspaces();
   progress.newestKeyspace ??= await newestKeyspace(calls, plan.keyspaces);
   // The moment is recorded before the first key, so that a resumed run cannot choose another.
   await save(job, progress);
-  await writeEntries(job, progress);
+  if (writer === undefined) await sendAll(unfencedWrites(job, progress));
+  else {
+    await writer.step(changes(job, progress), { onlyAbsent });
+    await endWrites(writer);
+  }
   await save(job, progress);
   await checkUndropped(calls, plan.keyspaces, progress.newestKeyspace);
   // Quotas come after the keys, which they would slow down or refuse.
   if (plan.prefix.length === 0) await restoreQuotas(calls, source.settings, plan.keyspaces);
   keptAccess ??= await restoreAccess(calls, access);
   await target.finish();
-  return resultOf(job, prepared, progress, keptAccess);
-}
-
-function resultOf(
-  { source: { manifest, moment }, status }: Job,
-  { access, warnings }: Prepared,
-  { keys, expired }: Checkpoint,
-  keptAccess: readonly string[],
-): RestoreResult {
-  const accessMode = access.mode ?? status.accessMode;
-  return { manifest, keys, expired, keptAccess, accessMode, warnings, ...moment };
+  return { keys: progress.keys, expired: progress.expired, keptAccess };
 }
 
 function save(
@@ -199,47 +188,34 @@ function save(
   return target.save({ ...progress, ...origin });
 }
 
-async function writeEntries(job: Job, progress: Checkpoint): Promise<void> {
-  const { calls } = job;
-  const inFlight: Promise<Checkpoint & { readonly late: number }>[] = [];
+async function* changes(job: Job, progress: Checkpoint): AsyncGenerator<KeyChanges> {
+  for await (const { batch, clusterMs, onWritten } of checkpointed(job, progress)) {
+    const keys = batch.entries.map((entry) => toRestoredKey(entry, clusterMs));
+    yield { keyspace: batch.keyspace, keys, onWritten };
+  }
+}
+
+async function* unfencedWrites(job: Job, progress: Checkpoint): AsyncGenerator<Write> {
+  for await (const { batch, onWritten } of checkpointed(job, progress))
+    yield { send: () => job.calls.write("restoreEntries", batch), onWritten };
+}
+
+async function* checkpointed(job: Job, progress: Checkpoint) {
   let written = 0;
-  /** Keys that expired on their way to the node. */
-  let late = 0;
-  const corrected = (one: Checkpoint): Checkpoint => ({
-    newestKeyspace: one.newestKeyspace,
-    position: one.position,
-    bytes: one.bytes,
-    keys: one.keys - late,
-    expired: one.expired + late,
-  });
-  const settleOldest = async (): Promise<void> => {
-    const oldest = await inFlight.shift();
-    if (oldest === undefined) return;
-    late += oldest.late;
-    const reached = corrected(oldest);
-    written += 1;
-    if (written % BATCHES_PER_CHECKPOINT === 0) await save(job, reached);
-    await report(job, "restore", reached);
-  };
-  try {
-    for await (const batch of batches(job, progress)) {
-      const reached = { ...progress };
-      const write = calls
-        .write("restoreEntries", batch)
-        .then(({ expired = 0 }) => ({ ...reached, late: expired }));
-      write.catch(() => {});
-      if (inFlight.push(write) >= BATCHES_IN_FLIGHT) await settleOldest();
-    }
-    while (inFlight.length > 0) await settleOldest();
-    Object.assign(progress, corrected(progress));
-  } finally {
-    await Promise.allSettled(inFlight);
+  for await (const { clusterMs, ...batch } of batches(job, progress)) {
+    const reached = { ...progress };
+    const onWritten = async (): Promise<void> => {
+      written += 1;
+      if (written % BATCHES_PER_CHECKPOINT === 0) await save(job, reached);
+      await report(job, "restore", reached);
+    };
+    yield { batch, clusterMs, onWritten };
   }
 }
 
 /** The writes that are left. At each yield, `progress` covers that batch and those before it. */
-async function* batches({ calls, source, plan, status }: Job, progress: Checkpoint) {
-  const { limits } = status;
+async function* batches({ calls, source, plan, cluster }: Job, progress: Checkpoint) {
+  const [{ limits }, { aheadMs }] = [cluster.status, cluster];
   const maxBytes = Math.min(BATCH_BYTES, limits?.batchBytes ?? BATCH_BYTES);
   const maxKeys = Math.min(BATCH_KEYS, limits?.batchOperations ?? BATCH_KEYS);
   const names = new Map(plan.keyspaces.map(({ id, name }) => [id, name]));
@@ -254,14 +230,17 @@ async function* batches({ calls, source, plan, status }: Job, progress: Checkpoi
       continue;
     }
     const pinnedAtMs = page.asOfMs;
-    const asOfMs = plan.ttl === "deadline" ? Math.max(calls.wallMs(), pinnedAtMs) : undefined;
+    const nowMs = calls.wallMs();
+    const clusterMs = nowMs + aheadMs.cluster;
+    const latestMs = Math.max(nowMs, nowMs + aheadMs.node, pinnedAtMs);
+    const asOfMs = plan.ttl === "deadline" ? latestMs : undefined;
     const ageMs = (asOfMs ?? pinnedAtMs) - pinnedAtMs;
     let entries: KeyValue[] = [];
     let bytes = 0;
     for (const saved of left) {
       const size = sizeOf(saved);
       if (entries.length >= maxKeys || (entries.length > 0 && bytes + size > maxBytes)) {
-        yield { keyspace, entries, asOfMs };
+        yield { keyspace, entries, asOfMs, clusterMs };
         entries = [];
         bytes = 0;
       }
@@ -277,6 +256,6 @@ async function* batches({ calls, source, plan, status }: Job, progress: Checkpoi
       progress.keys += 1;
       progress.bytes += size;
     }
-    if (entries.length > 0) yield { keyspace, entries, asOfMs };
+    if (entries.length > 0) yield { keyspace, entries, asOfMs, clusterMs };
   }
 }

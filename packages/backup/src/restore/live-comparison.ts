@@ -22,13 +22,13 @@ export interface LiveTarget {
 
 export interface Comparison {
   readonly calls: ClusterCalls;
-  readonly source: RestoreSource;
+  readonly source: Pick<RestoreSource, "pages">;
   readonly targets: readonly LiveTarget[];
   readonly prefix: Buffer;
   readonly replaces: boolean;
   readonly ttl: "deadline" | "remaining";
-  /** Leaves alone the keys that a replace would change although they may be locks. */
-  readonly sparesDoubtful?: boolean;
+  /** For a standby, which copies locks and overdue keys like any others. */
+  readonly isExact?: boolean;
   readonly maxTableBytes?: number;
 }
 
@@ -40,8 +40,8 @@ export interface Difference {
   readonly entry?: KeyValue;
   /** The size of the cluster's key with its values. */
   readonly liveBytes: number;
-  /** Whether the change may remove or bring back a lock of an earlier SDK release. */
-  readonly mayBeLock?: boolean;
+  /** Set if the change may remove or bring back a lock of an earlier SDK release. */
+  readonly mayBeLock?: Likeness;
 }
 
 export interface Differences {
@@ -64,7 +64,7 @@ type Values = RestoredKey["values"];
 
 /** A listing gives times to live, from which deadlines follow only roughly. */
 const EXPIRY_TOLERANCE_MS = 1_000;
-/** An ordinary key that is mistaken for a lock of an earlier release is wrong for at most this long. */
+/** Most locks have at most this long to live, and most sessions longer. */
 const BRIEF_MS = 60_000;
 const MAX_LOCK_MS = 86_400_000;
 const LOCK_OWNER = new RegExp(`^[0-9a-f]{${OWNER_DIGITS}}$`);
@@ -85,7 +85,8 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
     for await (const { keyspaceId, asOfMs, entries } of source.pages()) {
       const keyspace = names.get(keyspaceId);
       if (keyspace === undefined) continue;
-      const nowMs = ttl === "deadline" ? Math.max(calls.wallMs(), asOfMs) : calls.wallMs();
+      const wallMs = comparison.isExact ? asOfMs : calls.wallMs();
+      const nowMs = ttl === "deadline" ? Math.max(wallMs, asOfMs) : wallMs;
       const keys: Difference[] = [];
       for (const saved of entries) {
         const name = nameOf(keyspaceId, saved.key);
@@ -96,8 +97,8 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
           continue;
         }
         const [live, wanted] = [table.get(name), toRestoredKey(entry, nowMs)];
-        const lock = entry.versions === undefined ? lockIn(entry.value, entry.ttlMs) : undefined;
-        const verdict = verdictOn(live, summarize(wanted.values, 0, lock), comparison, nowMs);
+        const lock = entry.versions === undefined ? lockIn(saved.value, saved.ttlMs) : undefined;
+        const verdict = verdictOn(live, summarize(wanted.values, 0, lock), comparison);
         keys.push({ ...verdict, wanted, entry, liveBytes: live?.bytes ?? 0 });
         table.delete(name);
       }
@@ -109,32 +110,18 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
 
 function verdictOn(
   live: LiveKey | undefined,
-  saved: LiveKey,
-  comparison: Comparison,
-  nowMs: number,
+  saved: LiveKey | undefined,
+  { replaces, isExact }: Comparison,
 ): Verdict {
-  const { replaces } = comparison;
   if (live !== undefined && !replaces) return { action: "kept" };
   // A lock that came back could be renewed by a holder whose token is older than the last one.
-  if (live?.lock === "marked" || saved.lock === "marked") return { action: "locks" };
-  if (live === undefined) {
-    if (!replaces) return { action: "created", mayBeLock: saved.lock !== undefined };
-    return saved.lock === "brief" ? { action: "locks" } : change("created", saved.lock, comparison);
-  }
-  const isBrief = saved.expiresAtMs > 0 && saved.expiresAtMs <= nowMs + BRIEF_MS;
-  if (live.lock === "brief" && isBrief) return { action: "locks" };
+  if (!isExact && [live?.lock, saved?.lock].includes("marked")) return { action: "locks" };
+  const mayBeLock = live?.lock ?? saved?.lock;
+  if (live === undefined) return { action: "created", mayBeLock };
+  if (saved === undefined) return { action: "deleted", mayBeLock };
   const isOnTime = Math.abs(saved.expiresAtMs - live.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
   if (saved.digest === live.digest && isOnTime) return { action: "unchanged" };
-  return change("overwritten", live.lock ?? saved.lock, comparison);
-}
-
-function change(
-  action: Difference["action"],
-  lock: Likeness,
-  { sparesDoubtful }: Comparison,
-): Verdict {
-  if (lock === undefined) return { action };
-  return { action: sparesDoubtful ? "locks" : action, mayBeLock: true };
+  return { action: "overwritten", mayBeLock };
 }
 
 function* surplus(
@@ -143,16 +130,15 @@ function* surplus(
   comparison: Comparison,
 ): Generator<Differences> {
   let page = { keyspace: "", keys: [] as Difference[] };
-  for (const [name, { lock, bytes }] of table.entries()) {
+  for (const [name, live] of table.entries()) {
     const { keyspaceId, key } = parseName(name);
     const keyspace = names.get(keyspaceId) ?? "";
     if (keyspace !== page.keyspace || page.keys.length >= KEYS_AT_ONCE) {
       if (page.keys.length > 0) yield page;
       page = { keyspace, keys: [] };
     }
-    const isLock = lock === "marked" || lock === "brief";
-    const verdict: Verdict = isLock ? { action: "locks" } : change("deleted", lock, comparison);
-    page.keys.push({ ...verdict, wanted: { key, values: [] }, liveBytes: bytes });
+    const verdict = verdictOn(live, undefined, comparison);
+    page.keys.push({ ...verdict, wanted: { key, values: [] }, liveBytes: live.bytes });
   }
   if (page.keys.length > 0) yield page;
 }

@@ -5,7 +5,7 @@
 
 import type { GetStatusResponse, Keyspace, KeyspaceQuota } from "@titan/proto";
 import { type ClusterCalls, quotasOf } from "../model/cluster-calls.js";
-import { mismatch, partlyRestored } from "../model/errors.js";
+import { mismatch } from "../model/errors.js";
 import {
   PROGRESS_KEYSPACE,
   type RestoreOptions,
@@ -19,8 +19,8 @@ import {
   type LiveTarget,
 } from "./live-comparison.js";
 import { checkLimits, type PlannedWrites } from "./restore-limits.js";
-import { protectionWarnings } from "./restore-protection.js";
-import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
+import { endWrites, inspectTarget, RestorePipeline } from "./restore-pipeline.js";
+import { missingGrants, protectionWarnings } from "./restore-protection.js";
 import {
   type Chosen,
   choose,
@@ -41,7 +41,7 @@ import {
   type Support,
   unreachableHolder,
 } from "./restore-target.js";
-import { bytesOf, type KeyChanges, SteppedWriter } from "./stepped-writer.js";
+import { bytesOf, type KeyChanges, type SteppedWriter } from "./stepped-writer.js";
 
 type Action = Differences["keys"][number]["action"];
 type Counts = Record<Action, number>;
@@ -56,15 +56,18 @@ interface Growth extends Record<"puts" | "deletes", { keys: number; bytes: numbe
 interface Doubts {
   count: number;
   first: string;
+  /** Whether one of them had at most a minute left in the backup, as most locks have. */
+  isBrief?: boolean;
 }
 
 interface Job extends Comparison {
+  readonly source: RestoreSource;
   readonly options: RestoreOptions;
 }
 
 const PUTS: readonly Action[] = ["created", "overwritten"];
 const UNFINISHED =
-  "a restore into empty keyspaces is unfinished: if it is running or gets resumed, it overwrites keys without comparing them";
+  "a restore into empty keyspaces is unfinished: if it has keys left for these keyspaces, it fails and cannot be resumed. If an older client runs it, stop that first";
 const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
 
 export async function restoreLive(
@@ -74,60 +77,43 @@ export async function restoreLive(
 ): Promise<RestoreResult> {
   const chosen = choose(source, options);
   checkChoice(source, chosen, options);
-  const probe = { keyspace: "", entries: [], withCapacity: true };
-  const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);
-  await SteppedWriter.check(calls);
-  const status = await calls.read("getStatus", {});
-  const { quotas } = await calls.read("listQuotas", {});
-  const support = { status, supportsQuorum: maxSiblingBytes > 0 };
+  const cluster = await inspectTarget(calls, true);
+  const pipeline = new RestorePipeline(calls, source, options, cluster);
+  const { status, quotas } = cluster;
   const { keyspaces } = await calls.read("listKeyspaces", {});
-  const targets = await targetsOf(calls, keyspaces, chosen, options, support);
+  const targets = await targetsOf(calls, keyspaces, chosen, options, cluster);
   const [replaces, ttl] = [options.existing === "replace", options.ttl ?? "deadline"];
-  const [{ prefix }, sparesDoubtful] = [chosen, options.force !== true];
-  const job = { calls, source, targets, prefix, replaces, ttl, sparesDoubtful, options };
+  const job = { calls, source, targets, prefix: chosen.prefix, replaces, ttl, options };
   const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
   if (keyspaces.some(({ name }) => PROGRESS_KEYSPACE.test(name))) warnings.push(UNFINISHED);
   const [planned, growths] = [noCounts(), new Map<string, Growth>()];
   const doubts: Doubts = { count: 0, first: "" };
   const { spaceCheck, minToken } = options;
-  const limits = { status, quotas: [], maxSiblingBytes, nodes: capacity?.nodes, spaceCheck };
+  const limits = { ...cluster, quotas: [], spaceCheck };
   warnings.push(...(await checkLimits(plan(job, planned, growths, doubts), 0, limits)));
-  if (!options.force) checkDeletes(growths, planned);
   warnings.push(...checkLocks(job, doubts));
+  if (!options.force) checkDeletes(growths, planned);
   const deletesFirst = checkQuotas(growths, quotas);
   const needed = { ...job, targets: targets.filter((one) => isNeeded(job, one, growths)) };
   warnings.push(...originWarnings(needed, status), ...planWarnings(needed, planned, quotas));
-  for (const warning of warnings) await options.onWarning?.(warning);
-  const resultOf = ({ expired, ...changes }: Counts): RestoreResult => ({
-    ...source.moment,
-    manifest: source.manifest,
-    keys: changes.created + changes.overwritten,
-    expired,
-    changes,
-    keptAccess: [],
-    accessMode: status.accessMode,
-    warnings,
-  });
-  if (options.dryRun) return { ...resultOf(planned), dryRun: true };
-  const scope = needed.targets.map(({ name, saved }) => ({ name, isQuorum: !!saved.quorum }));
-  const writer = await SteppedWriter.open(calls, scope, capacity?.nodes);
-  const warn = (warning: string): unknown => {
-    warnings.push(warning);
-    return options.onWarning?.(warning);
-  };
-  try {
+  const names = new Map(needed.targets.map(({ saved, name }) => [saved.name, name]));
+  if (status.accessMode !== "off")
+    warnings.push(...(await missingGrants(calls, source.settings, names)));
+  await pipeline.warn(...warnings);
+  const open = () =>
+    pipeline.openWriter(needed.targets.map(({ name, saved }) => ({ ...saved, name })));
+  return pipeline.run(outcomeOf(planned), open, async (writer) => {
     // Within one cluster, revisions are past those of its backups already.
-    if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined) {
-      const nodeTimeMs = latestNodeTime(status, capacity?.wallMs);
-      const fencing = await raiseRevisions(calls, source, nodeTimeMs, minToken);
-      if (fencing !== undefined) await warn(fencing);
-    }
+    if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined)
+      await pipeline.raiseRevisions();
     const counts = await write(needed, writer, planned, deletesFirst);
-    if (counts.locks > planned.locks) await warn(locksWarning(counts));
-    return resultOf(counts);
-  } catch (error) {
-    throw partlyRestored(calls.connection, error);
-  }
+    if (counts.locks > planned.locks) await pipeline.warn(locksWarning(counts));
+    return outcomeOf(counts);
+  });
+}
+
+function outcomeOf({ expired, ...changes }: Counts) {
+  return { keys: changes.created + changes.overwritten, expired, changes };
 }
 
 function checkChoice(source: RestoreSource, chosen: Chosen, options: RestoreOptions): void {
@@ -175,9 +161,24 @@ function checkDeletes(growths: ReadonlyMap<string, Growth>, { expired }: Counts)
   }
 }
 
-function checkLocks({ replaces, options }: Job, { count, first }: Doubts): string[] {
+function addDoubts(doubts: Doubts, { keyspace, keys }: Differences): Doubts {
+  for (const { wanted, mayBeLock } of keys) {
+    if (mayBeLock === undefined) continue;
+    doubts.count += 1;
+    doubts.first ||= `${JSON.stringify(Buffer.from(wanted.key).toString())} in ${keyspace}`;
+    doubts.isBrief ||= mayBeLock === "brief";
+  }
+  return doubts;
+}
+
+function checkLocks({ replaces, ttl, options }: Job, { count, first, isBrief }: Doubts): string[] {
   if (count === 0) return [];
   const problem = `keys that look like locks of an earlier SDK release are to change (${count}, such as ${first}). If they are locks, they may get two holders`;
+  if (!replaces && isBrief && ttl === "deadline" && options.into === undefined) {
+    throw mismatch(
+      `${problem}: choose a --prefix without them, or restore the same moment in a minute, when the short-lived ones have expired`,
+    );
+  }
   if (!replaces || options.force) return [problem];
   throw mismatch(
     `${problem}: choose a --prefix without them, or pass --force if they are not locks or their holders are stopped`,
@@ -266,12 +267,9 @@ async function* plan(
     const none = { puts: { keys: 0, bytes: 0 }, deletes: { keys: 0, bytes: 0 } };
     const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
     growths.set(keyspace, growth);
-    for (const { action, wanted, liveBytes, mayBeLock } of keys) {
+    addDoubts(doubts, { keyspace, keys });
+    for (const { action, wanted, liveBytes } of keys) {
       counts[action] += 1;
-      if (mayBeLock) {
-        doubts.count += 1;
-        doubts.first ||= `${JSON.stringify(Buffer.from(wanted.key).toString())} in ${keyspace}`;
-      }
       growth.isBackedUp ||= wanted.values.length > 0;
       progress.keys += 1;
       progress.bytes += bytesOf(wanted);
@@ -358,6 +356,8 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
   const progress = { keys: 0, bytes: 0 };
   async function* changes(chosen: readonly Action[], counts: Counts): AsyncGenerator<KeyChanges> {
     for await (const { keyspace, keys: all } of differences(now)) {
+      // Such a key may have appeared since the plan.
+      checkLocks(job, addDoubts({ count: 0, first: "" }, { keyspace, keys: all }));
       for (const { action } of all) counts[action] += 1;
       const keys = all.filter(({ action }) => chosen.includes(action)).map(({ wanted }) => wanted);
       if (keys.length === 0) continue;
@@ -373,9 +373,7 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
   const kept = await writer.step(changes([...PUTS, "deleted"], counts), {
     onlyAbsent: !replaces,
   });
-  // No delayed copy of these writes may overwrite what applications write from now on.
-  if (!(await writer.fence()))
-    throw mismatch("a later restore of the same keyspace has taken over");
+  await endWrites(writer);
   await checkUndropped(calls, targets, newest);
   for (const target of targets) {
     const quota = savedQuota(job, target);

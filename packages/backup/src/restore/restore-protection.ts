@@ -92,6 +92,58 @@ export async function restoreAccess(
   return kept;
 }
 
+interface Rules {
+  readonly users: readonly { name: string; roles: string[] }[];
+  readonly roles: readonly { name: string; grants: Grant[] }[];
+}
+/** The prefix is in hex digits. */
+type Grant = Record<"permission" | "keyspace" | "prefix", string>;
+
+/**
+ * Dropping a keyspace removes its grants. A restore only names them, because it cannot tell them
+ * from grants that were revoked on purpose.
+ * @param names the name of each restored keyspace in the cluster, by its name in the backup
+ * @param importsRoles whether the roles that the cluster lacks are restored
+ */
+export async function missingGrants(
+  calls: ClusterCalls,
+  { access }: ClusterSettings,
+  names: ReadonlyMap<string, string>,
+  importsRoles = false,
+): Promise<string[]> {
+  const parse = (json: Buffer): Rules => JSON.parse(json.toString() || '{"users":[],"roles":[]}');
+  const saved = parse(Buffer.from(access, "base64"));
+  const { roles } = parse(Buffer.from((await calls.read("exportAccess", {})).rules));
+  if (access === "") {
+    const granted = new Set(roles.flatMap(({ grants }) => grants.map((one) => one.keyspace)));
+    const list = [...names.values()].filter((name) => !granted.has(name)).join(", ");
+    const warning = `the backup has no roles, and no grant here names these keyspaces: ${list}. If their applications need one, add it with titan role grant`;
+    return list === "" ? [] : [warning];
+  }
+  return saved.roles.flatMap(({ name, grants }) => {
+    const present = roles.find((one) => one.name === name)?.grants;
+    const commands = grants.flatMap((grant) => {
+      const keyspace = names.get(grant.keyspace);
+      if (!keyspace || present?.some((one) => covers(one, { ...grant, keyspace }))) return [];
+      return `titan role grant ${name} ${grant.permission} --keyspace ${keyspace}${prefixFlags(grant)}`;
+    });
+    if (commands.length === 0 || (present === undefined && importsRoles)) return [];
+    const users = saved.users.filter((one) => one.roles.includes(name)).map((one) => one.name);
+    return `role ${name} (users in the backup: ${users.join(", ") || "none"}) ${present ? "lacks grants that it had" : "does not exist here"}. To add its grants, run: ${commands.join("; ")}`;
+  });
+}
+
+function covers({ permission, keyspace, prefix }: Grant, wanted: Grant): boolean {
+  const isInRange = ["*", wanted.keyspace].includes(keyspace) && wanted.prefix.startsWith(prefix);
+  return isInRange && ["admin", wanted.permission].includes(permission);
+}
+
+function prefixFlags({ prefix }: Grant): string {
+  const text = Buffer.from(prefix, "hex").toString();
+  if (/^[\w/:.@-]*$/.test(text)) return text && ` --prefix=${text}`;
+  return ` --prefix=${prefix} --key-encoding hex`;
+}
+
 const SAFEGUARDS = [
   ["encrypted", "encryption at rest (--encryption-key-file)"],
   ["requiresTls", "mandatory TLS (--tls-cert-file, --tls-mode)"],

@@ -31,6 +31,8 @@ export interface Checkpoint {
   baseId?: string | undefined;
   /** See {@link newestKeyspace}. Absent with earlier releases. */
   newestKeyspace?: number | undefined;
+  /** The run, and the last step that an attempt may have used. Absent without a fenced writer. */
+  fence?: { run: number; step: number; onlyAbsent: boolean } | undefined;
 }
 
 export interface Support {
@@ -123,7 +125,16 @@ export class RestoreTarget {
         ", and was dropped and created again since the restore began: drop it, then resume";
       await checkEmpty(this.#calls, name, this.#plan.prefix, quorum && level, advice);
     }
-    return isIntact && renewed.length === 0 ? checkpoint : NO_PROGRESS;
+    return isIntact && renewed.length === 0
+      ? checkpoint
+      : { ...NO_PROGRESS, fence: checkpoint.fence };
+  }
+
+  /** The refusal to resume a restore that would overwrite a later one. */
+  superseded(): BackupError {
+    return mismatch(
+      `a later restore of the same keyspace has taken over, so this one cannot be resumed: drop the keyspace ${this.#name}, and restore what is still needed with --only-missing or --replace`,
+    );
   }
 
   async createKeyspaces(): Promise<void> {

@@ -1,6 +1,6 @@
 /** Writes and deletes keys in steps, so that no delayed or repeated call undoes a later step. */
 
-import type { NodeCapacity, RestoredKey, RestoreStep } from "@titan/proto";
+import type { FenceStepsResponse, NodeCapacity, RestoredKey, RestoreStep } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
@@ -10,6 +10,8 @@ import { checksumOf } from "../model/manifest.js";
 export interface KeyChanges {
   readonly keyspace: string;
   readonly keys: readonly RestoredKey[];
+  /** Called once these keys, and all before them in the step, are written. */
+  readonly onWritten?: () => Promise<void>;
 }
 
 interface BatchLimits {
@@ -18,20 +20,22 @@ interface BatchLimits {
 }
 
 const BATCH: BatchLimits = { batchBytes: 512 * 1024, batchOperations: 2048 };
-const BATCHES_IN_FLIGHT = 4;
+export const BATCHES_IN_FLIGHT = 4;
 const FENCES_IN_FLIGHT = 16;
 /** A fence at this position only reads. */
 const UNSTARTED = { run: 0, step: 0 };
 /** The low part of a run is random, which orders writers that open at the same time. */
 const RUN_SPACING = 2 ** 24;
 
-/** The keyspaces of a live restore. Each has its own ID, so restores that share one are ordered. */
-type Scope = readonly { readonly name: string; readonly isQuorum: boolean }[];
+/** The keyspaces of a restore. Each has its own ID, so restores that share one are ordered. */
+export type Scope = readonly { readonly name: string; readonly quorum?: object | undefined }[];
 type Fenced = readonly { readonly restoreId: string; readonly isQuorum: boolean }[];
 type Nodes = readonly Pick<NodeCapacity, "status">[];
-type Position = Omit<RestoreStep, "restoreId"> & { readonly restoreId?: string };
+export type Position = Omit<RestoreStep, "restoreId"> & { readonly restoreId?: string };
 
 export class SteppedWriter {
+  /** A replica that has not confirmed the takeover, and may have quorum writes of an earlier run. */
+  unfencedNode: string | undefined;
   readonly #calls: ClusterCalls;
   readonly #limits: BatchLimits;
   readonly #fenced: Fenced;
@@ -46,22 +50,35 @@ export class SteppedWriter {
   }
 
   /** Fails where {@link open} would, and takes over from nobody. */
-  static async check(calls: ClusterCalls): Promise<void> {
-    await fence(calls, [{ restoreId: restoreIdOf(""), isQuorum: false }], UNSTARTED);
+  static async check(calls: ClusterCalls): Promise<FenceStepsResponse> {
+    return fence(calls, [{ restoreId: restoreIdOf(""), isQuorum: false }], UNSTARTED);
   }
 
   /**
    * Takes over from all earlier writers of these keyspaces, whose writes to them fail from then on.
+   * @param resumed continues an interrupted run instead, which takes over from no other restore
    * @throws BackupError `BACKUP_MISMATCH` for an older release; ClientError
    */
-  static async open(calls: ClusterCalls, scope: Scope, nodes: Nodes = []): Promise<SteppedWriter> {
-    const fenced = scope.map(({ name, isQuorum }) => ({ restoreId: restoreIdOf(name), isQuorum }));
-    const highest = await fence(calls, fenced, UNSTARTED);
+  static async open(
+    calls: ClusterCalls,
+    scope: Scope,
+    nodes: Nodes = [],
+    resumed?: Position,
+  ): Promise<SteppedWriter> {
+    const [fenced, limits] = [fencedOf(scope), await limitsOf(calls, nodes)];
+    if (resumed !== undefined) return new SteppedWriter(calls, limits, resumed, fenced);
+    const highest = await SteppedWriter.highestRun(calls, scope);
     const run =
       (Math.floor(highest / RUN_SPACING) + 1) * RUN_SPACING + calls.random.nextInt(RUN_SPACING);
-    const at = { run, step: 0 };
-    await fence(calls, fenced, at);
-    return new SteppedWriter(calls, await limitsOf(calls, nodes), at, fenced);
+    const writer = new SteppedWriter(calls, limits, { run, step: 0 }, fenced);
+    const { unfencedNode } = await fence(calls, fenced, writer.position);
+    if (highest > 0) writer.unfencedNode = unfencedNode;
+    return writer;
+  }
+
+  /** The run of the latest restore of any of these keyspaces, or 0. */
+  static async highestRun(calls: ClusterCalls, scope: Scope): Promise<number> {
+    return (await fence(calls, fencedOf(scope), UNSTARTED)).highestRun;
   }
 
   /** For a caller that chooses its own ID and runs. The first step is the one after `at`. */
@@ -74,6 +91,10 @@ export class SteppedWriter {
     return new SteppedWriter(calls, await limitsOf(calls, nodes), at, fenced);
   }
 
+  get position(): Position {
+    return this.#at;
+  }
+
   /**
    * Writes one step, in concurrent batches. It must not give a key two different states, and the
    * next step may begin only once it has succeeded. After a failure, write it again.
@@ -84,34 +105,52 @@ export class SteppedWriter {
     changes: Iterable<KeyChanges> | AsyncIterable<KeyChanges>,
     { onlyAbsent = false }: { readonly onlyAbsent?: boolean } = {},
   ): Promise<number> {
-    const position = this.#next();
-    const inFlight: Promise<{ readonly kept: number }>[] = [];
+    const [calls, limits, position] = [this.#calls, this.#limits, this.#next()];
     let kept = 0;
-    try {
-      for await (const { keyspace, keys: all } of changes) {
+    async function* writes(): AsyncGenerator<Write> {
+      for await (const { keyspace, keys: all, onWritten } of changes) {
         const at = { ...position, restoreId: position.restoreId ?? restoreIdOf(keyspace) };
-        for (const keys of inBatches(all, this.#limits)) {
-          const write = this.#calls.write("writeStep", { at, keyspace, keys, onlyAbsent });
-          write.catch(() => {});
-          if (inFlight.push(write) >= BATCHES_IN_FLIGHT)
-            kept += (await inFlight.shift())?.kept ?? 0;
+        const batches = [...inBatches(all, limits)];
+        for (const keys of batches) {
+          const request = { at, keyspace, keys, onlyAbsent, ordered: true };
+          const send = () => calls.write("writeStep", request).then((one) => (kept += one.kept));
+          yield { send, onWritten: keys === batches.at(-1) ? onWritten : undefined };
         }
       }
-      for (const answer of await Promise.all(inFlight)) kept += answer.kept;
-      return kept;
-    } finally {
-      await Promise.allSettled(inFlight);
     }
+    await sendAll(writes());
+    return kept;
   }
 
   /** Makes the cluster refuse the steps so far. @returns false if another writer has taken over */
   async fence(): Promise<boolean> {
-    return (await fence(this.#calls, this.#fenced, this.#next())) <= this.#at.run;
+    return (await fence(this.#calls, this.#fenced, this.#next())).highestRun <= this.#at.run;
   }
 
   #next(): Position {
     this.#at = { ...this.#at, step: this.#at.step + 1 };
     return this.#at;
+  }
+}
+
+export interface Write {
+  readonly send: () => Promise<unknown>;
+  readonly onWritten: KeyChanges["onWritten"] | undefined;
+}
+
+/** Sends a few writes at a time, and reports them in order. None is in flight when it settles. */
+export async function sendAll(writes: AsyncIterable<Write>): Promise<void> {
+  const inFlight: Promise<Write>[] = [];
+  const settleOldest = async () => (await inFlight.shift())?.onWritten?.();
+  try {
+    for await (const write of writes) {
+      const sent = write.send().then(() => write);
+      sent.catch(() => {});
+      if (inFlight.push(sent) >= BATCHES_IN_FLIGHT) await settleOldest();
+    }
+    while (inFlight.length > 0) await settleOldest();
+  } finally {
+    await Promise.allSettled(inFlight);
   }
 }
 
@@ -122,6 +161,10 @@ export function isSuperseded(error: unknown): boolean {
 
 export function bytesOf({ key, values }: RestoredKey): number {
   return values.reduce((sum, { value }) => sum + value.length, key.length);
+}
+
+function fencedOf(scope: Scope): Fenced {
+  return scope.map(({ name, quorum }) => ({ restoreId: restoreIdOf(name), isQuorum: !!quorum }));
 }
 
 function restoreIdOf(keyspace: string): string {
@@ -138,22 +181,22 @@ async function limitsOf(calls: ClusterCalls, nodes: Nodes): Promise<BatchLimits>
   };
 }
 
-/** @returns the highest run in any of the keyspaces */
-async function fence(calls: ClusterCalls, scope: Fenced, position: Position): Promise<number> {
-  const raise = async (restoreId: string, quorum = false): Promise<number> => {
-    const at = { ...position, restoreId };
-    return (await calls.write("fenceSteps", { at, quorum })).highestRun;
+/** @returns the last answer, with the highest run in any of the keyspaces */
+async function fence(calls: ClusterCalls, scope: Fenced, position: Position) {
+  let result: FenceStepsResponse = { highestRun: 0 };
+  const raise = async (restoreId: string, quorum = false): Promise<void> => {
+    const answer = await calls.write("fenceSteps", { at: { ...position, restoreId }, quorum });
+    result = { ...answer, highestRun: Math.max(result.highestRun, answer.highestRun) };
   };
   try {
-    let highest = 0;
-    for (let from = 0; from < scope.length; from += FENCES_IN_FLIGHT) {
-      const some = scope.slice(from, from + FENCES_IN_FLIGHT);
-      highest = Math.max(highest, ...(await Promise.all(some.map((one) => raise(one.restoreId)))));
-    }
+    for (let from = 0; from < scope.length; from += FENCES_IN_FLIGHT)
+      await Promise.all(
+        scope.slice(from, from + FENCES_IN_FLIGHT).map((one) => raise(one.restoreId)),
+      );
     // One quorum fence serves all keyspaces, once their steps are raised.
     const quorum = scope.find(({ isQuorum }) => isQuorum);
     if (quorum !== undefined && position !== UNSTARTED) await raise(quorum.restoreId, true);
-    return highest;
+    return result;
   } catch (error) {
     if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
     throw mismatch("this cluster runs an older release, which cannot do this: upgrade every node");

@@ -7,11 +7,11 @@ import { isDamage } from "../continuous/feed-store.js";
 import { isFeed } from "../continuous/location.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import { type ClusterConnection, isClientError } from "../model/connection.js";
-import { isBackupError, mismatch } from "../model/errors.js";
+import { isBackupError, isPermanent, mismatch } from "../model/errors.js";
 import type { TransferOptions } from "../model/options.js";
 import type { BackupStorage } from "../model/storage.js";
 import { isSuperseded } from "../restore/stepped-writer.js";
-import { StandbyLoader } from "./standby-loader.js";
+import { positionOf, StandbyLoader } from "./standby-loader.js";
 import { checkPrimary, readStandby, StandbyTerm } from "./standby-term.js";
 
 export interface StandbyOptions
@@ -24,7 +24,7 @@ export interface StandbyOptions
 }
 
 export interface FollowRestoreOptions extends StandbyOptions {
-  /** How often to look for new changes. @default 200 */
+  /** How often to look for new changes. Without any, it slows down to a fifth, or once a second. @default 200 */
   readonly pollMs?: number | undefined;
   /** Called when the phase or the moment changes. The work waits for a promise that it returns. */
   readonly onProgress?: ((progress: FollowRestoreProgress) => unknown) | undefined;
@@ -53,8 +53,10 @@ const MAX_POLL_MS = 60_000;
 const BACKOFF = { baseMs: 250, maxMs: 10_000 };
 /** It pauses for a share of the time that it has worked, so that consistent reads get a turn. */
 const TURN = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
-/** How often it looks for a new copy of the quorum keyspaces. */
-const UPKEEP_MS = 10_000;
+/** How often it updates the quorum keyspaces. */
+const UPKEEP_MS = { busy: 3_000, idle: 20_000 };
+/** After some looks that find no delta, it looks less often. */
+const IDLE = { polls: 10, factor: 5, maxMs: 1_000 };
 /** After so many looks without news, it opens the backup again. */
 const STALLED_POLLS = 15;
 const APPEAR_MS = 3_000;
@@ -158,10 +160,7 @@ class Restorer {
       loader = new StandbyLoader(await this.#persist(claim), feed, {
         access: this.#options.access,
         warn: (message) => this.#warn(message),
-        onLoading: () => {
-          this.#momentMs = 0;
-          return this.#report("loading");
-        },
+        onLoading: () => this.#report("loading"),
       });
       await this.#follow(loader, seen.term + 1);
     } catch (error) {
@@ -176,14 +175,15 @@ class Restorer {
     const { clock } = this.#calls;
     let restedMs = clock.monotonicMs();
     let checkedMs = restedMs;
-    let upkeepMs = restedMs;
-    let reopenMs = restedMs + UPKEEP_MS;
+    let upkeep = { atMs: -Infinity, applied: -1 };
+    let [applied, idlePolls, stalledPolls] = [-1, 0, 0];
+    let fatal: { readonly error: unknown } | undefined;
     const isReplaced = async () => (await readStandby(this.#calls)).term !== term;
     for (let blocked = 0; ; ) {
       const result = await this.#persist(async (failures) => {
         // A backup that was lost, or started anew, looks like one without news.
-        if (failures + blocked > 0 || clock.monotonicMs() >= reopenMs) {
-          reopenMs = clock.monotonicMs() + UPKEEP_MS;
+        if (failures + blocked > 0 || stalledPolls >= STALLED_POLLS) {
+          stalledPolls = 0;
           // A promotion must also end the waiting for a storage that is lost.
           if (await isReplaced()) return undefined;
           loader.use(await this.#openFeed());
@@ -191,9 +191,12 @@ class Restorer {
         return loader.advance();
       });
       if (result === undefined) return;
+      if (fatal !== undefined) throw fatal.error;
       const momentMs = loader.progress?.momentMs ?? 0;
-      if (momentMs !== this.#momentMs)
-        reopenMs = clock.monotonicMs() + Math.min(STALLED_POLLS * this.#pollMs, UPKEEP_MS);
+      const reached = positionOf(loader.progress)?.applied ?? -1;
+      idlePolls = reached === applied ? idlePolls + 1 : 0;
+      applied = reached;
+      stalledPolls = momentMs === this.#momentMs ? stalledPolls + 1 : 0;
       this.#momentMs = momentMs;
       const phase = this.#momentMs === 0 ? "loading" : "following";
       await this.#report(result === "blocked" ? "waiting" : phase);
@@ -205,13 +208,16 @@ class Restorer {
         if (await this.#persist(isReplaced)) return;
         checkedMs = clock.monotonicMs();
       }
-      if (clock.monotonicMs() >= upkeepMs) {
-        upkeepMs = clock.monotonicMs() + UPKEEP_MS;
-        this.#copy(loader).catch(() => {});
+      const upkeepMs = upkeep.applied === applied ? UPKEEP_MS.idle : UPKEEP_MS.busy;
+      if (clock.monotonicMs() >= upkeep.atMs + upkeepMs) {
+        upkeep = { atMs: clock.monotonicMs(), applied };
+        this.#copy(loader).catch((error: unknown) => (fatal = { error }));
       }
       const workedMs = clock.monotonicMs() - restedMs;
       if (result === "behind" && (phase === "loading" || workedMs < TURN.workMs)) continue;
-      const idleMs = result === "behind" ? 0 : Math.min(blocked + 1, 10) * this.#pollMs;
+      const slowMs = idlePolls < IDLE.polls ? 0 : Math.min(IDLE.factor * this.#pollMs, IDLE.maxMs);
+      const pollMs = Math.max(slowMs, Math.min(blocked + 1, 10) * this.#pollMs);
+      const idleMs = result === "behind" ? 0 : pollMs;
       await pause(this.#calls, Math.max(idleMs, Math.min(TURN.share * workedMs, TURN.maxMs)));
       restedMs = clock.monotonicMs();
     }
@@ -265,12 +271,14 @@ class Restorer {
     await this.#options.onWarning?.(message);
   }
 
-  /** After a failure, the next upkeep tries again. */
+  /** After a failure that may pass, the next upkeep tries again. */
   async #copy(loader: StandbyLoader): Promise<void> {
     try {
       await loader.copyQuorumKeyspaces();
     } catch (error) {
       if (isSuperseded(error) || this.#options.signal?.aborted === true) return;
+      if (isPermanent(error) || (isBackupError(error) && error.code === "BACKUP_MISMATCH"))
+        throw error;
       await this.#warn(`the quorum keyspaces were not updated: ${reasonOf(error)}`);
     }
   }
@@ -278,6 +286,7 @@ class Restorer {
 
 /** A backup that has vanished may be on a volume that is not mounted. */
 function isTransient(error: unknown): boolean {
+  if (isPermanent(error)) return false;
   if (isClientError(error)) return TRANSIENT.includes(error.code);
   return (
     isDamage(error) || (isBackupError(error) && ["BACKUP_IO", "BACKUP_FORMAT"].includes(error.code))

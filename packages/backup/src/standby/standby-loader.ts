@@ -1,27 +1,26 @@
 /**
  * Brings a standby up to a continuous backup, one bounded piece at a time. Before it changes a key, it
  * records the cut that must be reached before the keys are consistent again. Deltas hold final values,
- * so after a crash any restorer repeats them from the recorded position. See docs/internals/standby.md.
+ * so after a crash any restorer repeats them from the recorded position.
+ * Once the standby has a moment, all changes up to the next one are on this machine before the first
+ * is written. For example, at cut 7 with a gap up to cut 20, it stages the differences between its keys
+ * and cut 20, records `ready: 20`, writes them and records `applied: 20`. See docs/internals/standby.md.
  */
 
 import { isDeepStrictEqual } from "node:util";
 import type { StandbyProgress } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
 import { isDamage, unlessDamaged } from "../continuous/feed-store.js";
-import type {
-  Delta,
-  DeltaPage,
-  FeedCatalog,
-  FeedCut,
-  FeedPlan,
-  FeedStep,
-} from "../continuous/types.js";
+import type { Delta, FeedCatalog, FeedCut, FeedPlan, FeedStep } from "../continuous/types.js";
+import type { Chain } from "../format/verify.js";
 import { isBackupError } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
-import { baseChanges, deltaChanges } from "../restore/restore-changes.js";
-import type { SteppedWriter } from "../restore/stepped-writer.js";
+import { deltaChanges } from "../restore/restore-changes.js";
+import { fold } from "../restore/restore-moment.js";
 import { loadQuorumCopy } from "./quorum-copies.js";
+import { type Changes, withStaged } from "./staged-changes.js";
 import { checkProtection, followAccessMode, toStandbyCatalog } from "./standby-access.js";
+import { standbyDifferences } from "./standby-differences.js";
 import { StandbyLimits } from "./standby-limits.js";
 import { checkPrimary, type StandbyTerm, selectionWarning } from "./standby-term.js";
 
@@ -55,8 +54,6 @@ interface LoaderOptions {
 
 /** Deltas that are applied together. Consistent reads wait meanwhile. */
 const BATCH = { deltas: 32, changes: 2048, bytes: 8 * 1024 * 1024 };
-/** A delta of up to this size is read before its first write, so losing the storage cannot split it. */
-const BUFFERED_BYTES = 64 * 1024 * 1024;
 
 export function positionOf(progress: StandbyProgress | undefined): Position | undefined {
   return progress && (JSON.parse(progress.position) as Position);
@@ -69,7 +66,6 @@ export class StandbyLoader {
   #feed: Feed;
   /** Whether `#feed` is known to have the cuts that the standby has. */
   #isSameHistory = false;
-  #writer: SteppedWriter | undefined;
   /** These three may be ahead of the standby's record after a failed update, but never wrong. */
   #position: Position | undefined;
   #momentMs: number;
@@ -184,7 +180,7 @@ export class StandbyLoader {
       while (deltas.length < BATCH.deltas && changes < BATCH.changes && bytes < BATCH.bytes) {
         last = await this.#feed.next(after + deltas.length);
         if (last.type !== "delta") break;
-        deltas.push(await buffered(last.delta));
+        deltas.push(last.delta);
         changes += last.delta.cut.changes;
         bytes += last.delta.cut.bytes;
       }
@@ -207,11 +203,17 @@ export class StandbyLoader {
     // Keys of keyspaces that are dropped by then need not be written.
     const catalog = isKnown ? known : { ...(await this.#feed.catalog(ready)), at: ready };
     const names = namesOf(catalog);
-    for (const delta of deltas) await this.#limits.check(deltaChanges(delta, names));
-    await this.#save(position, catalog);
-    const writer = await this.#openWriter();
-    for (const delta of deltas) await writer.step(deltaChanges(delta, names));
+    const changes = deltas.map((delta) => deltaChanges(delta, names));
+    await withStaged(changes, (steps) => this.#write(steps, () => this.#save(position, catalog)));
     await this.#reach(position, cut, catalog);
+  }
+
+  /** @param begin records that the keys are about to be inconsistent */
+  async #write(steps: readonly Changes[], begin: () => Promise<void>): Promise<void> {
+    for (const changes of steps) await this.#limits.check(changes());
+    const writer = await this.#term.openWriter();
+    await begin();
+    for (const changes of steps) await writer.step(changes());
   }
 
   async #reach(before: Position, cut: FeedCut, catalog: FeedCatalog & { at: number }) {
@@ -228,7 +230,7 @@ export class StandbyLoader {
     });
     if (plan === undefined || !(await this.#gainsFrom(plan))) return "blocked";
     const { calls } = this.#term;
-    const { access, warn, onLoading } = this.#options;
+    const { access, warn } = this.#options;
     const isFirst = this.#position === undefined;
     const warnings = isFirst ? await checkProtection(calls, plan.catalog, access) : [];
     if (this.#momentMs > 0) warnings.push(RELOADING);
@@ -237,49 +239,64 @@ export class StandbyLoader {
     for (const warning of warnings) await warn(warning);
     const chain = await feed.verify(plan);
     try {
-      const { base, cut } = plan;
-      const from = await feed.cut(base.from);
-      const names = namesOf(plan.catalog);
-      await this.#limits.check(baseChanges(chain.pages(), names));
-      await this.stopCopying();
-      await onLoading?.();
-      const position = {
-        feedId: feed.identity.id,
-        load: `${this.#term.number}/${base.name}`,
-        ready: cut.sequence,
-        readyMs: cut.timeMs,
-        revision: Math.max(this.#position?.revision ?? 0, ...cut.revisions),
-      };
-      const catalog = { ...plan.catalog, at: cut.sequence };
-      this.#momentMs = 0;
-      this.#copy = undefined;
-      await this.#save(position, catalog);
-      const writer = await this.#openWriter();
-      // A delayed write of an earlier step must not land after the listing.
-      await writer.fence();
-      for (const name of new Set(["default", ...names.values()]))
-        await writer.step(this.#term.deletions(name));
-      await writer.step(baseChanges(chain.pages(), names));
-      this.#copy = { name: base.name, startedAt: base.manifest.startedAt };
-      await this.#reach(position, from, catalog);
+      await this.#load(plan, chain);
       return "behind";
     } finally {
       await chain.close();
     }
   }
 
-  async #gainsFrom({ base, cut }: FeedPlan): Promise<boolean> {
+  async #load({ base, cut, catalog: saved }: FeedPlan, chain: Chain): Promise<void> {
+    const [feed, term, { keyspaces }] = [this.#feed, this.#term, saved];
+    async function* deltas() {
+      for await (const delta of feed.deltas(base.from, cut.sequence)) yield* delta.pages();
+    }
+    // As of time 0, no key has expired: only the primary decides that.
+    const pages = () =>
+      fold({ base: () => chain.pages(), deltas }, { keyspaces, prefix: Buffer.alloc(0) }, 0);
+    const position = {
+      feedId: feed.identity.id,
+      load: `${term.number}/${base.name}`,
+      ready: cut.sequence,
+      readyMs: cut.timeMs,
+      revision: Math.max(this.#position?.revision ?? 0, ...cut.revisions),
+    };
+    const catalog = { ...saved, at: cut.sequence };
+    // A standby whose first load is unfinished refuses reads, and has nothing to lose.
+    const isFirst = this.#momentMs === 0;
+    const changes = () => standbyDifferences(term, pages, keyspaces, isFirst);
+    await this.stopCopying();
+    // A crash may have come between recording the first moment and allowing reads.
+    if (!isFirst && this.#saved) {
+      const partial = this.#saved.partial || isPartial(this.#position ?? position);
+      await term.update({ ...this.#saved, partial, momentMs: this.#momentMs });
+    }
+    const writer = await term.openWriter();
+    // A delayed write of an earlier step must not land after the listing.
+    await writer.fence();
+    const begin = async (): Promise<void> => {
+      if (isFirst) await this.#options.onLoading?.();
+      this.#copy = undefined;
+      await this.#save(position, catalog);
+      const names = keyspaces.map(({ name }) => name);
+      for (const name of new Set(["default", ...names]))
+        if (isFirst || !names.includes(name)) await writer.step(term.deletions(name));
+    };
+    if (isFirst) await this.#write([changes], begin);
+    else await withStaged([changes()], (steps) => this.#write(steps, begin));
+    this.#copy = { name: base.name, startedAt: base.manifest.startedAt };
+    await this.#reach(position, cut, catalog);
+  }
+
+  async #gainsFrom({ base, cut, throughMs }: FeedPlan): Promise<boolean> {
     const position = this.#position;
-    if (position === undefined || isPartial(position)) return true;
+    if (position === undefined) return true;
+    // Even a partial standby does not go back behind its last whole moment.
+    if (isPartial(position)) return throughMs >= this.#momentMs;
     if (cut.sequence < position.ready || (await this.#hasDiverged(position)))
       return cut.timeMs > this.#momentMs;
     // An older base needs the delta that is missing.
     return base.from > (position.applied ?? 0);
-  }
-
-  async #openWriter(): Promise<SteppedWriter> {
-    this.#writer ??= await this.#term.openWriter();
-    return this.#writer;
   }
 
   async #save(position: Position, catalog: FeedCatalog & { readonly at: number }): Promise<void> {
@@ -316,7 +333,7 @@ export class StandbyLoader {
 
 const RELOADING =
   "the backup has no changes that lead on from the standby's moment, because of a gap, damage or " +
-  "retention: the standby loads a newer base, and refuses reads meanwhile";
+  "retention: the standby compares its keys with a newer base, and writes the differences";
 
 function isPartial({ applied = -1, ready }: Position): boolean {
   return applied < ready;
@@ -328,16 +345,4 @@ function namesOf({ keyspaces }: FeedCatalog): ReadonlyMap<number, string> {
 
 function quorumOf(catalog: FeedCatalog | undefined): BackupKeyspace[] {
   return catalog?.keyspaces.filter(({ quorum }) => quorum !== undefined) ?? [];
-}
-
-async function buffered(delta: Delta): Promise<Delta> {
-  if (delta.cut.bytes > BUFFERED_BYTES) return delta;
-  const all: DeltaPage[] = [];
-  for await (const page of delta.pages()) all.push(page);
-  return {
-    ...delta,
-    async *pages() {
-      yield* all;
-    },
-  };
 }

@@ -45,6 +45,7 @@ export class StandbyTerm {
   readonly number: number;
   /** What earlier terms have left. */
   readonly inherited: StandbyProgress | undefined;
+  #writer: SteppedWriter | undefined;
   #sequence = 0;
   #confirmedSequence = 0;
 
@@ -76,11 +77,14 @@ export class StandbyTerm {
     await this.calls.write("claimStandby", { term: this.number + 1, holder: "", promoting: false });
   }
 
-  /** Raft keyspaces need one writer for the whole term. Quorum keyspaces ignore its steps. */
+  /** The term's one writer. A step of quorum keyspaces may run beside a step of Raft keyspaces. */
   async openWriter(): Promise<SteppedWriter> {
+    if (this.#writer !== undefined) return this.#writer;
     const { nodes } = await this.calls.read("getStandby", { withNodes: true });
     const at = { restoreId: RESTORE_ID, run: this.number, step: 0 };
-    return SteppedWriter.after(this.calls, at, nodes);
+    const writer = await SteppedWriter.after(this.calls, at, nodes);
+    this.#writer ??= writer;
+    return this.#writer;
   }
 
   /** @returns warnings */

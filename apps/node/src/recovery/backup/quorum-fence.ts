@@ -5,7 +5,7 @@
 
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import { presentNodes } from "../../model/map/cluster-map.js";
+import { holdersOf, presentNodes } from "../../model/map/cluster-map.js";
 import type { MapView } from "../../model/map/map-source.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { waitFor } from "../../model/waiting.js";
@@ -30,15 +30,16 @@ export function admission(map: MapView, check: () => Promise<void>): () => Promi
 /**
  * Makes the nodes refuse all restored writes that were admitted so far. A node that does not answer
  * may still start one, but the others no longer tell it their versions, so it replaces no later write.
+ * @returns the ID of such a node, if it holds a replica
  * @throws KvError
  */
 export async function fenceQuorumWrites(
   { map, meta, calls, clock, repair }: FenceParts,
   scope: RequestScope,
-): Promise<void> {
+): Promise<string | undefined> {
   const deadline = new Deadline(clock, scope);
   await meta.refresh(deadline.limits());
-  if (map.current.keyspaces.every(({ quorum }) => quorum === undefined)) return;
+  if (map.current.keyspaces.every(({ quorum }) => quorum === undefined)) return undefined;
   const { epoch } = await meta.change({ type: "fence-quorum" }, deadline.limits());
   const fenced = new Set<number>();
   const adoptions = presentNodes(map.current)
@@ -51,7 +52,9 @@ export async function fenceQuorumWrites(
   const unfenced = map.current.shards.find(
     ({ replicas }) => 2 * replicas.filter((node) => fenced.has(node)).length <= replicas.length,
   );
-  if (unfenced === undefined) return;
+  const holders = new Set(map.current.shards.flatMap(holdersOf));
+  const silent = map.current.nodes.find(({ number }) => holders.has(number) && !fenced.has(number));
+  if (unfenced === undefined) return silent?.nodeId;
   const message = `too few replicas of shard ${unfenced.shard} have confirmed that they refuse the writes of earlier restores`;
   throw new KvError({ code: "QUORUM_UNAVAILABLE", message });
 }

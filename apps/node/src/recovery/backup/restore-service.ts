@@ -1,4 +1,4 @@
-/** RestoreService: the stepped writes of a standby and of a restore into a live cluster. */
+/** RestoreService: the stepped writes of restores and standbys. */
 
 import type { FenceStepsRequest, KeyValue, RestoredKey, WriteStepRequest } from "@titan/proto";
 import { ADMIN_STEP_CALL } from "../../calls/rpc/call-definition.js";
@@ -32,8 +32,10 @@ export function createRestoreService(
     await admitStep(parts(), stepOf(request), false, scope);
     const deadline = new Deadline(parts().clock, scope);
     const highestRun = await parts().router.restores.fence(stepOf(request), scope);
-    if (request.quorum === true) await fenceQuorumWrites(parts(), deadline.limits());
-    return { highestRun };
+    const unfencedNode = request.quorum
+      ? await fenceQuorumWrites(parts(), deadline.limits())
+      : undefined;
+    return { highestRun, unfencedNode, clusterMs: Math.floor(parts().clusterClock.nowMs()) };
   };
   // A standby allows both, because they check the caller's term.
   const step = { ...ADMIN_STEP_CALL, kind: "write", responseBytes: SMALL } as const;
@@ -58,7 +60,9 @@ async function writeStep(parts: RestoreParts, request: WriteStepRequest, scope: 
     const isLive = at.restoreId !== STANDBY_RESTORE;
     const admit = admission(map, async () => {
       await admitStep(parts, at, true, limits);
-      if (isLive) await router.restores.admit(at, keyspace.number, limits);
+      // A standby's quorum keyspaces are written concurrently with its other ones.
+      const own = isLive ? at : { ...at, restoreId: `${STANDBY_RESTORE}-quorum` };
+      if (isLive || request.ordered) await router.restores.admit(own, keyspace.number, limits);
     });
     await admit();
     // A value that only one replica has would otherwise outlive a replace.

@@ -69,13 +69,16 @@ async function listKeys({ router }: Parts, { keyspace, cursor }: ListStandbyKeys
 async function describe(parts: Parts, { withNodes }: GetStandbyRequest) {
   const { map, meta, router, clock, clusterClock } = parts;
   await meta.refresh(ADMIN_CHANGE);
-  const { standby } = map.current;
+  const { standby, keyspaces: own } = map.current;
   if (standby === undefined) return { promotion: toPromotion(map.current) };
   const progress = await readProgress(router, ADMIN_CHANGE);
   const { term, holder } = standby;
   const status = toStatus(standby, progress, clusterClock.nowMs());
   const nodes = withNodes === true ? await nodeCapacities(parts, 0, ADMIN_CHANGE.timeoutMs) : [];
-  return { standby: status, term, holder, progress, nodes, wallMs: Math.floor(clock.wallMs()) };
+  const keyspaces = own.map(({ name, number }) => ({ name, id: standby.sources[number] ?? 0 }));
+  const wallMs = Math.floor(clock.wallMs());
+  const sources = withNodes === true ? { keyspaces } : undefined;
+  return { standby: status, term, holder, progress, nodes, sources, wallMs };
 }
 
 async function claim(parts: Parts, { term, holder, promoting }: ClaimStandbyRequest) {

@@ -9772,6 +9772,7 @@ function writeWriteStepRequest($w: WireWriter, $m: restore.DeepPartial<restore.W
     for (const $element of $m.keys) { $w.open(26); writeRestoredKey($w, $element); $w.close(); }
   }
   if ($m.onlyAbsent != null && !($m.onlyAbsent === false)) $w.bool(32, $m.onlyAbsent);
+  if ($m.ordered != null) { $w.bool(40, $m.ordered); }
 }
 
 function readWriteStepRequest($r: WireReader, $end: number): restore.WriteStepRequest {
@@ -9779,6 +9780,7 @@ function readWriteStepRequest($r: WireReader, $end: number): restore.WriteStepRe
   let keyspace: restore.WriteStepRequest["keyspace"] = "";
   let keys: restore.WriteStepRequest["keys"] = [];
   let onlyAbsent: restore.WriteStepRequest["onlyAbsent"] = false;
+  let ordered: restore.WriteStepRequest["ordered"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -9794,12 +9796,15 @@ function readWriteStepRequest($r: WireReader, $end: number): restore.WriteStepRe
       case 32:
         onlyAbsent = $r.bool();
         break;
+      case 40:
+        ordered = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { at, keyspace, keys, onlyAbsent };
+  return { at, keyspace, keys, onlyAbsent, ordered };
 }
 
 function completeWriteStepRequest($m: restore.DeepPartial<restore.WriteStepRequest>): restore.WriteStepRequest {
@@ -9808,6 +9813,7 @@ function completeWriteStepRequest($m: restore.DeepPartial<restore.WriteStepReque
     keyspace: $m.keyspace ?? "",
     keys: $m.keys?.map(completeRestoredKey) ?? [],
     onlyAbsent: $m.onlyAbsent ?? false,
+    ordered: $m.ordered ?? undefined,
   };
 }
 
@@ -9892,27 +9898,39 @@ export const FenceStepsRequest = /* @__PURE__ */ messageType<restore.FenceStepsR
 
 function writeFenceStepsResponse($w: WireWriter, $m: restore.DeepPartial<restore.FenceStepsResponse>): void {
   if ($m.highestRun != null && !($m.highestRun === 0)) $w.uint64(8, $m.highestRun);
+  if ($m.clusterMs != null) { $w.uint64(16, $m.clusterMs); }
+  if ($m.unfencedNode != null) { $w.string(26, $m.unfencedNode); }
 }
 
 function readFenceStepsResponse($r: WireReader, $end: number): restore.FenceStepsResponse {
   let highestRun: restore.FenceStepsResponse["highestRun"] = 0;
+  let clusterMs: restore.FenceStepsResponse["clusterMs"] = undefined;
+  let unfencedNode: restore.FenceStepsResponse["unfencedNode"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 8:
         highestRun = $r.safeUint64();
         break;
+      case 16:
+        clusterMs = $r.safeUint64();
+        break;
+      case 26:
+        unfencedNode = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { highestRun };
+  return { highestRun, clusterMs, unfencedNode };
 }
 
 function completeFenceStepsResponse($m: restore.DeepPartial<restore.FenceStepsResponse>): restore.FenceStepsResponse {
   return {
     highestRun: $m.highestRun ?? 0,
+    clusterMs: $m.clusterMs ?? undefined,
+    unfencedNode: $m.unfencedNode ?? undefined,
   };
 }
 
@@ -10450,6 +10468,7 @@ function writeGetStandbyResponse($w: WireWriter, $m: standby.DeepPartial<standby
     checkCount($m.nodes);
     for (const $element of $m.nodes) { $w.open(58); writeNodeCapacity($w, $element); $w.close(); }
   }
+  if ($m.sources != null) { $w.open(66); writeCurrentKeyspaces($w, $m.sources); $w.close(); }
 }
 
 function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandbyResponse {
@@ -10460,6 +10479,7 @@ function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandb
   let progress: standby.GetStandbyResponse["progress"] = undefined;
   let wallMs: standby.GetStandbyResponse["wallMs"] = 0;
   let nodes: standby.GetStandbyResponse["nodes"] = [];
+  let sources: standby.GetStandbyResponse["sources"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10484,12 +10504,15 @@ function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandb
       case 58:
         append(nodes, readNodeCapacity($r, $r.nestedEnd()));
         break;
+      case 66:
+        sources = readCurrentKeyspaces($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { standby, promotion, term, holder, progress, wallMs, nodes };
+  return { standby, promotion, term, holder, progress, wallMs, nodes, sources };
 }
 
 function completeGetStandbyResponse($m: standby.DeepPartial<standby.GetStandbyResponse>): standby.GetStandbyResponse {
@@ -10501,6 +10524,7 @@ function completeGetStandbyResponse($m: standby.DeepPartial<standby.GetStandbyRe
     progress: $m.progress == null ? undefined : completeStandbyProgress($m.progress),
     wallMs: $m.wallMs ?? 0,
     nodes: $m.nodes?.map(completeNodeCapacity) ?? [],
+    sources: $m.sources == null ? undefined : completeCurrentKeyspaces($m.sources),
   };
 }
 

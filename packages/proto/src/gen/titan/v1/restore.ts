@@ -8,7 +8,7 @@ export const protobufPackage = "titan.v1";
 
 export const protobufFileName = "titan/v1/restore.proto";
 
-/** The ordered writes behind a standby and a restore into a live cluster. See docs/operate/restore.md. */
+/** The ordered writes behind every restore and a standby. See docs/operate/restore.md. */
 
 /** A position in a restore. Positions are ordered by `run`, then by `step`. */
 export interface RestoreStep {
@@ -50,6 +50,11 @@ export interface WriteStepRequest {
   keys: RestoredKey[];
   /** Leaves every key that exists as it is. */
   onlyAbsent: boolean;
+  /**
+   * On a standby, also orders the writes to quorum keyspaces by step, separately from the other
+   * writes. Without it, only their term is checked.
+   */
+  ordered?: boolean | undefined;
 }
 
 /** All keys were written. */
@@ -72,6 +77,15 @@ export interface FenceStepsRequest {
 export interface FenceStepsResponse {
   /** The highest run of any shard. */
   highestRun: number;
+  /** The cluster's time, by which keys expire, in milliseconds since the Unix epoch. */
+  clusterMs?:
+    | number
+    | undefined;
+  /**
+   * With `quorum`, the ID of a replica that has not confirmed the fence, if there is one. It may
+   * still deliver a value that was written under a lower step.
+   */
+  unfencedNode?: string | undefined;
 }
 
 export interface RestoreServiceImplementation<CallContextExt = {}> {

@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import type { CallContext, CallOptions } from "nice-grpc-common";
-import type { NodeCapacity, PinnedKeyspace } from "./backup.js";
+import type { CurrentKeyspaces, NodeCapacity, PinnedKeyspace } from "./backup.js";
 import type { Promotion, StandbyStatus } from "./cluster.js";
 import type { SetQuotaRequest } from "./quota.js";
 
@@ -36,7 +36,7 @@ export interface StandbyProgress {
 
 /** Asks for the state of a standby. */
 export interface GetStandbyRequest {
-  /** Asks for `nodes` in the response. */
+  /** Asks for `nodes` and `sources` in the response. */
   withNodes?: boolean | undefined;
 }
 
@@ -62,6 +62,8 @@ export interface GetStandbyResponse {
   wallMs: number;
   /** The nodes that answered, with their limits. */
   nodes: NodeCapacity[];
+  /** The standby's keyspaces, with the ids that they have in the primary. Unset by older releases. */
+  sources?: CurrentKeyspaces | undefined;
 }
 
 /** Fails if another holder has that term or a later one. */

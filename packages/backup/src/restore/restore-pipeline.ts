@@ -1,0 +1,133 @@
+/**
+ * The stages of a restore. A *source* yields each key of a verified backup once. *Checks* read it and
+ * the cluster, and give a *plan*. A *fenced writer* carries that out under a *run*, a number above
+ * those of all earlier restores of its keyspaces. A standby has the same source, comparison and
+ * writer, with its term as the run.
+ *
+ * - Nothing changes before all checks have passed and their warnings are reported.
+ * - Shards refuse the writes of a lower run, so no restore overwrites a later one.
+ * - A restore ends with a fence, so its delayed writes cannot overwrite an application's.
+ *
+ * For example, A fills "shop" under run 1 and stalls. B replaces "shop" under run 2. A's remaining
+ * writes are refused. So is resuming A, which would continue run 1.
+ */
+
+import type { ClusterCapacity, GetStatusResponse, KeyspaceQuota } from "@titan/proto";
+import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
+import { isBackupError, mismatch, partlyRestored } from "../model/errors.js";
+import type { RestoreOptions, RestoreResult } from "../model/options.js";
+import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
+import type { RestoreSource } from "./restore-source.js";
+import { currentKeyspaces, type Support } from "./restore-target.js";
+import { type Position, type Scope, SteppedWriter } from "./stepped-writer.js";
+
+/** A smaller difference between two clocks may be only the delay of an answer. */
+const MIN_SKEW_MS = 250;
+
+type Outcome = Pick<RestoreResult, "keys" | "expired"> & Partial<RestoreResult>;
+
+interface TargetCluster extends Support, Partial<Omit<ClusterCapacity, "exemptsProgress">> {
+  readonly status: GetStatusResponse;
+  readonly quotas: readonly KeyspaceQuota[];
+  readonly maxSiblingBytes: number;
+  /** False below feature level 7, which has only the unordered `restoreEntries`. */
+  readonly hasFences: boolean;
+  /** How far a node's clock, and the time by which keys expire, are ahead of this machine's. */
+  readonly aheadMs: { readonly node: number; readonly cluster: number };
+}
+
+/** One restore. Its kind supplies the checks and the writes. */
+export class RestorePipeline {
+  readonly warnings: string[] = [];
+  readonly calls: ClusterCalls;
+  readonly source: RestoreSource;
+  readonly options: RestoreOptions;
+  readonly cluster: TargetCluster;
+
+  constructor(
+    calls: ClusterCalls,
+    source: RestoreSource,
+    options: RestoreOptions,
+    cluster: TargetCluster,
+  ) {
+    this.calls = calls;
+    this.source = source;
+    this.options = options;
+    this.cluster = cluster;
+  }
+
+  async warn(...warnings: readonly string[]): Promise<void> {
+    this.warnings.push(...warnings);
+    for (const warning of warnings) await this.options.onWarning?.(warning);
+  }
+
+  /** A restore that promises exact contents does not begin while an earlier one may add values. */
+  async openWriter(scope: Scope, resumed?: Position): Promise<SteppedWriter> {
+    const writer = await SteppedWriter.open(this.calls, scope, this.cluster.nodes, resumed);
+    if (writer.unfencedNode === undefined) return writer;
+    const present = await currentKeyspaces(this.calls, scope);
+    if (!present.some(({ quorum }) => quorum)) return writer;
+    const problem = `node ${writer.unfencedNode} is not responding, and may have quorum values of an earlier restore`;
+    if (this.options.existing !== "keep")
+      throw mismatch(`${problem}: start it or remove it, or restore with --only-missing`);
+    await this.warn(`${problem}, which become siblings when it returns`);
+    return writer;
+  }
+
+  async raiseRevisions(): Promise<void> {
+    const { calls, source, options, cluster } = this;
+    const nodeTimeMs = latestNodeTime(cluster.status, cluster.wallMs);
+    const warning = await raiseRevisions(calls, source, nodeTimeMs, options.minToken);
+    if (warning !== undefined) await this.warn(warning);
+  }
+
+  /** Carries out a plan, unless this is a dry run. Only `write` may change keys. */
+  async run<Writer>(
+    planned: Outcome,
+    open: () => Promise<Writer>,
+    write: (writer: Writer) => Promise<Outcome>,
+  ): Promise<RestoreResult> {
+    const { calls, source, options, cluster, warnings } = this;
+    const [{ manifest, moment }, { accessMode }] = [source, cluster.status];
+    const result = { manifest, keptAccess: [], accessMode, warnings, ...moment, ...planned };
+    if (options.dryRun) return { ...result, dryRun: true };
+    const writer = await open();
+    try {
+      return { ...result, ...(await write(writer)) };
+    } catch (error) {
+      throw partlyRestored(calls.connection, error);
+    }
+  }
+}
+
+/** Changes nothing. @param needsFences refuses a cluster that cannot order restores */
+export async function inspectTarget(
+  calls: ClusterCalls,
+  needsFences: boolean,
+): Promise<TargetCluster> {
+  const aheadOf = (timeMs = calls.wallMs()): number =>
+    Math.abs(timeMs - calls.wallMs()) < MIN_SKEW_MS ? 0 : timeMs - calls.wallMs();
+  // An empty write shows that the node can restore and that the caller may.
+  const probe = { keyspace: "", entries: [], withCapacity: true };
+  const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);
+  const node = aheadOf(capacity?.wallMs);
+  const fence = await SteppedWriter.check(calls).catch((error: unknown) => {
+    const isOld = isBackupError(error) || hasReason(error, "CLUSTER_STATE");
+    if (needsFences || !isOld || capacity?.exemptsProgress) throw error;
+  });
+  return {
+    ...capacity,
+    maxSiblingBytes,
+    supportsQuorum: maxSiblingBytes > 0,
+    hasFences: fence !== undefined,
+    aheadMs: { node, cluster: fence?.clusterMs === undefined ? node : aheadOf(fence.clusterMs) },
+    status: await calls.read("getStatus", {}),
+    quotas: (await calls.read("listQuotas", {})).quotas,
+  };
+}
+
+/** No delayed copy of the writes so far may overwrite what applications write from now on. */
+export async function endWrites(writer: SteppedWriter): Promise<void> {
+  if (await writer.fence()) return;
+  throw mismatch("a later restore of the same keyspace has taken over");
+}
