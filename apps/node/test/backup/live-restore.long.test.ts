@@ -388,6 +388,7 @@ test("every kind of restore names the grants that its keyspace lacks", async () 
   const [keyspace, path] = ["granted", join(directory, "granted")];
   const grants = [{ permission: "read", keyspace, prefix: "o/" }] as const;
   await client.admin.createKeyspace(keyspace);
+  await client.view({ keyspace }).put("o/1", "v");
   await client.access.setMode("permissive");
   await client.access.grantRole("clerk", grants);
   await backup(client, path, { keyspaces: [keyspace], access: true });

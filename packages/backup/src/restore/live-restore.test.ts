@@ -23,8 +23,11 @@ async function replace(name: string, idleMs: number, more: object, options: Rest
   const manifest = { startedAt, keyspaces, selection: { prefix: "" }, missingShards: [], ...more };
   const cut = { timeMs: CUT_MS, revisions: [] };
   const times = { asOfMs: CUT_MS, throughMs: CUT_MS + idleMs };
-  const plan = { cut, ...times, catalog: { keyspaces }, base: { manifest } };
-  const feed = { plan: async () => plan, verify: async () => ({}) } as unknown as Feed;
+  const plan = { cut, ...times, catalog: { keyspaces }, base: { manifest }, damage: [] };
+  const feed = {
+    planner: async () => ({ plan: async () => plan }),
+    open: async () => ({ plan, chain: {} }),
+  } as unknown as Feed;
   const all = { keyspaces: [name], existing: "replace", ...options } as const;
   return restoreLive(calls, await momentSource(calls, feed, CUT_MS + 60_000, all), all);
 }

@@ -25,7 +25,6 @@ import {
   type Chosen,
   choose,
   incompleteWarnings,
-  isCopied,
   type RestoreSource,
   sourceWarnings,
 } from "./restore-source.js";
@@ -132,7 +131,7 @@ function checkChoice(source: RestoreSource, chosen: Chosen, options: RestoreOpti
   if (keyspaces === undefined && (names.length !== 1 || chosen.prefix.length === 0)) {
     throw mismatch(`--replace deletes keys, so it needs to be told where: ${which}`);
   }
-  const uncopied = chosen.keyspaces.find((one) => !isCopied(one, manifest));
+  const uncopied = source.uncopied?.[0];
   if (uncopied !== undefined) {
     throw mismatch(
       `quorum keyspace "${uncopied.name}" had not been copied by that moment, so --replace would delete all its keys: choose a later time`,

@@ -32,6 +32,8 @@ export interface RestoreSource {
   readonly warnings: readonly string[];
   /** The warnings that say that keys are older than the moment that was asked for. */
   readonly outdated?: readonly string[];
+  /** The chosen quorum keyspaces that the backup had not copied by then. */
+  readonly uncopied?: readonly BackupKeyspace[];
   /** Set for a continuous backup. */
   readonly moment?: Pick<RestoreResult, "restoredAt" | "quorumCopiedAt">;
   /** The number of that moment's cut. */
@@ -77,11 +79,6 @@ export function choose(
   }
   const prefix = Buffer.from(narrower, "hex");
   return { keyspaces: selectKeyspaces(keyspaces, selection, "backup"), prefix };
-}
-
-/** False for a quorum keyspace that was created after the base of a continuous backup. */
-export function isCopied({ id, quorum }: BackupKeyspace, { keyspaces }: BackupManifest): boolean {
-  return quorum === undefined || keyspaces.some((one) => one.id === id);
 }
 
 export function hasPrefix(key: Uint8Array, prefix: Buffer): boolean {

@@ -225,21 +225,25 @@ export class StandbyLoader {
   /** A whole standby keeps serving until a later state is verified. */
   async #reload(): Promise<Advance> {
     const feed = this.#feed;
-    const plan = await feed.plan("latest").catch((error: unknown) => {
-      if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
-    });
-    if (plan === undefined || !(await this.#gainsFrom(plan))) return "blocked";
     const { calls } = this.#term;
     const { access, warn } = this.#options;
+    const planner = await feed.planner(new Map());
+    const plan = await planner.plan("latest").catch(async (error: unknown) => {
+      if (this.#momentMs > 0 && isDamage(error)) await warn(error.message);
+      else if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
+    });
+    if (plan === undefined || !(await this.#gainsFrom(plan))) return "blocked";
     const isFirst = this.#position === undefined;
     const warnings = isFirst ? await checkProtection(calls, plan.catalog, access) : [];
     if (this.#momentMs > 0) warnings.push(RELOADING);
     const omission = selectionWarning(feed.identity);
     if (omission !== undefined) warnings.push(omission);
     for (const warning of warnings) await warn(warning);
-    const chain = await feed.verify(plan);
+    const { plan: verified, chain } = await feed.open("latest", planner);
     try {
-      await this.#load(plan, chain);
+      for (const damage of verified.damage)
+        await warn(`an older base backup is used, because ${damage}`);
+      await this.#load(verified, chain);
       return "behind";
     } finally {
       await chain.close();

@@ -54,7 +54,7 @@ export async function fenceQuorumWrites(
   );
   const holders = new Set(map.current.shards.flatMap(holdersOf));
   const silent = map.current.nodes.find(({ number }) => holders.has(number) && !fenced.has(number));
-  if (unfenced === undefined) return silent?.nodeId;
+  if (unfenced === undefined) return silent?.id;
   const message = `too few replicas of shard ${unfenced.shard} have confirmed that they refuse the writes of earlier restores`;
   throw new KvError({ code: "QUORUM_UNAVAILABLE", message });
 }
