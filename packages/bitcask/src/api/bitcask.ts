@@ -151,7 +151,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
       checkKey(key, store.options.maxKeyBytes);
       checkValue(value, store.options.maxValueBytes);
       checkOptions(options, PUT_OPTIONS, "put()");
-      const expiresAt = options === undefined ? 0 : toExpiry(options, store.time);
+      const expiresAt = options ? toExpiry(options, store.time) : 0;
       if (hasLimits(options))
         return writeRecords(this.#changes.begin().state, [{ key, value, expiresAt }], options);
       return store.queue.put(key, value, expiresAt, toSyncMode(options, store.options.sync));
@@ -236,7 +236,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
       const { reader, options: limits } = this.#readable();
       for (const key of keys) checkKey(key, limits.maxKeyBytes);
       const onDamage = toOnDamage(options);
-      if (options.consistent !== true)
+      if (options?.consistent !== true)
         return this.#limit(options, () => reader.getMany(keys, onDamage));
       const view = new FrozenView(this.#store);
       try {
@@ -326,7 +326,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     checkOptions(options, MERGE_OPTIONS, "merge()");
     const { merger, saver } = this.#writable();
     return this.#limit(options, async () => {
-      if (options.all !== true) return merger.mergeAll(false);
+      if (options?.all !== true) return merger.mergeAll(false);
       const [, result] = await Promise.all([saver.shrinkIndex(), merger.mergeAll(true)]);
       return result;
     });

@@ -1,6 +1,7 @@
 import {
   type ActiveTransactionCallback,
   type Change,
+  type KeyValueStore,
   listEntries,
   type TransactionCoding,
   takeDecodable,
@@ -59,7 +60,7 @@ const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
  * disk. They block while they read a value. Besides the codes that they name, all can fail with
  * those of `put` and `get`.
  */
-export abstract class StoreApi<V, K extends Key, W> {
+export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueStore<V, K, W>> {
   readonly #backend: ByteBackend;
   readonly #coding: Coding<V, K, W>;
   readonly #transactionCoding: TransactionCoding<V, K, W>;
@@ -76,14 +77,15 @@ export abstract class StoreApi<V, K extends Key, W> {
    * Stores entries, `[key, value]` pairs or a `Map` as one batch. The call's expiry applies to
    * entries without their own.
    * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE`
+   * @inheritDoc
    */
   async putMany(
     entries: Iterable<PutEntry<W> | readonly [Key, W]>,
     options: PutOptions = {},
   ): Promise<void> {
     checkOptions(options, PUT_OPTIONS, "putMany()");
-    const { sync, timeoutMs, signal } = options;
-    await this.batch(toPuts(entries, options), { sync, timeoutMs, signal });
+    const { sync, timeoutMs, signal } = options ?? {};
+    await this.batch(toPuts(entries, options ?? {}), { sync, timeoutMs, signal });
   }
 
   /**
@@ -94,6 +96,7 @@ export abstract class StoreApi<V, K extends Key, W> {
    * @returns the value afterwards
    * @throws what `change` throws; BitcaskError `BITCASK_TIMEOUT`, `BITCASK_ABORTED`,
    *   `BITCASK_DECODE_FAILED`. Nothing is written in these cases.
+   * @inheritDoc
    */
   update(key: Key, change: Change<V, W>, options?: UpdateOptions): Promise<V | undefined> {
     return this.#write("update()", options, UPDATE_OPTIONS, () => {
@@ -112,6 +115,7 @@ export abstract class StoreApi<V, K extends Key, W> {
    * @throws what `callback` throws; BitcaskError `BITCASK_TIMEOUT`, `BITCASK_ABORTED`,
    *   `BITCASK_CONFLICT`, `BITCASK_TRANSACTION_TOO_LARGE`, `BITCASK_TRANSACTION_MISUSED`. Nothing is
    *   written in these cases.
+   * @inheritDoc
    */
   transaction<T, Fake extends "tx" = never>(
     callback: ActiveTransactionCallback<T, V, K, W, Fake>,
@@ -131,6 +135,7 @@ export abstract class StoreApi<V, K extends Key, W> {
    * requested, and keeps the process alive while it waits for one.
    * @throws BitcaskError `BITCASK_COMPACTED`, `BITCASK_ABORTED`, `BITCASK_DECODE_FAILED`,
    *   `BITCASK_READ_ONLY`; `BITCASK_CLOSED` after the last change of a store that was closed
+   * @inheritDoc
    */
   watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
   watch(
@@ -144,6 +149,7 @@ export abstract class StoreApi<V, K extends Key, W> {
    * Stores a value or removes the key, if the key is as expected. As with `put`, a value stored
    * without `ttlMs` does not expire.
    * @throws BitcaskError `BITCASK_DECODE_FAILED` when the value found instead does not decode
+   * @inheritDoc
    */
   async cas(key: Key, request: CasRequest<W>, options?: WriteOptions): Promise<CasResult<V, K>> {
     checkOptions(options, WRITE_OPTIONS, "cas()");
@@ -155,6 +161,7 @@ export abstract class StoreApi<V, K extends Key, W> {
    * writes are one batch, also across a crash.
    * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE`; `BITCASK_DECODE_FAILED` for the answer of a
    *   "get", with outcome "applied" if the transaction has written, and its `result` as bytes
+   * @inheritDoc
    */
   txn(request: TxnRequest<W>, options?: WriteOptions): Promise<TxnResult<V, K>> {
     return this.#write("txn()", options, WRITE_OPTIONS, async () => {
@@ -167,6 +174,7 @@ export abstract class StoreApi<V, K extends Key, W> {
    * Adds the integer `delta` to a counter, which is stored as decimal text. An absent key counts
    * as 0.
    * @throws BitcaskError `BITCASK_NOT_A_COUNTER`; TypeError if the sum does not fit the schema
+   * @inheritDoc
    */
   increment(key: Key, delta = 1, options?: IncrementOptions): Promise<IncrementResult> {
     return this.#backend.admit(() => {
@@ -179,6 +187,7 @@ export abstract class StoreApi<V, K extends Key, W> {
   /**
    * Makes `key` expire in `ttlMs` milliseconds. It costs as much as a put of the key's value.
    * @returns whether the key exists
+   * @inheritDoc
    */
   expire(key: Key, ttlMs: number, options?: WriteOptions): Promise<boolean> {
     return this.#write("expire()", options, WRITE_OPTIONS, () => {
@@ -189,7 +198,7 @@ export abstract class StoreApi<V, K extends Key, W> {
     });
   }
 
-  /** Removes the expiry of `key`, at the cost of a put. @returns whether the key exists */
+  /** Removes the expiry of `key`, at the cost of a put. @returns whether the key exists @inheritDoc */
   persist(key: Key, options?: WriteOptions): Promise<boolean> {
     return this.#write("persist()", options, WRITE_OPTIONS, () =>
       this.#backend.setExpiry(this.#key(key), undefined, options),
@@ -202,6 +211,7 @@ export abstract class StoreApi<V, K extends Key, W> {
    * @returns how many keys it deleted
    * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
    *   `BITCASK_TOO_MANY_SNAPSHOTS`
+   * @inheritDoc
    */
   deleteRange(options: DeleteRangeOptions): Promise<number> {
     return this.#write("deleteRange()", options, RANGE_OPTIONS, () =>
@@ -217,6 +227,7 @@ export abstract class StoreApi<V, K extends Key, W> {
    *   `BITCASK_TOO_MANY_SNAPSHOTS`, `BITCASK_OVERLOADED` beyond 100,000 holds, `BITCASK_ABORTED`;
    *   `BITCASK_DECODE_FAILED` with outcome "applied" and all entries as bytes in `taken`, if there
    *   is no `onError` and a bad entry was removed, or only bad entries were found
+   * @inheritDoc
    */
   take(options: TakeOptions): Promise<StoredEntry<V, K>[]> {
     return this.#backend.admit(() => {

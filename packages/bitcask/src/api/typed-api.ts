@@ -1,4 +1,4 @@
-import type { CallOptions } from "@titan/kv-common";
+import type { CallOptions, KeyValueStore } from "@titan/kv-common";
 import type { MergeResult } from "../engine/merge/merge.js";
 import type { Coding } from "../model/coding.js";
 import type { Key, StoredEntry } from "../model/entries.js";
@@ -14,10 +14,22 @@ export type ByteStore = Pick<Bitcask, "put" | "delete" | "batch" | "sync" | "mer
 
 type ReadName = "get" | "getMany" | "has" | "entries" | "keys" | "values";
 /** Reads are decoded by their backend, since an embedded store decodes straight from its cache. */
-type Reads<V, K extends Key, Read, Scan> = Pick<TypedApi<V, K, never, Read, Scan>, ReadName>;
+type Reads<V, K extends Key, Read extends CallOptions, Scan extends CallOptions> = Pick<
+  TypedApi<V, K, never, Read, Scan>,
+  ReadName
+>;
 
 /** What typed embedded stores and shared stores have in common. `Read` and `Scan` are options. */
-export abstract class TypedApi<V, K extends Key, W, Read, Scan> extends StoreApi<V, K, W> {
+export abstract class TypedApi<
+    V,
+    K extends Key,
+    W,
+    Read extends CallOptions,
+    Scan extends CallOptions,
+  >
+  extends StoreApi<V, K, W>
+  implements Partial<KeyValueStore<V, K, W>>
+{
   readonly #bytes: ByteStore;
   readonly #reads: Reads<V, K, Read, Scan>;
   readonly #coding: Coding<V, K, W>;
@@ -76,7 +88,7 @@ export abstract class TypedApi<V, K extends Key, W, Read, Scan> extends StoreApi
     }
   }
 
-  /** Removes `key`. @returns whether it existed */
+  /** Removes `key`. @returns whether it existed @inheritDoc */
   delete(key: Key, options?: WriteOptions): Promise<boolean> {
     return this.#bytes.delete(key, options);
   }
@@ -89,12 +101,15 @@ export abstract class TypedApi<V, K extends Key, W, Read, Scan> extends StoreApi
     await this.#bytes.batch(encoded, options);
   }
 
-  /** Resolves once every write that resolved before the call, in any process, is on stable storage. */
+  /**
+   * Resolves once every write that resolved before the call, in any process, is on stable storage.
+   * @example await db.sync();
+   */
   sync(options?: CallOptions): Promise<void> {
     return this.#bytes.sync(options);
   }
 
-  /** Reclaims space; see {@link Bitcask.merge}. */
+  /** Reclaims space; see {@link Bitcask.merge}. @example await db.merge(); */
   merge(options?: MergeOptions): Promise<MergeResult> {
     return this.#bytes.merge(options);
   }

@@ -57,7 +57,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V>
     this.#reads = reads;
   }
 
-  /** As `get`, blocking for one read of the disk. */
+  /** As `get`, blocking for one read of the disk. @example db.getSync("user:1"); */
   getSync(key: Key): V | undefined {
     return this.#reads.getSync(key);
   }
@@ -67,42 +67,54 @@ export class TypedBitcask<V = string, K extends Key = string, W = V>
     return this.#toEntry(key, await this.raw.getEntry(key, options));
   }
 
-  /** As `getEntry`, blocking for one read of the disk. */
+  /**
+   * As `getEntry`, blocking for one read of the disk.
+   * @example db.getEntrySync("session")?.ttlMs;
+   */
   getEntrySync(key: Key): StoredEntry<V, K> | undefined {
     return this.#toEntry(key, this.raw.getEntrySync(key));
   }
 
-  /** As `has`, without a promise. */
+  /** As `has`, without a promise. @example db.hasSync("user:1"); */
   hasSync(key: Key): boolean {
     return this.#reads.hasSync(key);
   }
 
-  /** As `entries`, blocking for each read of the disk. */
+  /**
+   * As `entries`, blocking for each read of the disk.
+   * @example [...db.entriesSync({ limit: 10 })];
+   */
   entriesSync(options?: ScanOptions & DecodeOptions): IterableIterator<StoredEntry<V, K>> {
     return this.#reads.entriesSync(options);
   }
 
-  /** As `keys`, without promises. */
+  /** As `keys`, without promises. @example [...db.keysSync({ prefix: "user:" })]; */
   keysSync(options?: ScanOptions & DecodeOptions): IterableIterator<K> {
     return this.#reads.keysSync(options);
   }
 
-  /** The store as it is now, for reads that must fit together. It has to be released. */
+  /**
+   * The store as it is now, for reads that must fit together. It has to be released.
+   * @example using snapshot = db.snapshot();
+   */
   snapshot(): TypedSnapshot<V, K> {
     return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store);
   }
 
-  /** As {@link Bitcask.checkpoint}. */
+  /** As {@link Bitcask.checkpoint}. @example await db.checkpoint("./copy"); */
   checkpoint(directory: string, options?: CheckpointOptions): Promise<CheckpointReport> {
     return this.raw.checkpoint(directory, options);
   }
 
-  /** As {@link Bitcask.backup}. */
+  /**
+   * As {@link Bitcask.backup}.
+   * @example for await (const chunk of db.backup()) process.stdout.write(chunk);
+   */
   backup(options?: CallOptions): AsyncIterableIterator<Uint8Array> {
     return this.raw.backup(options);
   }
 
-  /** As {@link Bitcask.stats}. */
+  /** As {@link Bitcask.stats}. @example console.log(db.stats()); */
   stats(): BitcaskStats {
     return this.raw.stats();
   }

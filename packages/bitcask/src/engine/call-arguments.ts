@@ -57,6 +57,7 @@ const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "pu
 
 /** @throws TypeError for other options of `getMany`, or a wrong type */
 export function toOnDamage(options: ReadOptions): ReadOptions["onDamage"] {
+  if (options === null) return undefined;
   checkOptions(options, READ_OPTIONS, "getMany");
   checkConsistent(options);
   return checkOnDamage(options);
@@ -66,6 +67,12 @@ export function toOnDamage(options: ReadOptions): ReadOptions["onDamage"] {
 export function checkConsistent({ consistent }: Pick<ReadOptions, "consistent">): void {
   if (typeof (consistent ?? false) !== "boolean")
     throw new TypeError("consistent must be true or false");
+}
+
+/** @throws TypeError for a string too, whose characters would count as keys */
+export function checkKeyList(keys: Iterable<unknown>): void {
+  if (typeof keys !== "object" || keys?.[Symbol.iterator] === undefined)
+    throw new TypeError("getMany() requires an array of keys");
 }
 
 /** The durability that a write asks for. @throws TypeError */
@@ -156,7 +163,7 @@ export function toList<T>(list: readonly T[] | undefined, name: string): readonl
 
 /** @throws TypeError, RangeError for a wrong `timeoutMs` or `signal` */
 export function checkLimits({ timeoutMs, signal }: CallOptions): void {
-  checkDuration(timeoutMs, "timeoutMs");
+  checkDuration(timeoutMs ?? undefined, "timeoutMs");
   if (signal === undefined || typeof signal?.addEventListener === "function") return;
   throw new TypeError("signal must be an AbortSignal");
 }
@@ -184,5 +191,5 @@ export function lenientOptions(
     warnedCalls.add(call);
     process.emitWarning(reasonOf(error), "TitanOptionWarning");
   }
-  return options;
+  return options?.signal === null ? { timeoutMs: options.timeoutMs } : options;
 }

@@ -49,7 +49,7 @@ class CallDeadline {
 
   constructor(clock: Clock, { timeoutMs, signal }: CallOptions, outcome?: "not-applied") {
     this.#clock = clock;
-    this.#options = { timeoutMs, signal };
+    this.#options = { timeoutMs: timeoutMs ?? undefined, signal };
     this.#outcome = outcome;
   }
 

@@ -70,9 +70,9 @@ export type BitcaskErrorCode =
   | "BITCASK_DECODE_FAILED"
   /** `increment` found no decimal integer, or the sum is beyond ±(2^53 - 1). Nothing happened. */
   | "BITCASK_NOT_A_COUNTER"
-  /** A call exceeded `timeoutMs`. Nothing was written, unless a shared store reports "unknown". */
+  /** A call exceeded `timeoutMs`. Nothing was written, unless the outcome is "unknown". */
   | "BITCASK_TIMEOUT"
-  /** The `signal` of a call fired. Nothing happened. */
+  /** The `signal` of a call fired. Nothing was written, unless `deleteRange` reports "unknown". */
   | "BITCASK_ABORTED"
   /** A transaction conflicted in each of its `maxAttempts`. Nothing was written. */
   | "BITCASK_CONFLICT"

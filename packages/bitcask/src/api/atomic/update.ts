@@ -49,7 +49,7 @@ export class Update<V, W> {
     options: UpdateOptions = {},
   ) {
     const settings = state.store.options;
-    const { ttlMs, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
+    const { ttlMs, timeoutMs, signal } = options;
     this.#state = state;
     this.#key = key;
     this.#coding = updateCoding(coding, this.#key, settings.maxValueBytes);
@@ -57,7 +57,7 @@ export class Update<V, W> {
     this.#change = change;
     this.#ttlMs = ttlMs;
     this.#sync = toSyncMode(options, settings.sync);
-    this.#deadline = new UpdateDeadline(settings.clock, timeoutMs, signal);
+    this.#deadline = new UpdateDeadline(settings.clock, timeoutMs ?? DEFAULT_TIMEOUT_MS, signal);
   }
 
   async run(turns: KeyTurns): Promise<V | undefined> {

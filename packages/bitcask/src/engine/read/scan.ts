@@ -102,8 +102,8 @@ export class Scans {
     return new SyncScan(this.#walk(options, false), ({ key }) => key);
   }
 
-  #walk(options: ScanOptions = {}, hasValues: boolean): Walk {
-    return new Walk(this.#store, options, hasValues, this.#view);
+  #walk(options: ScanOptions | undefined, hasValues: boolean): Walk {
+    return new Walk(this.#store, options ?? {}, hasValues, this.#view);
   }
 }
 

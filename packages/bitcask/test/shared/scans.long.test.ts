@@ -1,0 +1,81 @@
+/** Scans whose owner goes away. */
+import { expect, test } from "vitest";
+import { BitcaskLevel } from "../../src/level/index.js";
+import type { SharedBitcask, SharedOptions } from "../../src/shared/index.js";
+import { gather, openPair, PATIENT, range } from "./rig.js";
+
+const KEYS = range(200).map((at) => `k${1000 + at}`);
+const REFUSAL = {
+  code: "BITCASK_SNAPSHOT_GONE",
+  message: expect.stringContaining("consistent: false"),
+};
+
+async function filledPair(options?: SharedOptions) {
+  const pair = await openPair(options);
+  await pair.owner.putMany(KEYS.map((key) => [key, "v"] as const));
+  return pair;
+}
+
+test.each<SharedOptions>([
+  {},
+  { index: "disk" },
+  { dataFileMaxBytes: 4096 },
+  { encryption: { keyId: 1, key: new Uint8Array(32).fill(1) } },
+])("a scan continues after writes outside the rest of its range (%#)", async (options) => {
+  const { owner, follower } = await filledPair(options);
+  const scan = follower.keys({ prefix: "k" });
+  await scan.next();
+  await owner.delete("k1001");
+  for (const key of "abc")
+    await owner.putMany([
+      [key, "v".repeat(3000)],
+      [`z${key}`, "v"],
+    ]);
+  await owner.close();
+  await follower.increment("visits");
+  expect(await gather(scan)).toEqual(KEYS.slice(1));
+});
+
+test.each<[string, (db: SharedBitcask) => Promise<unknown>]>([
+  ["a put", (db) => db.put("k1150+", "new")],
+  ["a delete", (db) => db.delete("k1150")],
+  [
+    "a delete that a merge has erased",
+    (db) => db.delete("k1150").then(() => db.merge({ all: true })),
+  ],
+])("after %s ahead of it, only an inconsistent scan continues", async (_, change) => {
+  const { owner, follower } = await filledPair();
+  const [strict, loose] = [follower.keys(), follower.keys({ consistent: false })];
+  await Promise.all([strict.next(), loose.next()]);
+  await change(owner);
+  await owner.close();
+  await expect(gather(strict)).rejects.toMatchObject(REFUSAL);
+  expect(await gather(loose)).toEqual(await gather(follower.keys({ gt: "k1000" })));
+});
+
+test("the scan of a snapshot ends with its owner", async () => {
+  const { owner, follower } = await filledPair();
+  using snapshot = follower.snapshot();
+  const scan = snapshot.keys({ consistent: false });
+  await scan.next();
+  await owner.close();
+  await expect(gather(scan)).rejects.toMatchObject({ code: "BITCASK_SNAPSHOT_GONE" });
+});
+
+test("a Level iterator continues, but does not seek back into a change", async () => {
+  const { directory, owner } = await filledPair();
+  await using level = new BitcaskLevel(directory, {
+    shared: true,
+    lockTimeoutMs: PATIENT.lockTimeoutMs,
+  });
+  await level.open();
+  const keys = level.keys();
+  await keys.next();
+  await owner.delete("k1001");
+  await owner.close();
+  expect(await keys.nextv(150)).toEqual(KEYS.slice(1, 151));
+  keys.seek("k1002");
+  expect(await keys.next()).toBe("k1002");
+  keys.seek("k1000");
+  await expect(keys.next()).rejects.toMatchObject({ cause: REFUSAL });
+});
