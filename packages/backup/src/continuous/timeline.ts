@@ -11,12 +11,6 @@ export function isoOf(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 
-/** The time of the last cut, or of the first while there is no base. */
-export async function protectedThrough(store: FeedStore): Promise<number | undefined> {
-  const hasBase = (await store.entries()).length > 0;
-  return (await store.readableCut(hasBase ? await store.head() : 1))?.cut.timeMs;
-}
-
 /** Whether keys changed during a pause before this cut, at times that nobody recorded. */
 export function endsPause({ cut, previous }: CutRecord): boolean {
   const silentMs = cut.timeMs - (previous?.throughMs ?? cut.timeMs);

@@ -20,9 +20,9 @@ type FeedState = Pick<
   "location" | "lagMs" | "isRestorable" | "gaps" | "lastGapMs"
 > & {
   /** The last restorable time, which counts while the saved state is not restorable. */
-  readonly protectedMs?: number | undefined;
+  readonly protectedMs: number | undefined;
   /** How much older the quorum keyspaces are than the saved state. */
-  readonly quorumLagMs?: number;
+  readonly quorumLagMs: number;
 };
 
 /**
@@ -42,7 +42,7 @@ export async function reportFeed(
     await waitFor(clock, LOOK_MS, signal);
     if (signal.aborted) return;
     const nowMs = clock.monotonicMs();
-    const { location, lagMs, isRestorable, gaps, lastGapMs, protectedMs, quorumLagMs = 0 } = read();
+    const { location, lagMs, isRestorable, gaps, lastGapMs, protectedMs, quorumLagMs } = read();
     // Deltas that no base leads to protect nothing yet.
     if (isRestorable) restorableMs = nowMs - lagMs - quorumLagMs;
     else if (protectedMs !== undefined) restorableMs = nowMs - ageOf(calls, protectedMs);

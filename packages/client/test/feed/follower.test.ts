@@ -418,11 +418,11 @@ describe("retention", () => {
     const { rig } = await started({ ...EVERY, keep: 1 });
     await rig.busy(6);
     expect(rig.names(/-full\/data/)).toHaveLength(2);
-    const newest = rig.names(/-full\/data/)[1] ?? "";
+    const [oldest, newest = ""] = rig.names(/-full\/data/);
     rig.objects.set(newest, new Uint8Array(100));
     await rig.busy(4);
-    expect(rig.warnings).toContainEqual(expect.stringContaining("old backups were not removed"));
-    expect(rig.names(/-full\/data/)).toHaveLength(2);
+    expect(rig.warnings).toContainEqual(expect.stringContaining("the backup is damaged"));
+    expect(rig.names(/-full\/data/)).toEqual([oldest, newest, expect.any(String)]);
   });
 
   test("without keep, only a base that a crash left unfinished is removed", async () => {
