@@ -135,12 +135,6 @@ export class Feed {
     throw corrupt(this.#store.baseStorage(name).location, "it was replaced by another backup");
   }
 
-  /** Checks every byte that a plan needs. @returns its base, which the caller closes */
-  async verify({ base, cut }: FeedPlan): Promise<Chain> {
-    for await (const _ of this.deltas(base.from, cut.sequence));
-    return this.openBase(base);
-  }
-
   /** The deltas after one cut up to another, in order. Each is checked whole before it is given. */
   async *deltas(after: number, through: number): AsyncGenerator<Delta, void> {
     const ahead: Promise<Loaded | undefined>[] = [];

@@ -69,7 +69,7 @@ export async function momentSource(
     warnings: [...fallbacks, ...lags, ...clockWarnings(plan, atMs ?? Infinity), ...copies],
     outdated: [...lags, ...(isCopyOld ? copies : [])],
     moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: isoOf(quorumMs) }) },
-    ...(uncopied.length > 0 && { uncopied }),
+    uncopied,
     cut: cut.sequence,
     pages: () => fold(parts, chosen, plan.asOfMs),
     close: () => chain.close(),
