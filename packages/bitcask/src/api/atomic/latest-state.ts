@@ -72,16 +72,21 @@ export class LatestState {
   ): Promise<T> {
     const { queue } = this.store;
     const step = async (): Promise<T> => {
+      // The backlog does not know the result, so the step reports it.
+      const { onDecided } = queue.backlog;
+      queue.backlog.onDecided = undefined;
       let decision: Decision<T>;
       try {
         decision = decide();
       } catch (error) {
+        onDecided?.(undefined, asNotApplied(error));
         await queue.append([], "never");
         await this.pause();
         throw asNotApplied(error);
       }
       const { records, result, onQueued } = decision;
       const stored = queue.append(records, sync);
+      onDecided?.(result);
       onQueued?.();
       await stored;
       if (records.length === 0) await this.pause();

@@ -32,6 +32,7 @@ import { SPARE_NAME } from "../../files/spare-space.js";
 import { BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import { writeFailure } from "../../model/system/io-errors.js";
 import type { StoreLock } from "./lock-file.js";
+import { SEALED_RECEIPTS, UNSEALED_RECEIPTS } from "./receipt-files.js";
 
 export interface DirectoryContext {
   readonly fileSystem: FileSystem;
@@ -104,7 +105,7 @@ export async function prepareDirectory(
 ): Promise<{ manifest: Manifest; names: readonly string[] }> {
   const names = await fileSystem.list(directory);
   assertComplete(directory, names);
-  await lock.directoryLock.removeLeftovers(names);
+  await lock.directoryLock.removeLeftovers(names.filter((name) => !UNSEALED_RECEIPTS.test(name)));
   const path = fileSystem.join(directory, MANIFEST_NAME);
   const bytes = await readSmallFile(fileSystem, path);
   if (bytes !== undefined) return { manifest: decodeManifest(bytes, path), names };
@@ -198,7 +199,7 @@ async function judge(
   name: string,
 ): Promise<"ours" | "leftover" | "foreign"> {
   const isOurs = [MANIFEST_NAME, IMAGE_NAME, SPARE_NAME, HOLDS_NAME].includes(name);
-  if (isOurs || DirectoryLock.owns(name)) return "ours";
+  if (isOurs || SEALED_RECEIPTS.test(name) || DirectoryLock.owns(name)) return "ours";
   if (ASIDE_NAME.test(name)) return "leftover";
   // A disk index removes its own leftovers.
   if (runIdOf(name) !== undefined) return manifest.index === "disk" ? "ours" : "leftover";

@@ -29,6 +29,7 @@ import {
 } from "./directory.js";
 import { IndexImageFile } from "./index-image-file.js";
 import { lockStore, type StoreLock, waitForLock } from "./lock-file.js";
+import { sealReceipts } from "./receipt-files.js";
 import { type RecoveredState, Recovery } from "./recovery.js";
 
 /** How often a read-only opening starts over because a writer's merge removed a file under it. */
@@ -77,6 +78,7 @@ async function openLocked(
   await options.onLocked();
   const target = { directory, options, files, keys };
   const state = await new Recovery(target, found).run();
+  await sealReceipts(context, names, state.nextSequence);
   const { disk } = state;
   const mode = { index: disk && ("disk" as const), indexState: disk?.state };
   const leftovers = await findLeftovers(context, { ...found, ...mode }, names);

@@ -36,6 +36,8 @@ export class ActiveLog {
   #backgroundSync: Promise<void> | undefined;
   readonly disk: DiskRoom;
   syncCount = 0;
+  /** Called before each append. */
+  onSeal: (() => void) | undefined;
   /** Called after each append. */
   onAppend: ((recordCount: number, bytes: number) => void) | undefined;
   /** Whether the active file should be rotated although it has room. */
@@ -101,6 +103,7 @@ export class ActiveLog {
 
   /** Numbers and checksums the records in `[from, to)`. @returns how many there are */
   seal(records: RecordBuffer, from: number, to: number): number {
+    this.onSeal?.();
     this.#sealedSequence = this.#nextSequence;
     return records.seal(from, to, this.#nextSequence, this.file);
   }

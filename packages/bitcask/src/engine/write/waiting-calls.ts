@@ -10,7 +10,7 @@ import { toBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
 import type { SyncMode } from "../../model/options.js";
 import { mostBytes } from "./record-buffer.js";
-import type { CohortKind, QueuedRecord } from "./write-backlog.js";
+import type { CohortKind, OnDecided, QueuedRecord, WriteBacklog } from "./write-backlog.js";
 
 /** Upper bounds of a call's bytes, of the fresh keys that it may add, and of their bytes. */
 export interface WriteSize {
@@ -27,6 +27,7 @@ export interface WaitingCall {
   readonly size: WriteSize;
   /** The work of a call that reads before it writes. On admission it queues its own records. */
   readonly step?: () => unknown;
+  readonly onDecided: OnDecided | undefined;
   readonly answer: Promise<unknown>;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -34,6 +35,7 @@ export interface WaitingCall {
 
 export class WaitingCalls {
   readonly #maxBytes: number;
+  readonly #backlog: WriteBacklog;
   #calls: WaitingCall[] = [];
   /** The steps that wait for their reads. */
   readonly #held = new Set<WaitingCall>();
@@ -43,7 +45,8 @@ export class WaitingCalls {
   /** Bytes that the records of all calls take up. */
   bytes = 0;
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, backlog: WriteBacklog) {
+    this.#backlog = backlog;
     this.#maxBytes = maxBytes;
   }
 
@@ -102,7 +105,7 @@ export class WaitingCalls {
     return this.#push({ kind: "write", sync: "never", records: [], size, step });
   }
 
-  #push(call: Omit<WaitingCall, "answer" | "resolve" | "reject">): Promise<unknown> {
+  #push(call: Omit<WaitingCall, "onDecided" | "answer" | "resolve" | "reject">): Promise<unknown> {
     const { bytes } = call.size;
     if (this.isFullFor(bytes)) {
       const message = `${this.bytes} bytes of writes are waiting to be queued (maxWaitingBytes); await earlier ones`;
@@ -113,7 +116,7 @@ export class WaitingCalls {
     const answer = new Promise<unknown>((...settlers) => {
       [resolve, reject] = settlers;
     });
-    this.#calls.push({ ...call, answer, resolve, reject });
+    this.#calls.push({ ...call, onDecided: this.#backlog.onDecided, answer, resolve, reject });
     this.bytes += bytes;
     return answer;
   }
@@ -124,7 +127,7 @@ export class WaitingCalls {
     this.#isAdmitting = true;
     for (const call of this.#calls) {
       if (this.#held.has(call) || !fits(call.size.bytes)) break;
-      admit(call);
+      this.#backlog.observed(call.onDecided, () => admit(call));
       this.bytes -= call.size.bytes;
       admitted += 1;
     }

@@ -22,6 +22,9 @@ const MAX_COHORT_CALLS = 256;
 /** A cohort is never divided, and its keys must fit into the memtable of a disk index. */
 const MAX_COHORT_KEY_BYTES = 64 * 1024;
 
+/** Learns a call's result, or its error, when the call has its place in the order of writes. */
+export type OnDecided = (result?: unknown, error?: unknown) => void;
+
 export class WriteBacklog {
   readonly #log: ActiveLog;
   readonly #dataFileMaxBytes: number;
@@ -36,11 +39,29 @@ export class WriteBacklog {
   bytes = 0;
   /** Called for each cohort that leaves, with its records if they were applied. */
   onLeaving: ((cohort: WriteCohort, applied: RecordBuffer | undefined) => void) | undefined;
+  /** Called when the queued writes have been refused. */
+  onDrained: (() => void) | undefined;
+  /** Belongs to the call that is being queued; see {@link WriteBacklog.observed}. */
+  onDecided: OnDecided | undefined;
+  /** The sequence number that follows those of all queued records. */
+  end: number;
 
   constructor(log: ActiveLog, options: ResolvedOptions) {
     this.#log = log;
     this.#dataFileMaxBytes = options.dataFileMaxBytes;
     this.#encoding = options.encoding;
+    this.end = log.upcomingSequence;
+  }
+
+  /** Runs `call`, and tells `onDecided` of the write that it queues before it returns. */
+  observed<T>(onDecided: OnDecided | undefined, call: () => T): T {
+    const outer = this.onDecided;
+    this.onDecided = onDecided;
+    try {
+      return call();
+    } finally {
+      this.onDecided = outer;
+    }
   }
 
   /** The segment that holds what is to be written next. */
@@ -86,6 +107,8 @@ export class WriteBacklog {
     segment.write(records);
     const cohort = this.#cohortOf(segment, start, kind, sync);
     cohort.add(segment.records.length, size.keys, size.keyBytes);
+    this.end += records.length;
+    this.onDecided?.();
     return cohort.promise;
   }
 
@@ -102,6 +125,8 @@ export class WriteBacklog {
     segment.records.append(key, value, expiresAt, 0);
     const cohort = this.#cohortOf(segment, start, "write", sync);
     cohort.add(segment.records.length, 1, keyBytes);
+    this.end += 1;
+    this.onDecided?.();
     return cohort.promise;
   }
 
@@ -126,6 +151,7 @@ export class WriteBacklog {
     segment.records.append(NO_KEY, encodeTimeFloor(floor), 0, CONTROL);
     const cohort = this.#cohortOf(segment, start, "control", sync);
     cohort.add(segment.records.length, 0, 0);
+    this.end += 1;
     return cohort.promise;
   }
 
@@ -158,6 +184,8 @@ export class WriteBacklog {
       this.#discount(cohort);
       this.onLeaving?.(cohort, undefined);
     }
+    this.end = this.#log.upcomingSequence;
+    this.onDrained?.();
     return left;
   }
 

@@ -11,7 +11,7 @@ import type { ByteResult } from "../../api/atomic/transaction.js";
 import type { MergeResult } from "../../engine/merge/merge.js";
 import type { ScanOptions, SyncMode } from "../../model/options.js";
 import type { BitcaskStats } from "../../model/stats.js";
-import type { Mark, Operation, Page, WireRange, WireRead, WireWrite } from "./protocol.js";
+import type { Mark, Operation, Page, Receipt, Ticket, WireRange, WireRead, WireWrite } from "./protocol.js";
 
 type Bytes = Uint8Array;
 type Keys = readonly Bytes[];
@@ -69,6 +69,10 @@ interface Calls {
     ranges: WireRange[],
     ...rest: [writes: WireWrite[], sync: SyncMode, yields?: boolean, wantsNotice?: boolean]
   ): Keys | undefined;
+  /** @returns a receipt for each write that has happened; nothing if the receipts are lost */
+  settle(ticket: Ticket, ids: readonly number[]): (Receipt | undefined)[] | undefined;
+  /** The answer to the write `id` has arrived, and so have all answers before it. */
+  confirm(id: number): void;
 }
 
 export type Arguments<O extends Operation> = Readonly<Parameters<Calls[O]>>;

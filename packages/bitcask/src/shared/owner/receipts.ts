@@ -1,0 +1,208 @@
+/**
+ * Lets the next owner tell each follower what became of the writes that this owner did not answer.
+ *
+ * A **receipt** has a write's result and its **end**: the sequence number that follows its records
+ * and all that were queued before. A **ledger** has the receipts of one connection, until the
+ * follower confirms the answers. The next opening **seals** the file with the end of the log.
+ *
+ * 1. A receipt is in the file before any record that was queued with it or later is in the log.
+ * 2. The receipts of refused writes leave the file before their sequence numbers are used again.
+ * 3. A file that cannot keep these rules is removed, which makes the outcomes unknown.
+ *
+ * The log is a prefix of what was queued. So a write has happened if its end is within the log, and
+ * any other write of a listed ledger had no effect and is sent again.
+ *
+ * Example: two takes get the receipts (job A, end 8) and (job B, end 9). The owner appends record 7
+ * and is killed, and the file is sealed with 8. The first take returns job A; the second runs again.
+ */
+import { readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { ByteWriter, ChurnMap } from "@titan/platform";
+import type { ByteEntry } from "../../api/atomic/latest-state.js";
+import { SEALED_RECEIPTS } from "../../engine/open/receipt-files.js";
+import type { Store } from "../../engine/store.js";
+import type { OnDecided } from "../../engine/write/write-backlog.js";
+import type { Result } from "../wire/calls.js";
+import { removeQuietly } from "../wire/endpoint.js";
+import { encodeError, type Receipt, type Ticket } from "../wire/protocol.js";
+import { readValue, writeValue } from "../wire/values.js";
+import type { HoldLog } from "./hold-log.js";
+import { SideFile } from "./side-file.js";
+
+const MIN_REWRITE_BYTES = 1024 * 1024;
+const MAX_UNWRITTEN_RECEIPTS = 4096;
+/** Bounds the sealed files, and the ledgers of followers that this owner has disconnected. */
+const MAX_KEPT = 64;
+const KEPT_MS = 3_600_000;
+
+export interface Ledger {
+  readonly ticket: Ticket;
+  /** By the id of the call. A `deleteRange` has one for each of its last two batches. */
+  readonly receipts: ChurnMap<number, Receipt[]>;
+}
+
+export class Receipts {
+  readonly #store: Store;
+  readonly #ownerId: string;
+  readonly #file: SideFile;
+  readonly #ledgers = new Set<Ledger>();
+  /** The ledgers whose connections have ended before the follower had read everything. */
+  readonly #unread: Ledger[] = [];
+  #lastLedger = 0;
+  #unwritten: Receipt[] = [];
+  /** The size at which the file is replaced; 0 if it is missing or outdated. */
+  #rewriteAt = 0;
+  #isClosed = false;
+
+  /** Also restores the holds that earlier owners have granted, and removes their oldest files. */
+  static async open(store: Store, directory: string, id: string, holds: HoldLog): Promise<Receipts> {
+    const files = sealedFiles(directory).sort((a, b) => b.end - a.end);
+    for (const [index, { path, ownerId, end, isRead }] of files.entries()) {
+      try {
+        const ageMs = store.options.clock.wallMs() - statSync(path).ctimeMs;
+        if (index >= MAX_KEPT || ageMs > KEPT_MS) rmSync(path);
+        else if (!isRead) {
+          for (const [, , at, result, , untilMs] of await read(store, path, ownerId, end))
+            if (untilMs !== undefined) holds.restore(result as ByteEntry[], untilMs, at - 1);
+          renameSync(path, `${path}.read`);
+        }
+      } catch {
+        // As with the file of holds, a loss only ends holds early.
+      }
+    }
+    return new Receipts(store, id, await SideFile.at(store, join(directory, `lock.${id}`), id));
+  }
+
+  private constructor(store: Store, ownerId: string, file: SideFile) {
+    this.#store = store;
+    this.#ownerId = ownerId;
+    this.#file = file;
+    store.parts.log.onSeal = () => {
+ this.flush();
+ store.health.assertSound();
+};
+    store.queue.backlog.onDrained = () => this.#dropRefused();
+  }
+
+  openLedger(): Ledger {
+    const number = ++this.#lastLedger;
+    const ticket = [this.#ownerId, number, this.#store.parts.keys.currentKeyId] as const;
+    const ledger: Ledger = { ticket, receipts: new ChurnMap() };
+    this.#ledgers.add(ledger);
+    this.#unwritten.push([number, 0, 0]);
+    this.flush();
+    return ledger;
+  }
+
+  /** Called when a connection and its writes have ended. */
+  closeLedger(ledger: Ledger, isUnread: boolean): void {
+    if (!isUnread) this.#ledgers.delete(ledger);
+    else if (this.#unread.push(ledger) > MAX_KEPT)
+      this.#ledgers.delete(this.#unread.shift() as Ledger);
+    if (this.#ledgers.size > 0) return;
+    this.#rewriteAt = 0;
+    this.#unwritten = [];
+    this.#file.close();
+    // After a handover, the next owner may have sealed the file already.
+    if (!removeQuietly(this.#file.path)) removeQuietly(this.#sealed(this.#ownerId)?.path ?? "");
+  }
+
+  /** @returns what records the decisions of the write `id` */
+  recorder({ ticket, receipts }: Ledger, id: number, holdMs?: number): OnDecided {
+    return (result, error) => {
+      const { queue, time } = this.#store;
+      const failure = error === undefined ? undefined : encodeError(error);
+      const untilMs = holdMs === undefined || failure ? undefined : time.now() + holdMs;
+      const receipt: Receipt = [ticket[1], id, queue.backlog.end, result, failure, untilMs];
+      const earlier = receipts.get(id)?.at(-1);
+      receipts.set(id, earlier === undefined ? [receipt] : [earlier, receipt]);
+      if (this.#unwritten.push(receipt) >= MAX_UNWRITTEN_RECEIPTS) this.flush();
+    };
+  }
+
+  /** Poisons the store if the file can be neither written nor removed. */
+  flush(): void {
+    const unwritten = this.#unwritten;
+    if (unwritten.length > 0) this.#unwritten = [];
+    else if (this.#rewriteAt > 0) return;
+    if (this.#ledgers.size === 0 || this.#isClosed || this.#store.health.isPoisoned) return;
+    try {
+      if (this.#file.bytes < this.#rewriteAt) return this.#file.append(encode(unwritten));
+      this.#file.replace(encode([...this.#ledgers].flatMap(receiptsOf)));
+      this.#rewriteAt = Math.max(MIN_REWRITE_BYTES, 4 * this.#file.bytes);
+    } catch {
+      this.#discard();
+    }
+  }
+
+  /** The receipts of the writes that have happened among `ids`; `undefined` if that is unknown. */
+  async settle([ownerId, number, keyId]: Ticket, ids: readonly unknown[]): Promise<Result<"settle">> {
+    let all: Receipt[] = [];
+    if (ownerId === this.#ownerId) all = this.#unread.flatMap(receiptsOf);
+    const file = this.#sealed(ownerId);
+    if (file !== undefined) all = await read(this.#store, file.path, ownerId, file.end, keyId);
+    const byId = new Map<unknown, Receipt>();
+    for (const receipt of all) if (receipt[0] === number) byId.set(receipt[1], receipt);
+    return byId.has(0) ? ids.map((id) => byId.get(id)) : undefined;
+  }
+
+  /** Called while the store is still locked. The file stays until all ledgers are closed. */
+  close(): void {
+    this.flush();
+    this.#isClosed = true;
+    this.#file.close();
+  }
+
+  #discard(): void {
+    this.#rewriteAt = 0;
+    try {
+      this.#file.close();
+      rmSync(this.#file.path, { force: true });
+    } catch (error) {
+      this.#store.health.poisonByIo("BITCASK_WRITE_FAILED", "remove", this.#file.path, error);
+    }
+  }
+
+  #dropRefused(): void {
+    const isStored = (receipt: Receipt): boolean => receipt[2] <= this.#store.queue.backlog.end;
+    this.#rewriteAt = 0;
+    for (const { receipts } of this.#ledgers)
+      for (const [id, list] of receipts.entries()) receipts.set(id, list.filter(isStored));
+  }
+
+  #sealed(id: string): SealedFile | undefined {
+    return sealedFiles(dirname(this.#file.path)).find(({ ownerId }) => ownerId === id);
+  }
+}
+
+type SealedFile = Readonly<{ path: string; ownerId: string; end: number; isRead: boolean }>;
+
+function sealedFiles(directory: string): SealedFile[] {
+  try {
+    return readdirSync(directory).flatMap((name) => {
+      const [, ownerId, end, suffix] = SEALED_RECEIPTS.exec(name) ?? [];
+      if (ownerId === undefined) return [];
+      return { path: join(directory, name), ownerId, end: Number(end), isRead: Boolean(suffix) };
+    });
+  } catch {
+    return [];
+  }
+}
+
+/** The id 0 says that the file has all unconfirmed receipts of the ledger. */
+function receiptsOf({ ticket, receipts }: Ledger): Receipt[] {
+  return [[ticket[1], 0, 0], ...receipts.values().flat()];
+}
+
+function encode(receipts: readonly Receipt[]): Uint8Array {
+  const writer = new ByteWriter();
+  writeValue(writer, receipts);
+  return writer.finish();
+}
+
+/** The receipts of a sealed file whose writes are in the log. */
+async function read(store: Store, path: string, ownerId: string, end: number, keyId?: number) {
+  const records = [...(await SideFile.at(store, path, ownerId, keyId)).read()];
+  const all = records.flatMap((record) => readValue(record, true) as Receipt[]);
+  return all.filter((receipt) => receipt[2] <= end);
+}
