@@ -55,7 +55,7 @@ export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";
 export { AddressPool, freeAddress, freeAddresses } from "./system/free-addresses.js";
 export { memoryLimit } from "./system/memory-limit.js";
-export { bootId } from "./system/process-identity.js";
+export { bootId, isInContainer } from "./system/process-identity.js";
 export {
   createSyncedFile,
   readSmallFile,

@@ -226,18 +226,15 @@ function isShared(error: unknown, line: CommandLine, ports: CliPorts): boolean {
   return isHeldByOther(error) && isOnDisk && findEndpoints(directoryOf(line)).length > 0;
 }
 
-/** Runs `work` on the store itself, or through the process that shares it. */
+/** Runs `work` as a guest, so that an application can share the store before or meanwhile. */
 async function withWriter<T>(
   line: CommandLine,
   ports: CliPorts,
   work: (db: Pick<Bitcask, "batch" | "merge">) => Promise<T>,
 ): Promise<T> {
-  try {
-    return await withStore(line, ports, "write", work);
-  } catch (error) {
-    if (!isShared(error, line, ports)) throw error;
-  }
-  const db = await openAsGuest(directoryOf(line), await storeOptions(line, ports));
+  if (ports.store?.fileSystem !== undefined) return withStore(line, ports, "write", work);
+  const opening = openAsGuest(directoryOf(line), await storeOptions(line, ports));
+  const db = await opening.finally(() => line.index && ports.showStatus?.(""));
   try {
     return await work(db);
   } finally {
@@ -246,6 +243,7 @@ async function withWriter<T>(
 }
 
 async function storeOptions(line: CommandLine, ports: CliPorts): Promise<BitcaskOptions> {
+  const showStatus = line.index && ports.showStatus;
   return {
     ...LIMITS,
     createIfMissing: line.mayCreate,
@@ -254,6 +252,8 @@ async function storeOptions(line: CommandLine, ports: CliPorts): Promise<Bitcask
     ports: ports.store,
     index: line.index,
     indexMemoryBytes: line.indexMemoryBytes,
+    onOpenProgress: ({ loadedBytes, totalBytes }) =>
+      showStatus?.(`indexing: ${Math.floor((100 * loadedBytes) / totalBytes)}%`),
   };
 }
 
@@ -264,13 +264,10 @@ async function withStore<T>(
   access: "read" | "write",
   work: (db: Bitcask) => Promise<T>,
 ): Promise<T> {
-  const showStatus = line.index && ports.showStatus;
   const db = await Bitcask.open(directoryOf(line), {
     ...(await storeOptions(line, ports)),
     readOnly: access === "read",
-    onOpenProgress: ({ loadedBytes, totalBytes }) =>
-      showStatus?.(`indexing: ${Math.floor((100 * loadedBytes) / totalBytes)}%`),
-  }).finally(() => showStatus?.(""));
+  }).finally(() => line.index && ports.showStatus?.(""));
   try {
     return await work(db);
   } finally {

@@ -22,6 +22,9 @@ const OPEN_FLAGS: Readonly<Record<OpenMode, string>> = {
 /** Only the owner may read the data. */
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
+/** The exception: a setgid directory that its group may write, and others may not. */
+const GROUP_DIRECTORY = { mask: 0o2022, bits: 0o2020 };
+const GROUP_FILE_MODE = 0o660;
 
 /** The longest pause between attempts to replace a file that is in use. */
 const LONGEST_WAIT_MS = 1000;
@@ -57,12 +60,31 @@ async function makeOneDirectory(path: string): Promise<Error | undefined> {
   }
 }
 
-/** Gives a file that root created to the directory's owner, who could not open it otherwise. */
-function leaveToOwner(descriptor: number, path: string): void {
-  if (process.geteuid?.() !== 0) return;
+/** The directory of a file that is about to be created. Opening reports why there is none. */
+function parentOf(path: string, mode: OpenMode): fs.Stats | undefined {
   try {
-    const { uid, gid } = fs.statSync(dirname(path));
-    if (uid !== 0) fs.fchownSync(descriptor, uid, gid);
+    return mode === "create-exclusive" ? fs.statSync(dirname(path)) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function fileModeIn(parent: fs.Stats | undefined): number {
+  const isOfGroup = ((parent?.mode ?? 0) & GROUP_DIRECTORY.mask) === GROUP_DIRECTORY.bits;
+  return isOfGroup ? GROUP_FILE_MODE : FILE_MODE;
+}
+
+/**
+ * Keeps a new file private unless the umask, too, lets the group write. Gives a file that root
+ * created to the directory's owner, who could not open it otherwise.
+ */
+function setAccess(descriptor: number, parent: fs.Stats): void {
+  try {
+    const mode = fileModeIn(parent);
+    if (mode !== FILE_MODE && (fs.fstatSync(descriptor).mode & mode) !== mode)
+      fs.fchmodSync(descriptor, FILE_MODE);
+    if (process.geteuid?.() === 0 && parent.uid !== 0)
+      fs.fchownSync(descriptor, parent.uid, parent.gid);
   } catch {
     // Network shares and FAT disks do not let the owner be changed.
   }
@@ -84,14 +106,16 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async open(path: string, mode: OpenMode): Promise<FileHandle> {
-    const descriptor = await openAsync(path, OPEN_FLAGS[mode], FILE_MODE);
-    if (mode === "create-exclusive") leaveToOwner(descriptor, path);
+    const parent = parentOf(path, mode);
+    const descriptor = await openAsync(path, OPEN_FLAGS[mode], fileModeIn(parent));
+    if (parent !== undefined) setAccess(descriptor, parent);
     return new NodeFileHandle(descriptor, mode);
   }
 
   openSync(path: string, mode: OpenMode): FileHandle {
-    const descriptor = fs.openSync(path, OPEN_FLAGS[mode], FILE_MODE);
-    if (mode === "create-exclusive") leaveToOwner(descriptor, path);
+    const parent = parentOf(path, mode);
+    const descriptor = fs.openSync(path, OPEN_FLAGS[mode], fileModeIn(parent));
+    if (parent !== undefined) setAccess(descriptor, parent);
     return new NodeFileHandle(descriptor, mode);
   }
 

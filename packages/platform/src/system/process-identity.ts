@@ -81,3 +81,7 @@ export function startTokenOf(pid: number): string {
     return "";
   }
 }
+
+export function isInContainer(): boolean {
+  return bootAndNamespace()?.namespace !== INITIAL_NAMESPACE;
+}

@@ -133,20 +133,25 @@ export async function deleteRange(
       `deleteRange() stopped after ${deleted} keys: ${message}`,
   };
   let from: string | undefined = range.from;
+  let deleted = 0;
+  const { onDecided } = queue.backlog;
   const batch = async (maxKeys: number): Promise<number> => {
     const rest = { ...range, from: from as string };
     const decide = (begin: () => void): ReturnType<typeof nextBatch> => {
       begin();
       const end = endOfStep(state, rest);
       const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
-      return nextBatch(versions, { maxBytes, maxKeys }, end);
+      const { records, result } = nextBatch(versions, { maxBytes, maxKeys }, end);
+      // With the total and the next key, another owner of a shared store can continue.
+      return { records, result: { count: deleted + result.count, next: result.next } };
     };
     const reads = warmRange(state, rest, { rows: host.maxKeys + 1, hiddenKeys: MAX_HIDDEN_KEYS });
     const { count, next } = await limit((begin) =>
-      state.change(0, sync, () => decide(begin), reads),
+      queue.backlog.observed(onDecided, () => state.change(0, sync, () => decide(begin), reads)),
     );
-    from = next;
-    return count;
+    const added = count - deleted;
+    [from, deleted] = [next, count];
+    return added;
   };
   return deleteInBatches(host, async (write) => {
     for (;;) {
