@@ -54,5 +54,7 @@ test.each(["released", "new"])("the %s process is the owner, and hands over", as
   expect(await ask("take", hold)).toEqual([{ key: "job1", value: "601" }]);
   expect(await db.take(hold)).toEqual([{ key: "job2", value: "601" }]);
   await (first ? ask("close") : db.close());
-  expect(await (first ? db.take(hold) : ask("take", hold))).toEqual([{ key: "job3", value: "601" }]);
+  expect(await (first ? db.take(hold) : ask("take", hold))).toEqual([
+    { key: "job3", value: "601" },
+  ]);
 });

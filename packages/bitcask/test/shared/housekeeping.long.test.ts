@@ -9,7 +9,8 @@ import { COMMAND, isLinux, kill, OPEN, start, startOwner } from "./programs.js";
 import { newDirectory, open, openPair, range } from "./rig.js";
 
 const PATIENTLY = { timeout: 60_000 };
-const entryOf = (directory: string) => readdirSync(directory).find((name) => name.endsWith(".shared"));
+const entryOf = (directory: string) =>
+  readdirSync(directory).find((name) => name.endsWith(".shared"));
 
 test("the directory of a killed owner can be copied", async () => {
   const { directory, owner } = await startOwner(`await db.put("k", "v");`);
@@ -38,7 +39,11 @@ test("a server with its own options takes the store over from bitcask load", asy
   await expect.poll(() => entryOf(directory), PATIENTLY).toBeDefined();
   const db = await open(directory, { maxKeyBytes: 100 });
   load.stdin.end('{"key":"b","value":"2"}\n');
-  expect([await exited, db.isOwner, await db.getMany(["a", "b"])]).toEqual([[0, null], true, ["1", "2"]]);
+  expect([await exited, db.isOwner, await db.getMany(["a", "b"])]).toEqual([
+    [0, null],
+    true,
+    ["1", "2"],
+  ]);
 });
 
 test.skipIf(process.getuid?.() !== 0).each([
@@ -50,8 +55,11 @@ test.skipIf(process.getuid?.() !== 0).each([
   chownSync(directory, 0, 4712);
   chmodSync(directory, mode);
   const count = (uid: number) =>
-    start(directory, `process.umask(${umask}); process.setgid(4712); process.setuid(${uid});
-      ${OPEN} await db.increment("n");`).exited;
+    start(
+      directory,
+      `process.umask(${umask}); process.setgid(4712); process.setuid(${uid});
+      ${OPEN} await db.increment("n");`,
+    ).exited;
   await count(4711);
   expect(statSync(join(directory, "manifest")).mode & 0o777).toBe(files);
   if (files === 0o660) expect(await count(4713)).toEqual([0, null]);

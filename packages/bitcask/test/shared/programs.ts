@@ -63,4 +63,3 @@ export function blockUntil({ pid }: ChildProcess, state: "T" | "Z"): void {
 }
 
 export const isLinux = process.platform === "linux";
-

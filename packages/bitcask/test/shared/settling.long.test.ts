@@ -4,7 +4,17 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, test } from "vitest";
 import { Bitcask } from "../../src/index.js";
-import { blockUntil, ENTRY, freeze, isLinux, kill, OPEN, STAY, start, startOwner } from "./programs.js";
+import {
+  blockUntil,
+  ENTRY,
+  freeze,
+  isLinux,
+  kill,
+  OPEN,
+  STAY,
+  start,
+  startOwner,
+} from "./programs.js";
 import { gather, newDirectory, nextChange, open, openPair, range } from "./rig.js";
 
 const DIE = `process.kill(process.pid, "SIGKILL");`;
@@ -47,43 +57,69 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     ["during", false],
     ["after", false],
     ["during", true],
-  ] as const)("%s an append, writes keep their results and order (encrypted, disk index: %s)", async (end, isSecret) => {
-    const options = `index: "disk", encryption: { keyId: 1, key: new Uint8Array(32) }`;
-    const { directory, arm } = await startFaulty(ENDS[end], isSecret ? options : "");
-    const db = await open(directory, isSecret ? { encryption: { keyId: 1, key: new Uint8Array(32) } } : {});
-    const large = "x".repeat(2_000_000);
-    await db.putMany(Object.entries({ job1: large, job2: "b", job3: "c", text: "t", old: "o" }));
-    await arm();
-    const results = await Promise.all([
-      db.delete("new"),
-      db.put("new", "v"),
-      db.increment("text").catch((error) => error.code),
-      db.put("text", "1"),
-      db.take({ prefix: "job" }).then(([job]) => job?.value === large),
-      db.take({ prefix: "job", holdMs: 600_000 }),
-      db.txn({ then: [{ type: "delete", key: "old" }] }).then(({ answers }) => answers),
-      db.persist("old"),
-      db.put("old", "again"),
-      db.delete("text"),
-      db.increment("n"),
-      db.increment("n"),
-    ]);
-    expect(results).toEqual([false, undefined, "BITCASK_NOT_A_COUNTER", undefined, true, [{ key: "job2", value: "b" }],
-      [{ type: "delete", existed: true }], false, undefined, true, { value: 1 }, { value: 2 }]);
-    expect([db.isOwner, ...(await db.getMany(["new", "old", "n"]))]).toEqual([true, "v", "again", "2"]);
-    expect(await db.take({ prefix: "job", limit: 3 })).toEqual([{ key: "job3", value: "c" }]);
-    const [name = ""] = readdirSync(directory).filter((one) => one.startsWith("receipts."));
-    expect(readFileSync(join(directory, name)).includes("job1")).toBe(!isSecret);
-  });
+  ] as const)(
+    "%s an append, writes keep their results and order (encrypted, disk index: %s)",
+    async (end, isSecret) => {
+      const options = `index: "disk", encryption: { keyId: 1, key: new Uint8Array(32) }`;
+      const { directory, arm } = await startFaulty(ENDS[end], isSecret ? options : "");
+      const db = await open(
+        directory,
+        isSecret ? { encryption: { keyId: 1, key: new Uint8Array(32) } } : {},
+      );
+      const large = "x".repeat(2_000_000);
+      await db.putMany(Object.entries({ job1: large, job2: "b", job3: "c", text: "t", old: "o" }));
+      await arm();
+      const results = await Promise.all([
+        db.delete("new"),
+        db.put("new", "v"),
+        db.increment("text").catch((error) => error.code),
+        db.put("text", "1"),
+        db.take({ prefix: "job" }).then(([job]) => job?.value === large),
+        db.take({ prefix: "job", holdMs: 600_000 }),
+        db.txn({ then: [{ type: "delete", key: "old" }] }).then(({ answers }) => answers),
+        db.persist("old"),
+        db.put("old", "again"),
+        db.delete("text"),
+        db.increment("n"),
+        db.increment("n"),
+      ]);
+      expect(results).toEqual([
+        false,
+        undefined,
+        "BITCASK_NOT_A_COUNTER",
+        undefined,
+        true,
+        [{ key: "job2", value: "b" }],
+        [{ type: "delete", existed: true }],
+        false,
+        undefined,
+        true,
+        { value: 1 },
+        { value: 2 },
+      ]);
+      expect([db.isOwner, ...(await db.getMany(["new", "old", "n"]))]).toEqual([
+        true,
+        "v",
+        "again",
+        "2",
+      ]);
+      expect(await db.take({ prefix: "job", limit: 3 })).toEqual([{ key: "job3", value: "c" }]);
+      const [name = ""] = readdirSync(directory).filter((one) => one.startsWith("receipts."));
+      expect(readFileSync(join(directory, name)).includes("job1")).toBe(!isSecret);
+    },
+  );
 
-  test.each(["before", "after"] as const)("%s a batch, deleteRange counts every key", async (end) => {
-    const { directory, arm } = await startFaulty(`if (n === 3) { ${ENDS[end]} }`);
-    const db = await open(directory);
-    await db.putMany(range(5000).map((at) => [`k${at}`, "v"] as const));
-    await arm();
-    expect([await db.deleteRange({ gt: "k0" }), db.isOwner]).toEqual([4999, true]);
-    expect(await gather(db.keys())).toEqual(["k0"]);
-  });
+  test.each(["before", "after"] as const)(
+    "%s a batch, deleteRange counts every key",
+    async (end) => {
+      const { directory, arm } = await startFaulty(`if (n === 3) { ${ENDS[end]} }`);
+      const db = await open(directory);
+      await db.putMany(range(5000).map((at) => [`k${at}`, "v"] as const));
+      await arm();
+      expect([await db.deleteRange({ gt: "k0" }), db.isOwner]).toEqual([4999, true]);
+      expect(await gather(db.keys())).toEqual(["k0"]);
+    },
+  );
 
   test("a write that the disk refused is not taken for a later one", async () => {
     const { directory, arm } = await startFaulty(
@@ -97,40 +133,55 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     );
     const db = await open(directory);
     await arm();
-    const stored = await db.put("k", "v").then(() => "v", (error) => error.outcome);
+    const stored = await db.put("k", "v").then(
+      () => "v",
+      (error) => error.outcome,
+    );
     expect([stored, await db.get("other")]).toEqual([(await db.get("k")) ?? "not-applied", "v"]);
   });
 
-  test.each(["before", "after"] as const)("%s an append, other owners and a merge may come first", async (end) => {
-    const { directory, owner, arm } = await startFaulty(ENDS[end]);
-    const follower = start(
-      directory,
-      `${OPEN} ${STAY} process.stdin.on("end", () => {
+  test.each(["before", "after"] as const)(
+    "%s an append, other owners and a merge may come first",
+    async (end) => {
+      const { directory, owner, arm } = await startFaulty(ENDS[end]);
+      const follower = start(
+        directory,
+        `${OPEN} ${STAY} process.stdin.on("end", () => {
         db.increment("n").then(({ value }) => console.log(value), (error) => console.log(error.code));
         process.nextTick(() => process.kill(process.pid, "SIGSTOP"));
       });`,
-    );
-    await follower.line();
-    await arm();
-    follower.child.stdin?.end();
-    await owner.exited;
-    blockUntil(follower.child, "T");
-    const alone = await Bitcask.open(directory);
-    await alone.increment("n", 10);
-    await alone.merge({ all: true });
-    await alone.close();
-    await (await open(directory)).close();
-    const db = await open(directory);
-    follower.child.kill("SIGCONT");
-    expect([await follower.line(), await db.get("n")]).toEqual([end === "after" ? "1" : "11", "11"]);
-  });
+      );
+      await follower.line();
+      await arm();
+      follower.child.stdin?.end();
+      await owner.exited;
+      blockUntil(follower.child, "T");
+      const alone = await Bitcask.open(directory);
+      await alone.increment("n", 10);
+      await alone.merge({ all: true });
+      await alone.close();
+      await (await open(directory)).close();
+      const db = await open(directory);
+      follower.child.kill("SIGCONT");
+      expect([await follower.line(), await db.get("n")]).toEqual([
+        end === "after" ? "1" : "11",
+        "11",
+      ]);
+    },
+  );
 
   test("commits that were decided and lost run again if their reads have changed", async () => {
     const { directory, arm } = await startFaulty(
       `process.getBuiltinModule("child_process").execSync("sleep 0.3"); ${DIE}`,
     );
     const db = await open(directory);
-    await db.putMany([["a", "old"], ["b", "old"]], { ttlMs: 250 });
+    await db.putMany(
+      [
+        ["a", "old"],
+        ["b", "old"],
+      ],
+      { ttlMs: 250 },
+    );
     await arm();
     await Promise.all([
       db.update("a", () => "new", { ttlMs: 600_000 }),
@@ -145,7 +196,8 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     freeze(owner);
     const sent = db.put("k", "v").catch((error: unknown) => error);
     await new Promise(setImmediate);
-    for (const name of readdirSync(directory)) if (/^lock\.\w+$/.test(name)) rmSync(join(directory, name));
+    for (const name of readdirSync(directory))
+      if (/^lock\.\w+$/.test(name)) rmSync(join(directory, name));
     await kill(owner);
     expect(await sent).toMatchObject({ code: "BITCASK_OWNER_LOST", outcome: "unknown" });
     expect(await db.has("k")).toBe(false);
@@ -170,7 +222,10 @@ test("no expiry is reported twice if the owner ends during a sweep", async () =>
   await watch.next();
   const own = owner.watch({ maxBufferedBytes: 64_000_000 });
   await own.next();
-  await owner.putMany(range(20_000).map((at) => [`k${at}`, "v"] as const), { ttlMs: 1 });
+  await owner.putMany(
+    range(20_000).map((at) => [`k${at}`, "v"] as const),
+    { ttlMs: 1 },
+  );
   while (!(await nextChange(own)).startsWith("expire"));
   await owner.close();
   const changes = new Set<string>();

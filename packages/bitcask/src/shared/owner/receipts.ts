@@ -55,7 +55,12 @@ export class Receipts {
   #isClosed = false;
 
   /** Also restores the holds that earlier owners have granted, and removes their oldest files. */
-  static async open(store: Store, directory: string, id: string, holds: HoldLog): Promise<Receipts> {
+  static async open(
+    store: Store,
+    directory: string,
+    id: string,
+    holds: HoldLog,
+  ): Promise<Receipts> {
     const files = sealedFiles(directory).sort((a, b) => b.end - a.end);
     for (const [index, { path, ownerId, end, isRead }] of files.entries()) {
       try {
@@ -78,9 +83,9 @@ export class Receipts {
     this.#ownerId = ownerId;
     this.#file = file;
     store.parts.log.onSeal = () => {
- this.flush();
- store.health.assertSound();
-};
+      this.flush();
+      store.health.assertSound();
+    };
     store.queue.backlog.onDrained = () => this.#dropRefused();
   }
 
@@ -136,7 +141,10 @@ export class Receipts {
   }
 
   /** The receipts of the writes that have happened among `ids`; `undefined` if that is unknown. */
-  async settle([ownerId, number, keyId]: Ticket, ids: readonly unknown[]): Promise<Result<"settle">> {
+  async settle(
+    [ownerId, number, keyId]: Ticket,
+    ids: readonly unknown[],
+  ): Promise<Result<"settle">> {
     let all: Receipt[] = [];
     if (ownerId === this.#ownerId) all = this.#unread.flatMap(receiptsOf);
     const file = this.#sealed(ownerId);

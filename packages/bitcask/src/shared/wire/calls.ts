@@ -11,7 +11,16 @@ import type { ByteResult } from "../../api/atomic/transaction.js";
 import type { MergeResult } from "../../engine/merge/merge.js";
 import type { ScanOptions, SyncMode } from "../../model/options.js";
 import type { BitcaskStats } from "../../model/stats.js";
-import type { Mark, Operation, Page, Receipt, Ticket, WireRange, WireRead, WireWrite } from "./protocol.js";
+import type {
+  Mark,
+  Operation,
+  Page,
+  Receipt,
+  Ticket,
+  WireRange,
+  WireRead,
+  WireWrite,
+} from "./protocol.js";
 
 type Bytes = Uint8Array;
 type Keys = readonly Bytes[];
