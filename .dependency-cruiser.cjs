@@ -10,7 +10,7 @@ const SERVER_LAYERS = {
   quorum: ["replication", "repair"],
   cluster: ["control", "split", "join", "balancer", "integrity", "limits", "admin", "open"],
   calls: ["rpc", "access"],
-  recovery: ["backup", "cuts", "snapshots", "feed", "standby"],
+  recovery: ["cuts", "backup", "snapshots", "feed", "standby"],
   "http-server": [],
   monitoring: [],
   frontends: ["console", "grpc", "http", "grpc-web"],
