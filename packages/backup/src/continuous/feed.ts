@@ -28,7 +28,7 @@ const READ_AHEAD = 16;
 /** A delta of up to this size is kept in memory, and a larger one is read again. */
 const KEPT_BYTES = 4 * 1024 * 1024;
 /** A listing costs more than a read, so only some polls look for cuts beyond a missing one. */
-const POLLS_PER_LISTING = 10;
+const POLLS_PER_LISTING = 30;
 
 interface Loaded {
   readonly record: CutRecord;
