@@ -32,7 +32,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
     if (transactions) await prepareTransactions(cluster);
     if (splits?.isAuto) await turnOnAutoSplit(cluster);
-    if (recovery) startRecovery(cluster, recovery);
+    if (recovery) await startRecovery(cluster, recovery);
     cluster.beganMs = world.nowMs;
     if (splits?.isScripted) await SPLIT_SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));

@@ -405,7 +405,7 @@ function recoveryScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> 
       ...(isRescue && { replicationFactor: 3, leaderPlacement: "even" as const }),
     },
     ticks: LONG_TICKS,
-    workloads: ["transfers", "sequences", "snapshots"] as const,
+    workloads: ["transfers", "sequences", "snapshots", "backups", "keyspaces"] as const,
     faults: scheduleOf(dice.fork(), false, names, [3_000, 5_000]),
   };
   return withSplits(plain, dice);

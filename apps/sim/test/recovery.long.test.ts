@@ -6,6 +6,7 @@ test("a seed of each disaster passes, twice with the same trace", async () => {
   expect(code, output).toBe(0);
   for (const what of [
     "snapshots",
+    "ordered backups",
     "cuts of the backup",
     "restored moments",
     "snapshots of a standby",

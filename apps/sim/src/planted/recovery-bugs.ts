@@ -65,6 +65,13 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     suits: hasSlowSteps,
   },
   {
+    name: "backup-continues-at-a-later-cut",
+    file: `${BACKUP}/create/pins.ts`,
+    before: "latestChange <= pin.revision && ",
+    after: "",
+    wasReal: true,
+  },
+  {
     name: "delta-omits-the-overlay",
     file: CHANGE_PAGES,
     before: "for (const storeKey of view.overlayKeys()) {",

@@ -8,6 +8,8 @@ import { type WriteLog, writesOf } from "./write-log.js";
 
 /** A base backup that has failed several times is repeated after a long pause. */
 const CATCH_UP_WITHIN_MS = 180_000;
+/** The faults that must not make a gap. */
+const HARMLESS = new Set(["failing storage", "storage outage", "split"]);
 
 export class Backup {
   readonly cluster: SimCluster;
@@ -26,9 +28,10 @@ export class Backup {
   }
 
   follow(name: string): Program {
-    const { followBackup } = this.cluster.releases.checkout.backups;
+    const { followBackup, memoryStorage } = this.cluster.releases.checkout.backups;
     const onProgress = (progress: FollowProgress): void => void (this.#progress = progress);
-    const own = { ...this.#options, timeoutMs: 4_000, onProgress };
+    // The spool outlives the restarts of its follower.
+    const own = { ...this.#options, spool: memoryStorage(), timeoutMs: 4_000, onProgress };
     return new Program(this.cluster, name, (sdk, options) =>
       followBackup(sdk, this.store.storage, { ...own, ...options }),
     );
@@ -46,5 +49,7 @@ export class Backup {
       cluster.world.fail("heals", `the follower has not caught up after the faults: ${progress}`);
     }
     cluster.count("recovery: gaps", this.#progress?.gaps);
+    if (this.#progress?.gaps && cluster.scenario.faults.every(({ name }) => HARMLESS.has(name)))
+      cluster.world.fail("no gaps", "the backup has a gap, although only its storage has failed");
   }
 }

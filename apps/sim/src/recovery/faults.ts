@@ -58,6 +58,14 @@ export const RECOVERY_FAULTS = {
     Object.assign(store, { failureRate: 0, latencyMs: 2 });
   },
 
+  async "storage outage"({ cluster, dice, last, tell }: Strike) {
+    const { store } = recoveryOf(cluster).backup;
+    tell("all requests fail");
+    store.outages += 1;
+    await last().then(() => cluster.world.sleep(dice.pick([5_000, 5_000, 30_000])));
+    store.outages -= 1;
+  },
+
   async "history overflow"({ cluster, dice, last, tell }: Strike) {
     cluster.maxHistoryChanges = dice.pick([1, 6]);
     tell(`beyond ${cluster.maxHistoryChanges} changes`);

@@ -1,15 +1,28 @@
 /** Replays a continuous backup from each of its bases, and checks every cut that it offers. */
+import type { BackupStorage } from "@titan/client/backup";
 import type { Feed } from "../../../../packages/backup/src/continuous/feed.js";
 import type { FeedBase, FeedCut } from "../../../../packages/backup/src/continuous/types.js";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { Backup } from "./backup.js";
-import type { CutFacts } from "./write-log.js";
+import type { Contents, CutFacts } from "./write-log.js";
 
 /** A follower rounds its times, and moves a cut by a millisecond to keep them in order. */
 const ROUNDING_MS = 3;
+export const DEFAULT_KEYSPACE = 1;
 
 export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
+}
+
+/** The default keyspace of an ordinary backup. */
+export async function contentsOf(
+  { cluster }: SimClient,
+  storage: BackupStorage,
+): Promise<Contents> {
+  const contents = new Map<string, string>();
+  for await (const one of cluster.releases.checkout.backups.readBackup(storage))
+    if (one.keyspace === "default") contents.set(textOf(one.key), textOf(one.value));
+  return contents;
 }
 
 export function openFeed({ cluster, store }: Backup): Promise<Feed> {
@@ -34,6 +47,7 @@ export async function auditFeed(backup: Backup, auditor: SimClient): Promise<voi
   const bases = (await feed.bases()).filter(({ run }) => run !== 0);
   for (const [at, base] of bases.entries()) {
     const contents = await readBase(feed, base);
+    if (base.manifest.ordered) backup.writes.checkCut(`the base ${base.name}`, contents);
     const last = bases[at + 1]?.ready ?? Infinity;
     for (let cut = await feed.cut(base.from); cut.sequence <= last; ) {
       if (cut.sequence >= base.ready) {
@@ -43,7 +57,8 @@ export async function auditFeed(backup: Backup, auditor: SimClient): Promise<voi
       }
       const next = await feed.next(cut);
       if (next.type !== "delta") break;
-      for await (const { puts, deletes } of next.delta.pages()) {
+      for await (const { keyspaceId, puts, deletes } of next.delta.pages()) {
+        if (keyspaceId !== DEFAULT_KEYSPACE) continue;
         for (const key of deletes) contents.delete(textOf(key));
         for (const { key, value } of puts) contents.set(textOf(key), textOf(value));
       }
@@ -55,7 +70,8 @@ export async function auditFeed(backup: Backup, auditor: SimClient): Promise<voi
 async function readBase(feed: Feed, base: FeedBase): Promise<Map<string, string>> {
   const contents = new Map<string, string>();
   const chain = await feed.openBase(base);
-  for await (const { entries } of chain.pages()) {
+  for await (const { keyspaceId, entries } of chain.pages()) {
+    if (keyspaceId !== DEFAULT_KEYSPACE) continue;
     for (const { key, value } of entries) contents.set(textOf(key), textOf(value));
   }
   await chain.close();

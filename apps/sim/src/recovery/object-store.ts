@@ -6,6 +6,8 @@ import type { SimCluster } from "../cluster/sim-cluster.js";
 export class ObjectStore {
   /** The share of requests that fail, before or after their effect. */
   failureRate = 0;
+  /** While there is one, no request arrives. */
+  outages = 0;
   /** The longest time that a request, or its answer, takes. */
   latencyMs = 2;
   /** Called when an object has changed. */
@@ -26,7 +28,10 @@ export class ObjectStore {
     const { world } = this.#cluster;
     const process = currentProcess();
     const dice = this.#dice;
-    const failure = dice.chance(this.failureRate) && dice.pick(["request", "answer"]);
+    const failure =
+      this.outages > 0
+        ? "request"
+        : dice.chance(this.failureRate) && dice.pick(["request", "answer"]);
     if (failure) this.#cluster.count("recovery: failed storage requests");
     const serve = (): Result => {
       if (failure === "request") throw new Error("the request was lost");

@@ -8,6 +8,8 @@ import { auditFeed } from "./feed-audit.js";
 import type { RecoveryPlan } from "./plan.js";
 import { rescue } from "./rescue.js";
 import { restoreMoments } from "./restore.js";
+import { SIDE_KEYSPACES } from "./side-keyspaces.js";
+import { runCommand } from "./site.js";
 import { Standby } from "./standby.js";
 
 export interface Recovery {
@@ -32,7 +34,12 @@ export function recoveryOf(cluster: SimCluster): Recovery {
 }
 
 /** Starts the follower and the standby. The cluster must be founded. */
-export function startRecovery(cluster: SimCluster, plan: RecoveryPlan): void {
+export async function startRecovery(cluster: SimCluster, plan: RecoveryPlan): Promise<void> {
+  for (const name of plan.keyspaces) {
+    await runCommand(cluster, name, ({ sdk }) =>
+      sdk.admin.createKeyspace(name, SIDE_KEYSPACES[name]),
+    );
+  }
   cluster.shardTags = tagsOfRanges(cluster, TAGS);
   cluster.stallRate = plan.stallRate;
   const backup = new Backup(cluster, plan.follow);

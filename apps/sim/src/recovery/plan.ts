@@ -1,5 +1,6 @@
 import type { FollowOptions } from "@titan/client/backup";
 import type { Dice } from "@titan/testkit/world";
+import type { SideKeyspace } from "./side-keyspaces.js";
 
 const DISASTERS = ["rescue", "restore", "standby"] as const;
 
@@ -11,6 +12,7 @@ export interface RecoveryPlan {
   /** Whether read barriers are delayed too, so that commits pass between a release and its answer. */
   readonly stallsBarriers: boolean;
   readonly follow: Pick<FollowOptions, "intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "keep">;
+  readonly keyspaces: readonly SideKeyspace[];
   /** The cluster into which the backup is restored. */
   readonly site: { readonly nodes: number; readonly shards: number };
 }
@@ -23,5 +25,6 @@ export function recoveryPlanOf(seed: number, dice: Dice): RecoveryPlan {
     stallsBarriers: seed % 10 === 9,
     follow: { intervalMs: dice.pick([500, 1_000, 1_000]), ...(dice.chance(0.25) && bases) },
     site: { nodes: dice.chance(0.1) ? 3 : 1, shards: dice.pick([1, 2, 2, 3]) },
+    keyspaces: (["cache", "carts"] as const).filter(() => dice.chance(0.4)),
   };
 }

@@ -5,7 +5,7 @@ import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import type { Backup } from "./backup.js";
-import { textOf } from "./feed-audit.js";
+import { contentsOf, textOf } from "./feed-audit.js";
 import { destroy, runCommand } from "./site.js";
 import { keepTransferring } from "./workloads.js";
 import type { Contents, Write } from "./write-log.js";
@@ -44,12 +44,11 @@ function makeLag({ world }: SimCluster, doomed: SimNode[], survivors: SimNode[])
 }
 
 async function checkRescue({ cluster, writes }: Backup, operator: SimClient): Promise<void> {
-  const { backup, inspectBackup, memoryStorage, readBackup } = cluster.releases.checkout.backups;
+  const { backup, inspectBackup, memoryStorage } = cluster.releases.checkout.backups;
   const storage = memoryStorage();
   await backup(operator.sdk, storage, { stale: true, allowMissingShards: true });
   const { manifest, inDoubt = [] } = await inspectBackup(storage);
-  const contents = new Map<string, string>();
-  for await (const { key, value } of readBackup(storage)) contents.set(textOf(key), textOf(value));
+  const contents = await contentsOf(operator, storage);
   const verdict = manifest.rescue?.verdict;
   cluster.world.note(operator.name, "has a stale backup", manifest.rescue);
   cluster.count("checked: rescues");

@@ -1,9 +1,19 @@
-/** `titan restore --at`, first into a new cluster and then over its keys. */
+/** `titan restore --at`, first into a new cluster and then over its keys. They may overlap. */
+import { isDeepStrictEqual } from "node:util";
 import { collect } from "@titan/testkit/transactions";
-import type { SimClient } from "../cluster/sim-client.js";
+import { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { Backup } from "./backup.js";
 import { factsOf, openFeed } from "./feed-audit.js";
+import { judgeError } from "./program.js";
+import { checkSideKeys } from "./side-keyspaces.js";
 import { awaitSite, destroy, foundSite, runCommand } from "./site.js";
+import type { Contents } from "./write-log.js";
+
+type Existing = "replace" | undefined;
+
+const RIVAL_WITHIN_MS = 60_000;
+const SUPERSEDED = /has taken over|^BACKUP_NOT_EMPTY/;
 
 export async function restoreMoments(backup: Backup): Promise<void> {
   const { cluster } = backup;
@@ -11,14 +21,61 @@ export async function restoreMoments(backup: Backup): Promise<void> {
   destroy(cluster.nodes);
   const site = foundSite(cluster, false);
   await awaitSite(site);
-  for (const existing of [undefined, "replace"] as const) {
+  const run = async (existing: Existing): Promise<Contents> => {
     let at: number | undefined;
+    let contents: Contents = new Map();
     const main = async (operator: SimClient, resume: boolean): Promise<void> => {
       at ??= await chooseMoment(backup, operator);
-      await restoreMoment(backup, operator, { at, existing, resume });
+      contents = await restoreMoment(backup, operator, { at, existing, resume });
     };
     await runCommand(site, "restore", main, dice.pick([0, 80 + 20 * network.latencyMs]));
-  }
+    return contents;
+  };
+  const rival = dice.pick(["none", "first", "second"]);
+  if (rival !== "first") await run(undefined);
+  if (rival === "none") await run("replace");
+  else await overlap(backup, site, rival === "first" ? undefined : "replace", () => run("replace"));
+  const { keyspaces = [] } = cluster.scenario.recovery ?? {};
+  if (keyspaces.length === 0) return;
+  await runCommand(site, "latest", async (operator) => {
+    const options = { keyspaces, existing: "replace", force: true } as const;
+    await cluster.releases.checkout.backups.restore(operator.sdk, backup.store.storage, options);
+    await checkSideKeys(cluster, operator, 2_000);
+  });
+}
+
+/** A rival restore pauses while `other` runs. Then it must change nothing, or restore all of its moment. */
+async function overlap(
+  backup: Backup,
+  site: SimCluster,
+  existing: Existing,
+  other: () => Promise<Contents>,
+): Promise<void> {
+  const rival = new SimClient(site, "rival");
+  let steps = 1 + rival.dice.nextInt(12);
+  let restored: Contents | undefined;
+  site.replicas.listeners.add(() => {
+    if (--steps === 0) rival.process.freeze();
+  });
+  rival.run(async () => {
+    const options = { at: await chooseMoment(backup, rival), existing, resume: false };
+    const isOthers = (contents: Contents): boolean => isDeepStrictEqual(contents, restored);
+    await restoreMoment(backup, rival, options, isOthers).catch(async (error: unknown) => {
+      judgeError(rival, error, SUPERSEDED);
+      site.count("checked: superseded restores");
+      if (!isOthers(await readAll(rival)))
+        rival.fail("one restore", "it has failed, but changed keys");
+    });
+  });
+  await site.until(() => steps <= 0 || !rival.isBusy, RIVAL_WITHIN_MS);
+  restored = await other();
+  rival.process.thaw();
+  if (!(await site.until(() => !rival.isBusy, RIVAL_WITHIN_MS)))
+    rival.fail("deadlines", "it does not end");
+}
+
+function readAll(client: SimClient): Promise<Contents> {
+  return client.insist("read all", (sdk) => collect(sdk.entries()));
 }
 
 async function chooseMoment(backup: Backup, { dice }: SimClient): Promise<number> {
@@ -31,8 +88,9 @@ async function chooseMoment(backup: Backup, { dice }: SimClient): Promise<number
 async function restoreMoment(
   backup: Backup,
   operator: SimClient,
-  options: { readonly at: number; readonly existing: "replace" | undefined; resume: boolean },
-): Promise<void> {
+  options: { readonly at: number; readonly existing: Existing; resume: boolean },
+  isOthers?: (contents: Contents) => boolean,
+): Promise<Contents> {
   const { cluster, store, writes } = backup;
   const { at } = options;
   const source = `the restore of ${new Date(at).toISOString()}`;
@@ -55,7 +113,9 @@ async function restoreMoment(
   if (!isLast || (result && Date.parse(result.restoredAt ?? "") !== cut.timeMs)) {
     operator.fail("equal to its cut", `${source} chose the cut of ${result?.restoredAt}`);
   }
-  const contents = await operator.insist("read all", (sdk) => collect(sdk.entries()));
+  const contents = await readAll(operator);
+  if (isOthers?.(contents)) return contents;
   writes.checkCut(source, contents, await factsOf(feed, cut, operator));
   cluster.count("checked: restored moments");
+  return contents;
 }

@@ -4,13 +4,14 @@ import { collect } from "@titan/testkit/transactions";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { Backup } from "./backup.js";
-import { factsOf, openFeed } from "./feed-audit.js";
+import { DEFAULT_KEYSPACE, factsOf, openFeed } from "./feed-audit.js";
 import { Program } from "./program.js";
+import { checkSideKeys } from "./side-keyspaces.js";
 import { awaitSite, destroy, foundSite, runCommand } from "./site.js";
 import { keepTransferring, readSnapshot } from "./workloads.js";
 import type { Contents } from "./write-log.js";
 
-const DEFAULT_KEYSPACE = 1;
+const QUORUM_LAG_MS = 75_000;
 const MAX_AIMED_SNAPSHOTS = 6;
 const LOAD_WITHIN_MS = 60_000;
 const DELTA_WITHIN_MS = 4_000;
@@ -70,6 +71,7 @@ export class Standby {
     const { dice } = cluster.world;
     await awaitSite(site);
     await runCommand(site, "reader", (reader) => this.#checkReadOnly(reader));
+    await runCommand(site, "comparison", (reader) => checkSideKeys(cluster, reader, QUORUM_LAG_MS));
     const stopTransfers = keepTransferring(cluster, 1);
     // The writes of a delta then reach their shards one by one.
     site.stallRate = 0.5;
@@ -169,6 +171,7 @@ export class Standby {
     if (!isDeepStrictEqual(contents, promoted)) {
       writer.fail("standby", "a restorer has changed keys after the promotion");
     }
+    await checkSideKeys(this.#backup.cluster, writer, 0);
     await writer.insist("put", (sdk) => sdk.put("late", ""));
   }
 }

@@ -6,6 +6,9 @@ import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import type { Workload } from "../workloads/workload.js";
+import { contentsOf } from "./feed-audit.js";
+import { judgeError } from "./program.js";
+import { keyspaces } from "./side-keyspaces.js";
 import { type Contents, OPENING_BALANCE, writesOf } from "./write-log.js";
 
 const STEPS_PER_BURST = 2;
@@ -160,4 +163,39 @@ const snapshots: Workload = (cluster) => {
   return verdictOf("a snapshot", checkSnapshot);
 };
 
-export const RECOVERY_WORKLOADS = { transfers, sequences, snapshots };
+/** After one of its pages, writes go on, nodes drop their pins, and it may be stopped and resumed. */
+async function checkBackup(client: SimClient): Promise<boolean> {
+  const { cluster, dice, nowMs: requestedMs } = client;
+  const { backups, partsOf } = cluster.releases.checkout;
+  const storage = backups.memoryStorage();
+  const stop = new Error("the backup is stopped");
+  let pages = dice.pick([1, 1, 2]);
+  const onProgress = async (): Promise<void> => {
+    if (--pages !== 0) return;
+    await putInOrder(client, sample(dice, cluster.shardTags, 3));
+    for (const { running, machine } of cluster.nodes.filter(() => dice.chance(0.7)))
+      if (running)
+        machine.process?.post(() => partsOf(running).front.recovery.localPins.freeMemory(0));
+    if (dice.chance(0.5)) throw stop;
+  };
+  for (const resume of [false, true]) {
+    const manifest = await backups
+      .backup(client.sdk, storage, { resume, onProgress, timeoutMs: 4_000 })
+      .catch((error: unknown) => void (error === stop || judgeError(client, error)));
+    if (manifest === undefined) continue;
+    const [source, contents] = [`a backup of ${client.name}`, await contentsOf(client, storage)];
+    if (manifest.ordered) writesOf(cluster).checkCut(source, contents, { requestedMs });
+    else writesOf(cluster).checkTransactions(source, contents);
+    cluster.count(`checked: ${manifest.ordered ? "ordered" : "unordered"} backups`);
+    return manifest.ordered === true;
+  }
+  return false;
+}
+
+const backups: Workload = ({ clients, scenario, world: { dice } }) => {
+  const client = dice.pick(clients);
+  client.run(() => client.burst(dice.pick(scenario.burstsMs), 1, () => checkBackup(client)));
+  return verdictOf("an ordered backup", checkBackup);
+};
+
+export const RECOVERY_WORKLOADS = { transfers, sequences, snapshots, backups, keyspaces };

@@ -1,0 +1,66 @@
+/** Expiring keys and quorum keys. They have keyspaces of their own, and are compared at the end. */
+import { isDeepStrictEqual } from "node:util";
+import type { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import type { Workload } from "../workloads/workload.js";
+
+export const SIDE_KEYSPACES = { cache: {}, carts: { quorum: true } } as const;
+export type SideKeyspace = keyof typeof SIDE_KEYSPACES;
+
+/** No clock is wrong by this much. */
+const LONG_TTL_MS = 1e12;
+const BRIEF = "brief";
+const finalKeys = new WeakMap<SimCluster, readonly string[]>();
+
+async function readAll(client: SimClient, primary: SimCluster): Promise<string[]> {
+  const lines: string[] = [];
+  for (const name of primary.scenario.recovery?.keyspaces ?? []) {
+    const options = name === "carts" ? ({ consistency: "all" } as const) : {};
+    for await (const { key, value, ttlMs } of client.sdk.keyspace(name).entries(options))
+      lines.push(`${name}/${key}=${value}${ttlMs === undefined ? "" : " with a TTL"}`);
+  }
+  return lines.sort();
+}
+
+async function write(client: SimClient, name: SideKeyspace): Promise<void> {
+  const { dice } = client;
+  const key = dice.pick(["a", "b", "c", name === "cache" ? BRIEF : "d"]);
+  const ttlMs = key === BRIEF ? dice.pick([200, 1_500]) : dice.pick([undefined, LONG_TTL_MS]);
+  const value = dice.chance(0.8) && client.unique();
+  await client.call<unknown>(`set ${name}/${key} to ${value} for ${ttlMs} ms`, (sdk, options) => {
+    const keyspace = sdk.keyspace(name);
+    return value ? keyspace.put(key, value, { ...options, ttlMs }) : keyspace.delete(key, options);
+  });
+}
+
+export const keyspaces: Workload = (cluster) => {
+  const { scenario, clients, world } = cluster;
+  for (const name of scenario.recovery?.keyspaces ?? []) {
+    const client = world.dice.pick(clients);
+    for (const atMs of scenario.burstsMs)
+      client.run(() => client.burst(atMs, 2, () => write(client, name)));
+  }
+  return async (judge) => {
+    const lines = await judge.insist("read the keyspaces", () => readAll(judge, cluster));
+    const lasting = lines.filter((line) => !line.includes(BRIEF));
+    finalKeys.set(cluster, lasting);
+  };
+};
+
+/** The cluster of `reader` must get the primary's last keys, and lose the expired ones. */
+export async function checkSideKeys(
+  primary: SimCluster,
+  reader: SimClient,
+  withinMs: number,
+): Promise<void> {
+  const expected = finalKeys.get(primary);
+  if (expected === undefined) return;
+  for (const endMs = reader.nowMs + withinMs; ; await reader.sleep(3_000)) {
+    const found = await reader.insist("read the keyspaces", () => readAll(reader, primary));
+    if (isDeepStrictEqual(found, expected)) break;
+    if (reader.nowMs > endMs)
+      reader.fail("all keyspaces", `[${found.join()}] is not [${expected.join()}]`);
+  }
+  for (const name of primary.scenario.recovery?.keyspaces ?? [])
+    primary.count(`checked: copies of ${name}`);
+}
