@@ -2,7 +2,6 @@
 
 import { randomBytes } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { WriteStepRequest } from "@titan/proto";
 import { Frames } from "../format/frames.js";
 import { bytesOf, openSpool } from "../format/sources.js";
@@ -23,7 +22,7 @@ export async function withStaged(
   use: (staged: readonly Changes[]) => Promise<void>,
   memoryBytes: number = MEMORY_BYTES,
 ): Promise<void> {
-  const name = `the standby's changes in ${tmpdir()} (TMPDIR)`;
+  const name = "the standby's changes in the temporary directory (TMPDIR)";
   let spool: { readonly frames: Frames; readonly file: FileHandle } | undefined;
   let [totalBytes, fileBytes] = [0, 0];
   const keep = async (bytes: Uint8Array): Promise<() => Promise<Uint8Array>> => {
