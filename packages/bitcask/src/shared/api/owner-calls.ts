@@ -12,7 +12,7 @@ import {
   WRITE_OPTIONS,
 } from "../../engine/call-arguments.js";
 import { toBytes, valueBytes } from "../../model/bytes.js";
-import { repeatIfLost, SharedBackend } from "./backend.js";
+import { LOST, SharedBackend } from "./backend.js";
 import type { Handle } from "./handle.js";
 import { incrementChecked, update } from "./optimistic.js";
 import { boundsOf } from "./reads.js";
@@ -25,15 +25,20 @@ export function ownerBackend(handle: Handle): ByteBackend {
     options: handle.options,
     admit: (call) => handle.write(call),
     update: (coding, key, change, options) => update(handle, coding, key, change, options),
-    transaction: (coding, callback, limits, sync) =>
-      repeatIfLost(handle, limits.timeoutMs, (timeoutMs) => {
-        // Giving way costs an attempt, and only a true conflict may use up a limited number of them.
-        const backend = new SharedBackend(handle, sync, limits.maxAttempts === undefined);
-        const { transactions } = handle.membership;
-        return limits.readOnly === true
-          ? transactions.runReadOnly(backend, coding, callback, limits)
-          : transactions.run(backend, coding, callback, { ...limits, timeoutMs });
-      }),
+    transaction(coding, callback, limits, sync) {
+      // Giving way costs an attempt, and only a true conflict may use up a limited number of them.
+      const backend = new SharedBackend(handle, sync, limits.maxAttempts === undefined);
+      const { transactions } = handle.membership;
+      if (limits.readOnly === true)
+        return transactions.runReadOnly(backend, coding, callback, limits);
+      const startedMs = handle.options.clock.monotonicMs();
+      return transactions.run(backend, coding, callback, limits).catch((error: unknown) => {
+        if (error !== LOST) throw error;
+        const tookMs = Math.floor(handle.options.clock.monotonicMs() - startedMs);
+        const timeoutMs = Math.max(1, (limits.timeoutMs ?? handle.timeoutMs) - tookMs);
+        return this.transaction(coding, callback, { ...limits, timeoutMs }, sync);
+      });
+    },
     watch: (coding, options) => new SharedWatch(handle, coding, options),
     txn: (request, options) => transact(handle, request, options),
     increment(codec, key, delta, options) {
