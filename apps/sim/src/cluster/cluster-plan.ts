@@ -60,7 +60,11 @@ export interface ClusterPlan {
   readonly store: Partial<Record<"dataFileMaxBytes" | "imageTailRecords" | "imageCheckMs", number>>;
   readonly ticks: RaftHostOptions;
   readonly compaction: CompactionOptions;
-  readonly faults: readonly { readonly atMs: number; readonly forMs: number }[];
+  readonly faults: readonly {
+    readonly name: string;
+    readonly atMs: number;
+    readonly forMs: number;
+  }[];
   /** Clients call mostly around these times, in ascending order. */
   readonly burstsMs: readonly number[];
 }
