@@ -5,8 +5,7 @@
  *   account:ID  an account        email:ADDRESS  the ID of the account with that address
  *   receipt:ID  a past transfer   outbox:ID      a transfer that is not yet published
  */
-import type { TypedBitcask } from "@titan/bitcask";
-import type { TitanClient, Transaction } from "@titan/client";
+import type { KeyValueStore, Transaction } from "@titan/client";
 
 export interface Account {
   readonly email: string;
@@ -21,7 +20,7 @@ export interface Transfer {
   readonly amount: number;
 }
 
-type Database = TypedBitcask<Account> | TitanClient<Account>;
+type Database = KeyValueStore<Account>;
 
 export async function openAccount(db: Database, id: string, account: Account): Promise<void> {
   checkAmount(account.balance, 0);

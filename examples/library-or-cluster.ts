@@ -1,6 +1,6 @@
 /** One program on the embedded store and on a cluster. Only the opening differs. */
 import { Bitcask } from "@titan/bitcask";
-import { TitanClient } from "@titan/client";
+import { type KeyValueStore, TitanClient } from "@titan/client";
 
 interface Task {
   title: string;
@@ -10,7 +10,7 @@ interface Task {
 export async function planTheDay(
   where: { directory: string } | { endpoints: string[] },
 ): Promise<string[]> {
-  await using db =
+  await using db: KeyValueStore<Task> =
     "directory" in where
       ? await Bitcask.open<Task>(where.directory, { values: "json" })
       : new TitanClient<Task>({ endpoints: where.endpoints, values: "json" });

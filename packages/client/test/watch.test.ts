@@ -345,3 +345,24 @@ test("many watches begin a few at a time, and each of them does", async () => {
   await client.close();
   expect(state.openStreams).toBe(0);
 });
+
+describe("timeoutMs of a watch", () => {
+  test.each([false, true])("ends one that does not begin (initial: %s)", async (initial) => {
+    const { client, clock, state } = rig();
+    const startMs = clock.monotonicMs();
+    await expect(take(client.watch({ initial, timeoutMs: 300 }), 1, clock)).rejects.toMatchObject({
+      code: "CLIENT_TIMEOUT",
+      outcome: "not-applied",
+    });
+    expect([clock.monotonicMs() - startMs, state.openStreams]).toEqual([300, 0]);
+  });
+
+  test("does not end one that has begun", async () => {
+    const { client, clock } = rig(
+      () => [frame([], 1), "silence"],
+      () => [frame([put("a", 2)], 2), "silence"],
+    );
+    await using watch = client.watch({ timeoutMs: 300 });
+    expect(keysOf(await take(watch, 2, clock))).toEqual(["-", "a"]);
+  });
+});

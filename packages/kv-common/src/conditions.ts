@@ -2,6 +2,7 @@
  * Evaluates the conditions of `cas` and `txn` for the store, the server and the test server.
  * Replicas apply their logs with this code, so a new meaning needs a new form in the log.
  */
+import type { Comparison } from "./api/requests.js";
 import { canonicalJson, compareDecimals, findNumbers, isRounded, toDecimal } from "./exact-json.js";
 import { jsonText } from "./json-values.js";
 import { toLatin1 } from "./key-span.js";
@@ -9,7 +10,7 @@ import { toLatin1 } from "./key-span.js";
 /** The first two parameters are released, through the server's `router`. */
 export type Refine = (bytes: Uint8Array, order: number, stored: ComparedValue) => number;
 
-export type Comparison = "equal" | "not-equal" | "less" | "greater";
+export type { Comparison };
 
 export type Condition = { readonly operator: Comparison } & (
   | { readonly type: "exists"; readonly exists: boolean }

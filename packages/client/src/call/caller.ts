@@ -7,7 +7,7 @@ import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/p
 import { hashTagOfRange } from "@titan/ring";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { CallScope } from "../model/call-scope.js";
-import { closedError, notApplied } from "../model/errors.js";
+import { abortedError, closedError, notApplied } from "../model/errors.js";
 import { type InterceptedCall, InterceptorChain, withTraceparent } from "../model/interceptors.js";
 import { checkInteger, type ResolvedOptions } from "../model/options.js";
 import type { ClientPorts } from "../model/ports.js";
@@ -221,9 +221,11 @@ export class Caller {
     return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes, firstCheckMs);
   }
 
-  /** Refuses wrong options and a closed client, for a call that has nothing to send. */
+  /** Refuses wrong options, a closed client and a fired signal, for a call that has nothing to send. */
   checkCallable(options: CallOptions | undefined): void {
     this.openScope(options).finish();
+    const signal = options?.signal;
+    if (signal?.aborted) throw abortedError({ outcome: "not-applied", cause: signal.reason });
   }
 
   /** Ends all calls, and gives back locks, leases and sessions. Idempotent; never rejects. */

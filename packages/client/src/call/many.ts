@@ -19,7 +19,8 @@ export async function forMany<Item, Result, Options extends CallOptions>(
   options: Options,
 ): Promise<Result[]> {
   if (!Array.isArray(items)) throw new TypeError("expected an array");
-  caller.checkCallable(options);
+  // Calls report a fired signal themselves, so that interceptors see it.
+  caller.checkCallable(items.length === 0 ? options : { timeoutMs: options.timeoutMs });
   const { clock } = caller.context;
   const { timeoutMs, maxConcurrentCalls: width } = caller.options;
   const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? timeoutMs);

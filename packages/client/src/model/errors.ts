@@ -1,6 +1,6 @@
 /** A wrong argument rejects with `TypeError` or `RangeError`, all else with {@link ClientError}. */
 
-import { CLIENT_ERROR_MARK, type RawEntry } from "@titan/kv-common";
+import { CLIENT_ERROR_MARK, type DecodeOptions as CommonDecodeOptions } from "@titan/kv-common";
 import type { TxnResult } from "./requests.js";
 
 /** Codes may be added, but never change. */
@@ -64,13 +64,7 @@ export interface ClientErrorInit {
   readonly applied?: true | undefined;
 }
 
-export interface DecodeOptions {
-  /**
-   * Receives each entry that does not decode, as bytes, with its `CLIENT_DECODE_FAILED`. The call
-   * continues without that entry, and does not wait for a promise. @default the call fails
-   */
-  readonly onError?: ((error: ClientError, entry: RawEntry) => unknown) | undefined;
-}
+export interface DecodeOptions extends CommonDecodeOptions<ClientError> {}
 
 /** A call failed for a reason other than its arguments. Recognise it by {@link isClientError}. */
 export class ClientError extends Error {

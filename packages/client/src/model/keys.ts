@@ -1,6 +1,7 @@
 /** Converts keys and ranges of keys between what callers say and what the contract carries. */
 
 import { TextDecoder } from "node:util";
+import type { Key, KeyOf, KeysOption, RangeBounds } from "@titan/kv-common";
 import {
   boundToBytes,
   copyOf,
@@ -11,20 +12,14 @@ import {
 } from "@titan/kv-common";
 import type { KeyRange } from "@titan/proto";
 import { notApplied } from "./errors.js";
-import type { Key } from "./requests.js";
 
-export { boundToBytes, copyOf, type Key, keyAfter, toLatin1 };
-
-/** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
-export type KeysOption = "string" | "bytes";
+export type { Key, KeyOf, KeysOption, RangeBounds };
+export { boundToBytes, copyOf, keyAfter, toLatin1 };
 
 export function checkKeysOption(keys: KeysOption): KeysOption {
   if (keys === "string" || keys === "bytes") return keys;
   throw new TypeError('keys must be "string" or "bytes"');
 }
-
-/** The type of keys that a {@link KeysOption} stands for. */
-export type KeyOf<O extends KeysOption> = O extends "bytes" ? Uint8Array : string;
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
@@ -50,20 +45,6 @@ export function keyFromBytes(bytes: Uint8Array, option: KeysOption): Key {
     const message = `the key ${shown} is not UTF-8; use { keys: "bytes" }`;
     throw notApplied("CLIENT_DECODE_FAILED", message, { cause, key: bytes });
   }
-}
-
-/** Which keys are meant, in byte order. Bounds may be combined; all must hold. */
-export interface RangeBounds {
-  /** Only keys that begin with this. Within one `{hash tag}`, only one shard is asked. */
-  readonly prefix?: Key | undefined;
-  /** Only keys after this one. */
-  readonly gt?: Key | undefined;
-  /** Only this key and those after it. */
-  readonly gte?: Key | undefined;
-  /** Only keys before this one. */
-  readonly lt?: Key | undefined;
-  /** Only this key and those before it. */
-  readonly lte?: Key | undefined;
 }
 
 export const BOUNDS = { prefix: true, gt: true, gte: true, lt: true, lte: true } as const;

@@ -1,14 +1,10 @@
 /** The arguments and results of key operations. All of them are public. */
 
-/** A key as calls take it: text (stored as UTF-8) or bytes. 1 to 65,535 bytes. */
-export type Key = string | Uint8Array;
+import type * as kv from "@titan/kv-common";
+import type { CallOptions, Comparison, Key, PutEntry } from "@titan/kv-common";
 
-export interface CallOptions {
-  /** The call's deadline, with waiting and retries. @default the client's `timeoutMs` */
-  readonly timeoutMs?: number | undefined;
-  /** Ends the call with `CLIENT_ABORTED` when it fires. */
-  readonly signal?: AbortSignal | undefined;
-}
+export type { ConsistentOption, IncrementOptions, UpdateOptions } from "@titan/kv-common";
+export type { CallOptions, Comparison, Key, PutEntry };
 
 export interface ReadOptions extends CallOptions {
   /**
@@ -50,18 +46,7 @@ export type WithQuorum<Options> = Omit<Options, "consistency"> &
 
 export type GetOptions = WithQuorum<ReadOptions>;
 
-export interface ConsistentOption {
-  /**
-   * Reads all keys as of one instant, so the result never shows half a transaction. The limits of a
-   * batch apply. @default false
-   */
-  readonly consistent?: boolean | undefined;
-}
-
-export interface WriteOptions extends CallOptions {
-  /** Milliseconds that the value lives once written; at least 1. @default it does not expire */
-  readonly ttlMs?: number | undefined;
-}
+export interface WriteOptions extends kv.PutOptions {}
 
 interface RetryUnknown {
   /**
@@ -69,13 +54,6 @@ interface RetryUnknown {
    * a write in between. A `delete` may report `false` for a key that it removed. @default false
    */
   readonly retryUnknown?: boolean | undefined;
-}
-
-export interface PutEntry<V> {
-  readonly key: Key;
-  readonly value: V;
-  /** Milliseconds that the value lives once written; at least 1. @default that of the call */
-  readonly ttlMs?: number | undefined;
 }
 
 export interface PutOptions extends WriteOptions, RetryUnknown, QuorumOptions {}
@@ -87,13 +65,9 @@ export interface WriteResult {
 }
 
 /** A key with what is stored under it. */
-export interface Entry<V, K extends Key = string> {
-  readonly key: K;
-  readonly value: V;
+export interface Entry<V, K extends Key = string> extends kv.StoredEntry<V, K> {
   /** The version of the key: the revision of its last change. */
   readonly revision: number;
-  /** Milliseconds left to live when the server answered; absent when the key does not expire. */
-  readonly ttlMs?: number;
   /** In a quorum keyspace, the number of concurrent values. This is the newest, with revision 0. */
   readonly siblings?: number;
 }
@@ -109,14 +83,7 @@ export interface BatchOptions extends CallOptions, QuorumOptions {
   readonly allowNonAtomic?: boolean | undefined;
 }
 
-export type BatchOperation<V> =
-  | {
-      readonly type: "put";
-      readonly key: Key;
-      readonly value: V;
-      readonly ttlMs?: number | undefined;
-    }
-  | { readonly type: "delete"; readonly key: Key };
+export type BatchOperation<V> = kv.WriteOperation<V>;
 
 export interface BatchResult {
   /** One position for each shard that was written. */
@@ -124,87 +91,34 @@ export interface BatchResult {
 }
 
 /** The state that `cas` expects: this value, this version, no value at all, or any value. */
-export type Expected<V> =
-  | { readonly value: V }
-  | { readonly revision: number }
-  | "absent"
-  | "present";
+export type Expected<V> = kv.Expected<V> | { readonly revision: number };
 
 /** What `cas` does on a match: store `value` (for `ttlMs` milliseconds), or remove the key. */
-export type CasRequest<V> = { readonly expected: Expected<V> } & (
-  | {
-      readonly value: V;
-      readonly ttlMs?: number | undefined;
-      readonly remove?: undefined | false;
-    }
-  | { readonly remove: true; readonly value?: undefined; readonly ttlMs?: undefined }
-);
+export type CasRequest<V> = kv.CasRequest<V, Expected<V>>;
 
 /** Whether the key was as expected; when it was not, what it held instead. */
-export type CasResult<V, K extends Key = string> =
-  | { readonly applied: true; readonly revision: number }
-  | { readonly applied: false; readonly current: Entry<V, K> | undefined };
+export type CasResult<V, K extends Key = string> = kv.CasResult<V, K, Entry<V, K>, WriteResult>;
 
-export interface IncrementResult extends WriteResult {
-  /** The counter after the change, within ±(2^53 - 1). */
-  readonly value: number;
-}
-
-/**
- * How what is stored must relate to what is given. JSON numbers compare as numbers, strings and
- * bytes in byte order. JSON values are equal whatever their formatting and field order.
- */
-export type Comparison = "equal" | "not-equal" | "less" | "greater";
+export interface IncrementResult extends kv.IncrementResult, WriteResult {}
 
 /**
  * A condition on a key's value, revision or existence; `is` defaults to "equal". A missing key has
  * revision 0, and "not-equal" is the only comparison by value that holds for it.
  */
-export type TxnCompare<V> = { readonly key: Key } & (
-  | {
-      readonly value: V;
-      readonly is?: Comparison | undefined;
-      /** Compares strings or bytes as JSON text, so that the counter "9" is less than "30". */
-      readonly as?: "json" | undefined;
-    }
-  | { readonly revision: number; readonly is?: Comparison | undefined }
-  | { readonly exists: boolean }
-);
+export type TxnCompare<V> =
+  | kv.TxnCompare<V>
+  | { readonly key: Key; readonly revision: number; readonly is?: Comparison | undefined };
 
-export type TxnOperation<V> = BatchOperation<V> | { readonly type: "get"; readonly key: Key };
+export type TxnOperation<V> = kv.TxnOperation<V>;
+export interface TxnRequest<V> extends kv.TxnRequest<V, PutEntry<V>, TxnCompare<V>> {}
+export type TxnAnswer<V, K extends Key = string> = kv.TxnAnswer<V, K, Entry<V, K>>;
 
-export interface TxnRequest<V> {
-  /** The conditions. An empty list holds. */
-  readonly if?: readonly TxnCompare<V>[] | undefined;
-  /** Done in order when all conditions hold. */
-  readonly then?: readonly TxnOperation<V>[] | undefined;
-  /** Done in order when one does not. */
-  readonly otherwise?: readonly TxnOperation<V>[] | undefined;
-}
-
-export type TxnAnswer<V, K extends Key = string> =
-  | { readonly type: "put" }
-  | { readonly type: "delete"; readonly existed: boolean }
-  | { readonly type: "get"; readonly entry: Entry<V, K> | undefined };
-
-export interface TxnResult<V, K extends Key = string> extends WriteResult {
-  /** Whether all conditions held. */
-  readonly succeeded: boolean;
-  /** One for each operation of the list that was done. */
-  readonly answers: readonly TxnAnswer<V, K>[];
+export interface TxnResult<V, K extends Key = string>
+  extends kv.TxnResult<V, K, Entry<V, K>>,
+    WriteResult {
   /**
    * Shards count revisions separately. If `revision` does not hold for all answers, this has the
    * transaction's revision on the shard of each: `result.revisions?.[index] ?? result.revision`.
    */
   readonly revisions?: readonly number[];
-}
-
-export interface UpdateOptions extends CallOptions {
-  /** Milliseconds that the new value lives; at least 1. @default the key keeps its expiry */
-  readonly ttlMs?: number | undefined;
-}
-
-export interface IncrementOptions extends UpdateOptions {
-  /** Like `ttlMs`, but applies only if this call creates the counter. Give one of the two. */
-  readonly initialTtlMs?: number | undefined;
 }

@@ -1,7 +1,7 @@
 /** A driver for unstorage 1. It fits the `Driver` interface by shape, without importing it. */
 import { isAnyArrayBuffer } from "node:util/types";
-import { utf8ToBytes } from "@titan/kv-common";
-import { guardListener, isError, posixCode, unknownOption } from "@titan/platform";
+import { classifyError, type Key, type KeyValueStore, utf8ToBytes } from "@titan/kv-common";
+import { guardListener, isError, unknownOption } from "@titan/platform";
 import type { TitanClient as Api } from "../features/client/api.js";
 import { clearRanges } from "../features/client/clear-range.js";
 import type { KeyWatchEvent } from "../features/watch/watch.js";
@@ -19,7 +19,9 @@ interface Item<Value> {
   readonly options?: CallSettings | undefined;
 }
 
-/** What `openShared` and `Bitcask.open` return. Their views have the calls of a client. */
+type AnyStore = Pick<KeyValueStore<unknown, Key>, "view">;
+
+/** Also fits the stores of releases that had no `KeyValueStore`. */
 interface OpenStore {
   readonly directory: string;
   readonly view: (options: never) => unknown;
@@ -31,8 +33,8 @@ export interface TitanDriverOptions {
     | Pick<Api<never>, "withValues">
     | Omit<ClientOptions, "keys" | "values">
     | undefined;
-  /** An open store of `@titan/bitcask`, instead of a client. Its owner closes it. */
-  readonly store?: OpenStore | undefined;
+  /** A store of `@titan/bitcask` or any `KeyValueStore`, instead of a client. Its owner closes it. */
+  readonly store?: AnyStore | OpenStore | undefined;
   /** A prefix for each key, followed by a colon. @default none */
   readonly base?: string | undefined;
   /** Seconds that a value lives unless its call says otherwise. @default it does not expire */
@@ -80,7 +82,8 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
     throw new TypeError("titanDriver() takes a client or a store, not both");
   const { store, client = store ?? {}, base = "" } = options;
   const text = textOf(client);
-  const bytes = "view" in client ? text.view({ values: "bytes" }) : text.withValues("bytes");
+  const bytes =
+    "withValues" in client ? client.withValues("bytes") : text.view({ values: "bytes" });
   const prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
   const stringKeys = text.view({ keys: "string" });
   const watches = new Set<AbortController>();
@@ -93,7 +96,8 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
     name: "titan",
     options,
     flags: { ttl: true },
-    getInstance: () => text,
+    // The released type names the client, although a driver of a store returns a view of that.
+    getInstance: () => text as Api,
     hasItem: async (key) => (await bytes.get(prefix + key)) !== undefined,
     getItem: async (key) => (await text.get(prefix + key)) ?? null,
     getItemRaw: async (key) => (await bytes.get(prefix + key)) ?? null,
@@ -139,10 +143,16 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
   };
 }
 
-function textOf(client: NonNullable<TitanDriverOptions["client" | "store"]>): Api {
+function textOf(
+  client: NonNullable<TitanDriverOptions["client" | "store"]>,
+): KeyValueStore<string> {
   if ("withValues" in client) return client.withValues("string");
-  if ("view" in client) return client.view({ values: "string" } as never) as Api;
+  if (isStore(client)) return client.view({ values: "string", keys: "string" });
   return new TitanClient({ ...client, keys: "string", values: "string" });
+}
+
+function isStore(candidate: object): candidate is AnyStore {
+  return "view" in candidate;
 }
 
 /** Not an error, because hosts pass on settings of their own, as Nitro does with `driver`. */
@@ -163,7 +173,7 @@ function toBytes(value: unknown): Uint8Array {
 
 /** Resolves once the watch has begun, with a function that stops it. */
 async function watchKeys(
-  client: Api,
+  client: KeyValueStore<string>,
   prefix: string,
   callback: WatchCallback,
   watches: Set<AbortController>,
@@ -203,10 +213,10 @@ async function watchKeys(
         for await (const event of watch) report(event);
         return;
       } catch (error) {
-        const code = posixCode(error)?.replace(/^(CLIENT|BITCASK)_/, "");
-        if (signal.aborted || code === "CLOSED") return;
+        const { kind } = classifyError(error);
+        if (signal.aborted || kind === "closed") return;
         // unstorage has no way to report missed changes, so the watch begins again from now.
-        if (code === "COMPACTED") {
+        if (kind === "compacted") {
           process.emitWarning("an unstorage watch fell behind and missed changes", WARNING);
           continue;
         }

@@ -4,12 +4,14 @@ import type {
   ActiveTransactionCallback,
   Change,
   InputOf,
+  KeyOr,
+  KeyValueStore,
   TransactionOptions,
   ValueOf,
   ValuesOption,
 } from "@titan/kv-common";
 import type { DecodeOptions } from "../../model/errors.js";
-import type { Key, KeyOf, KeysOption } from "../../model/keys.js";
+import type { Key, KeysOption } from "../../model/keys.js";
 import type {
   BatchOperation,
   BatchOptions,
@@ -64,8 +66,6 @@ export interface ViewOptions<Keys extends KeysOption = KeysOption> {
   readonly keys?: Keys | undefined;
 }
 
-type KeyOr<Keys extends KeysOption, K extends Key> = [Keys] extends [never] ? K : KeyOf<Keys>;
-
 /**
  * A connection to a Titan node or cluster. It connects when first used, reconnects by itself, and
  * may be shared by the whole process. Calls that overlap in time happen in no promised order.
@@ -78,7 +78,8 @@ type KeyOr<Keys extends KeysOption, K extends Key> = [Keys] extends [never] ? K 
  * @typeParam K keys as they come back; calls take text and bytes alike
  * @typeParam W values as they may be written, such as interfaces for JSON or a schema's input
  */
-export interface TitanClient<V = string, K extends Key = string, W = V> extends AsyncDisposable {
+export interface TitanClient<V = string, K extends Key = string, W = V>
+  extends KeyValueStore<V, K, W> {
   /** Stores `value`, replacing what was there, its time to live included. */
   put(key: Key, value: W, options?: PutOptions): Promise<WriteResult>;
 
@@ -104,7 +105,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    */
   putMany(entries: Iterable<PutEntry<W> | readonly [Key, W]>, options?: PutOptions): Promise<void>;
 
-  /** Removes `key`. @returns whether there was a value to remove */
+  /** Removes `key`, and returns whether there was a value to remove. */
   delete(key: Key, options?: DeleteOptions): Promise<boolean>;
 
   /**
@@ -114,21 +115,20 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
 
   /**
    * Compare and set: changes `key` if it is as expected. A mismatch is an answer, not an error.
-   * `await client.cas("lock", { expected: "absent", value: "me", ttlMs: 10_000 })`
+   * @example await client.cas("lock", { expected: "absent", value: "me", ttlMs: 10_000 });
    */
   cas(key: Key, request: CasRequest<W>, options?: CallOptions): Promise<CasResult<V, K>>;
 
   /**
    * Atomically does `then` if all conditions of `if` hold, and `otherwise` if one does not.
-   * `client.txn({ if: [{ key, exists: false }], then: [{ type: "put", key, value }] })`
    * @throws ClientError `CLIENT_DECODE_FAILED` for a "get", after the transaction was carried out:
    *   see its `result`
+   * @example await client.txn({ if: [{ key: "a", revision: 7 }], then: [{ type: "get", key: "b" }] });
    */
   txn(request: TxnRequest<W>, options?: CallOptions): Promise<TxnResult<V, K>>;
 
   /**
    * Runs `callback` as one strictly serializable transaction over any keys of the keyspace.
-   * `await client.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""))`
    *
    * The callback runs again if something that it read has changed, so it should have no side
    * effects. Its writes are applied at most once, even if a response is lost. With `readOnly` it
@@ -136,6 +136,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * @returns what the callback returned in the run that committed
    * @throws what `callback` throws, with nothing written; ClientError `CLIENT_TIMEOUT`, the reasons
    *   `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`, and the errors of a put
+   * @example await client.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""));
    */
   transaction<T, Fake extends "tx" = never>(
     callback: ActiveTransactionCallback<T, V, K, W, Fake>,
@@ -145,9 +146,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /**
    * Takes a snapshot, which has every write that was answered before the call. It reads any keys
    * and ranges at that instant, and blocks no writer. The options bound only this call.
-   * `await using snapshot = await client.snapshot(); await snapshot.getMany(["a", "b"]);`
    * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED` if too many are open, `CLIENT_UNIMPLEMENTED`
    *   below feature level 7, and the reason `NEEDS_CONSENSUS` in a quorum keyspace
+   * @example await using snapshot = await client.snapshot(); await snapshot.getMany(["a", "b"]);
    */
   snapshot(options?: CallOptions): Promise<Snapshot<V, K>>;
 
@@ -156,25 +157,27 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * counts as 0. Without `ttlMs` the key keeps its expiry.
    * @throws ClientError `CLIENT_FAILED_PRECONDITION` (`NOT_A_COUNTER`) if the value is something
    *   else or would leave ±(2^53 - 1)
+   * @example const { value, revision } = await client.increment("visits");
    */
   increment(key: Key, delta?: number, options?: IncrementOptions): Promise<IncrementResult>;
 
   /**
    * Atomically replaces the value by what `change` returns. `undefined` leaves it as it is, and
-   * `REMOVE` deletes the key. `await client.update("tags", (tags = []) => [...tags, "new"])`
+   * `REMOVE` deletes the key.
    *
    * `change` gets its own copy, may be async, and runs again if somebody else wrote first, so it
    * should have no side effects. Concurrent updates of one client may be written as one change.
    * @returns the value afterwards
    * @throws what `change` throws, with nothing written; ClientError `CLIENT_DECODE_FAILED` for the
    *   old value, `CLIENT_TIMEOUT` also if `change` does not return, and those of a put
+   * @example await client.update("name", (name) => name?.toUpperCase());
    */
   update(key: Key, change: Change<V, W>, options?: UpdateOptions): Promise<V | undefined>;
 
-  /** Lets `key` expire `ttlMs` from now, without sending its value. @returns whether it exists */
+  /** Lets `key` expire `ttlMs` from now, without sending its value. Returns whether it exists. */
   expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean>;
 
-  /** Removes the time to live of `key`. @returns whether it exists */
+  /** Removes the time to live of `key`. Returns whether it exists. */
   persist(key: Key, options?: CallOptions): Promise<boolean>;
 
   /**
@@ -184,12 +187,13 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * @returns no entries when there is nothing to take
    * @throws ClientError `CLIENT_DECODE_FAILED`, whose `taken` has all that was taken, as bytes,
    *   if there is no `onError` and a bad entry was removed, or only bad entries were found
+   * @example const [job] = await client.take({ prefix: "jobs/", holdMs: 30_000 });
    */
   take(options: TakeOptions): Promise<Entry<V, K>[]>;
 
   /**
    * Deletes the keys of a range, in steps: readers may see a part of them gone, and keys written
-   * meanwhile may stay. After a failure, call it again. @returns how many were deleted
+   * meanwhile may stay. After a failure, call it again. Returns how many were deleted.
    */
   deleteRange(options: DeleteRangeOptions): Promise<number>;
 
@@ -206,7 +210,10 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /** Like {@link TitanClient.entries}, but yields only the values. */
   values(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<V>;
 
-  /** As {@link TitanClient.entries}, but can be iterated more than once, each time afresh. */
+  /**
+   * As {@link TitanClient.entries}, but can be iterated more than once, each time afresh.
+   * @example for await (const { key } of client.scan({ start: "a", end: "m" })) console.log(key);
+   */
   scan(options: WithQuorum<ScanOptions> & { readonly keysOnly: true }): AsyncIterable<KeyEntry<K>>;
   scan(
     options?: WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
@@ -215,7 +222,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /**
    * Yields changes of keys, from now or from an earlier watch's `position`. It starts when the
    * first event is requested. See {@link Watch} for its guarantees.
-   * `for await (const event of client.watch({ prefix: "jobs/" })) console.log(event.type);`
+   * @example for await (const event of client.watch({ prefix: "jobs/" })) console.log(event.type);
    */
   watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
   watch(
@@ -224,36 +231,39 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
 
   /**
    * Opens a read-only `Map` of a range that follows the cluster. Resolves once it is loaded.
-   * `await using flags = await client.mirror({ prefix: "flags/" }); flags.get("flags/dark");`
+   * @example await using flags = await client.mirror({ prefix: "flags/" }); flags.get("flags/dark");
    */
   mirror(options?: MirrorOptions): Promise<Mirror<V>>;
 
   /**
    * Waits until its deadline for the lock on `key`, which must have no other use. The lock renews
    * itself until it is released, and is free `ttlMs` after its holder is gone. It is not fair.
-   * `await using lock = await client.lock("locks/report"); await store(report, lock.token);`
    *
    * A holder that is paused for longer than its lease does not know that it has lost the lock.
    * Fence what it protects by `lock.token`, which grows with each holder.
+   * @example await using lock = await client.lock("locks/report"); console.log(lock.token);
    */
   lock(key: Key, options?: LockOptions): Promise<Lock>;
 
-  /** As {@link TitanClient.lock}, without waiting: `undefined` when somebody else holds it. */
+  /**
+   * As {@link TitanClient.lock}, without waiting: `undefined` when somebody else holds it.
+   * @example await using lock = await client.tryLock("locks/report");
+   */
   tryLock(key: Key, options?: LockOptions): Promise<Lock | undefined>;
 
   /**
    * Elects one leader at a time on `key`, which must have no other use. A paused leader has to be
    * fenced like the holder of a {@link TitanClient.lock}.
-   * `await using leadership = await client.election("elections/sweeper").campaign("worker-7");`
    * @throws TypeError, RangeError for a wrong key
+   * @example await using leadership = await client.election("elections/sweeper").campaign("worker-7");
    */
   election(key: Key): Election;
 
   /**
    * Makes a set of keys that are deleted `ttlMs` after this process ends, or when the lease is
    * revoked. It sends nothing before its first `put`.
-   * `await using lease = client.lease(); await lease.put("workers/7", "10.0.0.7:80");`
    * @throws TypeError, RangeError for a wrong `ttlMs`
+   * @example await using lease = client.lease(); await lease.put("workers/7", "10.0.0.7:80");
    */
   lease(options?: LeaseOptions): Lease<W>;
 
@@ -272,17 +282,23 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /** Changes the replication factor and the settings of keyspaces. */
   readonly alter: AlterAdmin;
 
-  /** Asks any node for its status, or the one at `endpoint`, which must be one of the client's. */
+  /**
+   * Asks any node for its status, or the one at `endpoint`, which must be one of the client's.
+   * @example console.log(await client.status());
+   */
   status(endpoint?: string, options?: CallOptions): Promise<NodeStatus>;
 
-  /** Finds the shard and the nodes that store a key. The key does not have to exist. */
+  /**
+   * Finds the shard and the nodes that store a key. The key does not have to exist.
+   * @example const { shard } = await client.locate("users/7");
+   */
   locate(key: Key, options?: CallOptions): Promise<KeyLocation>;
 
   /**
    * The same connections with other values or another keyspace. Closing a view does nothing.
-   * `const users = client.view({ values: UserSchema })`
    * Calls reject with `CLIENT_NOT_FOUND` (reason `KEYSPACE_UNKNOWN`) where the keyspace is missing.
    * @throws TypeError for a wrong option
+   * @example const users = client.view({ keyspace: "users", values: "json" });
    */
   view<const O extends ValuesOption, Keys extends KeysOption = never>(
     options: ViewOptions<Keys> & { readonly values: O },
@@ -293,17 +309,23 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
     options?: ViewOptions<Keys> & { readonly values?: undefined },
   ): TitanClient<V, KeyOr<Keys, K>, W>;
 
-  /** As `view({ values })`, but closing the result closes this client, too. */
+  /**
+   * As `view({ values })`, but closing the result closes this client, too.
+   * @example const files = client.withValues("bytes");
+   */
   withValues<O extends "json">(values: O): TitanClient<ValueOf<O>, K, InputOf<O>>;
   withValues<const O extends ValuesOption>(values: O): TitanClient<ValueOf<O>, K>;
 
-  /** As `view({ keyspace })`, but closing the result closes this client, too. */
+  /**
+   * As `view({ keyspace })`, but closing the result closes this client, too.
+   * @example await client.keyspace("sessions").put("7", "ada");
+   */
   keyspace(name: string): TitanClient<V, K, W>;
 
   /**
    * The siblings and contexts of a quorum keyspace. For ordinary calls, use `keyspace(name)`.
-   * `const carts = client.quorum("carts", { values: CartSchema, merge: mergeCarts })`
    * @throws TypeError, RangeError for a wrong option
+   * @example const carts = client.quorum("carts", { values: "json", w: 2 });
    */
   quorum<const O extends ValuesOption>(
     name: string,

@@ -1,13 +1,12 @@
 /** `clear()` of the adapters. */
 
+import type { KeyValueStore, RangeBounds } from "@titan/kv-common";
 import { deleteEach, partlyDone } from "../../call/many.js";
 import { isClientError } from "../../model/errors.js";
-import type { RangeBounds } from "../../model/keys.js";
-import type { TitanClient } from "./api.js";
 
 /** Deletes by range, which the server audits, or key by key if the cluster is too old for that. */
 export async function clearRanges(
-  client: TitanClient,
+  client: KeyValueStore<string>,
   ranges: readonly RangeBounds[],
 ): Promise<void> {
   for (const [at, range] of ranges.entries()) {

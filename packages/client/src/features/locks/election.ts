@@ -5,7 +5,7 @@ import type { Caller } from "../../call/caller.js";
 import { isClientError } from "../../model/errors.js";
 import type { Key } from "../../model/keys.js";
 import { MAX_TIMER_MS } from "../../model/options.js";
-import type { Entry, ReadOptions } from "../../model/requests.js";
+import type { CallOptions, Entry, ReadOptions } from "../../model/requests.js";
 import type { WatchEvent, WatchOptions } from "../watch/watch.js";
 import { leaseTtlOf } from "./hold-timer.js";
 import { acquire, type HeldLock, type LockDeps } from "./lock.js";
@@ -24,10 +24,8 @@ export interface CampaignOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface ObserveOptions {
-  /** Ends the observation with `CLIENT_ABORTED` when it fires. */
-  readonly signal?: AbortSignal | undefined;
-}
+/** `timeoutMs` bounds the start of the observation, and `signal` ends it with `CLIENT_ABORTED`. */
+export interface ObserveOptions extends CallOptions {}
 
 export interface Leader {
   /** The name that the candidate gave to `campaign`. */
@@ -98,19 +96,19 @@ function leadershipOf(lock: HeldLock, name: string): Leadership {
 async function* observe(
   key: Key,
   calls: ElectionCalls,
-  { signal }: ObserveOptions,
+  { signal, timeoutMs }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void> {
   // `null` means that nothing has been yielded yet, and `undefined` that nobody leads.
   let told: string | undefined | null = null;
   for (;;) {
     let readRevision: number | undefined;
     try {
-      for await (const event of calls.watch({ key, signal })) {
+      for await (const event of calls.watch({ key, signal, timeoutMs })) {
         let value: string | undefined;
         if (event.type === "progress") {
           if (readRevision !== undefined) continue;
           // The watch does not report the state from before it began.
-          const entry = await calls.getEntry(key, { signal, timeoutMs: READ_MS });
+          const entry = await calls.getEntry(key, { signal, timeoutMs: timeoutMs ?? READ_MS });
           readRevision = entry?.revision ?? 0;
           value = entry?.value;
         } else {

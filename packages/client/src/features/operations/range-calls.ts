@@ -1,46 +1,27 @@
 /** The calls on ranges of keys: reading them, taking their first keys, deleting them. */
+import type * as kv from "@titan/kv-common";
 import { skippingErrors, takeDecodable } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue, ScanRequest } from "@titan/proto";
 import { partlyDone } from "../../call/many.js";
-import { afterCall, type DecodeOptions } from "../../model/errors.js";
-import {
-  BOUNDS,
-  type Key,
-  NO_BYTES,
-  type RangeBounds,
-  toBoundedRange,
-  toKeyRange,
-} from "../../model/keys.js";
+import { afterCall, type ClientError } from "../../model/errors.js";
+import { BOUNDS, type Key, NO_BYTES, toBoundedRange, toKeyRange } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import { CALL_OPTIONS, checkInteger, checkOptional } from "../../model/options.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
-import type {
-  CallOptions,
-  Entry,
-  QuorumOptions,
-  ReadOptions,
-  WithQuorum,
-} from "../../model/requests.js";
+import type { Entry, QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
 import type { View } from "../view/view.js";
 import { type Page, PageRows } from "./page-rows.js";
 import { takeWithin } from "./waiting-takes.js";
 
 /** Which keys are read, in byte order. Without bounds: all of them. */
 export interface RangeOptions
-  extends RangeBounds,
-    DecodeOptions,
+  extends kv.RangeOptions<ClientError>,
     Pick<ReadOptions, "consistency" | "maxStalenessMs"> {
-  /** From the end to the beginning. @default false */
-  readonly reverse?: boolean | undefined;
-  /** Stop after so many keys. @default all */
-  readonly limit?: number | undefined;
   /** The most keys in a page, which bounds memory. @default the server's choice */
   readonly pageSize?: number | undefined;
   /** The deadline of each page, without the consumer's time. @default the client's `timeoutMs` */
   readonly timeoutMs?: number | undefined;
-  /** Ends the scan with `CLIENT_ABORTED` when it fires. */
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** The options of `scan`, whose `limit` is at least 1. */
@@ -55,26 +36,11 @@ export interface ScanOptions extends RangeOptions {
   readonly snapshot?: { readonly takenAt: Date } | undefined;
 }
 
-/** At least one bound is needed. */
-export interface TakeOptions extends RangeBounds, DecodeOptions, CallOptions {
-  /** Most keys to take, 1 to 1,000. Large values or other takers may make it fewer. @default 1 */
-  readonly limit?: number | undefined;
-  /** Take the last keys instead of the first. @default false */
-  readonly reverse?: boolean | undefined;
-  /**
-   * Leaves the keys stored, and has every `take` pass over them for so many milliseconds, or until
-   * they are written or deleted. @default they are removed at once
-   */
-  readonly holdMs?: number | undefined;
-  /**
-   * Milliseconds to wait when there is nothing to take; `timeoutMs` then holds for each try. A
-   * waiting take counts as a watch, and polls if `maxConcurrentWatches` are open. @default 0
-   */
-  readonly waitMs?: number | undefined;
-}
+/** A waiting take counts as a watch, and polls if `maxConcurrentWatches` are open. */
+export interface TakeOptions extends kv.TakeOptions<ClientError> {}
 
 /** At least one bound is needed. The deadline holds for each step of the deletion. */
-export interface DeleteRangeOptions extends RangeBounds, CallOptions, QuorumOptions {}
+export interface DeleteRangeOptions extends kv.DeleteRangeOptions, QuorumOptions {}
 
 const RANGE_OPTIONS: OptionNames<WithQuorum<RangeOptions>> = {
   ...BOUNDS,

@@ -1,8 +1,8 @@
 /** The public types of `client.snapshot()`. */
 
-import type { ValueOf, ValuesOption } from "@titan/kv-common";
+import type { KeyOr, ValueOf, ValuesOption } from "@titan/kv-common";
 import type { DecodeOptions } from "../../model/errors.js";
-import type { Key, KeyOf, KeysOption } from "../../model/keys.js";
+import type { Key, KeysOption } from "../../model/keys.js";
 import type { CallOptions, Entry } from "../../model/requests.js";
 import type { RangeOptions } from "./range-calls.js";
 
@@ -16,8 +16,6 @@ export interface SnapshotViewOptions<Keys extends KeysOption = KeysOption> {
   /** How keys come back. @default as from the snapshot */
   readonly keys?: Keys | undefined;
 }
-
-type KeyOr<Keys extends KeysOption, K extends Key> = [Keys] extends [never] ? K : KeyOf<Keys>;
 
 /**
  * The cluster's Raft keyspaces at one instant, expiry included. It keeps old versions on the servers

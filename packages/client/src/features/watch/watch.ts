@@ -1,36 +1,22 @@
 /** The options and events of `watch()`, and the position up to which the caller has taken them. */
 
+import type * as kv from "@titan/kv-common";
 import { guardListener, type OptionNames, onAbort } from "@titan/platform";
 import { type Change, ChangeKind, type ShardRevision, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
 import type { Caller } from "../../call/caller.js";
 import { HistoryPlaces, type WatchPosition } from "../../call/history-places.js";
 import { isDefault, type WatchBounds, type WatchSpec } from "../../call/watcher.js";
+import type { CallScope } from "../../model/call-scope.js";
 import { abortedError, type ClientError, isClientError, notApplied } from "../../model/errors.js";
-import {
-  BOUNDS,
-  type Key,
-  keyAfter,
-  keyToBytes,
-  NO_BYTES,
-  type RangeBounds,
-  toKeyRange,
-} from "../../model/keys.js";
-import { checkInteger } from "../../model/options.js";
+import { BOUNDS, type Key, keyAfter, keyToBytes, NO_BYTES, toKeyRange } from "../../model/keys.js";
+import { CALL_OPTIONS, checkInteger } from "../../model/options.js";
 import type { Entry, KeyEntry } from "../../model/requests.js";
 import type { View } from "../view/view.js";
 import { initialChanges } from "./initial-changes.js";
 
 /** Without a key, prefix or bound, a watch covers the whole keyspace. */
-export interface WatchOptions extends RangeBounds {
-  /** Watches only this key. It cannot be combined with a prefix or bound. */
-  readonly key?: Key | undefined;
-  /** Only keys that begin with this. Can be combined with the bounds. */
-  readonly prefix?: Key | undefined;
-  /** First key, included. */
-  readonly start?: Key | undefined;
-  /** End, not included. */
-  readonly end?: Key | undefined;
+export interface WatchOptions extends kv.WatchOptions<ClientError> {
   /** Resumes after an earlier watch's position. Shards that it lacks begin now. @default now */
   readonly from?: WatchPosition | undefined;
   /**
@@ -45,46 +31,19 @@ export interface WatchOptions extends RangeBounds {
    * @default false
    */
   readonly initial?: boolean | undefined;
-  /** Leave the values out. @default false */
-  readonly keysOnly?: boolean | undefined;
-  /** The most milliseconds between `progress` events when idle; at least 100. @default 5_000 */
-  readonly progressIntervalMs?: number | undefined;
-  /**
-   * The watch fails with `CLIENT_UNAVAILABLE` if no node answers for this many milliseconds, which
-   * may be `Infinity`. @default 60_000
-   */
-  readonly giveUpAfterMs?: number | undefined;
-  /** Ends the watch with `CLIENT_ABORTED` when it fires. */
-  readonly signal?: AbortSignal | undefined;
-  /**
-   * Receives each change whose key or value does not decode, as bytes, with its
-   * `CLIENT_DECODE_FAILED`. The watch continues, and does not wait for a promise.
-   * @default the watch ends with that error, and its `position` is after that change
-   */
-  readonly onError?: ((error: ClientError, change: RawChange) => unknown) | undefined;
 }
 
-/** A change as it is stored. `value` is empty unless it is a put, and with `keysOnly`. */
-interface RawChange {
-  readonly type: "put" | "delete" | "expire";
-  readonly shard: number;
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly revision: number;
-}
+type EventWith<Put, K extends Key> = kv.WatchEventOf<
+  Put,
+  Omit<KeyEntry<K>, "ttlMs">,
+  WatchPosition
+>;
 
 /** An event of a watch. `shard` and `revision` order the events of one shard. */
-export type WatchEvent<V, K extends Key = string> =
-  | ({ readonly type: "put"; readonly shard: number } & Entry<V, K>)
-  /** Somebody removed the key, or its time to live ran out. */
-  | ({ readonly type: "delete" | "expire"; readonly shard: number } & Omit<KeyEntry<K>, "ttlMs">)
-  /** All changes up to here have been delivered. The first one says that the watch has begun. */
-  | { readonly type: "progress"; readonly position: WatchPosition };
+export type WatchEvent<V, K extends Key = string> = EventWith<Entry<V, K>, K>;
 
 /** An event of a watch with `keysOnly`. */
-export type KeyWatchEvent<K extends Key = string> =
-  | ({ readonly type: "put"; readonly shard: number } & KeyEntry<K>)
-  | Exclude<WatchEvent<never, K>, { readonly type: "put" }>;
+export type KeyWatchEvent<K extends Key = string> = EventWith<KeyEntry<K>, K>;
 
 /**
  * Yields each change once, in order within its shard, even when nodes fail or shards move. A reader
@@ -100,7 +59,8 @@ export interface Watch<V, K extends Key = never>
     AsyncDisposable {
   /**
    * Give this to `from` to resume after the last event that was delivered. Save it once that event
-   * has been handled. Without `from` it is empty until the first event.
+   * has been handled. Without `from` it is empty until the first event. A watch that ends at a
+   * change that does not decode has passed that change.
    */
   readonly position: WatchPosition;
   /**
@@ -143,12 +103,12 @@ export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
   from: true,
   progressIntervalMs: true,
   giveUpAfterMs: true,
-  signal: true,
+  ...CALL_OPTIONS,
   onError: true,
 };
 
 const NO_KEYS = { prefix: NO_BYTES, start: Uint8Array.of(0), end: Uint8Array.of(0) };
-const CHANGE_TYPES: Partial<Record<ChangeKind, RawChange["type"]>> = {
+const CHANGE_TYPES: Partial<Record<ChangeKind, kv.RawChange["type"]>> = {
   [ChangeKind.PUT]: "put",
   [ChangeKind.DELETE]: "delete",
   [ChangeKind.EXPIRE]: "expire",
@@ -165,6 +125,8 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   #taken: HistoryPlaces | undefined;
   /** For the event being handled, which `#taken` does not include yet. */
   #advance: Advance | undefined;
+  /** The deadline of `timeoutMs`, which runs until the first response. */
+  #start: CallScope | undefined;
   readonly #events: AsyncGenerator<Event<V, K>, void>;
 
   constructor(view: View<V, K>, options: WatchOptions) {
@@ -203,7 +165,7 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     const request = watchRequest(this.#options, this.#view.keyspace);
     const bounds = watchBounds(this.#options, request, this.#view.caller);
     const from = checkPosition(this.#options.from, request);
-    const { initial = false, onError } = this.#options;
+    const { initial = false, onError, timeoutMs } = this.#options;
     if (typeof initial !== "boolean") throw new TypeError("initial must be true or false");
     if (onError !== undefined && typeof onError !== "function") {
       throw new TypeError("onError must be a function");
@@ -217,6 +179,10 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     const untilEnd = { ...bounds, signal: ends.signal };
     let release: (() => void) | undefined;
     try {
+      if (timeoutMs !== undefined) {
+        this.#start = this.#view.caller.openScope({ timeoutMs });
+        this.#start.onEnd = ({ kind }) => kind === "timeout" && ends.abort();
+      }
       release = this.#view.watcher.reserve();
       if (places.nextKey !== undefined || (initial && from.length === 0)) {
         yield* this.#initial(request, places, untilEnd);
@@ -225,6 +191,7 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
       this.#taken = taken;
       const groups = this.#view.watcher.groups(request, places, untilEnd);
       for await (const { changes, progress, keyspace, cluster } of groups) {
+        this.#start?.disarm();
         taken.keyspace = keyspace;
         taken.cluster = cluster;
         for (let at = 0; at < changes.length; at += 1) {
@@ -239,8 +206,11 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
         if (changes.length === 0) yield { type: "progress", position: taken.position };
       }
     } catch (error) {
-      if (!signal.aborted) throw error;
+      if (signal.aborted) return;
+      if (this.#start?.end?.kind !== "timeout") throw error;
+      throw notApplied("CLIENT_TIMEOUT", `the watch did not begin within ${timeoutMs} ms`);
     } finally {
+      this.#start?.finish();
       release?.();
       for (const one of forget) one?.();
     }
@@ -254,6 +224,7 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   ): AsyncGenerator<Event<V, K>, void> {
     if (places.nextKey !== undefined) this.#taken = places.copy();
     for await (const step of initialChanges(this.#view, request, places, bounds)) {
+      this.#start?.disarm();
       if (step.type === "history") {
         const { all, progress } = step;
         const wanted = new Set(step.changes);
