@@ -1,5 +1,5 @@
 /** The embedded store, the test server and a real node behind one interface. */
-import { Bitcask } from "@titan/bitcask";
+import { Bitcask, type KeyValueStore, type ValuesOption } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { TitanClient } from "@titan/client";
 import { TitanClient as FetchClient } from "@titan/client/fetch";
@@ -7,9 +7,8 @@ import { createTestServer } from "@titan/client/testing";
 import { TestCluster } from "@titan/node/testing";
 import { startShared } from "./shared-backend.js";
 
-/** The store has the same calls as far as these tests use them, without revisions. */
-export type Db = TitanClient<unknown>;
-export type ValuesOption = Parameters<Db["withValues"]>[0];
+export type Db = KeyValueStore<unknown>;
+export type { ValuesOption };
 export type ViewOf = (values: ValuesOption) => Db;
 
 interface Backend {
@@ -22,7 +21,7 @@ const timeoutMs = 120_000;
 export const BACKENDS: Readonly<Record<string, () => Promise<Backend>>> = {
   async store() {
     const db = await Bitcask.open("/db", { ports: { fileSystem: new MemoryFileSystem() } });
-    return { view: (values) => db.view({ values }) as never, close: () => db.close() };
+    return { view: (values) => db.view({ values }), close: () => db.close() };
   },
   "shared store": () => startShared("follower"),
   "owner of a shared store": () => startShared("owner"),

@@ -12,7 +12,7 @@ export async function startShared(role: "owner" | "follower") {
   const follower = await openShared(directory, { timeoutMs: 120_001, sync: "never" });
   const db = role === "owner" ? owner : follower;
   return {
-    view: (values: ValuesOption) => db.view({ values }) as never,
+    view: <const O extends ValuesOption>(values: O) => db.view({ values }),
     async close() {
       await follower.close();
       await owner.close();

@@ -211,6 +211,17 @@ export function checkOptional(value: number | undefined, name: string, max?: num
   return value === undefined ? 0 : checkInteger(value, name, 1, max);
 }
 
+const reportedFlags = new Set<string>();
+
+/** Earlier releases took any value for these options, so a wrong one only warns, once. */
+export function toFlag(value: unknown, name: "reverse" | "keysOnly"): boolean {
+  if (typeof value !== "boolean" && !reportedFlags.has(name)) {
+    reportedFlags.add(name);
+    process.emitWarning(`${name} should be true or false`, "TitanValueWarning");
+  }
+  return Boolean(value);
+}
+
 function resolveInterceptors(interceptors: readonly Interceptor[]): readonly Interceptor[] {
   const isList = Array.isArray(interceptors);
   if (!isList || interceptors.some((each) => typeof each !== "function")) {

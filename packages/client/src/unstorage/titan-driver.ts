@@ -21,7 +21,7 @@ interface Item<Value> {
 
 type AnyStore = Pick<KeyValueStore<unknown, Key>, "view">;
 
-/** Also fits the stores of releases that had no `KeyValueStore`. */
+/** What `openShared` and `Bitcask.open` return, also in releases without `KeyValueStore`. */
 interface OpenStore {
   readonly directory: string;
   readonly view: (options: never) => unknown;
@@ -34,7 +34,7 @@ export interface TitanDriverOptions {
     | Omit<ClientOptions, "keys" | "values">
     | undefined;
   /** A store of `@titan/bitcask` or any `KeyValueStore`, instead of a client. Its owner closes it. */
-  readonly store?: AnyStore | OpenStore | undefined;
+  readonly store?: OpenStore | undefined;
   /** A prefix for each key, followed by a colon. @default none */
   readonly base?: string | undefined;
   /** Seconds that a value lives unless its call says otherwise. @default it does not expire */
@@ -67,6 +67,15 @@ export interface TitanDriver {
   watch(callback: WatchCallback): Promise<() => void>;
 }
 
+type OptionsWith<Store> = Omit<TitanDriverOptions, "store"> & { readonly store: Store };
+type AnyOptions = TitanDriverOptions | OptionsWith<AnyStore>;
+
+/** The driver of a `KeyValueStore` whose backend is not known. */
+interface PortableDriver extends Omit<TitanDriver, "options" | "getInstance"> {
+  readonly options: AnyOptions;
+  getInstance(): KeyValueStore<string>;
+}
+
 type WatchCallback = (event: "update" | "remove", key: string) => unknown;
 
 const OPTIONS = { client: true, store: true, base: true, ttl: true };
@@ -76,14 +85,15 @@ const WARNING = "TitanUnstorageWarning";
  * Makes the driver for `createStorage({ driver: titanDriver({ base: "app" }) })`.
  * @throws TypeError, RangeError for a wrong option
  */
-export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
+export function titanDriver(options: OptionsWith<AnyStore & { directory?: never }>): PortableDriver;
+export function titanDriver(options?: TitanDriverOptions): TitanDriver;
+export function titanDriver(options: AnyOptions = {}): PortableDriver {
   warnOfUnknown(options);
   if (options.client !== undefined && options.store !== undefined)
     throw new TypeError("titanDriver() takes a client or a store, not both");
   const { store, client = store ?? {}, base = "" } = options;
   const text = textOf(client);
-  const bytes =
-    "withValues" in client ? client.withValues("bytes") : text.view({ values: "bytes" });
+  const bytes = text.view({ values: "bytes" });
   const prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
   const stringKeys = text.view({ keys: "string" });
   const watches = new Set<AbortController>();
@@ -96,8 +106,7 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
     name: "titan",
     options,
     flags: { ttl: true },
-    // The released type names the client, although a driver of a store returns a view of that.
-    getInstance: () => text as Api,
+    getInstance: () => text,
     hasItem: async (key) => (await bytes.get(prefix + key)) !== undefined,
     getItem: async (key) => (await text.get(prefix + key)) ?? null,
     getItemRaw: async (key) => (await bytes.get(prefix + key)) ?? null,
@@ -143,9 +152,7 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
   };
 }
 
-function textOf(
-  client: NonNullable<TitanDriverOptions["client" | "store"]>,
-): KeyValueStore<string> {
+function textOf(client: NonNullable<AnyOptions["client" | "store"]>): KeyValueStore<string> {
   if ("withValues" in client) return client.withValues("string");
   if (isStore(client)) return client.view({ values: "string", keys: "string" });
   return new TitanClient({ ...client, keys: "string", values: "string" });
@@ -156,7 +163,7 @@ function isStore(candidate: object): candidate is AnyStore {
 }
 
 /** Not an error, because hosts pass on settings of their own, as Nitro does with `driver`. */
-function warnOfUnknown(options: TitanDriverOptions): void {
+function warnOfUnknown(options: AnyOptions): void {
   for (const [name, value] of Object.entries(options)) {
     if (name in OPTIONS || name === "driver" || value === undefined) continue;
     process.emitWarning(unknownOption(name, OPTIONS, "titanDriver()").message, WARNING);

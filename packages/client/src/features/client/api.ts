@@ -5,7 +5,6 @@ import type {
   Change,
   InputOf,
   KeyOr,
-  KeyValueStore,
   TransactionOptions,
   ValueOf,
   ValuesOption,
@@ -69,6 +68,7 @@ export interface ViewOptions<Keys extends KeysOption = KeysOption> {
 /**
  * A connection to a Titan node or cluster. It connects when first used, reconnects by itself, and
  * may be shared by the whole process. Calls that overlap in time happen in no promised order.
+ * It is a `KeyValueStore` with revisions, and with more options and methods.
  *
  * Every call settles within its deadline. A wrong argument rejects with `TypeError` or `RangeError`
  * before anything is sent, and every other failure with {@link ClientError}. Reads are linearizable
@@ -78,21 +78,35 @@ export interface ViewOptions<Keys extends KeysOption = KeysOption> {
  * @typeParam K keys as they come back; calls take text and bytes alike
  * @typeParam W values as they may be written, such as interfaces for JSON or a schema's input
  */
-export interface TitanClient<V = string, K extends Key = string, W = V>
-  extends KeyValueStore<V, K, W> {
-  /** Stores `value`, replacing what was there, its time to live included. */
+export interface TitanClient<V = string, K extends Key = string, W = V> extends AsyncDisposable {
+  /**
+   * Stores `value`, replacing what was there, its time to live included.
+   * @example await client.put("sessions/7", "ada", { ttlMs: 60_000 });
+   */
   put(key: Key, value: W, options?: PutOptions): Promise<WriteResult>;
 
-  /** The value of `key`; `undefined` when it has none. */
+  /**
+   * The value of `key`; `undefined` when it has none.
+   * @example const name = await client.get("name", { timeoutMs: 500 });
+   */
   get(key: Key, options?: GetOptions): Promise<V | undefined>;
 
-  /** Whether `key` has a value. Costs as much as a `get`. */
+  /**
+   * Whether `key` has a value. Costs as much as a `get`.
+   * @example const isSignedIn = await client.has("sessions/7");
+   */
   has(key: Key, options?: GetOptions): Promise<boolean>;
 
-  /** As {@link TitanClient.get}, with the revision and the time left to live. */
+  /**
+   * As {@link TitanClient.get}, with the revision and the time left to live.
+   * @example const ttlMs = (await client.getEntry("sessions/7"))?.ttlMs;
+   */
   getEntry(key: Key, options?: GetOptions): Promise<Entry<V, K> | undefined>;
 
-  /** Reads each key separately, or with `consistent` at one instant. Missing keys give `undefined`. */
+  /**
+   * Reads each key separately, or with `consistent` at one instant. Missing keys give `undefined`.
+   * @example const [a, b] = await client.getMany(["a", "b"], { consistent: true });
+   */
   getMany(
     keys: readonly Key[],
     options?: GetOptions & DecodeOptions & ConsistentOption,
@@ -102,14 +116,19 @@ export interface TitanClient<V = string, K extends Key = string, W = V>
    * Stores entries, `[key, value]` pairs or a `Map`: each value separately, in any order and on any
    * shards, within one deadline. After a failure some may have been written;
    * {@link TitanClient.batch} writes all or nothing.
+   * @example await client.putMany(Object.entries({ a: "1", b: "2" }));
    */
   putMany(entries: Iterable<PutEntry<W> | readonly [Key, W]>, options?: PutOptions): Promise<void>;
 
-  /** Removes `key`, and returns whether there was a value to remove. */
+  /**
+   * Removes `key`, and returns whether there was a value to remove.
+   * @example const existed = await client.delete("sessions/7");
+   */
   delete(key: Key, options?: DeleteOptions): Promise<boolean>;
 
   /**
    * Applies all operations or none, in order and on any shards. An empty list sends nothing.
+   * @example const { revisions } = await client.batch([{ type: "delete", key: "a" }]);
    */
   batch(operations: readonly BatchOperation<W>[], options?: BatchOptions): Promise<BatchResult>;
 
@@ -174,10 +193,16 @@ export interface TitanClient<V = string, K extends Key = string, W = V>
    */
   update(key: Key, change: Change<V, W>, options?: UpdateOptions): Promise<V | undefined>;
 
-  /** Lets `key` expire `ttlMs` from now, without sending its value. Returns whether it exists. */
+  /**
+   * Lets `key` expire `ttlMs` from now, without sending its value. Returns whether it exists.
+   * @example await client.expire("sessions/7", 60_000);
+   */
   expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean>;
 
-  /** Removes the time to live of `key`. Returns whether it exists. */
+  /**
+   * Removes the time to live of `key`. Returns whether it exists.
+   * @example await client.persist("sessions/7");
+   */
   persist(key: Key, options?: CallOptions): Promise<boolean>;
 
   /**
@@ -194,6 +219,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V>
   /**
    * Deletes the keys of a range, in steps: readers may see a part of them gone, and keys written
    * meanwhile may stay. After a failure, call it again. Returns how many were deleted.
+   * @example await client.deleteRange({ prefix: "sessions/" });
    */
   deleteRange(options: DeleteRangeOptions): Promise<number>;
 
@@ -201,13 +227,20 @@ export interface TitanClient<V = string, K extends Key = string, W = V>
    * Reads a range in byte order. Each page is consistent, but writes during the scan may or may not
    * be seen. A few pages at most are fetched ahead. After a temporary failure the scan resumes
    * without skipping or repeating anything. Leaving the loop ends the scan on the server.
+   * @example for await (const entry of client.entries({ prefix: "jobs/" })) console.log(entry);
    */
   entries(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<Entry<V, K>>;
 
-  /** Like {@link TitanClient.entries}, but yields keys and does not transfer values. */
+  /**
+   * Like {@link TitanClient.entries}, but yields keys and does not transfer values.
+   * @example for await (const key of client.keys({ reverse: true, limit: 10 })) console.log(key);
+   */
   keys(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<K>;
 
-  /** Like {@link TitanClient.entries}, but yields only the values. */
+  /**
+   * Like {@link TitanClient.entries}, but yields only the values.
+   * @example for await (const job of client.values({ prefix: "jobs/" })) console.log(job);
+   */
   values(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<V>;
 
   /**
@@ -341,6 +374,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V>
     options?: QuorumKeyspaceOptions<V, W> & { readonly values?: undefined },
   ): QuorumKeyspace<V, K, W>;
 
-  /** Ends running and later calls with `CLIENT_CLOSED`. It is idempotent, and never rejects. */
+  /**
+   * Ends running and later calls with `CLIENT_CLOSED`. It is idempotent, and never rejects.
+   * @example await client.close();
+   */
   close(): Promise<void>;
 }

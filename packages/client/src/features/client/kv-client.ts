@@ -161,8 +161,9 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async getMany(
     keys: readonly Key[],
-    options: api.GetOptions & api.DecodeOptions & api.ConsistentOption = {},
+    options?: api.GetOptions & api.DecodeOptions & api.ConsistentOption,
   ): Promise<(V | undefined)[]> {
+    options ??= {};
     checkOptions(options, GET_MANY_OPTIONS, "getMany()");
     const valueOf = this.codec.resultDecoder(options);
     const { consistent = false } = options;
@@ -182,8 +183,9 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async putMany(
     entries: Iterable<api.PutEntry<V> | readonly [Key, V]>,
-    options: api.PutOptions = {},
+    options?: api.PutOptions,
   ): Promise<void> {
+    options ??= {};
     checkOptions(options, PUT_OPTIONS, "putMany()");
     const { caller } = this.shared;
     const nature = options.retryUnknown === true ? REPEATABLE_WRITE : undefined;
@@ -330,7 +332,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   ): Watch<WatchEvent<V, K>>;
   watch(options: WatchOptions = {}): Watch<KeyWatchEvent<K>> | Watch<WatchEvent<V, K>> {
     checkOptions(options, WATCH_OPTIONS, "watch()");
-    return new EventWatch<V, K>(this.shared, options);
+    return new EventWatch<V, K>(this.shared, options ?? {});
   }
 
   async mirror(options: MirrorOptions = {}): Promise<Mirror<V>> {

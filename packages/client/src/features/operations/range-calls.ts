@@ -7,7 +7,7 @@ import { partlyDone } from "../../call/many.js";
 import { afterCall, type ClientError } from "../../model/errors.js";
 import { BOUNDS, type Key, NO_BYTES, toBoundedRange, toKeyRange } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
-import { CALL_OPTIONS, checkInteger, checkOptional } from "../../model/options.js";
+import { CALL_OPTIONS, checkInteger, checkOptional, toFlag } from "../../model/options.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
 import type { Entry, QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
 import type { View } from "../view/view.js";
@@ -104,7 +104,7 @@ async function* pagesOf<Row>(
   const request = {
     range: toKeyRange(options),
     keyspace: view.keyspace,
-    reverse,
+    reverse: toFlag(reverse, "reverse"),
     limit: checkOptional(limit, "limit"),
     keysOnly,
     cursor: NO_BYTES,

@@ -10,7 +10,7 @@ import { isDefault, type WatchBounds, type WatchSpec } from "../../call/watcher.
 import type { CallScope } from "../../model/call-scope.js";
 import { abortedError, type ClientError, isClientError, notApplied } from "../../model/errors.js";
 import { BOUNDS, type Key, keyAfter, keyToBytes, NO_BYTES, toKeyRange } from "../../model/keys.js";
-import { CALL_OPTIONS, checkInteger } from "../../model/options.js";
+import { CALL_OPTIONS, checkInteger, toFlag } from "../../model/options.js";
 import type { Entry, KeyEntry } from "../../model/requests.js";
 import type { View } from "../view/view.js";
 import { initialChanges } from "./initial-changes.js";
@@ -308,7 +308,7 @@ export function watchRequest(options: WatchOptions, keyspace: string): WatchSpec
   const { keysOnly = false, progressIntervalMs = DEFAULT_PROGRESS_MS } = options;
   const range = rangeOf(options);
   checkInteger(progressIntervalMs, "progressIntervalMs", MIN_PROGRESS_MS, MAX_PROGRESS_MS);
-  return { range, keyspace, progressIntervalMs, keysOnly };
+  return { range, keyspace, progressIntervalMs, keysOnly: toFlag(keysOnly, "keysOnly") };
 }
 
 export function watchBounds(
