@@ -25,7 +25,7 @@ const web = new FetchClient<User>({ ...json, url: "http://127.0.0.1:7480" });
 const fake = createTestServer().client().view<User>(json);
 
 [store, shared, client, web, fake] satisfies EveryCopy<User>[];
-[store, shared, client, web, fake] satisfies EveryCopy<unknown>[];
+[store, shared, client, web, fake] satisfies OfStore<unknown, string, never>[];
 const bytes = { values: "bytes", keys: "bytes" } as const;
 [store.view(bytes), shared.view(bytes), client.view(bytes)] satisfies EveryCopy<
   Uint8Array,

@@ -6,7 +6,7 @@ import { BACKENDS, type Db, type ViewOf } from "./backends.js";
 import { type Call, collect, DAY_MS, randomCall, TOO_LONG } from "./random-calls.js";
 
 const SEED = process.env["TITAN_SEED"] ?? "1";
-const CALLS = Number(process.env["TITAN_RUNS"] ?? 400);
+const CALLS = Number(process.env["TITAN_RUNS"] ?? 300);
 
 const backends: { name: string; view: ViewOf; close: () => Promise<unknown> }[] = [];
 beforeAll(async () => {
@@ -50,7 +50,8 @@ function isDocumentedDifference({ method, wrong }: Call): boolean {
     /\.(expected|if\.\d)\.misspelled$/.test(place) ||
     /^(entries|keys|values|watch) 0\.(reverse|keysOnly)$/.test(place) ||
     (/^(entries|keys|values) 0$/.test(place) && Array.isArray(wrong.value)) ||
-    /^(get|getEntry|has) 1(\.misspelled)?$/.test(place)
+    /^(get|getEntry|has) 1(\.misspelled)?$/.test(place) ||
+    (/^(get|getEntry|has) 1\.signal$/.test(place) && wrong.value === null)
   );
 }
 

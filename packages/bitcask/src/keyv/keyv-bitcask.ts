@@ -208,7 +208,7 @@ export class KeyvBitcask extends EventEmitter {
     const { store } = access;
     const { maxBatchBytes } = this.#options ?? {};
     const legacy = known.filter((key) => this.#legacyValue(access, key) !== undefined);
-    const scoped = scope.filter(store.keys({ prefix: scope.prefix }));
+    const scoped = scope.filter(store.keys({ prefix: scope.prefix, consistent: false }));
     async function* keys(): AsyncGenerator<Uint8Array, void> {
       yield* scoped;
       for (const key of legacy) yield Buffer.from(key);

@@ -217,7 +217,7 @@ const reportedFlags = new Set<string>();
 export function toFlag(value: unknown, name: "reverse" | "keysOnly"): boolean {
   if (typeof value !== "boolean" && !reportedFlags.has(name)) {
     reportedFlags.add(name);
-    process.emitWarning(`${name} should be true or false`, "TitanValueWarning");
+    process.emitWarning(`${name} should be true or false`, "TitanOptionWarning");
   }
   return Boolean(value);
 }

@@ -19,7 +19,7 @@ interface Item<Value> {
   readonly options?: CallSettings | undefined;
 }
 
-type AnyStore = Pick<KeyValueStore<unknown, Key>, "view">;
+type AnyStore = Pick<KeyValueStore<unknown, Key, never>, "view">;
 
 /** What `openShared` and `Bitcask.open` return, also in releases without `KeyValueStore`. */
 interface OpenStore {

@@ -1,4 +1,4 @@
-import type { ActiveTransactionCallback, TransactionOptions } from "../transaction/api.js";
+import type { ActiveTransaction, TransactionOptions } from "../transaction/api.js";
 import type { Change, InputOf, ValueOf, ValuesOption } from "../values.js";
 import type * as kv from "./requests.js";
 import type { CallOptions, Key, KeyOr, KeysOption, StoredEntry } from "./requests.js";
@@ -85,8 +85,8 @@ export interface KeyValueStore<V, K extends Key = string, W = NoInfer<V>> extend
    * written. With `readOnly` it runs once, on a snapshot.
    * @example await db.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""));
    */
-  transaction<T, Fake extends "tx" = never>(
-    callback: ActiveTransactionCallback<T, V, K, W, Fake>,
+  transaction<T>(
+    callback: (tx: ActiveTransaction<V, K, W>) => T | PromiseLike<T>,
     options?: TransactionOptions,
   ): Promise<T>;
 

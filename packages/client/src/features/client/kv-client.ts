@@ -166,7 +166,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options ??= {};
     checkOptions(options, GET_MANY_OPTIONS, "getMany()");
     const valueOf = this.codec.resultDecoder(options);
-    const { consistent = false } = options;
+    const consistent = options.consistent ?? false;
     if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
     if (consistent) {
       if (!Array.isArray(keys)) throw new TypeError("expected an array");
