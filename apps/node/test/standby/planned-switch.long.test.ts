@@ -1,0 +1,33 @@
+import { promote } from "@titan/client/backup";
+import { expect, test } from "vitest";
+import { Sites } from "./sites.js";
+
+test("a planned switch with a long interval has the last writes, or is refused", async () => {
+  await using sites = await Sites.start({ shards: 1 });
+  const { from, to, objects, storage } = sites;
+  await from.admin.createKeyspace("carts", { quorum: {} });
+  const first = sites.follow();
+  await sites.saved();
+  const restorer = sites.restore();
+  await sites.shipped();
+  await Promise.all([first.stop(), restorer.stop()]);
+
+  const cuts = () => [...objects].filter(([name]) => name.startsWith("deltas/"));
+  const { length } = cuts();
+  const second = sites.follow({ intervalMs: 3_600_000 });
+  await sites.primary.until("a cut", () => cuts().length > length);
+  await from.put("last", "1");
+  await from.view({ keyspace: "carts" }).put("last", "2");
+  expect(await second.stop()).toMatchObject({ isRestorable: true });
+  await sites.primary.crash("n1");
+
+  const [name, bytes] = cuts().at(-2)!;
+  objects.delete(name);
+  await expect(promote(to, storage)).rejects.toThrow("the backup leads only to");
+  objects.set(name, bytes);
+  await promote(to, storage);
+  expect([await to.get("last"), await to.view({ keyspace: "carts" }).get("last")]).toEqual([
+    "1",
+    "2",
+  ]);
+}, 180_000);
