@@ -117,7 +117,7 @@ async function readChanges(parts: Parts, request: ReadQuorumChangesRequest, scop
 }
 
 function hasJournals(map: ClusterMap): boolean {
-  return featureLevelOf(map) >= FEATURE_LEVELS.exactRequests && map.quorumFence !== undefined;
+  return featureLevelOf(map) >= FEATURE_LEVELS.quorumJournals && map.quorumFence !== undefined;
 }
 
 /** @throws KvError unless they include a majority of each shard's replicas */
