@@ -100,8 +100,10 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const needsGate = settings.httpAddr !== undefined || settings.autoJoin;
   const gate = needsGate ? new RolloutGate(cluster) : undefined;
   const freeBytes = () => ports.fileSystem.freeBytes(dataDir);
-  const standbyMoment = async () =>
-    (await standbyStatus({ ...cluster, router: front.router })).standby?.momentMs;
+  const standbyMoment = async () => {
+    const { standby } = await standbyStatus({ ...cluster, router: front.router });
+    return standby?.lagMs === undefined ? undefined : cluster.clusterClock.nowMs() - standby.lagMs;
+  };
   monitoring?.watch({
     cluster,
     gate,

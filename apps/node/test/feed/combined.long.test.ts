@@ -111,7 +111,7 @@ test("a snapshot keeps a key that expires between its cut and its read", () => {
   expect(atSnapshot).toEqual(CHANGED);
 });
 
-test("each moment has the expiries up to it, and the quorum keyspace of its base", async () => {
+test("each moment has the expiries up to it, and the writes to the quorum keyspace", async () => {
   const { db } = primary;
   const restored = async (at: number, keyspace: string) => {
     const into = `${keyspace}-${at}`;
@@ -121,7 +121,7 @@ test("each moment has the expiries up to it, and the quorum keyspace of its base
   expect(await restored(moments.base, "default")).toEqual(BASE);
   expect(await restored(moments.changed, "default")).toEqual(CHANGED);
   expect(await restored(moments.last, "default")).toEqual(LAST);
-  expect(await restored(moments.last, "carts")).toEqual(CARTS);
+  expect(await restored(moments.last, "carts")).toEqual({ ...CARTS, "after the base": 0 });
 });
 
 test("two hours later, keys that have expired since the moment are left out, or get their time again", async () => {
@@ -132,7 +132,7 @@ test("two hours later, keys that have expired since the moment are left out, or 
   await restore(db, storage, { encryptionKey, at });
   // The base's "extended" and "persisted" are overdue, but the delta has saved them.
   expect(await hoursIn(db)).toEqual({ extended: 3, persisted: 0, plain: 0 });
-  expect(await hoursIn(carts)).toEqual({ long: 3 });
+  expect(await hoursIn(carts)).toEqual({ long: 3, "after the base": 0 });
   const again = { encryptionKey, at, keyspaces: ["default"], into: "again" };
   await restore(db, storage, { ...again, ttl: "remaining" });
   expect(await hoursIn(db.view({ keyspace: "again" }))).toEqual(CHANGED);

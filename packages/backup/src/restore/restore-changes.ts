@@ -2,7 +2,6 @@
 
 import type { KeyValue, RestoredKey } from "@titan/proto";
 import type { Delta } from "../continuous/types.js";
-import type { Page } from "../format/verify.js";
 import type { KeyChanges } from "./stepped-writer.js";
 
 /** The names of the keyspaces to write, by their ids in the backup. Other keyspaces are skipped. */
@@ -15,17 +14,6 @@ export function toRestoredKey(entry: KeyValue, asOfMs: number): RestoredKey {
     return { value, writtenAtMs, expiresAtMs: ttlMs === undefined ? 0 : asOfMs + ttlMs };
   });
   return { key: entry.key, values };
-}
-
-export async function* baseChanges(
-  pages: AsyncIterable<Page>,
-  names: Names,
-): AsyncGenerator<KeyChanges> {
-  for await (const { keyspaceId, pin, entries } of pages) {
-    const keyspace = names.get(keyspaceId);
-    if (keyspace === undefined) continue;
-    yield { keyspace, keys: entries.map((entry) => toRestoredKey(entry, pin.pinnedAtMs)) };
-  }
 }
 
 export async function* deltaChanges(delta: Delta, names: Names): AsyncGenerator<KeyChanges> {

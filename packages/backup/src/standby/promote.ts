@@ -127,13 +127,13 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
     if (!isSuperseded(error)) await term.release().catch(() => {});
     throw error;
   }
-  const { revision = 0, copy } = positionOf(progress) ?? {};
+  const { revision = 0, copy, applied } = positionOf(progress) ?? {};
   const { momentMs = 0 } = progress ?? {};
   if (momentMs > 0 && calls.wallMs() > momentMs + STALE_MS)
     await warn(`the standby is at ${toIso(momentMs)}: whatever the primary wrote later is lost`);
   const { keyspaces } = await calls.read("listKeyspaces", {});
   const quorum = keyspaces.flatMap((one) => (one.quorum ? one.name : []));
-  if (quorum.length > 0 && copy !== undefined)
+  if (quorum.length > 0 && copy !== undefined && !(copy.isCurrent && copy.applied === applied))
     await warn(
       `the quorum keyspaces (${quorum.join(", ")}) are from a copy begun at ${copy.startedAt}`,
     );

@@ -1,72 +1,133 @@
-/** Quorum keyspaces have no deltas, so a standby takes them whole from each new base backup. */
+/**
+ * Updates a standby's quorum keyspaces, beside the Raft keyspaces and never ahead of them. It applies
+ * the deltas, and loads a base only if they omit changes, as those of an older release do.
+ */
 
-import { createHash } from "node:crypto";
 import type { Feed } from "../continuous/feed.js";
-import type { FeedBase } from "../continuous/types.js";
+import { isDamage, unlessDamaged } from "../continuous/feed-store.js";
+import type { FeedBase, FeedCut } from "../continuous/types.js";
+import { startOfBase } from "../format/feed-names.js";
+import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import type { BackupKeyspace } from "../model/manifest.js";
-import { baseChanges } from "../restore/restore-changes.js";
+import { deltaChanges } from "../restore/restore-changes.js";
+import type { SourcePage } from "../restore/restore-source.js";
 import type { KeyChanges } from "../restore/stepped-writer.js";
+import { pagesAt, standbyDifferences } from "./standby-differences.js";
 import type { StandbyLimits } from "./standby-limits.js";
 import type { StandbyTerm } from "./standby-term.js";
 
-interface Copy {
-  readonly feed: Feed;
-  readonly base: FeedBase;
-  readonly limits: StandbyLimits;
+/** Release 0.2.0 writes only the first two fields, and keeps the others until it loads a base. */
+export interface QuorumCopy {
+  /** The base that was loaded. */
+  readonly name: string;
+  /** The time up to which the keyspaces have all writes. */
+  readonly startedAt: string;
+  /** The cut at which the base began, and the last one whose delta was applied. */
+  readonly from?: number;
+  readonly applied?: number;
+  /** Whether the keyspaces are as recent as that cut. */
+  readonly isCurrent?: boolean;
 }
 
-/** Bounds the hashes in memory. A larger copy is read several times. */
-const KEYS_PER_PASS = 2_000_000;
-const HASH_BYTES = 6;
+interface Update {
+  readonly feed: Feed;
+  readonly limits: StandbyLimits;
+  readonly keyspaces: readonly BackupKeyspace[];
+  readonly copy: QuorumCopy | undefined;
+  /** The cut to reach. */
+  readonly applied: number;
+}
+
+type Base = Pick<FeedBase, "name" | "from"> & { readonly manifest: { readonly startedAt: string } };
+
+/** Describes a base with the deltas through `cut`. */
+export function copyOf(base: Base, cut: FeedCut): QuorumCopy {
+  const throughMs = quorumThroughMs({ cut, base, throughMs: cut.timeMs });
+  const [startedAt, isCurrent] = [new Date(throughMs).toISOString(), throughMs === cut.timeMs];
+  return { name: base.name, from: base.from, applied: cut.sequence, startedAt, isCurrent };
+}
+
+/** Yields its progress. After an interruption, it may be repeated from any earlier progress. */
+export async function* updateQuorumCopy(
+  term: StandbyTerm,
+  update: Update,
+  signal: AbortSignal,
+): AsyncGenerator<QuorumCopy> {
+  const { feed, limits, keyspaces, copy } = update;
+  if (copy?.isCurrent === true && copy.applied === update.applied) return;
+  const cut = await feed.cut(update.applied);
+  const { name = "", from = 0, applied } = copy ?? {};
+  if (cut.quorum === undefined || needsQuorumBase(cut, { from })) {
+    // A copy that release 0.2.0 has loaded is loaded again only if deltas can follow it.
+    const after = cut.quorum === undefined ? (startOfBase(name) ?? 0) : from;
+    const loaded = await load(term, update, after, cut, signal);
+    if (loaded !== undefined) return yield loaded;
+  }
+  if (copy === undefined || applied === undefined) return;
+  const names = new Map(keyspaces.map((one) => [one.id, one.name]));
+  let { startedAt } = copy;
+  try {
+    for await (const delta of feed.deltas(applied, cut.sequence)) {
+      await write(term, limits, deltaChanges(delta, names), signal);
+      const next = copyOf({ name, from, manifest: { startedAt } }, delta.cut);
+      startedAt = next.startedAt;
+      yield next;
+      signal.throwIfAborted();
+    }
+  } catch (error) {
+    const loaded = isDamage(error) ? await load(term, update, applied, cut, signal) : undefined;
+    if (loaded === undefined) throw error;
+    yield loaded;
+  }
+}
+
+async function openNewestBase(feed: Feed, after: number, { sequence }: FeedCut) {
+  const planner = await feed.planner();
+  const entries = planner.entries.filter(({ from, ready }) => from > after && ready <= sequence);
+  for (const entry of entries.reverse()) {
+    const base = await unlessDamaged(planner.base(entry));
+    const chain = base && (await planner.readBase(base));
+    if (base && chain) return { base, chain };
+  }
+  return undefined;
+}
 
 /**
- * Writes the copy over the present keys, and then deletes those that it lacks. So an interruption
- * leaves each key in the state of one of the two copies.
+ * Loads the newest intact base that began after the cut `after`, if there is one. The deltas are
+ * folded into it, so no key returns to an older value meanwhile.
  */
-export async function loadQuorumCopy(
+async function load(
   term: StandbyTerm,
-  { feed, base, limits }: Copy,
-  keyspaces: readonly BackupKeyspace[],
+  { feed, limits, keyspaces: all }: Update,
+  after: number,
+  cut: FeedCut,
   signal: AbortSignal,
-): Promise<void> {
-  const copied = keyspaces.filter(({ id }) => base.manifest.keyspaces.some((one) => one.id === id));
-  if (copied.length === 0) return;
-  const names = new Map(copied.map(({ id, name }) => [id, name]));
-  const writer = await term.openWriter();
-  const chain = await feed.openBase(base);
-  let count = 0;
-  async function* counted(changes: AsyncIterable<KeyChanges>): AsyncGenerator<KeyChanges> {
-    for await (const change of changes) {
+): Promise<QuorumCopy | undefined> {
+  const opened = await openNewestBase(feed, after, cut);
+  if (opened === undefined) return undefined;
+  const { base, chain } = opened;
+  // A keyspace that was created after the base is complete only if the deltas omit nothing.
+  const isWhole = cut.quorum !== undefined && !needsQuorumBase(cut, base);
+  const keyspaces = all.filter(({ id }) => isWhole || base.manifest.keyspaces.some((one) => one.id === id));
+  async function* pages(): AsyncGenerator<SourcePage> {
+    for await (const page of pagesAt(feed, { base, cut }, chain, keyspaces)) {
       signal.throwIfAborted();
-      count += change.keys.length;
-      yield change;
+      yield page;
     }
   }
   try {
-    await limits.check(baseChanges(chain.pages(), names), signal);
-    await writer.step(counted(baseChanges(chain.pages(), names)));
-    const passes = Math.max(1, Math.ceil(count / KEYS_PER_PASS));
-    for (let pass = 0; pass < passes; pass += 1) {
-      const kept = new Set<number>();
-      for await (const { keyspace, keys } of counted(baseChanges(chain.pages(), names))) {
-        for (const { key } of keys) {
-          const hash = hashOf(keyspace, key);
-          if (hash % passes === pass) kept.add(hash);
-        }
-      }
-      for (const { name } of copied) {
-        const isGone = (key: Uint8Array): boolean => {
-          const hash = hashOf(name, key);
-          return hash % passes === pass && !kept.has(hash);
-        };
-        await writer.step(counted(term.deletions(name, isGone)));
-      }
-    }
+    await write(term, limits, standbyDifferences(term, pages, keyspaces), signal);
+    return copyOf(base, cut);
   } finally {
     await chain.close();
   }
 }
 
-function hashOf(keyspace: string, key: Uint8Array): number {
-  return createHash("sha256").update(`${keyspace}/`).update(key).digest().readUIntBE(0, HASH_BYTES);
+/** Each page is a step, since a later one may have a newer state of the same key. */
+async function write(term: StandbyTerm, limits: StandbyLimits, pages: AsyncIterable<KeyChanges>, signal: AbortSignal): Promise<void> {
+  const writer = await term.openWriter();
+  for await (const page of pages) {
+    await limits.check([page], signal);
+    await writer.step([page]);
+  }
 }

@@ -16,11 +16,10 @@ import type { Chain } from "../format/verify.js";
 import { isBackupError } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import { deltaChanges } from "../restore/restore-changes.js";
-import { fold } from "../restore/restore-moment.js";
-import { loadQuorumCopy } from "./quorum-copies.js";
+import { copyOf, type QuorumCopy, updateQuorumCopy } from "./quorum-copies.js";
 import { type Changes, withStaged } from "./staged-changes.js";
 import { checkProtection, followAccessMode, toStandbyCatalog } from "./standby-access.js";
-import { standbyDifferences } from "./standby-differences.js";
+import { pagesAt, standbyDifferences } from "./standby-differences.js";
 import { StandbyLimits } from "./standby-limits.js";
 import { checkPrimary, type StandbyTerm, selectionWarning } from "./standby-term.js";
 
@@ -37,8 +36,8 @@ export interface Position {
   readonly readyMs: number;
   /** The primary's highest revision that is known. */
   readonly revision: number;
-  /** The base from which the quorum keyspaces were last copied, and when it began. */
-  readonly copy?: { readonly name: string; readonly startedAt: string } | undefined;
+  /** How far the quorum keyspaces have been updated. */
+  readonly copy?: QuorumCopy | undefined;
   /** The primary's addresses, for a promotion without the backup. */
   readonly endpoints?: FeedCatalog["endpoints"];
 }
@@ -54,6 +53,7 @@ interface LoaderOptions {
 
 /** Deltas that are applied together. Consistent reads wait meanwhile. */
 const BATCH = { deltas: 32, changes: 2048, bytes: 8 * 1024 * 1024 };
+const USUAL_QUORUM_LAG_MS = 10_000;
 
 export function positionOf(progress: StandbyProgress | undefined): Position | undefined {
   return progress && (JSON.parse(progress.position) as Position);
@@ -70,6 +70,8 @@ export class StandbyLoader {
   #position: Position | undefined;
   #momentMs: number;
   #copy: Position["copy"];
+  /** The last moment at which the quorum keyspaces had caught up. */
+  #quorumMs = 0;
   #saved: StandbyProgress | undefined;
   /** The catalog that the standby has, and the cut that it is from. */
   #catalog: (FeedCatalog & { readonly at: number }) | undefined;
@@ -120,7 +122,7 @@ export class StandbyLoader {
     return "current";
   }
 
-  /** Loads the newest copy of the quorum keyspaces, unless that is under way. Deltas go on beside it. */
+  /** Updates the quorum keyspaces, unless that is under way. Deltas go on beside it. */
   copyQuorumKeyspaces(): Promise<void> {
     if (this.#copying === undefined) {
       const cancel = new AbortController();
@@ -136,7 +138,7 @@ export class StandbyLoader {
     return this.#copying.done;
   }
 
-  /** Loads the newest copy, and records that. */
+  /** Updates the quorum keyspaces, and records that. */
   async finishQuorumKeyspaces(): Promise<void> {
     const position = this.#position;
     if (position === undefined || this.#catalog === undefined) return;
@@ -164,12 +166,19 @@ export class StandbyLoader {
 
   async #copyNewest(signal: AbortSignal): Promise<void> {
     const keyspaces = quorumOf(this.#catalog);
-    if (keyspaces.length === 0 || this.#momentMs === 0) return;
-    const feed = this.#feed;
-    const base = (await feed.bases()).at(-1);
-    if (base === undefined || base.manifest.startedAt <= (this.#copy?.startedAt ?? "")) return;
-    await loadQuorumCopy(this.#term, { feed, base, limits: this.#limits }, keyspaces, signal);
-    this.#copy = { name: base.name, startedAt: base.manifest.startedAt };
+    const applied = this.#position?.applied;
+    if (keyspaces.length === 0 || this.#momentMs === 0 || applied === undefined) return;
+    const update = { feed: this.#feed, limits: this.#limits, keyspaces, copy: this.#copy, applied };
+    for await (const copy of updateQuorumCopy(this.#term, update, signal)) this.#copy = copy;
+  }
+
+  /** Up to when the quorum keyspaces have all writes, if that is long before the standby's moment. */
+  #lateQuorumMs({ applied }: Position, catalog: FeedCatalog): number | undefined {
+    const copy = this.#copy;
+    if (quorumOf(catalog).length === 0 || (copy?.isCurrent && copy.applied === applied))
+      this.#quorumMs = this.#momentMs;
+    const quorumMs = Math.max(this.#quorumMs, copy ? Date.parse(copy.startedAt) : this.#momentMs);
+    return this.#momentMs - quorumMs > USUAL_QUORUM_LAG_MS ? quorumMs : undefined;
   }
 
   async #nextDeltas(after: number) {
@@ -202,7 +211,7 @@ export class StandbyLoader {
     const isKnown = known && !deltas.some((one) => one.catalog && one.cut.sequence > known.at);
     // Keys of keyspaces that are dropped by then need not be written.
     const catalog = isKnown ? known : { ...(await this.#feed.catalog(ready)), at: ready };
-    const names = namesOf(catalog);
+    const names = raftNamesOf(catalog);
     const changes = deltas.map((delta) => deltaChanges(delta, names));
     await withStaged(changes, (steps) => this.#write(steps, () => this.#save(position, catalog)));
     await this.#reach(position, cut, catalog);
@@ -252,12 +261,7 @@ export class StandbyLoader {
 
   async #load({ base, cut, catalog: saved }: FeedPlan, chain: Chain): Promise<void> {
     const [feed, term, { keyspaces }] = [this.#feed, this.#term, saved];
-    async function* deltas() {
-      for await (const delta of feed.deltas(base.from, cut.sequence)) yield* delta.pages();
-    }
-    // As of time 0, no key has expired: only the primary decides that.
-    const pages = () =>
-      fold({ base: () => chain.pages(), deltas }, { keyspaces, prefix: Buffer.alloc(0) }, 0);
+    const pages = () => pagesAt(feed, { base, cut }, chain, keyspaces);
     const position = {
       feedId: feed.identity.id,
       load: `${term.number}/${base.name}`,
@@ -288,7 +292,7 @@ export class StandbyLoader {
     };
     if (isFirst) await this.#write([changes], begin);
     else await withStaged([changes()], (steps) => this.#write(steps, begin));
-    this.#copy = { name: base.name, startedAt: base.manifest.startedAt };
+    this.#copy = copyOf(base, cut);
     await this.#reach(position, cut, catalog);
   }
 
@@ -313,6 +317,7 @@ export class StandbyLoader {
     const progress = {
       primaryClusterId: this.#feed.identity.clusterId,
       momentMs: this.#momentMs,
+      quorumMs: this.#lateQuorumMs(position, catalog),
       partial: isPartial(position),
       position: JSON.stringify({ ...position, copy: this.#copy, endpoints: catalog.endpoints }),
     };
@@ -343,8 +348,8 @@ function isPartial({ applied = -1, ready }: Position): boolean {
   return applied < ready;
 }
 
-function namesOf({ keyspaces }: FeedCatalog): ReadonlyMap<number, string> {
-  return new Map(keyspaces.map(({ id, name }) => [id, name]));
+function raftNamesOf({ keyspaces }: FeedCatalog): ReadonlyMap<number, string> {
+  return new Map(keyspaces.filter(({ quorum }) => !quorum).map(({ id, name }) => [id, name]));
 }
 
 function quorumOf(catalog: FeedCatalog | undefined): BackupKeyspace[] {

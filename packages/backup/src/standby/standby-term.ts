@@ -100,7 +100,6 @@ export class StandbyTerm {
   /** Deletes the keys of a keyspace, also while the standby refuses reads. */
   async *deletions(
     keyspace: string,
-    isDeleted: (key: Uint8Array) => boolean = () => true,
   ): AsyncGenerator<KeyChanges> {
     let cursor: Uint8Array = new Uint8Array(0);
     do {
@@ -108,7 +107,7 @@ export class StandbyTerm {
       const page = await this.calls.onNewKeyspace(() =>
         this.calls.read("listStandbyKeys", request),
       );
-      yield { keyspace, keys: page.keys.filter(isDeleted).map((key) => ({ key, values: [] })) };
+      yield { keyspace, keys: page.keys.map((key) => ({ key, values: [] })) };
       cursor = page.cursor;
     } while (cursor.length > 0);
   }

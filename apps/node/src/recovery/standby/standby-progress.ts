@@ -112,7 +112,8 @@ export function toStatus(
   nowMs: number,
 ): StandbyStatus {
   const { momentMs = 0, partial = false, primaryClusterId = "" } = progress ?? {};
-  const reached = momentMs > 0 && { momentMs, lagMs: Math.max(0, nowMs - momentMs) };
+  const lagMs = Math.max(0, nowMs - (progress?.quorumMs ?? momentMs));
+  const reached = momentMs > 0 && { momentMs, lagMs };
   const [whole, changing] = reached ? ["following", "applying"] : ["empty", "loading"];
   const state = standby.isPromoting ? "promoting" : partial ? changing : whole;
   return { state, primaryClusterId, ...reached };
