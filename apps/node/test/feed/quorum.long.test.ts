@@ -58,7 +58,7 @@ test("only changed keys are saved, through a crash, a split and a restart of the
   expect(await stateOf(sites.to, "later")).toEqual({ a: ["new 0"] });
   await restore(sites.from, sites.storage, { at });
   expect(await stateOf(sites.from, "carts")).toEqual(earlier);
-  await restore(sites.from, sites.storage, { keyspaces: ["later"], replace: true });
+  await restore(sites.from, sites.storage, { keyspaces: ["later"], existing: "replace" });
   expect(await stateOf(sites.from, "later")).toEqual({ a: ["new 0"] });
 
   // A write with W = 1 may be on that node alone, so the follower cannot report a complete stop.
