@@ -15,7 +15,8 @@ async function stateOf(client: TitanClient, keyspace: string) {
   return state;
 }
 
-const basesOf = ({ objects }: Sites) => [...objects.keys()].filter((name) => name.startsWith("index/"));
+const basesOf = ({ objects }: Sites) =>
+  [...objects.keys()].filter((name) => name.startsWith("index/"));
 
 test("only changed keys are saved, through a crash, a split and a restart of the follower", async () => {
   const cluster = await TestCluster.start({ nodes: 3, shards: 1, waitTimeoutMs: 120_000 });

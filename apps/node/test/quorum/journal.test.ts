@@ -11,7 +11,8 @@ async function start() {
     const page = await world.node(1).quorum.disk.readJournal(after, maxBytes);
     return { ...page, keys: page.keys.map((key) => text(userKeyOf(key))) };
   };
-  const entries = () => world.node(1).quorum.disk.keys({ prefix: Uint8Array.of(AREA.journal) }, 1e6);
+  const entries = () =>
+    world.node(1).quorum.disk.keys({ prefix: Uint8Array.of(AREA.journal) }, 1e6);
   return { world, read, entries };
 }
 

@@ -108,7 +108,9 @@ async function load(
   const { base, chain } = opened;
   // A keyspace that was created after the base is complete only if the deltas omit nothing.
   const isWhole = cut.quorum !== undefined && !needsQuorumBase(cut, base);
-  const keyspaces = all.filter(({ id }) => isWhole || base.manifest.keyspaces.some((one) => one.id === id));
+  const keyspaces = all.filter(
+    ({ id }) => isWhole || base.manifest.keyspaces.some((one) => one.id === id),
+  );
   async function* pages(): AsyncGenerator<SourcePage> {
     for await (const page of pagesAt(feed, { base, cut }, chain, keyspaces)) {
       signal.throwIfAborted();
@@ -124,7 +126,12 @@ async function load(
 }
 
 /** Each page is a step, since a later one may have a newer state of the same key. */
-async function write(term: StandbyTerm, limits: StandbyLimits, pages: AsyncIterable<KeyChanges>, signal: AbortSignal): Promise<void> {
+async function write(
+  term: StandbyTerm,
+  limits: StandbyLimits,
+  pages: AsyncIterable<KeyChanges>,
+  signal: AbortSignal,
+): Promise<void> {
   const writer = await term.openWriter();
   for await (const page of pages) {
     await limits.check([page], signal);

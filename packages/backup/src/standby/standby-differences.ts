@@ -3,15 +3,20 @@
 import type { Feed } from "../continuous/feed.js";
 import type { FeedPlan } from "../continuous/types.js";
 import type { Chain } from "../format/verify.js";
-import { fold } from "../restore/restore-moment.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import { differences } from "../restore/live-comparison.js";
+import { fold } from "../restore/restore-moment.js";
 import type { RestoreSource, SourcePage } from "../restore/restore-source.js";
 import type { KeyChanges } from "../restore/stepped-writer.js";
 import type { StandbyTerm } from "./standby-term.js";
 
 /** The state at a cut. @param chain the opened base */
-export function pagesAt(feed: Feed, { base, cut }: Pick<FeedPlan, "base" | "cut">, chain: Chain, keyspaces: readonly BackupKeyspace[]): AsyncIterable<SourcePage> {
+export function pagesAt(
+  feed: Feed,
+  { base, cut }: Pick<FeedPlan, "base" | "cut">,
+  chain: Chain,
+  keyspaces: readonly BackupKeyspace[],
+): AsyncIterable<SourcePage> {
   async function* deltas() {
     for await (const delta of feed.deltas(base.from, cut.sequence)) yield* delta.pages();
   }

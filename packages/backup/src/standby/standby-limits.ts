@@ -16,7 +16,10 @@ export class StandbyLimits {
   }
 
   /** @throws BackupError `BACKUP_MISMATCH`, which names every limit that is too low */
-  async check(changes: AsyncIterable<KeyChanges>, signal?: AbortSignal): Promise<void> {
+  async check(
+    changes: Iterable<KeyChanges> | AsyncIterable<KeyChanges>,
+    signal?: AbortSignal,
+  ): Promise<void> {
     const passed = this.#passed;
     const largest = { ...passed };
     for await (const { keys } of changes) {

@@ -98,9 +98,7 @@ export class StandbyTerm {
   }
 
   /** Deletes the keys of a keyspace, also while the standby refuses reads. */
-  async *deletions(
-    keyspace: string,
-  ): AsyncGenerator<KeyChanges> {
+  async *deletions(keyspace: string): AsyncGenerator<KeyChanges> {
     let cursor: Uint8Array = new Uint8Array(0);
     do {
       const request = { keyspace, cursor };

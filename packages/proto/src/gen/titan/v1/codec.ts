@@ -10368,6 +10368,7 @@ function writeStandbyProgress($w: WireWriter, $m: standby.DeepPartial<standby.St
   if ($m.position != null && !($m.position === "")) $w.string(34, $m.position);
   if ($m.term != null) { $w.uint64(40, $m.term); }
   if ($m.sequence != null) { $w.uint64(48, $m.sequence); }
+  if ($m.quorumMs != null) { $w.uint64(56, $m.quorumMs); }
 }
 
 function readStandbyProgress($r: WireReader, $end: number): standby.StandbyProgress {
@@ -10377,6 +10378,7 @@ function readStandbyProgress($r: WireReader, $end: number): standby.StandbyProgr
   let position: standby.StandbyProgress["position"] = "";
   let term: standby.StandbyProgress["term"] = undefined;
   let sequence: standby.StandbyProgress["sequence"] = undefined;
+  let quorumMs: standby.StandbyProgress["quorumMs"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10398,12 +10400,15 @@ function readStandbyProgress($r: WireReader, $end: number): standby.StandbyProgr
       case 48:
         sequence = $r.safeUint64();
         break;
+      case 56:
+        quorumMs = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { primaryClusterId, momentMs, partial, position, term, sequence };
+  return { primaryClusterId, momentMs, partial, position, term, sequence, quorumMs };
 }
 
 function completeStandbyProgress($m: standby.DeepPartial<standby.StandbyProgress>): standby.StandbyProgress {
@@ -10414,6 +10419,7 @@ function completeStandbyProgress($m: standby.DeepPartial<standby.StandbyProgress
     position: $m.position ?? "",
     term: $m.term ?? undefined,
     sequence: $m.sequence ?? undefined,
+    quorumMs: $m.quorumMs ?? undefined,
   };
 }
 

@@ -31,7 +31,14 @@ export interface StandbyProgress {
     | number
     | undefined;
   /** The sequence number of that update. The node sets this. */
-  sequence?: number | undefined;
+  sequence?:
+    | number
+    | undefined;
+  /**
+   * Up to when the quorum keyspaces have all writes, if that is long before `moment_ms`.
+   * The status then reports their lag.
+   */
+  quorumMs?: number | undefined;
 }
 
 /** Asks for the state of a standby. */
