@@ -86,13 +86,15 @@ export const EXCLUSIONS = {
     },
   ],
   "9c69d673": [
-    ...["and the quorum keyspace of its base", "two hours later, keys that have expired"].map(
-      (test) => ({
-        file: "apps/node/test/feed/combined.long.test.ts",
-        test,
-        corrected: "A restored moment lacked the writes to quorum keyspaces since the last base.",
-      }),
-    ),
+    ...[
+      "and the quorum keyspace of its base",
+      "two hours later, keys that have expired",
+      "a standby needs the key",
+    ].map((test) => ({
+      file: "apps/node/test/feed/combined.long.test.ts",
+      test,
+      corrected: "A restored moment lacked the writes to quorum keyspaces since the last base.",
+    })),
     {
       file: "apps/node/test/standby/standby.long.test.ts",
       test: "it follows keyspaces and quorum copies, and reloads when deltas are gone",

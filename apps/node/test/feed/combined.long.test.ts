@@ -148,5 +148,5 @@ test("a standby needs the key, and keeps the times to live through its promotion
   await promote(db, storage, { encryptionKey, force: true });
   await using snapshot = await db.snapshot();
   const found = [await hoursIn(db), await hoursIn(snapshot), await hoursIn(carts)];
-  expect(found).toEqual([LAST, LAST, CARTS]);
+  expect(found).toEqual([LAST, LAST, { ...CARTS, "after the base": 0 }]);
 });

@@ -43,7 +43,7 @@ test("only changed keys are saved, through a crash, a split and a restart of the
   await cluster.settled();
   const second = sites.follow({}, db);
   await sites.saved();
-  await db.admin.alter.growShards(2);
+  await db.alter.growShards(2);
   await cluster.until("the split", async () => (await db.status()).cluster?.shards.length === 2);
   await cluster.settled();
   await db.admin.createKeyspace("later", { quorum: true });
