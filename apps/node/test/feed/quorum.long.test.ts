@@ -6,6 +6,8 @@ import { TestCluster } from "../../src/testing/test-cluster.js";
 import { Sites } from "../standby/sites.js";
 
 const HOUR_MS = 3_600_000;
+/** No replica receives these writes later, so the number of saved changes is bounded. */
+const ALL = { w: "all" } as const;
 
 /** Each key's siblings, with their hours to live. */
 async function stateOf(client: TitanClient, keyspace: string) {
@@ -23,21 +25,21 @@ test("only changed keys are saved, through a crash, a split and a restart of the
   onTestFinished(() => cluster.shutdown());
   await using sites = await Sites.start();
   const db = sites.connect(cluster);
-  await db.admin.createKeyspace("carts", { quorum: { w: 3 } });
+  await db.admin.createKeyspace("carts", { quorum: true });
   const carts = db.quorum("carts");
-  await Promise.all(Array.from({ length: 300 }, (_, at) => carts.put(`k${at}`, "old")));
+  await Promise.all(Array.from({ length: 300 }, (_, at) => carts.put(`k${at}`, "old", ALL)));
   const first = sites.follow({}, db);
   sites.restore();
   await sites.shipped();
-  await carts.put("k0", "sibling", { context: "", ttlMs: HOUR_MS });
-  await carts.delete("k1");
+  await carts.put("k0", "sibling", { context: "", ttlMs: HOUR_MS, ...ALL });
+  await carts.delete("k1", ALL);
   const [at, earlier] = [await sites.saved(), await stateOf(db, "carts")];
   expect(earlier["k0"]).toEqual(["sibling 1", "old 0"]);
   await expect.poll(() => stateOf(sites.to, "carts")).toEqual(earlier);
   await first.stop();
   const bases = basesOf(sites);
 
-  await carts.delete("k2");
+  await carts.delete("k2", ALL);
   await cluster.crash("n2");
   await cluster.start("n2");
   await cluster.settled();
@@ -64,7 +66,7 @@ test("only changed keys are saved, through a crash, a split and a restart of the
 
   // A write with W = 1 may be on that node alone, so the follower cannot report a complete stop.
   await cluster.stop("n3");
-  await carts.put("k4", "without n3", { w: 2 });
+  await carts.put("k4", "without n3");
   const stop = new AbortController();
   const onProgress = ({ changes }: FollowProgress) => changes > 0 && stop.abort();
   const options = { signal: stop.signal, onProgress, intervalMs: 100, timeoutMs: 5_000 };
