@@ -84,3 +84,22 @@ test("a planned switch has the writes that preceded the start of the journal", a
   await promote(sites.to, sites.storage, { force: true });
   expect(await stateOf(sites.to, "carts")).toEqual({ a: ["first 0"] });
 });
+
+test("a backlog of several pages is saved in one delta", async () => {
+  await using sites = await Sites.start();
+  await sites.from.admin.createKeyspace("carts", { quorum: true });
+  const carts = sites.from.keyspace("carts");
+  const first = sites.follow();
+  await sites.saved();
+  await first.stop();
+  // The large values end the journal's pages, and the small ones that replace them share a frame.
+  for (const value of ["x".repeat(600_000), "small"])
+    for (const key of ["a", "b", "c", "d"]) await carts.put(key, value);
+  for (const value of ["x".repeat(600_000), "y".repeat(600_000), "last"])
+    await carts.put("e", value);
+  const second = sites.follow();
+  await sites.saved();
+  await second.stop();
+  await restore(sites.from, sites.storage, { keyspaces: ["carts"], into: "copy" });
+  expect(await stateOf(sites.from, "copy")).toEqual(await stateOf(sites.from, "carts"));
+});

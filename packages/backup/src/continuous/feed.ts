@@ -1,7 +1,7 @@
 /** Reads a continuous backup. A follower may be adding to it meanwhile. */
 
 import { checkOptions, throwIfAborted } from "@titan/platform";
-import { ChangeSet } from "@titan/proto";
+import { ChangeSet, QuorumChangeSet } from "@titan/proto";
 import { DELTAS, deltaName, parseDeltaName, partName } from "../format/feed-names.js";
 import { type Chain, openChain } from "../format/verify.js";
 import { BackupError, corrupt } from "../model/errors.js";
@@ -233,9 +233,8 @@ async function* pagesOf(
   asOfMs: number,
 ): AsyncGenerator<DeltaPage> {
   for await (const frame of frames) {
-    const { keyspaces, quorum } = ChangeSet.decode(frame);
-    for (const changes of keyspaces) yield { ...changes, asOfMs };
+    for (const changes of ChangeSet.decode(frame).keyspaces) yield { ...changes, asOfMs };
     // The times to live of quorum keys count from the Unix epoch.
-    for (const changes of quorum?.keyspaces ?? []) yield { ...changes, asOfMs: 0 };
+    for (const changes of QuorumChangeSet.decode(frame).keyspaces) yield { ...changes, asOfMs: 0 };
   }
 }

@@ -1,9 +1,9 @@
 /** QuorumFeedService: the keys in the nodes' journals, and their values merged from those nodes. */
 
 import {
-  ChangeSet,
   type KeyspaceChanges,
   type ListQuorumChangesRequest,
+  QuorumChangeSet,
   type ReadQuorumChangesRequest,
 } from "@titan/proto";
 import { EMPTY } from "@titan/versions";
@@ -112,8 +112,8 @@ async function readChanges(parts: Parts, request: ReadQuorumChangesRequest, scop
     bytes += key.length + sum(values, ({ value }) => value.length);
     if (bytes >= PAGE_BYTES) break;
   }
-  const set = { keyspaces: [], quorum: { keyspaces: [...keyspaces.values()] } };
-  return { changes: ChangeSet.encode(set).finish(), count, bytes };
+  const set = { keyspaces: [...keyspaces.values()] };
+  return { changes: QuorumChangeSet.encode(set).finish(), count, bytes };
 }
 
 function hasJournals(map: ClusterMap): boolean {

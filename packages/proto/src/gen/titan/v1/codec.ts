@@ -7970,33 +7970,27 @@ function writeChangeSet($w: WireWriter, $m: feed.DeepPartial<feed.ChangeSet>): v
     checkCount($m.keyspaces);
     for (const $element of $m.keyspaces) { $w.open(10); writeKeyspaceChanges($w, $element); $w.close(); }
   }
-  if ($m.quorum != null) { $w.open(18); writeQuorumChangeSet($w, $m.quorum); $w.close(); }
 }
 
 function readChangeSet($r: WireReader, $end: number): feed.ChangeSet {
   let keyspaces: feed.ChangeSet["keyspaces"] = [];
-  let quorum: feed.ChangeSet["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(keyspaces, readKeyspaceChanges($r, $r.nestedEnd()));
         break;
-      case 18:
-        quorum = readQuorumChangeSet($r, $r.nestedEnd());
-        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keyspaces, quorum };
+  return { keyspaces };
 }
 
 function completeChangeSet($m: feed.DeepPartial<feed.ChangeSet>): feed.ChangeSet {
   return {
     keyspaces: $m.keyspaces?.map(completeKeyspaceChanges) ?? [],
-    quorum: $m.quorum == null ? undefined : completeQuorumChangeSet($m.quorum),
   };
 }
 
@@ -8061,7 +8055,7 @@ export const KeyspaceChanges = /* @__PURE__ */ messageType<feed.KeyspaceChanges,
 function writeQuorumChangeSet($w: WireWriter, $m: feed.DeepPartial<feed.QuorumChangeSet>): void {
   if ($m.keyspaces != null) {
     checkCount($m.keyspaces);
-    for (const $element of $m.keyspaces) { $w.open(10); writeKeyspaceChanges($w, $element); $w.close(); }
+    for (const $element of $m.keyspaces) { $w.open(18); writeKeyspaceChanges($w, $element); $w.close(); }
   }
 }
 
@@ -8070,7 +8064,7 @@ function readQuorumChangeSet($r: WireReader, $end: number): feed.QuorumChangeSet
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
-      case 10:
+      case 18:
         append(keyspaces, readKeyspaceChanges($r, $r.nestedEnd()));
         break;
       default:

@@ -101,8 +101,6 @@ export interface ListChangesResponse {
 export interface ChangeSet {
   /** The keyspaces that have changes. */
   keyspaces: KeyspaceChanges[];
-  /** Changes that are not at the cut. Release 0.2.0 ignores them. */
-  quorum?: QuorumChangeSet | undefined;
 }
 
 /** The changed keys of one keyspace. */
@@ -115,7 +113,10 @@ export interface KeyspaceChanges {
   deletes: Uint8Array[];
 }
 
-/** Keys of quorum keyspaces. If a key is repeated, its last state counts. */
+/**
+ * Keys of quorum keyspaces. If a key is repeated, its last state counts. A backup joins encoded
+ * messages of this type and of ChangeSet, and decodes the result as each of them.
+ */
 export interface QuorumChangeSet {
   /** Their times to live count from the Unix epoch. */
   keyspaces: KeyspaceChanges[];
@@ -163,7 +164,7 @@ export interface ReadQuorumChangesRequest {
 
 /** The state of the first keys of the request. */
 export interface ReadQuorumChangesResponse {
-  /** An encoded ChangeSet, which a backup stores as it is. */
+  /** An encoded QuorumChangeSet, which a backup stores as it is. */
   changes: Uint8Array;
   /** How many keys it has. The caller asks again for the rest. */
   count: number;
