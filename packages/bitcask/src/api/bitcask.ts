@@ -37,7 +37,7 @@ import {
   type WriteOptions,
 } from "../model/options.js";
 import type { BitcaskStats } from "../model/stats.js";
-import { Changes, localBackend } from "./atomic/atomic-calls.js";
+import { Changes } from "./atomic/atomic-calls.js";
 import { deleteKey, writeRecords } from "./atomic/single-key.js";
 import { streamBackup } from "./maintenance/backup.js";
 import {
@@ -89,7 +89,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
       (access) => void (access === "write" ? this.#writable() : this.#readable("not-applied")),
       () => this.#readable(),
     );
-    super(localBackend(changes), RAW_CODING);
+    super(changes, RAW_CODING);
     this.#changes = changes;
     this.directory = directory;
     this.#store = store;

@@ -18,6 +18,7 @@ import { keyBytes } from "../model/bytes.js";
 import { type Coding, decodeEntry } from "../model/coding.js";
 import type { Key, StoredEntry, TxnResult } from "../model/entries.js";
 import type { PutOptions, WriteOptions } from "../model/options.js";
+import { Changes, localBackend } from "./atomic/atomic-calls.js";
 import type { ByteBackend } from "./atomic/byte-backend.js";
 import type { ByteEntry } from "./atomic/latest-state.js";
 import { RANGE_OPTIONS, toBoundedRange } from "./atomic/range-walk.js";
@@ -65,7 +66,8 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
   readonly #coding: Coding<V, K, W>;
   readonly #transactionCoding: TransactionCoding<V, K, W>;
 
-  protected constructor(backend: ByteBackend, coding: Coding<V, K, W>) {
+  protected constructor(source: Changes | ByteBackend, coding: Coding<V, K, W>) {
+    const backend = source instanceof Changes ? localBackend(source) : source;
     this.#backend = backend;
     this.#coding = coding;
     this.#transactionCoding = transactionCoding(coding, backend.options);

@@ -35,7 +35,8 @@ export abstract class TypedApi<
   readonly #coding: Coding<V, K, W>;
   readonly #isView: boolean;
 
-  protected constructor(
+  /** @internal */
+  constructor(
     backend: ByteBackend,
     bytes: ByteStore,
     reads: Reads<V, K, Read, Scan>,

@@ -5,11 +5,10 @@ import {
   SKIPPED,
   skippingErrors,
 } from "@titan/kv-common";
-import { lenientOptions } from "../engine/call-arguments.js";
-import { limitWait } from "../engine/call-deadline.js";
+import { checkLimits, lenientOptions } from "../engine/call-arguments.js";
+import { callAborted } from "../engine/call-deadline.js";
 import type { EncodedRow } from "../engine/read/scan.js";
 import { accessToSnapshot, type ReadAccess, type Snapshot } from "../engine/read/snapshot.js";
-import type { Store } from "../engine/store.js";
 import { checkKey, toBytes } from "../model/bytes.js";
 import { type Coding, type ViewOptions, viewCoding } from "../model/coding.js";
 import type { Entry, Key, StoredEntry } from "../model/entries.js";
@@ -47,7 +46,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V>
   readonly #reads: TypedReads<V, K>;
 
   constructor(raw: Bitcask, changes: Changes, coding: Coding<V, K, W>, role: "owner" | "view") {
-    const reads = new TypedReads(raw, accessToStore(changes), coding, changes.store);
+    const reads = new TypedReads(raw, accessToStore(changes), coding, changes.store.time);
     super(localBackend(changes), raw, reads, coding, role === "view");
     this.raw = raw;
     this.directory = raw.directory;
@@ -98,7 +97,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V>
    * @example using snapshot = db.snapshot();
    */
   snapshot(): TypedSnapshot<V, K> {
-    return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store);
+    return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store.time);
   }
 
   /** As {@link Bitcask.checkpoint}. @example await db.checkpoint("./copy"); */
@@ -148,16 +147,14 @@ function accessToStore(changes: Changes): ReadAccess {
   };
 }
 
-type Clocks = Pick<Store, "time" | "options">;
-
 /** The reads that a typed store and its snapshots share. `TypedApi` documents them. */
 class TypedReads<V, K extends Key> {
   readonly #source: Bitcask | Snapshot;
   readonly #access: ReadAccess;
   readonly #isText: boolean;
   readonly #coding: Coding<V, K, never>;
-  readonly #store: Clocks;
-  readonly #toEntry = (row: EncodedRow) => toStoredEntry(row, this.#coding, this.#store.time);
+  readonly #time: StoreTime;
+  readonly #toEntry = (row: EncodedRow) => toStoredEntry(row, this.#coding, this.#time);
   readonly #toKey = ({ key }: EncodedRow) => this.#coding.key(key);
   readonly #toValue = ({ key, value }: EncodedRow) => this.#coding.value(value, key);
 
@@ -165,13 +162,13 @@ class TypedReads<V, K extends Key> {
     source: Bitcask | Snapshot,
     access: ReadAccess,
     coding: Coding<V, K, never>,
-    store: Clocks,
+    time: StoreTime,
   ) {
     this.#source = source;
     this.#access = access;
     this.#isText = coding.codec.decodeText !== undefined;
     this.#coding = coding;
-    this.#store = store;
+    this.#time = time;
   }
 
   get(key: Key, options?: CallOptions): Promise<V | undefined> {
@@ -210,8 +207,10 @@ class TypedReads<V, K extends Key> {
 
   async has(key: Key, options?: CallOptions): Promise<boolean> {
     const exists = this.#source.has(key);
-    if (options === undefined) return exists;
-    return limitWait(this.#store.options.clock, lenientOptions(options, "has()"), () => exists);
+    const limits = lenientOptions(options, "has()");
+    if (limits) checkLimits(limits);
+    if (limits?.signal?.aborted) throw callAborted(limits.signal);
+    return exists;
   }
 
   hasSync(key: Key): boolean {
@@ -266,8 +265,8 @@ class TypedReads<V, K extends Key> {
 export class TypedSnapshot<V, K extends Key = string> extends TypedReads<V, K> {
   readonly #snapshot: Snapshot;
 
-  constructor(snapshot: Snapshot, coding: Coding<V, K, never>, store: Clocks) {
-    super(snapshot, accessToSnapshot(snapshot), coding, store);
+  constructor(snapshot: Snapshot, coding: Coding<V, K, never>, time: StoreTime) {
+    super(snapshot, accessToSnapshot(snapshot), coding, time);
     this.#snapshot = snapshot;
   }
 
