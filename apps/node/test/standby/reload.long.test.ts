@@ -36,7 +36,7 @@ test("a reload writes only the differences, and needs no backup after its first 
   const denied = Object.assign(new BackupError("BACKUP_IO", "denied"), { isPermanent: true });
   const storage = memoryStorage({
     objects,
-    intercept: (_operation, _name, run) => (isLost ? Promise.reject(denied) : run()),
+    intercept: async (_operation, _name, run) => (isLost ? Promise.reject(denied) : run()),
   });
   const losing: Interceptor = async ({ method }, call) => {
     isLost ||= method === "writeStep";
