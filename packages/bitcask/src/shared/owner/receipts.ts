@@ -17,7 +17,7 @@
  */
 import { readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ByteWriter, ChurnMap } from "@titan/platform";
+import type { ByteWriter } from "@titan/platform";
 import type { ByteEntry } from "../../api/atomic/latest-state.js";
 import { SEALED_RECEIPTS } from "../../engine/open/receipt-files.js";
 import type { Store } from "../../engine/store.js";
@@ -29,7 +29,7 @@ import { readValue, writeValue } from "../wire/values.js";
 import type { HoldLog } from "./hold-log.js";
 import { SideFile } from "./side-file.js";
 
-const MIN_REWRITE_BYTES = 1024 * 1024;
+const MIN_REWRITE_BYTES = 512 * 1024;
 const MAX_UNWRITTEN_RECEIPTS = 4096;
 /** Bounds the sealed files, and the ledgers of followers that this owner has disconnected. */
 const MAX_KEPT = 64;
@@ -37,8 +37,8 @@ const KEPT_MS = 3_600_000;
 
 export interface Ledger {
   readonly ticket: Ticket;
-  /** By the id of the call. A `deleteRange` has one for each of its last two batches. */
-  readonly receipts: ChurnMap<number, Receipt[]>;
+  /** In the order of the decisions. A `deleteRange` has one for each batch. */
+  receipts: Receipt[];
 }
 
 export class Receipts {
@@ -92,7 +92,7 @@ export class Receipts {
   openLedger(): Ledger {
     const number = ++this.#lastLedger;
     const ticket = [this.#ownerId, number, this.#store.parts.keys.currentKeyId] as const;
-    const ledger: Ledger = { ticket, receipts: new ChurnMap() };
+    const ledger: Ledger = { ticket, receipts: [] };
     this.#ledgers.add(ledger);
     this.#unwritten.push([number, 0, 0]);
     this.flush();
@@ -113,14 +113,16 @@ export class Receipts {
   }
 
   /** @returns what records the decisions of the write `id` */
-  recorder({ ticket, receipts }: Ledger, id: number, holdMs?: number): OnDecided {
+  recorder(ledger: Ledger, id: number, holdMs?: number): OnDecided {
     return (result, error) => {
       const { queue, time } = this.#store;
       const failure = error === undefined ? undefined : encodeError(error);
       const untilMs = holdMs === undefined || failure ? undefined : time.now() + holdMs;
-      const receipt: Receipt = [ticket[1], id, queue.backlog.end, result, failure, untilMs];
-      const earlier = receipts.get(id)?.at(-1);
-      receipts.set(id, earlier === undefined ? [receipt] : [earlier, receipt]);
+      const receipt: Receipt =
+        result === undefined && failure === undefined
+          ? [ledger.ticket[1], id, queue.backlog.end]
+          : [ledger.ticket[1], id, queue.backlog.end, result, failure, untilMs];
+      ledger.receipts.push(receipt);
       if (this.#unwritten.push(receipt) >= MAX_UNWRITTEN_RECEIPTS) this.flush();
     };
   }
@@ -132,8 +134,9 @@ export class Receipts {
     else if (this.#rewriteAt > 0) return;
     if (this.#ledgers.size === 0 || this.#isClosed || this.#store.health.isPoisoned) return;
     try {
-      if (this.#file.bytes < this.#rewriteAt) return this.#file.append(encode(unwritten));
-      this.#file.replace(encode([...this.#ledgers].flatMap(receiptsOf)));
+      if (this.#file.bytes < this.#rewriteAt)
+        return this.#file.append((writer) => encode(writer, unwritten));
+      this.#file.replace((writer) => encode(writer, [...this.#ledgers].flatMap(receiptsOf)));
       this.#rewriteAt = Math.max(MIN_REWRITE_BYTES, 4 * this.#file.bytes);
     } catch {
       this.#discard();
@@ -174,8 +177,7 @@ export class Receipts {
   #dropRefused(): void {
     const isStored = (receipt: Receipt): boolean => receipt[2] <= this.#store.queue.backlog.end;
     this.#rewriteAt = 0;
-    for (const { receipts } of this.#ledgers)
-      for (const [id, list] of receipts.entries()) receipts.set(id, list.filter(isStored));
+    for (const ledger of this.#ledgers) ledger.receipts = ledger.receipts.filter(isStored);
   }
 
   #sealed(id: string): SealedFile | undefined {
@@ -199,18 +201,25 @@ function sealedFiles(directory: string): SealedFile[] {
 
 /** The id 0 says that the file has all unconfirmed receipts of the ledger. */
 function receiptsOf({ ticket, receipts }: Ledger): Receipt[] {
-  return [[ticket[1], 0, 0], ...receipts.values().flat()];
+  return [[ticket[1], 0, 0], ...receipts];
 }
 
-function encode(receipts: readonly Receipt[]): Uint8Array {
-  const writer = new ByteWriter();
-  writeValue(writer, receipts);
-  return writer.finish();
+function encode(writer: ByteWriter, receipts: readonly Receipt[]): void {
+  for (const receipt of receipts) {
+    for (let at = 0; at < 3; at++) writer.varint(receipt[at] as number);
+    writeValue(writer, receipt.length > 3 ? receipt.slice(3) : undefined);
+  }
 }
 
 /** The receipts of a sealed file whose writes are in the log. */
 async function read(store: Store, path: string, ownerId: string, end: number, keyId?: number) {
-  const records = [...(await SideFile.at(store, path, ownerId, keyId)).read()];
-  const all = records.flatMap((record) => readValue(record, true) as Receipt[]);
-  return all.filter((receipt) => receipt[2] <= end);
+  const receipts: Receipt[] = [];
+  for (const fields of (await SideFile.at(store, path, ownerId, keyId)).read()) {
+    while (fields.remaining > 0) {
+      const head = [fields.varint(), fields.varint(), fields.varint()] as const;
+      const outcome = (readValue(fields, true) ?? []) as [unknown?, object?, number?];
+      if (head[2] <= end) receipts.push([...head, ...outcome]);
+    }
+  }
+  return receipts;
 }

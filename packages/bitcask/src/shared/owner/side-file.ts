@@ -23,6 +23,8 @@ import { removeQuietly } from "../wire/endpoint.js";
 
 const NO_BYTES = new Uint8Array(0);
 
+type Fields = (writer: ByteWriter) => void;
+
 export class SideFile {
   readonly path: string;
   readonly #store: Store;
@@ -50,7 +52,7 @@ export class SideFile {
   }
 
   /** Atomically replaces the content by one record, and opens the file for appending. */
-  replace(fields: Uint8Array): void {
+  replace(fields: Fields): void {
     this.close();
     const aside = join(dirname(this.path), `lock.${randomHex(this.#random, 16)}.tmp`);
     try {
@@ -65,17 +67,18 @@ export class SideFile {
     }
   }
 
-  append(fields: Uint8Array): void {
-    let body = fields;
+  append(fields: Fields): void {
+    const writer = new ByteWriter();
+    fields(writer);
+    let body = writer.finish();
     if (this.#secret !== undefined) {
       const nonce = randomBytes(this.#random, NONCE_BYTES);
       body = Buffer.concat([nonce, seal(this.#secret, nonce, NO_BYTES, body)]);
     }
-    const writer = new ByteWriter();
-    writer.u32(crc32(body));
-    writer.sizedBytes(body);
-    const record = writer.finish();
-    this.#file?.writeSync(record, this.bytes);
+    const record = new ByteWriter(16 + body.length);
+    record.u32(crc32(body));
+    record.sizedBytes(body);
+    this.#file?.writeSync(record.finish(), this.bytes);
     this.bytes += record.length;
   }
 

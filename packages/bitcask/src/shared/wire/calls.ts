@@ -80,8 +80,8 @@ interface Calls {
   ): Keys | undefined;
   /** @returns a receipt for each write that has happened; nothing if the receipts are lost */
   settle(ticket: Ticket, ids: readonly number[]): (Receipt | undefined)[] | undefined;
-  /** The answer to the write `id` has arrived, and so have all answers before it. */
-  confirm(id: number): void;
+  /** The caller needs no receipts for these calls any more. */
+  confirm(upToId: number, except: readonly number[]): void;
 }
 
 export type Arguments<O extends Operation> = Readonly<Parameters<Calls[O]>>;
