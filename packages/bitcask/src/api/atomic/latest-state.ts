@@ -223,6 +223,10 @@ class QueuedWrites {
       this.#index(last, segment.records);
       return;
     }
+    // Each deletion begins a cohort.
+    const before = segment?.cohorts.at(-2);
+    if (segment && last && before && this.#indexed.get(before)?.end === before.end)
+      return this.#index(last, segment.records);
     const unread = [];
     for (const queued of this.#backlog.newestFirst()) {
       unread.push(queued);
