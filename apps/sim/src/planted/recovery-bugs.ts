@@ -107,6 +107,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     before: "if (failures.length > 0) throw failures[0];",
     after: "",
     needs: ["failing storage"],
+    suits: ({ recovery }) => recovery?.follow.spoolBytes === 0,
   },
   {
     name: "old-restore-step-is-accepted",

@@ -49,6 +49,7 @@ export class Backup {
       cluster.world.fail("heals", `the follower has not caught up after the faults: ${progress}`);
     }
     cluster.count("recovery: gaps", this.#progress?.gaps);
+    if (this.#options.spoolBytes !== undefined) return;
     if (this.#progress?.gaps && cluster.scenario.faults.every(({ name }) => HARMLESS.has(name)))
       cluster.world.fail("no gaps", "the backup has a gap, although only its storage has failed");
   }

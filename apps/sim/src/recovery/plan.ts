@@ -11,7 +11,7 @@ export interface RecoveryPlan {
   readonly stallRate: number;
   /** Whether read barriers are delayed too, so that commits pass between a release and its answer. */
   readonly stallsBarriers: boolean;
-  readonly follow: Pick<FollowOptions, "intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "keep">;
+  readonly follow: FollowOptions;
   readonly keyspaces: readonly SideKeyspace[];
   /** The cluster into which the backup is restored. */
   readonly site: { readonly nodes: number; readonly shards: number };
@@ -19,11 +19,16 @@ export interface RecoveryPlan {
 
 export function recoveryPlanOf(seed: number, dice: Dice): RecoveryPlan {
   const bases = { baseIntervalMs: 4_000, fullIntervalMs: 8_000, keep: dice.pick([1, undefined]) };
+  const spoolBytes = [0, 1_500][seed % 7];
   return {
     disaster: DISASTERS[seed % DISASTERS.length] ?? "rescue",
     stallRate: dice.pick([0.05, 0.15, 0.3]),
     stallsBarriers: seed % 10 === 9,
-    follow: { intervalMs: dice.pick([500, 1_000, 1_000]), ...(dice.chance(0.25) && bases) },
+    follow: {
+      intervalMs: dice.pick([500, 1_000, 1_000]),
+      ...(dice.chance(0.25) && bases),
+      spoolBytes,
+    },
     site: { nodes: dice.chance(0.1) ? 3 : 1, shards: dice.pick([1, 2, 2, 3]) },
     keyspaces: (["cache", "carts"] as const).filter(() => dice.chance(0.4)),
   };
