@@ -140,7 +140,8 @@ export class SimCluster {
     node.isLeaving = true;
     const operator = new SimClient(this, "operator");
     // A lost node cannot hand over its quorum data.
-    const force = node.isRetired && this.scenario.quorum !== undefined;
+    const { quorum, recovery } = this.scenario;
+    const force = node.isRetired && Boolean(quorum ?? recovery?.keyspaces.includes("carts"));
     const pending = force ? ["active", "draining"] : ["active"];
     operator.run(async () => {
       while (pending.includes(this.entryOf(node)?.state ?? "")) {
