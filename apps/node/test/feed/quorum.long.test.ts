@@ -7,7 +7,7 @@ import { Sites } from "../standby/sites.js";
 
 const HOUR_MS = 3_600_000;
 /** No replica receives these writes later, so the number of saved changes is bounded. */
-const ALL = { w: "all" } as const;
+const ALL = { w: 3 };
 
 /** Each key's siblings, with their hours to live. */
 async function stateOf(client: TitanClient, keyspace: string) {
