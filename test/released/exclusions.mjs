@@ -86,6 +86,16 @@ export const EXCLUSIONS = {
     },
   ],
   "9c69d673": [
+    {
+      file: "packages/bitcask/test/shared/processes.long.test.ts",
+      test: "reads and waiting takes go on, and a write in flight is unknown",
+      corrected: "A write failed with an unknown outcome because another process was killed.",
+    },
+    {
+      file: "packages/bitcask/test/shared/processes.long.test.ts",
+      test: "a write that it had begun is not repeated",
+      corrected: "A write failed with an unknown outcome because another process had exited.",
+    },
     ...[
       "and the quorum keyspace of its base",
       "two hours later, keys that have expired",
