@@ -32,6 +32,7 @@ export function preset({ long: listed = [], isolated = [], ...overrides }: Prese
       ],
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },
+      env: { AWS_EC2_METADATA_DISABLED: "true" },
       // Machines that run tests are busy, and no test measures time.
       testTimeout: mode === "long" ? 1_800_000 : 300_000,
       hookTimeout: 300_000,

@@ -16,6 +16,8 @@ const forNode: Options = {
   clean: ["!fetch/**"],
   // Deno resolves built-in modules only with their prefix.
   removeNodeProtocol: false,
+  // tsup would bundle these, since they are optional dependencies.
+  external: [/^@(aws-sdk|smithy)\//],
   publicDir: "static",
   esbuildPlugins: [
     sharedCommonJs,

@@ -80,6 +80,9 @@ It covers all keyspaces, unless --keyspace names some (a,b). --timeout applies t
 by default. --json prints the manifest. \`backup list\` shows the moments that a continuous backup
 can restore. \`backup forget <target>|all\` removes a retired backup from status and alerts.
 
+For s3://, credentials and settings come from variables such as AWS_PROFILE, AWS_REGION,
+AWS_ENDPOINT_URL and AWS_SERVER_SIDE_ENCRYPTION.
+
 Examples:
   titan backup backups/mon
   titan backup backups/tue --base backups/mon

@@ -26,7 +26,7 @@ export function isUrl(location: string): boolean {
 }
 
 /**
- * It touches neither disk nor network.
+ * It sends no request and creates nothing.
  * @param location a directory, or `s3://bucket/path`
  * @throws BackupError `BACKUP_IO` if the URL or the variables are invalid, or credentials are missing
  */

@@ -6,6 +6,7 @@ import type { IncomingMessage } from "node:http";
 import {
   type Clock,
   equalJitterMs,
+  onAbort,
   type Random,
   throwIfAborted,
   turnOfEventLoop,
@@ -13,14 +14,9 @@ import {
 } from "@titan/platform";
 import { AwsV4Signer } from "aws4fetch";
 import { BackupError, io, permanent } from "../model/errors.js";
-import { exchange, RequestFailure, readXml, textOf } from "./s3-http.js";
-import {
-  bucketUrl,
-  type Credentials,
-  REGION,
-  type S3Settings,
-  type WebIdentity,
-} from "./s3-settings.js";
+import { S3Credentials } from "./s3-credentials.js";
+import { exchange, RequestFailure, readXml, textOf, type Xml } from "./s3-http.js";
+import { bucketUrl, type Credentials, REGION, type S3Settings } from "./s3-settings.js";
 
 const BACKOFF = { baseMs: 200, maxMs: 10_000 };
 const MAX_RETRY_AFTER_MS = 30_000;
@@ -30,15 +26,18 @@ const ATTEMPTS_AT_FIRST_CONTACT = 3;
 const MAX_CORRECTIONS = 3;
 /** A refusal is blamed on a clock that is wrong by more than this. Some stores allow only 5 minutes. */
 const MAX_SKEW_MS = 240_000;
-const RENEWAL_MARGIN_MS = 300_000;
+const CREDENTIALS_TIMEOUT_MS = 60_000;
+const REFUSED_CREDENTIALS = /^(ExpiredToken|InvalidToken|InvalidAccessKeyId|TokenRefreshRequired)$/;
 const HASHED_BYTES_PER_TURN = 4 * 1024 * 1024;
 const FULL = /Quota|StorageFull|InsufficientStorage/;
 const CHECK_ENDPOINT = "check AWS_ENDPOINT_URL";
 const ADVICE: Readonly<Record<string, string>> = {
-  AccessDenied: "check the credentials and their policy",
+  AccessDenied:
+    "check the credentials and their policy, which may require AWS_SERVER_SIDE_ENCRYPTION for writes",
   ExpiredToken: "renew AWS_SESSION_TOKEN and its keys",
   InvalidAccessKeyId: "check AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL",
   InvalidObjectState: "restore the object from its archive storage class first",
+  NoCredentials: "check the source of the credentials",
   NoSuchBucket: "create the bucket, or check its name",
   NotS3: CHECK_ENDPOINT,
   SignatureDoesNotMatch: "check AWS_SECRET_ACCESS_KEY",
@@ -97,14 +96,14 @@ export class S3Client {
   #skewMs = 0;
   #hasAnswered = false;
   #ca: string | undefined;
-  #assumed: (Credentials & { readonly renewAtMs: number }) | undefined;
-  #identityToken: string | undefined;
+  readonly #credentials: S3Credentials;
 
   constructor(bucket: string, settings: S3Settings, ports: S3Ports) {
     this.#bucket = bucket;
     this.#settings = settings;
     this.#ports = ports;
     this.#region = settings.region;
+    this.#credentials = new S3Credentials(settings, () => this.#nowMs());
   }
 
   urlOf(key: string): string {
@@ -112,7 +111,7 @@ export class S3Client {
   }
 
   /** @param root the element that the response must contain */
-  xml(request: S3Request, root?: string): Promise<string> {
+  xml(request: S3Request, root?: string): Promise<Xml> {
     return this.send(request, (response) => readXml(response, root));
   }
 
@@ -184,11 +183,12 @@ export class S3Client {
     const path = isOnBucket ? "" : key.split("/").map(percentEncode).join("/");
     const search = parameters.length > 0 ? `?${parameters.join("&")}` : "";
     const url = `${bucketUrl(this.#settings, this.#bucket, this.#region)}/${path}${search}`;
+    const isNewObject = (method === "PUT" || method === "POST") && !("uploadId" in query);
     const signed = await new AwsV4Signer({
-      ...(await this.#credentials(link)),
+      ...(await this.#credentialsFor(link.signal)),
       method,
       url,
-      headers: { ...request.headers, ...digests },
+      headers: { ...request.headers, ...digests, ...(isNewObject && this.#settings.encryption) },
       service: "s3",
       region: this.#region,
       datetime: new Date(this.#nowMs()).toISOString().replaceAll(/[:-]|\.\d+/g, ""),
@@ -203,52 +203,20 @@ export class S3Client {
     return this.#ports.clock.wallMs() + this.#skewMs;
   }
 
-  async #credentials(link: Link): Promise<Credentials> {
-    const { identity } = this.#settings;
-    if ("accessKeyId" in identity) return identity;
-    if (this.#assumed === undefined || this.#ports.clock.wallMs() >= this.#assumed.renewAtMs) {
-      this.#assumed = await this.#assumeRole(identity, link);
-    }
-    return this.#assumed;
-  }
-
-  async #assumeRole({ tokenFile, roleArn, sessionName, endpoint }: WebIdentity, link: Link) {
-    // Kubernetes replaces the token in this file regularly.
-    const action = `read AWS_WEB_IDENTITY_TOKEN_FILE (${tokenFile})`;
-    this.#identityToken = (await io(action, () => readFile(tokenFile, "utf8"))).trim();
-    const form = new URLSearchParams({
-      Action: "AssumeRoleWithWebIdentity",
-      Version: "2011-06-15",
-      RoleArn: roleArn,
-      RoleSessionName: sessionName,
-      WebIdentityToken: this.#identityToken,
-    });
-    const headers = { "content-type": "application/x-www-form-urlencoded" };
-    const body = [Buffer.from(form.toString())];
+  /** A provider takes no signal, and a profile's `credential_process` has no timeout. */
+  async #credentialsFor(signal: AbortSignal | undefined): Promise<Credentials> {
+    const silence = new RequestFailure("no credentials arrived in time", "NoCredentials");
+    let cleanUp: (() => void) | undefined;
+    let timer: NodeJS.Timeout | undefined;
     try {
-      const response = await exchange({
-        ...link,
-        method: "POST",
-        url: endpoint.href,
-        headers,
-        body,
+      return await new Promise((resolve, reject) => {
+        timer = setTimeout(reject, CREDENTIALS_TIMEOUT_MS, silence);
+        cleanUp = signal && onAbort(signal, () => reject(silence));
+        this.#credentials.get(this.#ca).then(resolve, reject);
       });
-      const xml = await readXml(response, "Credentials");
-      const field = (name: string): string => textOf(xml, name)?.replaceAll(/[^!-~]/g, "") ?? "";
-      // Measured on the issuer's clock, in case ours is wrong.
-      const issuedMs = Date.parse(response.headers.date ?? "") || this.#nowMs();
-      const lifeMs = Date.parse(field("Expiration")) - issuedMs || 2 * RENEWAL_MARGIN_MS;
-      return {
-        accessKeyId: field("AccessKeyId"),
-        secretAccessKey: field("SecretAccessKey"),
-        sessionToken: field("SessionToken"),
-        renewAtMs: this.#ports.clock.wallMs() + Math.max(lifeMs / 2, lifeMs - RENEWAL_MARGIN_MS),
-      };
-    } catch (error) {
-      if (error instanceof RequestFailure) {
-        error.message = `assuming AWS_ROLE_ARN at ${endpoint.host} failed: ${error.message}`;
-      }
-      throw error;
+    } finally {
+      clearTimeout(timer);
+      cleanUp?.();
     }
   }
 
@@ -269,9 +237,7 @@ export class S3Client {
       this.#skewMs = skewMs;
       return true;
     }
-    if (code !== "ExpiredToken" || this.#assumed === undefined) return false;
-    this.#assumed = { ...this.#assumed, renewAtMs: -Infinity };
-    return true;
+    return REFUSED_CREDENTIALS.test(code) && this.#credentials.discard();
   }
 
   #explain(
@@ -279,10 +245,8 @@ export class S3Client {
     failure: RequestFailure,
     attempts: number,
   ): S3Error {
-    const { identity } = this.#settings;
-    const own = "accessKeyId" in identity ? identity : this.#assumed;
     let reason = failure.message;
-    for (const secret of [own?.sessionToken, own?.secretAccessKey, this.#identityToken]) {
+    for (const secret of this.#credentials.secrets) {
       if (secret) reason = reason.replaceAll(secret, "[hidden]");
     }
     reason = reason.replaceAll(/\p{Cc}+/gu, " ").slice(0, 400);
@@ -294,8 +258,6 @@ export class S3Client {
     return failure.isPermanent && error.code === "BACKUP_IO" ? permanent(error) : error;
   }
 }
-
-type Link = Pick<Parameters<typeof exchange>[0], "ca" | "idleMs" | "signal">;
 
 function adviceFor({ status, code, isUntrusted }: RequestFailure): string | undefined {
   if (isUntrusted) return "for a private authority, set AWS_CA_BUNDLE";

@@ -1,7 +1,8 @@
-/** One HTTP exchange with S3 or STS, and the little of XML that their responses need. */
+/** One HTTP exchange with S3, and the XML of its response. */
 
 import { type IncomingMessage, request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
+import { parseXml, XmlElement } from "@rgrove/parse-xml";
 import { onAbort, posixCode, reasonOf } from "@titan/platform";
 
 /** A page of 1,000 keys of 1,024 bytes, each percent-encoded, is about 3.5 MiB. */
@@ -35,14 +36,22 @@ export interface Exchange {
   readonly signal: AbortSignal | undefined;
 }
 
+/** An element, or `undefined` for a body that is not XML. */
+export type Xml = XmlElement | undefined;
+
 /** A failed attempt. `status` is 0 if the connection failed. */
 export class RequestFailure extends Error {
   readonly status: number;
   readonly code: string;
   readonly headers: IncomingMessage["headers"];
-  readonly xml: string;
+  readonly xml: Xml;
 
-  constructor(message: string, code: string, response?: IncomingMessage, xml = "") {
+  constructor(
+    message: string,
+    code: string,
+    response?: Pick<IncomingMessage, "statusCode" | "headers">,
+    xml?: Xml,
+  ) {
     super(message);
     this.status = response?.statusCode ?? 0;
     this.code = code;
@@ -100,18 +109,20 @@ export async function exchange(one: Exchange): Promise<IncomingMessage> {
     request.end();
   });
   if ((response.statusCode ?? 0) < 300) return response;
-  throw failureOf(response, await readText(response).catch(() => ""));
+  throw failureOf(response, parse(await readText(response).catch(() => "")));
 }
 
 /**
  * Reads a response's body. S3 may report an error in it after it has sent the status 200.
  * @param root the element that it must contain, so that a proxy's page is never an empty listing
  */
-export async function readXml(response: IncomingMessage, root?: string): Promise<string> {
-  const xml = await readText(response);
-  if (/^\s*(<\?xml[^>]*>)?\s*<Error[\s>]/.test(xml)) throw failureOf(response, xml);
-  if (root === undefined || xml.includes(`</${root}>`)) return xml;
-  if (/^\s*(<\?xml[^>]*>)?\s*$/.test(xml) || xml.includes(`<${root}`)) {
+export async function readXml(response: IncomingMessage, root?: string): Promise<Xml> {
+  const text = await readText(response);
+  const xml = parse(text);
+  if (xml?.name === "Error") throw failureOf(response, xml);
+  const isCutError = xml === undefined && text.includes("<Error");
+  if (root === undefined ? !isCutError : xml?.name === root || textOf(xml, root)) return xml;
+  if (isCutError || /^\s*(<\?xml[^>]*>)?\s*$/.test(text) || text.includes(`<${root}`)) {
     throw new RequestFailure("the response is incomplete", "IncompleteBody", response);
   }
   throw new RequestFailure("the response is not from S3", "NotS3", response);
@@ -133,7 +144,7 @@ async function readText(response: IncomingMessage): Promise<string> {
   return Buffer.concat(chunks).toString();
 }
 
-function failureOf(response: IncomingMessage, xml: string): RequestFailure {
+function failureOf(response: IncomingMessage, xml: Xml): RequestFailure {
   const code = textOf(xml, "Code") ?? "";
   const message = textOf(xml, "Message")?.replace(/\.$/, "");
   const summary = `HTTP ${response.statusCode} ${code}`.trim();
@@ -144,26 +155,21 @@ export function sizeOf(chunks: readonly Uint8Array[]): number {
   return chunks.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** The contents of all elements of a name, none of which is inside another. */
-export function elementsOf(xml: string, name: string): string[] {
-  const pattern = new RegExp(`<${name}(?:\\s[^>]*)?>(.*?)</${name}>`, "gs");
-  return Array.from(xml.matchAll(pattern), ([, content = ""]) => content);
+function parse(text: string): Xml {
+  try {
+    // A slow store sends white space, also before the declaration, to keep the connection open.
+    return parseXml(text.trim(), { ignoreUndefinedEntities: true }).root ?? undefined;
+  } catch {
+    return undefined;
+  }
 }
 
-const ENTITIES: Readonly<Record<string, string>> = {
-  amp: "&",
-  lt: "<",
-  gt: ">",
-  quot: '"',
-  apos: "'",
-};
+/** The outermost elements of a name inside `xml`. */
+export function elementsOf(xml: Xml, name: string): XmlElement[] {
+  const children = xml?.children.filter((child) => child instanceof XmlElement) ?? [];
+  return children.flatMap((child) => (child.name === name ? child : elementsOf(child, name)));
+}
 
-export function textOf(xml: string, name: string): string | undefined {
-  return elementsOf(xml, name)[0]?.replaceAll(
-    /&(#x[\da-f]{1,5}|#\d{1,6}|\w+);/gi,
-    (all, entity: string) =>
-      entity.startsWith("#")
-        ? String.fromCodePoint(Number(`0${entity.slice(1)}`))
-        : (ENTITIES[entity] ?? all),
-  );
+export function textOf(xml: Xml, name: string): string | undefined {
+  return elementsOf(xml, name)[0]?.text;
 }

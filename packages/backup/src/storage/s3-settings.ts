@@ -1,6 +1,8 @@
 /** Reads `s3://` URLs and the `AWS_*` variables. No message quotes a value that may be secret. */
 
-import { BackupError } from "../model/errors.js";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { BackupError, permanent } from "../model/errors.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -8,31 +10,38 @@ export interface Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string;
+  readonly expiration?: Date;
 }
 
-export interface WebIdentity {
-  readonly tokenFile: string;
-  readonly roleArn: string;
-  readonly sessionName: string;
-  readonly endpoint: URL;
-}
+/** Where credentials come from, with the options of AWS's provider for that source. */
+type Identity =
+  | ({ kind: "keys" } & Credentials)
+  | { kind: "role"; tokenFile: string; roleArn: string; roleSessionName: string; endpoint: URL }
+  | { kind: "profile"; profile: string; filepath: string; configFilepath: string }
+  | { kind: "container"; [option: `awsContainer${string}`]: string }
+  | { kind: "instance" };
 
 export interface S3Settings {
-  readonly identity: Credentials | WebIdentity;
+  readonly identity: Identity;
   readonly region: string;
   /** Absent for AWS. */
   readonly endpoint: URL | undefined;
   readonly isPathStyle: boolean;
   readonly caFile: string | undefined;
   readonly maxAttempts: number;
+  /** The headers that ask for server-side encryption of a new object. */
+  readonly encryption: Readonly<Record<string, string>>;
 }
 
 export const REGION = /^[\w-]{1,64}$/;
 /** Leaves room for the names in a backup, within S3's 1,024 bytes. */
 const MAX_PATH_BYTES = 850;
 const DEFAULT_ATTEMPTS = 8;
+export const NO_CREDENTIALS =
+  "s3:// needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or " +
+  "AWS_EC2_METADATA_DISABLED=false to use the role of an EC2 instance";
 
-const refusal = (message: string) => new BackupError("BACKUP_IO", message);
+const refusal = (message: string) => permanent(new BackupError("BACKUP_IO", message));
 
 /** The path is taken literally, as by the AWS CLI. @returns a path without outer slashes */
 export function parseS3Url(url: string): { bucket: string; path: string } {
@@ -84,6 +93,7 @@ export function readS3Settings(environment: Environment, bucket: string): S3Sett
     isPathStyle: prefersPath || isAddress || !/^[a-z\d-]{3,63}$/.test(bucket),
     caFile: get("AWS_CA_BUNDLE"),
     maxAttempts: Number(attempts),
+    encryption: encryptionOf(get),
   };
 }
 
@@ -111,7 +121,7 @@ function endpointOf(get: Get, specific: string): URL | undefined {
   throw refusal(`${name} must be a URL such as https://s3.example.com, without credentials`);
 }
 
-function identityOf(get: Get, region: string): Credentials | WebIdentity {
+function identityOf(get: Get, region: string): Identity {
   const pair = (first: string, second: string): [string, string] | undefined => {
     const [a, b] = [get(first), get(second)];
     if (a !== undefined && b !== undefined) return [a, b];
@@ -128,23 +138,59 @@ function identityOf(get: Get, region: string): Credentials | WebIdentity {
     }
     const sessionToken = get("AWS_SESSION_TOKEN");
     return {
+      kind: "keys",
       accessKeyId: keys[0],
       secretAccessKey: keys[1],
       ...(sessionToken && { sessionToken }),
     };
   }
   const role = pair("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN");
-  if (role === undefined) {
-    throw refusal(
-      "s3:// needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and " +
-        "AWS_WEB_IDENTITY_TOKEN_FILE. Profiles and instance metadata are not read; to use them, run " +
-        '`eval "$(aws configure export-credentials --format env)"` first',
-    );
-  }
+  if (role === undefined) return ambientIdentityOf(get);
   return {
+    kind: "role",
     tokenFile: role[0],
     roleArn: role[1],
-    sessionName: get("AWS_ROLE_SESSION_NAME") ?? "titan-backup",
+    roleSessionName: get("AWS_ROLE_SESSION_NAME") ?? "titan-backup",
     endpoint: endpointOf(get, "AWS_ENDPOINT_URL_STS") ?? awsEndpoint("sts", region),
   };
+}
+
+/** Unset options are empty, because a provider would look up missing ones in `process.env`. */
+function ambientIdentityOf(get: Get): Identity {
+  const home = get("HOME") ?? get("USERPROFILE");
+  const files = {
+    filepath: get("AWS_SHARED_CREDENTIALS_FILE") ?? (home ? join(home, ".aws/credentials") : ""),
+    configFilepath: get("AWS_CONFIG_FILE") ?? (home ? join(home, ".aws/config") : ""),
+  };
+  const profile = get("AWS_PROFILE");
+  if (profile !== undefined) return { kind: "profile", profile, ...files };
+  const agent = {
+    awsContainerCredentialsRelativeUri: get("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") ?? "",
+    awsContainerCredentialsFullUri: get("AWS_CONTAINER_CREDENTIALS_FULL_URI") ?? "",
+    awsContainerAuthorizationToken: get("AWS_CONTAINER_AUTHORIZATION_TOKEN") ?? "",
+    awsContainerAuthorizationTokenFile: get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") ?? "",
+  };
+  if (agent.awsContainerCredentialsRelativeUri || agent.awsContainerCredentialsFullUri)
+    return { kind: "container", ...agent };
+  if (get("AWS_EC2_METADATA_DISABLED")?.toLowerCase() === "false") {
+    // This provider takes its address from the process, and must not ask another than was given.
+    const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
+    if ([undefined, process.env[name]?.trim()].includes(get(name))) return { kind: "instance" };
+    throw refusal(`${name} must be set for the process, not only in the option env`);
+  }
+  if (!Object.values(files).some((file) => existsSync(file))) throw refusal(NO_CREDENTIALS);
+  return { kind: "profile", profile: "default", ...files };
+}
+
+function encryptionOf(get: Get): Record<string, string> {
+  const header = "x-amz-server-side-encryption";
+  const key = get("AWS_SSE_KMS_KEY_ID");
+  const method = get("AWS_SERVER_SIDE_ENCRYPTION") ?? (key && "aws:kms");
+  if (method === undefined) return {};
+  if (!["AES256", "aws:kms", "aws:kms:dsse"].includes(method))
+    throw refusal("AWS_SERVER_SIDE_ENCRYPTION must be AES256, aws:kms or aws:kms:dsse");
+  if (key === undefined) return { [header]: method };
+  if (method === "AES256") throw refusal("AWS_SSE_KMS_KEY_ID cannot be used with AES256");
+  if (/[^!-~]/.test(key)) throw refusal("AWS_SSE_KMS_KEY_ID contains an invalid character");
+  return { [header]: method, [`${header}-aws-kms-key-id`]: key };
 }

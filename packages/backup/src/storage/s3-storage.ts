@@ -12,7 +12,7 @@ import {
 } from "../model/storage.js";
 import { isAnswer, type S3Client } from "./s3-client.js";
 import { describeObject, ifMissing, openDownload, WRITER_HEADER } from "./s3-download.js";
-import { elementsOf, textOf } from "./s3-http.js";
+import { elementsOf, textOf, type Xml } from "./s3-http.js";
 import { openUpload } from "./s3-upload.js";
 
 export class S3Storage implements BackupStorage {
@@ -71,7 +71,7 @@ export class S3Storage implements BackupStorage {
     }
   }
 
-  #entriesOf(xml: string): (StoredObject & { readonly isDirectory: boolean })[] {
+  #entriesOf(xml: Xml): (StoredObject & { readonly isDirectory: boolean })[] {
     const isEncoded = textOf(xml, "EncodingType") === "url";
     const nameOf = (text = ""): string =>
       (isEncoded ? decodeURIComponent(text.replaceAll("+", " ")) : text).slice(this.#root.length);
@@ -131,7 +131,7 @@ export class S3Storage implements BackupStorage {
     return openUpload(this.#client, this.#root + name);
   }
 
-  #put(name: string, bytes: Uint8Array, headers: Record<string, string>): Promise<string> {
+  #put(name: string, bytes: Uint8Array, headers: Record<string, string>): Promise<Xml> {
     const key = this.#root + name;
     return this.#client.xml({ action: "write", method: "PUT", key, headers, body: [bytes] });
   }

@@ -87,7 +87,10 @@ export class MockS3 {
       return () => {};
     };
     const clock = { wallMs: () => this.nowMs, schedule };
-    const settings = readS3Settings({ AWS_ENDPOINT_URL: this.endpoint, ...env }, "bucket");
+    const settings = readS3Settings(
+      { AWS_ENDPOINT_URL: this.endpoint, AWS_EC2_METADATA_DISABLED: "true", ...env },
+      "bucket",
+    );
     const ports = { clock, random: { nextInt: () => 0 }, idleMs, signal };
     return new S3Storage(new S3Client("bucket", settings, ports), "top");
   }

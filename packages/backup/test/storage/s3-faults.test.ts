@@ -1,8 +1,5 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { inspect } from "node:util";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { openStorage } from "../../src/index.js";
 import { listNames, readObject } from "../../src/model/storage.js";
 import { RequestFailure } from "../../src/storage/s3-http.js";
@@ -29,6 +26,8 @@ describe("settings", () => {
     ["s3://key:hunter2@bucket/a", KEYS, "only a bucket and a path"],
     ["s3://key:hunter2/x@bucket/a", KEYS, "only a bucket and a path"],
     ["s3://bucket/a?AWS_SECRET_ACCESS_KEY=hunter2", KEYS, "only a bucket and a path"],
+    ["s3://bucket", { ...KEYS, AWS_SERVER_SIDE_ENCRYPTION: "yes" }, "must be AES256"],
+    ["s3://bucket", { ...KEYS, AWS_SSE_KMS_KEY_ID: "a\nb" }, "invalid character"],
     ["s3://", KEYS, "no valid bucket name"],
     ["s3://bucket/a/../b", KEYS, 'cannot contain "."'],
     [`s3://bucket/${"é".repeat(500)}`, KEYS, "at most 850 bytes"],
@@ -132,6 +131,21 @@ describe("a request", () => {
     expect(new RequestFailure("", code).isTransient).toBe(isTransient);
   });
 
+  test("asks for server-side encryption when it starts an object, and only then", async () => {
+    const mock = await MockS3.start();
+    const storage = mock.storage({ env: { ...KEYS, AWS_SSE_KMS_KEY_ID: "alias/backups" } });
+    await storage.write("small", A);
+    const writer = await storage.openWriter("large");
+    await writer.write(Buffer.alloc(partBytes(0) + 1));
+    await writer.finish();
+    const header = "x-amz-server-side-encryption";
+    const headers = { [header]: "aws:kms", [`${header}-aws-kms-key-id`]: "alias/backups" };
+    expect(mock.calls.filter((call) => header in call.headers)).toMatchObject([
+      { method: "PUT", key: "top/small", headers },
+      { method: "POST", key: "top/large", headers },
+    ]);
+  });
+
   test("ends with its signal", async () => {
     const mock = await MockS3.start();
     const stop = new AbortController();
@@ -148,37 +162,6 @@ describe("a request", () => {
     const shown = inspect(await storage.open("k").catch((error: unknown) => error), { depth: 9 });
     expect(shown).toContain("InvalidToken ([hidden] [hidden])");
     expect(shown).not.toMatch(/hunter2|test-secret/);
-  });
-
-  test("assumes a role with a web identity, and again before it expires", async () => {
-    const mock = await MockS3.start();
-    const directory = mkdtempSync(join(tmpdir(), "titan-sts-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
-    const file = join(directory, "token");
-    mock.fault = ({ method, body }, serve) => {
-      if (method !== "POST") return serve();
-      const fields = {
-        AccessKeyId: "id",
-        SecretAccessKey: "secret",
-        SessionToken: `for-${new URLSearchParams(body.toString()).get("WebIdentityToken")}`,
-        Expiration: new Date(mock.nowMs + 3_600_000).toISOString(),
-      };
-      const xml = tag(
-        "Credentials",
-        ...Object.entries(fields).map(([name, one]) => tag(name, one)),
-      );
-      return { ...ok(xml), headers: { date: new Date(mock.nowMs).toUTCString() } };
-    };
-    const storage = mock.storage({
-      env: { AWS_ROLE_ARN: "role", AWS_WEB_IDENTITY_TOKEN_FILE: file },
-    });
-    for (const token of ["one", "two", "three"]) {
-      writeFileSync(file, `${token}\n`);
-      await storage.write("k", A);
-      mock.nowMs += 28 * 60_000;
-    }
-    const sent = mock.calls.filter(isPut).map(({ headers }) => headers["x-amz-security-token"]);
-    expect(sent).toEqual(["for-one", "for-one", "for-three"]);
   });
 });
 

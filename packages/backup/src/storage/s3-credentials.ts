@@ -1,0 +1,126 @@
+/**
+ * Gets credentials from one of AWS's providers, which is loaded on first use. AWS's default chain is
+ * not used, because it ends by asking instance metadata and reads only the process's variables.
+ */
+
+import { readFile } from "node:fs/promises";
+import { globalAgent } from "node:https";
+import { posixCode, reasonOf } from "@titan/platform";
+import { BackupError, io, permanent } from "../model/errors.js";
+import { RequestFailure } from "./s3-http.js";
+import { type Credentials, NO_CREDENTIALS, type S3Settings } from "./s3-settings.js";
+
+const RENEWAL_MARGIN_MS = 900_000;
+const RENEWAL_RETRY_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
+
+export class S3Credentials {
+  readonly #settings: S3Settings;
+  readonly #nowMs: () => number;
+  #current: Credentials | undefined;
+  #expiresAtMs = -Infinity;
+  #renewAtMs = -Infinity;
+  #renewal: Promise<Credentials> | undefined;
+  #identityToken: string | undefined;
+
+  constructor(settings: S3Settings, nowMs: () => number) {
+    this.#settings = settings;
+    this.#nowMs = nowMs;
+  }
+
+  /** The values that no message may contain. */
+  get secrets(): (string | undefined)[] {
+    return [this.#current?.sessionToken, this.#current?.secretAccessKey, this.#identityToken];
+  }
+
+  /** Valid credentials are renewed in the background, and stay in use if that fails. */
+  async get(ca: string | undefined): Promise<Credentials> {
+    const now = this.#nowMs();
+    const valid = now < this.#expiresAtMs ? this.#current : undefined;
+    if (valid !== undefined && now < this.#renewAtMs) return valid;
+    this.#renewal ??= this.#renew(ca).finally(() => {
+      this.#renewal = undefined;
+    });
+    this.#renewal.catch(() => {});
+    return valid ?? this.#renewal;
+  }
+
+  /** Stops using credentials that the store has refused. @returns whether others may exist */
+  discard(): boolean {
+    this.#expiresAtMs = -Infinity;
+    return this.#settings.identity.kind !== "keys";
+  }
+
+  async #renew(ca: string | undefined): Promise<Credentials> {
+    this.#renewAtMs = this.#nowMs() + RENEWAL_RETRY_MS;
+    this.#current = await this.#load(ca);
+    this.#expiresAtMs = this.#current.expiration?.getTime() ?? Infinity;
+    const lifeMs = this.#expiresAtMs - this.#nowMs();
+    this.#renewAtMs = this.#expiresAtMs - Math.min(lifeMs / 2, RENEWAL_MARGIN_MS);
+    return this.#current;
+  }
+
+  async #load(ca: string | undefined): Promise<Credentials> {
+    const { identity, region } = this.#settings;
+    const timeout = REQUEST_TIMEOUT_MS;
+    const limits = { requestTimeout: timeout, throwOnRequestTimeout: true };
+    // The global agent's options include the proxy of NODE_USE_ENV_PROXY.
+    const httpsAgent = { ...globalAgent.options, ca, timeout, keepAlive: false };
+    const requestHandler = { ...limits, httpsAgent };
+    // A missing region, or the mode "auto", would be looked up in instance metadata.
+    const parentClientConfig = { region, requestHandler };
+    const clientConfig = { requestHandler, maxAttempts: 1, defaultsMode: "standard" } as const;
+    // Bundlers accept a missing package only if it is imported inside a `try`.
+    try {
+      switch (identity.kind) {
+        case "keys":
+          return identity;
+        case "role": {
+          const { fromWebToken } = await import("@aws-sdk/credential-provider-web-identity");
+          // Kubernetes replaces the token in this file regularly.
+          const action = `read AWS_WEB_IDENTITY_TOKEN_FILE (${identity.tokenFile})`;
+          const token = await io(action, () => readFile(identity.tokenFile, "utf8"));
+          this.#identityToken = token.trim();
+          const sts = { ...clientConfig, region, endpoint: identity.endpoint.href };
+          const options = { ...identity, webIdentityToken: token.trim(), clientConfig: sts };
+          return await fromWebToken(options)();
+        }
+        case "profile": {
+          const { fromIni } = await import("@aws-sdk/credential-provider-ini");
+          const options = { ...identity, clientConfig, parentClientConfig, ignoreCache: true };
+          return await fromIni(options)();
+        }
+        case "container": {
+          const { fromHttp } = await import("@aws-sdk/credential-provider-http");
+          return await fromHttp({ ...identity, timeout, maxRetries: 0 })();
+        }
+        case "instance": {
+          const { fromInstanceMetadata } = await import("@smithy/credential-provider-imds");
+          return await fromInstanceMetadata({ timeout: 2000 })();
+        }
+      }
+    } catch (error) {
+      throw error instanceof BackupError ? error : this.#failureOf(error as ProviderError);
+    }
+  }
+
+  #failureOf(error: ProviderError): Error {
+    const { kind } = this.#settings.identity;
+    const [reason = ""] = reasonOf(error).split("\n");
+    const problem = `getting the ${kind}'s credentials failed: ${reason}`;
+    const refuse = (message: string): Error => permanent(new BackupError("BACKUP_IO", message));
+    if (posixCode(error)?.endsWith("MODULE_NOT_FOUND"))
+      return refuse(`${problem}; install @titan/client with its optional dependencies`);
+    if (kind === "profile" && error.name === "CredentialsProviderError") {
+      if (reason.includes("sso login")) return refuse(problem);
+      if (this.#current === undefined) return refuse(`${NO_CREDENTIALS} (${problem})`);
+    }
+    const response = { statusCode: error.$metadata?.httpStatusCode, headers: {} };
+    return new RequestFailure(problem, error.Code ?? "NoCredentials", response);
+  }
+}
+
+interface ProviderError extends Error {
+  readonly Code?: string;
+  readonly $metadata?: { readonly httpStatusCode?: number };
+}
