@@ -112,7 +112,11 @@ async function* pagesOf<Row>(
     read: freshness(options, view.keyspace),
     quorum: quorum ?? readQuorum(options),
   };
-  const decode = skippingErrors(toRow, options.onError);
+  const convert = skippingErrors(toRow, options.onError);
+  const decode: typeof convert = (item) => {
+    if (options.signal?.aborted) view.caller.checkCallable(options);
+    return convert(item);
+  };
   if (request.range === undefined) return view.caller.checkCallable(options);
   for await (const items of view.scanner.pages(request, options)) yield { items, decode };
 }
