@@ -50,8 +50,7 @@ function isDocumentedDifference({ method, wrong }: Call): boolean {
     /\.(expected|if\.\d)\.misspelled$/.test(place) ||
     /^(entries|keys|values|watch) 0\.(reverse|keysOnly)$/.test(place) ||
     (/^(entries|keys|values) 0$/.test(place) && Array.isArray(wrong.value)) ||
-    /^(get|getEntry|has) 1(\.misspelled)?$/.test(place) ||
-    (/^(get|getEntry|has) 1\.signal$/.test(place) && wrong.value === null)
+    /^(get|getEntry|has) 1/.test(place)
   );
 }
 

@@ -1,3 +1,4 @@
+export { continuingKeys } from "./api/continuing-keys.js";
 export { classifyError, type ErrorKind } from "./api/errors.js";
 export type { KeyValueStore } from "./api/key-value-store.js";
 export type * from "./api/requests.js";

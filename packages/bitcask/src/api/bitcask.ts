@@ -202,6 +202,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /** As {@link Bitcask.getSync}, without blocking for large values. */
+  get(key: Uint8Array | string): Promise<Uint8Array | undefined>;
+  get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined>;
   get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined> {
     try {
       const reader = this.#readerFor(key);
@@ -218,6 +220,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /** As {@link Bitcask.get}, with the time of expiry. */
+  getEntry(key: Uint8Array | string): Promise<Entry | undefined>;
+  getEntry(key: Uint8Array | string, options?: CallOptions): Promise<Entry | undefined>;
   async getEntry(key: Uint8Array | string, options?: CallOptions): Promise<Entry | undefined> {
     const reader = this.#readerFor(key);
     return this.#limit(lenientOptions(options, "getEntry()"), () => reader.getEntry(key));
@@ -305,6 +309,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /** Resolves once every write that resolved before the call is on stable storage. */
+  sync(): Promise<void>;
+  sync(options?: CallOptions): Promise<void>;
   sync(options?: CallOptions): Promise<void> {
     try {
       const { queue } = this.#writable();
@@ -357,11 +363,12 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    * them. End the loop, or call `return()`, to let merges remove the files again.
    * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record, …
    */
+  backup(): AsyncIterableIterator<Uint8Array>;
+  backup(options?: CallOptions): AsyncIterableIterator<Uint8Array>;
   backup(options?: CallOptions): AsyncIterableIterator<Uint8Array> {
     const chunks = streamBackup(this.#readable());
-    return hasLimits(lenientOptions(options, "backup()"))
-      ? this.#limitEach(options, chunks)
-      : chunks;
+    const limits = lenientOptions(options, "backup()");
+    return hasLimits(limits) ? this.#limitEach(limits, chunks) : chunks;
   }
 
   /** The store's current figures; see {@link BitcaskStats}. */
@@ -394,10 +401,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     return limitWait(this.#store.options.clock, options, start);
   }
 
-  async *#limitEach<T>(
-    options: CallOptions | undefined,
-    items: AsyncGenerator<T, void>,
-  ): AsyncGenerator<T, void> {
+  async *#limitEach<T>(options: CallOptions, items: AsyncGenerator<T, void>): AsyncGenerator<T> {
     const next = () => this.#limit(options, () => items.next());
     try {
       for (let item = await next(); item.done !== true; item = await next()) yield item.value;

@@ -29,22 +29,17 @@ export const PUT_OPTIONS: OptionNames<PutOptions> = {
   ...WRITE_OPTIONS,
 };
 export const MERGE_OPTIONS: OptionNames<MergeOptions> = { all: true, ...CALL_OPTIONS };
-export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
-  prefix: true,
-  gte: true,
-  gt: true,
-  lt: true,
-  lte: true,
-  reverse: true,
-  limit: true,
-  onDamage: true,
-  consistent: true,
-  ...CALL_OPTIONS,
-};
+export const BOUNDS = { prefix: true, gt: true, gte: true, lt: true, lte: true } as const;
 const READ_OPTIONS: OptionNames<ReadOptions> = {
   onDamage: true,
   consistent: true,
   ...CALL_OPTIONS,
+};
+export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
+  ...BOUNDS,
+  reverse: true,
+  limit: true,
+  ...READ_OPTIONS,
 };
 /** The fields of a put. A deletion may have them too, and ignores the ones it does not need. */
 const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "put" }>> = {
@@ -69,12 +64,6 @@ export function checkConsistent({ consistent }: Pick<ReadOptions, "consistent">)
     throw new TypeError("consistent must be true or false");
 }
 
-/** @throws TypeError for a string too, whose characters would count as keys */
-export function checkKeyList(keys: Iterable<unknown>): void {
-  if (typeof keys !== "object" || keys?.[Symbol.iterator] === undefined)
-    throw new TypeError("getMany() requires an array of keys");
-}
-
 /** The durability that a write asks for. @throws TypeError */
 export function toSyncMode(options: WriteOptions | undefined, otherwise: SyncMode): SyncMode {
   const mode = options?.sync;
@@ -94,9 +83,7 @@ export function toExpiry(
   if (ttlMs !== undefined && expiresAtMs !== undefined) {
     throw new TypeError("specify ttlMs or expiresAtMs, not both");
   }
-  if (ttlMs !== undefined && !(Number.isSafeInteger(ttlMs) && ttlMs > 0)) {
-    throw new RangeError(`ttlMs must be a positive integer: ${ttlMs}`);
-  }
+  checkDuration(ttlMs, "ttlMs");
   const given = expiresAtMs ?? time.now() + (ttlMs ?? 0);
   if (!Number.isSafeInteger(given) || given < 1) {
     throw new RangeError(`expiry must be an integer of at least 1 ms: ${given}`);
@@ -148,9 +135,12 @@ function hasRareFields(operation: BatchOperation): boolean {
   return false;
 }
 
+const isDuration = (ms: number): boolean => Number.isSafeInteger(ms) && ms > 0;
+const isSignal = (signal?: AbortSignal): boolean => typeof signal?.addEventListener === "function";
+
 /** @throws RangeError unless `ms` is left out or a positive integer */
 export function checkDuration(ms: number | undefined, name: string): void {
-  if (ms === undefined || (Number.isSafeInteger(ms) && ms > 0)) return;
+  if (ms === undefined || isDuration(ms)) return;
   throw new RangeError(`${name} must be a positive integer: ${ms}`);
 }
 
@@ -164,8 +154,8 @@ export function toList<T>(list: readonly T[] | undefined, name: string): readonl
 /** @throws TypeError, RangeError for a wrong `timeoutMs` or `signal` */
 export function checkLimits({ timeoutMs, signal }: CallOptions): void {
   checkDuration(timeoutMs ?? undefined, "timeoutMs");
-  if (signal === undefined || typeof signal?.addEventListener === "function") return;
-  throw new TypeError("signal must be an AbortSignal");
+  if (signal !== undefined && !isSignal(signal))
+    throw new TypeError("signal must be an AbortSignal");
 }
 
 /** Checks the names of a call's options, and its limits. @throws TypeError, RangeError */
@@ -178,18 +168,18 @@ const warnedCalls = new Set<string>();
 
 /**
  * For calls that were released without options and ignored any further argument, such as the index
- * that `Array.map` passes. An unknown option only causes a warning, once for each kind of call.
+ * that `Array.map` passes. They keep an overload without options, so that such programs compile.
+ * A wrong option is left out and causes a warning, once for each kind of call.
  */
-export function lenientOptions(
-  options: CallOptions | undefined,
-  call: string,
-): CallOptions | undefined {
-  if (typeof options !== "object") return undefined;
+export function lenientOptions(options: CallOptions | undefined, call: string): CallOptions {
+  if (typeof options !== "object" || options === null) return {};
   try {
-    if (!warnedCalls.has(call)) checkOptions(options, CALL_OPTIONS, call);
+    checkCall(options, CALL_OPTIONS, call);
+    return options;
   } catch (error) {
+    if (!warnedCalls.has(call)) process.emitWarning(reasonOf(error), "TitanOptionWarning");
     warnedCalls.add(call);
-    process.emitWarning(reasonOf(error), "TitanOptionWarning");
+    const { timeoutMs = 0, signal } = options;
+    return { ...(isDuration(timeoutMs) && { timeoutMs }), ...(isSignal(signal) && { signal }) };
   }
-  return options?.signal === null ? { timeoutMs: options.timeoutMs } : options;
 }

@@ -23,8 +23,7 @@ export function limitWait<T>(
   options: CallOptions | undefined,
   start: () => T | Promise<T>,
 ): Promise<T> {
-  if (!hasLimits(options)) return Promise.resolve(start());
-  return new CallDeadline(clock, options, undefined).run(start);
+  return hasLimits(options) ? limitCall(clock, options)(start) : Promise.resolve(start());
 }
 
 /** Bounds a write. Just before it takes effect, it calls `begin`, which throws if it is too late. */
@@ -35,31 +34,24 @@ const UNLIMITED: WriteLimit = (start) => start(ignore);
 
 /** Successive writes through the result share one deadline. */
 export function limitWrites(clock: Clock, options: CallOptions | undefined): WriteLimit {
-  if (!hasLimits(options)) return UNLIMITED;
-  const deadline = new CallDeadline(clock, options, "not-applied");
-  return (start) => deadline.run(start);
+  return hasLimits(options) ? limitCall(clock, options, "not-applied") : UNLIMITED;
 }
 
-class CallDeadline {
-  readonly #clock: Clock;
-  readonly #options: CallOptions;
-  readonly #outcome: "not-applied" | undefined;
-  /** Set by the first `run`, if there is a timeout. */
-  #endMs: number | undefined;
-
-  constructor(clock: Clock, { timeoutMs, signal }: CallOptions, outcome?: "not-applied") {
-    this.#clock = clock;
-    this.#options = { timeoutMs: timeoutMs ?? undefined, signal };
-    this.#outcome = outcome;
-  }
-
-  async run<T>(start: (begin: () => void) => T | Promise<T>): Promise<T> {
-    const { timeoutMs, signal } = this.#options;
-    checkLimits(this.#options);
-    if (signal?.aborted) throw callAborted(signal, this.#outcome);
-    const nowMs = this.#clock.monotonicMs();
-    const endMs = (this.#endMs ??= timeoutMs && nowMs + timeoutMs);
-    if (endMs !== undefined && nowMs >= endMs) throw this.#timedOut(false);
+function limitCall(clock: Clock, { timeoutMs, signal }: CallOptions, outcome?: "not-applied") {
+  /** Set by the first step, if there is a timeout. */
+  let endMs: number | undefined;
+  const timedOut = (hasBegun: boolean): BitcaskError => {
+    const detail = hasBegun ? "; its write has begun and may still be stored" : "";
+    const message = `the call did not complete within ${timeoutMs} ms${detail}`;
+    const code = "BITCASK_TIMEOUT";
+    return new BitcaskError({ code, message, outcome: hasBegun ? "unknown" : outcome });
+  };
+  return async <T>(start: (begin: () => void) => T | Promise<T>): Promise<T> => {
+    checkLimits({ timeoutMs, signal });
+    if (signal?.aborted) throw callAborted(signal, outcome);
+    const nowMs = clock.monotonicMs();
+    if (timeoutMs) endMs ??= nowMs + timeoutMs;
+    if (endMs !== undefined && nowMs >= endMs) throw timedOut(false);
     let failure: BitcaskError | undefined;
     let hasBegun = false;
     const work = start(() => {
@@ -73,19 +65,12 @@ class CallDeadline {
         const fail = (error: BitcaskError): void => reject((failure ??= error));
         work.then(resolve, reject);
         if (endMs !== undefined)
-          cancels.push(this.#clock.schedule(endMs - nowMs, () => fail(this.#timedOut(hasBegun))));
+          cancels.push(clock.schedule(endMs - nowMs, () => fail(timedOut(hasBegun))));
         if (signal !== undefined)
-          cancels.push(onAbort(signal, () => hasBegun || fail(callAborted(signal, this.#outcome))));
+          cancels.push(onAbort(signal, () => hasBegun || fail(callAborted(signal, outcome))));
       });
     } finally {
       for (const cancel of cancels) cancel();
     }
-  }
-
-  #timedOut(hasBegun: boolean): BitcaskError {
-    const detail = hasBegun ? "; its write has begun and may still be stored" : "";
-    const message = `the call did not complete within ${this.#options.timeoutMs} ms${detail}`;
-    const outcome = hasBegun ? "unknown" : this.#outcome;
-    return new BitcaskError({ code: "BITCASK_TIMEOUT", message, outcome });
-  }
+  };
 }

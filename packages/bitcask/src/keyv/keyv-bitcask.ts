@@ -4,6 +4,7 @@
  * there.
  */
 import { EventEmitter } from "node:events";
+import { continuingKeys } from "@titan/kv-common";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { reasonOf } from "@titan/platform";
 import type { Bitcask } from "../api/bitcask.js";
@@ -208,7 +209,7 @@ export class KeyvBitcask extends EventEmitter {
     const { store } = access;
     const { maxBatchBytes } = this.#options ?? {};
     const legacy = known.filter((key) => this.#legacyValue(access, key) !== undefined);
-    const scoped = scope.filter(store.keys({ prefix: scope.prefix, consistent: false }));
+    const scoped = scope.filter(continuingKeys(store, scope.prefix));
     async function* keys(): AsyncGenerator<Uint8Array, void> {
       yield* scoped;
       for (const key of legacy) yield Buffer.from(key);

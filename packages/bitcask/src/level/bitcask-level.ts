@@ -252,8 +252,9 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
 
   protected _clear(options: ClearRequest): Promise<void> {
     const limit = options.limit < 0 ? undefined : options.limit;
+    const scan = { limit, consistent: false };
     return this.#use((store) =>
-      deleteKeys(store, sourceOf(store, options).keys({ ...toScanOptions(options), limit }), {
+      deleteKeys(store, sourceOf(store, options).keys({ ...toScanOptions(options), ...scan }), {
         sync: toSyncMode(options.sync),
         maxBatchBytes: this.#options.maxBatchBytes,
       }),

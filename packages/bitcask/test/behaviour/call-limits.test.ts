@@ -31,6 +31,8 @@ const OTHERS: Calls = {
   checkpoint: (db, limits) => db.checkpoint("/data/copy", limits),
   backup: (db, limits) => collect(db.backup(limits)),
 };
+/** These were released without options. */
+const LENIENT = ["get", "getEntry", "has", "snapshot", "sync", "backup"];
 const UNCHANGED = { key: "k", value: "1" };
 
 async function open() {
@@ -46,11 +48,11 @@ async function open() {
   return { db: raw.view(), clock: bench.clock, stall };
 }
 
-test.each(Object.entries({ ...WRITES, ...OTHERS }))("%s checks its limits", async (_, call) => {
+test.each(Object.entries({ ...WRITES, ...OTHERS }))("%s checks its limits", async (name, call) => {
   const { db } = await open();
   const aborted = call(db, { signal: AbortSignal.abort("why") });
   await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED", cause: "why" });
-  await expect(call(db, { timeoutMs: 0 })).rejects.toThrow(RangeError);
+  if (!LENIENT.includes(name)) await expect(call(db, { timeoutMs: 0 })).rejects.toThrow(RangeError);
   expect(await db.getEntry("k")).toEqual(UNCHANGED);
   await call(db, { timeoutMs: 10, signal: new AbortController().signal });
 });
@@ -116,4 +118,36 @@ test.each(Object.entries(WRITES))("%s takes null as no limit", async (_, call) =
   await call(db, null as never);
   await call(db, { timeoutMs: null } as never);
   expect(await db.getEntry("k")).not.toEqual(UNCHANGED);
+});
+
+test.each(LENIENT)("%s leaves out an invalid limit, and keeps a valid one", async (name) => {
+  const { db } = await open();
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  for (const limits of [{ timeoutMs: 0 }, { timeoutMs: "1" }, { signal: null }, { signal: "x" }])
+    await OTHERS[name]?.(db, limits as never);
+  const aborted = OTHERS[name]?.(db, { timeoutMs: 0, signal: AbortSignal.abort() });
+  await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED" });
+  // An earlier test has had the one warning of get().
+  if (name !== "get" && name !== "snapshot") expect(warn).toHaveBeenCalledOnce();
+});
+
+test("calls that were released without options still compile as callbacks", async () => {
+  const { db } = await open();
+  const { raw } = db;
+  using snapshot = db.snapshot();
+  using bytes = raw.snapshot();
+  const keys = ["k"];
+  const found = await Promise.all([
+    ...(keys.map(db.get, db) satisfies Promise<string | undefined>[]),
+    ...keys.map(db.has, db),
+    ...keys.map(db.getEntry.bind(db)),
+    ...keys.map(raw.get.bind(raw)),
+    ...keys.map(raw.getEntry.bind(raw)),
+    ...keys.map(snapshot.get.bind(snapshot)),
+    ...keys.map(snapshot.has.bind(snapshot)),
+    ...keys.map(bytes.get.bind(bytes)),
+  ]);
+  expect(found.filter(Boolean)).toHaveLength(8);
+  await db.delete("k").then(db.sync.bind(db)).then(raw.sync.bind(raw));
 });

@@ -1,6 +1,8 @@
 /** Scans whose owner goes away. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { KeyvBitcask } from "../../src/keyv/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
+import { Handle } from "../../src/shared/api/handle.js";
 import type { SharedBitcask, SharedOptions } from "../../src/shared/index.js";
 import { gather, openPair, PATIENT, range } from "./rig.js";
 
@@ -78,4 +80,26 @@ test("a Level iterator continues, but does not seek back into a change", async (
   expect(await keys.next()).toBe("k1002");
   keys.seek("k1000");
   await expect(keys.next()).rejects.toMatchObject({ cause: REFUSAL });
+});
+
+test.each(["Keyv", "Level"])("clear() of %s continues after a change ahead of it", async (name) => {
+  const { directory, owner, follower } = await filledPair();
+  const options = { shared: true, lockTimeoutMs: PATIENT.lockTimeoutMs } as const;
+  const adapter =
+    name === "Keyv" ? new KeyvBitcask(directory, options) : new BitcaskLevel(directory, options);
+  onTestFinished(() => ("disconnect" in adapter ? adapter.disconnect() : adapter.close()));
+  const call = Reflect.get(Handle.prototype, "call");
+  const spy = vi.spyOn(Handle.prototype, "call");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(async function (this: Handle, ...args) {
+    if (args[0] === "nextRows") {
+      spy.mockRestore();
+      await owner.put("k1150", "new");
+      await owner.close();
+    }
+    return call.apply(this, args);
+  });
+  await adapter.clear();
+  await expect(owner.has("k1150")).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
+  expect(await gather(follower.keys())).toEqual([]);
 });

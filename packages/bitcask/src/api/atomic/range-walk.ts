@@ -2,7 +2,7 @@
 
 import { AFTER_ALL_KEYS, prefixEnd, type TextSpan } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
-import { toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
+import { BOUNDS, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import { limitWrites } from "../../engine/call-deadline.js";
 import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
 import { deleteInBatches } from "../../engine/write/range-deletion.js";
@@ -98,14 +98,7 @@ export function* keysIn(
   }
 }
 
-export const RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
-  prefix: true,
-  gt: true,
-  gte: true,
-  lt: true,
-  lte: true,
-  ...WRITE_OPTIONS,
-};
+export const RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = { ...BOUNDS, ...WRITE_OPTIONS };
 
 /** `deleteRange` ignores holds, but an empty table of them lets it seek past queued deletions. */
 const emptyHolds = new WeakMap<LatestState, Holds>();

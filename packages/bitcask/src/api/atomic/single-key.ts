@@ -100,10 +100,8 @@ export function writeRecords(
   records: readonly QueuedRecord[],
   options: WriteOptions,
 ): Promise<void> {
-  return changeWithin(state, sizeOf(records).bytes, options, () => ({
-    records,
-    result: undefined,
-  }));
+  const decide = (): Decision<void> => ({ records, result: undefined });
+  return changeWithin(state, sizeOf(records).bytes, options, decide);
 }
 
 /** A `delete` that can be withdrawn while it waits for room in the queue. */

@@ -1,7 +1,7 @@
 /** Checks the options of `watch()`. */
 import { type TextSpan } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
-import { checkDuration, checkLimits, toList } from "../../engine/call-arguments.js";
+import { BOUNDS, checkDuration, checkLimits, toList } from "../../engine/call-arguments.js";
 import type { Interest } from "../../engine/change-feed.js";
 import { keyBytes } from "../../model/bytes.js";
 import { BitcaskError } from "../../model/errors.js";
@@ -11,11 +11,7 @@ import type { WatchOptions } from "./api.js";
 
 export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
   key: true,
-  prefix: true,
-  gt: true,
-  gte: true,
-  lt: true,
-  lte: true,
+  ...BOUNDS,
   start: true,
   end: true,
   initial: true,

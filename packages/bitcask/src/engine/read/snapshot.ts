@@ -68,6 +68,8 @@ export class Snapshot {
   }
 
   /** As {@link Bitcask.get}. */
+  get(key: Uint8Array | string): Promise<Uint8Array | undefined>;
+  get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined>;
   get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined> {
     try {
       const reader = this.#readerFor(key);

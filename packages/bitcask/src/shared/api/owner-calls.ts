@@ -1,5 +1,5 @@
 /** The backend of a shared store: it sends each call to the owner, which may be this process. */
-import { checkCounter, constrainsCounters } from "@titan/kv-common";
+import { type CallOptions, checkCounter, constrainsCounters } from "@titan/kv-common";
 import type { ByteBackend } from "../../api/atomic/byte-backend.js";
 import type { ByteStore } from "../../api/typed-api.js";
 import {
@@ -84,7 +84,7 @@ export function ownerBytes(handle: Handle): ByteStore {
         });
         return handle.call("batch", [rows, handle.syncOf(options)], options);
       }),
-    sync: (options) =>
+    sync: (options?: CallOptions) =>
       handle.write(() => {
         checkCall(options, CALL_OPTIONS, "sync()");
         return handle.call("sync", [], options);

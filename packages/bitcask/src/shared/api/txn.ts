@@ -1,12 +1,7 @@
 /** `txn`. The owner decides the conditions, unless one needs the caller's schema or codec. */
 import { type BufferedWrite, conditionTest, toLatin1 } from "@titan/kv-common";
 import type { TxnCompare } from "../../api/atomic/requests.js";
-import {
-  type ByteResult,
-  type ByteTxn,
-  type KeyCondition,
-  type Step,
-} from "../../api/atomic/transaction.js";
+import type { ByteResult, ByteTxn, KeyCondition, Step } from "../../api/atomic/transaction.js";
 import { batchRecords, type ExpiryTime } from "../../engine/call-arguments.js";
 import type { TxnAnswer } from "../../model/entries.js";
 import type { WriteOptions } from "../../model/options.js";

@@ -4,7 +4,7 @@ import { OWNER_DIGITS } from "@titan/kv-common";
 import type { Caller } from "../../call/caller.js";
 import { isClientError } from "../../model/errors.js";
 import type { Key } from "../../model/keys.js";
-import { MAX_TIMER_MS } from "../../model/options.js";
+import { checkOptional, MAX_TIMER_MS } from "../../model/options.js";
 import type { CallOptions, Entry, ReadOptions } from "../../model/requests.js";
 import type { WatchEvent, WatchOptions } from "../watch/watch.js";
 import { leaseTtlOf } from "./hold-timer.js";
@@ -98,6 +98,13 @@ async function* observe(
   calls: ElectionCalls,
   { signal, timeoutMs }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void> {
+  // Earlier releases ignored this option, so a wrong one only warns.
+  try {
+    checkOptional(timeoutMs, "timeoutMs", MAX_TIMER_MS);
+  } catch (error) {
+    process.emitWarning(String(error), "TitanOptionWarning");
+    timeoutMs = undefined;
+  }
   // `null` means that nothing has been yielded yet, and `undefined` that nobody leads.
   let told: string | undefined | null = null;
   for (;;) {
