@@ -31,3 +31,25 @@ test("a planned switch with a long interval has the last writes, or is refused",
     "2",
   ]);
 }, 180_000);
+
+test("a planned switch is refused without the base that a quorum keyspace needs", async () => {
+  await using sites = await Sites.start({ shards: 1 });
+  const { from, to, objects, storage } = sites;
+  const first = sites.follow();
+  await sites.saved();
+  await first.stop();
+  const before = new Set(objects.keys());
+  await from.admin.createKeyspace("carts", { quorum: {} });
+  await from.view({ keyspace: "carts" }).put("k", "v");
+  const second = sites.follow();
+  await sites.saved();
+  await second.stop();
+  await sites.primary.crash("n1");
+
+  const bases = [...objects].filter(([name]) => name.startsWith("index/") && !before.has(name));
+  for (const [name] of bases) objects.delete(name);
+  await expect(promote(to, storage)).rejects.toThrow("for quorum keyspaces");
+  for (const [name, bytes] of bases) objects.set(name, bytes);
+  await promote(to, storage);
+  expect(await to.view({ keyspace: "carts" }).get("k")).toBe("v");
+}, 180_000);

@@ -4,6 +4,7 @@ import { checkOptions } from "@titan/platform";
 import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/proto";
 import { Feed, openStore } from "../continuous/feed.js";
 import type { FeedCut } from "../continuous/types.js";
+import { needsQuorumBase } from "../format/quorum-state.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, isBackupError, mismatch } from "../model/errors.js";
@@ -117,11 +118,8 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
   try {
     if (feed !== undefined) progress = await drain(term, feed, job).catch(withAdvice);
     checkWhole(progress, options);
-    if (progress?.partial === false && progress.momentMs < (job.lastCut?.timeMs ?? 0)) {
-      throw mismatch(
-        `the follower stopped at ${toIso(job.lastCut?.timeMs)}, but the backup leads only to ${toIso(progress.momentMs)}: run the follower until it has saved a base backup, or give up the later writes with --force`,
-      );
-    }
+    if (progress?.partial === false && job.lastCut)
+      await checkReached(calls, progress, job.lastCut);
   } catch (error) {
     // If this fails too, restorers wait until the promotion is repeated.
     if (!isSuperseded(error)) await term.release().catch(() => {});
@@ -131,8 +129,7 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
   const { momentMs = 0 } = progress ?? {};
   if (momentMs > 0 && calls.wallMs() > momentMs + STALE_MS)
     await warn(`the standby is at ${toIso(momentMs)}: whatever the primary wrote later is lost`);
-  const { keyspaces } = await calls.read("listKeyspaces", {});
-  const quorum = keyspaces.flatMap((one) => (one.quorum ? one.name : []));
+  const quorum = await quorumNames(calls);
   if (quorum.length > 0 && copy !== undefined && !(copy.isCurrent && copy.applied === applied))
     await warn(
       `the quorum keyspaces (${quorum.join(", ")}) are from a copy begun at ${copy.startedAt}`,
@@ -147,6 +144,21 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
   const acceptPartial = options.acceptPartial === true;
   const request = { term: term.number, acceptPartial, revisionFloor };
   return (await calls.write("promoteStandby", request)).promotion as Promotion;
+}
+
+async function quorumNames(calls: ClusterCalls): Promise<string[]> {
+  const { keyspaces } = await calls.read("listKeyspaces", {});
+  return keyspaces.flatMap((one) => (one.quorum ? one.name : []));
+}
+
+async function checkReached(calls: ClusterCalls, progress: StandbyProgress, lastCut: FeedCut) {
+  const { from = 0, startedAt = "an earlier copy" } = positionOf(progress)?.copy ?? {};
+  const lacksBase = needsQuorumBase(lastCut, { from }) && (await quorumNames(calls)).length > 0;
+  if (progress.momentMs >= lastCut.timeMs && !lacksBase) return;
+  const reached = lacksBase ? `${startedAt} for quorum keyspaces` : toIso(progress.momentMs);
+  throw mismatch(
+    `the follower stopped at ${toIso(lastCut.timeMs)}, but the backup leads only to ${reached}: run the follower until it has saved a base backup, or give up the later writes with --force`,
+  );
 }
 
 /** Changes nothing. */
