@@ -276,8 +276,8 @@ function standbyRows({ standby, promotion }: ClusterStatus): Row[] {
   const { state, primaryClusterId, moment, lagMs = 0 } = standby;
   const of = primaryClusterId === undefined ? "" : ` of cluster ${primaryClusterId}`;
   const rows: Row[] = [["standby", `${state}; read-only copy${of}`]];
-  if (moment !== undefined) rows.push(["moment", `${moment}, ${formatDuration(lagMs)} ago`]);
-  return rows;
+  const lag = `${formatDuration(lagMs)}, including any quorum keyspaces`;
+  return moment === undefined ? rows : [...rows, ["moment", moment], ["lag", lag]];
 }
 
 function nodesText({ nodes }: ClusterStatus): string {

@@ -94,7 +94,7 @@ function Standby({ standby }: { standby: NonNullable<Cluster["standby"]> }): VNo
     <Notice tone="info" title="This cluster is a standby, and refuses writes.">
       {moment === undefined
         ? "It has no complete copy of its primary yet."
-        : `It has its primary's data as of ${moment}, ${formatDuration(lagMs)} ago.`}
+        : `It has its primary's data as of ${moment}. Its lag, including any quorum keyspaces, is ${formatDuration(lagMs)}.`}
     </Notice>
   );
 }
