@@ -42,7 +42,7 @@ import { changeStandby } from "./standby.js";
 
 const MAX_KEYSPACES = 1024;
 /** An unfinished restore keeps its progress in such a keyspace. One of them does not count. */
-const RESTORE_KEYSPACE = /^titan-restore-[0-9a-f]{16}$/;
+export const RESTORE_KEYSPACE = /^titan-restore-[0-9a-f]{16}$/;
 const MAX_NODES = 1000;
 
 /**

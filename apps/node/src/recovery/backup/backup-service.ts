@@ -25,7 +25,12 @@ import { PAGE_BYTES } from "./local-pins.js";
 import { areDisksFull, nodeCapacities } from "./node-capacities.js";
 import { checkReader, restoreSiblings } from "./quorum-entries.js";
 import type { RescuePins } from "./rescue/rescue-pins.js";
-import { createRestoreService, type RestoreParts } from "./restore-service.js";
+import {
+  createRestoreService,
+  type RestoreParts,
+  stepOfEntries,
+  writeStep,
+} from "./restore-service.js";
 
 /** What a request with one key may take beside the key and its values. */
 const ENCODING_BYTES = 64 * 1024;
@@ -171,7 +176,19 @@ async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limi
   const revisionsRaised =
     revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, limits);
   const entries = unexpired(request, parts.clock.wallMs());
-  if (isQuorum) await restoreSiblings(parts, keyspace, entries, limits);
+  const at = entries.length > 0 && stepOfEntries(parts.map.current, keyspace.name);
+  if (at) {
+    const nowMs = Math.floor(parts.clusterClock.nowMs());
+    const keys = entries.map(({ key, versions, ...only }) => {
+      const saved = versions?.siblings ?? [{ ...only, writtenAtMs: 0 }];
+      const values = saved.map((one) => ({
+        ...one,
+        expiresAtMs: one.ttlMs ? nowMs + one.ttlMs : 0,
+      }));
+      return { key, values };
+    });
+    await writeStep(parts, { at, keyspace: keyspace.name, keys, onlyAbsent: false }, limits);
+  } else if (isQuorum) await restoreSiblings(parts, keyspace, entries, limits);
   else {
     const puts = entries.map(({ key, value, ttlMs = 0 }) => {
       return { type: "put", key, value, ttlMs } as const;

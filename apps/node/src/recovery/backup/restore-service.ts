@@ -1,5 +1,6 @@
 /** RestoreService: the stepped writes of restores and standbys. */
 
+import { createHash } from "node:crypto";
 import type { FenceStepsRequest, KeyValue, RestoredKey, WriteStepRequest } from "@titan/proto";
 import { ADMIN_STEP_CALL } from "../../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
@@ -8,7 +9,9 @@ import type { Cluster } from "../../cluster/admin/cluster.js";
 import { admitStep, STANDBY_RESTORE } from "../../cluster/admin/standby-term.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
-import { presentNodes } from "../../model/map/cluster-map.js";
+import { RESTORE_KEYSPACE } from "../../model/map/apply-map-command.js";
+import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import type { RestoreStep } from "../../shard/state/restore-steps.js";
@@ -29,9 +32,13 @@ export function createRestoreService(
     kept: await writeStep(parts(), request, scope),
   });
   const fence = async (request: FenceStepsRequest, scope: RequestScope) => {
-    await admitStep(parts(), stepOf(request), false, scope);
+    const [{ router, map }, at] = [parts(), stepOf(request)];
+    await admitStep(parts(), at, false, scope);
     const deadline = new Deadline(parts().clock, scope);
-    const highestRun = await parts().router.restores.fence(stepOf(request), scope);
+    const highestRun = await router.restores.fence(at, scope);
+    // A takeover also ends an older client's restore into empty keyspaces.
+    const implied = at.run > 0 && at.step === 0 && impliedStep(map.current, at.restoreId);
+    if (implied) await router.restores.fence({ ...implied, step: 1 }, deadline.limits());
     const unfencedNode = request.quorum
       ? await fenceQuorumWrites(parts(), deadline.limits())
       : undefined;
@@ -50,7 +57,26 @@ function stepOf({ at }: FenceStepsRequest): RestoreStep {
   return { restoreId: at.restoreId, run: at.run, step: at.step };
 }
 
-async function writeStep(parts: RestoreParts, request: WriteStepRequest, scope: RequestScope) {
+/** Clients up to 0.2.0 fill empty keyspaces without steps. The number of their progress keyspace is their run. */
+function impliedStep(map: ClusterMap, restoreId: string): RestoreStep | undefined {
+  const run = map.keyspaces.find(({ name }) => RESTORE_KEYSPACE.test(name))?.number;
+  if (run === undefined || featureLevelOf(map) < FEATURE_LEVELS.corrections) return undefined;
+  return { restoreId: `${restoreId}-implied`, run, step: 0 };
+}
+
+/** The step of a `RestoreEntries` call. Its ID follows from the one that clients give the keyspace. */
+export function stepOfEntries(map: ClusterMap, keyspace: string): RestoreStep | undefined {
+  const hash = createHash("sha256").update(JSON.stringify([keyspace]));
+  return RESTORE_KEYSPACE.test(keyspace)
+    ? undefined
+    : impliedStep(map, hash.digest("hex").slice(0, 16));
+}
+
+export async function writeStep(
+  parts: RestoreParts,
+  request: WriteStepRequest,
+  scope: RequestScope,
+): Promise<number> {
   const { router, map, calls, clusterClock } = parts;
   const { keys, onlyAbsent } = request;
   const at = stepOf(request);
