@@ -79,8 +79,8 @@ test("held locks stay, and tokens that look like them do not", async () => {
     ...["lock/saved", "token/saved", "token/shortened"].map((key) => entry(key, "old", HOUR_MS)),
   ]);
   expect(actions).toEqual([
-    "earlier/new deleted",
-    "earlier/saved overwritten",
+    "earlier/new locks",
+    "earlier/saved locks",
     "lock/new locks",
     "lock/saved locks",
     "token/new deleted",

@@ -378,10 +378,21 @@ test("a short-lived key that looks like a lock is refused or restored, and never
   await view.delete("token");
   const run = (more: RestoreOptions) =>
     restore(client, `${path}-2`, { keyspaces: ["brief"], ...more });
-  await expect(run({ existing: "keep" })).rejects.toThrow("two holders");
+  expect((await run({ existing: "keep" })).changes).toMatchObject({ created: 1 });
+  await view.delete("token");
   await expect(run({ existing: "replace" })).rejects.toThrow("--force");
   await run({ existing: "replace", force: true });
   expect(await view.get("token")).toBe("a".repeat(32));
+});
+
+test("of the keys that look like old locks, only a renewed one outlasts a replace", async () => {
+  const { view, run } = await damaged("lookalikes");
+  const value = "a".repeat(32);
+  await view.put("o/token", value, { ttlMs: 1_500 });
+  await view.put("o/lock", value, { ttlMs: 1_500 });
+  const onProgress = midway(() => view.put("o/lock", value, { ttlMs: HOUR_MS }));
+  await run({ existing: "replace", onProgress });
+  expect(await contents("lookalikes")).toEqual({ ...REPLACED, "o/lock": value });
 });
 
 test("every kind of restore names the grants that its keyspace lacks", async () => {

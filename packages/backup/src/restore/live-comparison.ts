@@ -40,8 +40,10 @@ export interface Difference {
   readonly entry?: KeyValue;
   /** The size of the cluster's key with its values. */
   readonly liveBytes: number;
-  /** Set if the change may remove or bring back a lock of an earlier SDK release. */
-  readonly mayBeLock?: Likeness;
+  /** Whether the change may remove or bring back a lock of an earlier SDK release. */
+  readonly mayBeLock?: boolean;
+  /** When a key that is left as a possible lock expires, unless its holder renews it. */
+  readonly expiresAtMs?: number;
 }
 
 export interface Differences {
@@ -58,13 +60,13 @@ interface LiveKey {
 
 /** Servers do not know locks. Those of earlier releases have no mark, so they look like tokens. */
 type Likeness = "marked" | "brief" | "lasting" | undefined;
-type Verdict = Pick<Difference, "action" | "mayBeLock">;
+type Verdict = Pick<Difference, "action" | "mayBeLock" | "expiresAtMs">;
 
 type Values = RestoredKey["values"];
 
 /** A listing gives times to live, from which deadlines follow only roughly. */
 const EXPIRY_TOLERANCE_MS = 1_000;
-/** Most locks have at most this long to live, and most sessions longer. */
+/** A replace waits at most this long for keys that may be locks to expire. */
 const BRIEF_MS = 60_000;
 const MAX_LOCK_MS = 86_400_000;
 const LOCK_OWNER = new RegExp(`^[0-9a-f]{${OWNER_DIGITS}}$`);
@@ -116,12 +118,15 @@ function verdictOn(
   if (live !== undefined && !replaces) return { action: "kept" };
   // A lock that came back could be renewed by a holder whose token is older than the last one.
   if (!isExact && [live?.lock, saved?.lock].includes("marked")) return { action: "locks" };
-  const mayBeLock = live?.lock ?? saved?.lock;
+  const mayBeLock = (live?.lock ?? saved?.lock) !== undefined;
   if (live === undefined) return { action: "created", mayBeLock };
-  if (saved === undefined) return { action: "deleted", mayBeLock };
-  const isOnTime = Math.abs(saved.expiresAtMs - live.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
-  if (saved.digest === live.digest && isOnTime) return { action: "unchanged" };
-  return { action: "overwritten", mayBeLock };
+  const extraMs = live.expiresAtMs - (saved?.expiresAtMs ?? 0);
+  const isSame = saved?.digest === live.digest;
+  if (isSame && Math.abs(extraMs) <= EXPIRY_TOLERANCE_MS) return { action: "unchanged" };
+  // The change would only end the key sooner. Left alone, a held lock is renewed and others expire.
+  if (!isExact && live.lock === "brief" && (saved === undefined || (isSame && extraMs > 0)))
+    return { action: "locks", expiresAtMs: live.expiresAtMs };
+  return { action: saved === undefined ? "deleted" : "overwritten", mayBeLock };
 }
 
 function* surplus(

@@ -3,6 +3,7 @@
  * no progress: running it again continues it. It changes no users and no existing keyspace's settings.
  */
 
+import { waitFor } from "@titan/platform";
 import type { GetStatusResponse, Keyspace, KeyspaceQuota } from "@titan/proto";
 import { type ClusterCalls, quotasOf } from "../model/cluster-calls.js";
 import { mismatch } from "../model/errors.js";
@@ -55,8 +56,6 @@ interface Growth extends Record<"puts" | "deletes", { keys: number; bytes: numbe
 interface Doubts {
   count: number;
   first: string;
-  /** Whether one of them had at most a minute left in the backup, as most locks have. */
-  isBrief?: boolean;
 }
 
 interface Job extends Comparison {
@@ -66,7 +65,7 @@ interface Job extends Comparison {
 
 const PUTS: readonly Action[] = ["created", "overwritten"];
 const UNFINISHED =
-  "a restore into empty keyspaces is unfinished: if it has keys left for these keyspaces, it fails and cannot be resumed. If an older client runs it, stop that first";
+  "a restore into empty keyspaces is unfinished: if it has keys left for these keyspaces, it fails and cannot be resumed";
 const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
 
 export async function restoreLive(
@@ -162,22 +161,16 @@ function checkDeletes(growths: ReadonlyMap<string, Growth>, { expired }: Counts)
 
 function addDoubts(doubts: Doubts, { keyspace, keys }: Differences): Doubts {
   for (const { wanted, mayBeLock } of keys) {
-    if (mayBeLock === undefined) continue;
+    if (!mayBeLock) continue;
     doubts.count += 1;
     doubts.first ||= `${JSON.stringify(Buffer.from(wanted.key).toString())} in ${keyspace}`;
-    doubts.isBrief ||= mayBeLock === "brief";
   }
   return doubts;
 }
 
-function checkLocks({ replaces, ttl, options }: Job, { count, first, isBrief }: Doubts): string[] {
+function checkLocks({ replaces, options }: Job, { count, first }: Doubts): string[] {
   if (count === 0) return [];
   const problem = `keys that look like locks of an earlier SDK release are to change (${count}, such as ${first}). If they are locks, they may get two holders`;
-  if (!replaces && isBrief && ttl === "deadline" && options.into === undefined) {
-    throw mismatch(
-      `${problem}: choose a --prefix without them, or restore the same moment in a minute, when the short-lived ones have expired`,
-    );
-  }
   if (!replaces || options.force) return [problem];
   throw mismatch(
     `${problem}: choose a --prefix without them, or pass --force if they are not locks or their holders are stopped`,
@@ -353,11 +346,13 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
   const newest = await newestKeyspace(calls, targets);
   const total = planned.created + planned.overwritten + planned.deleted;
   const progress = { keys: 0, bytes: 0 };
+  let expiredAtMs = 0;
   async function* changes(chosen: readonly Action[], counts: Counts): AsyncGenerator<KeyChanges> {
     for await (const { keyspace, keys: all } of differences(now)) {
       // Such a key may have appeared since the plan.
       checkLocks(job, addDoubts({ count: 0, first: "" }, { keyspace, keys: all }));
       for (const { action } of all) counts[action] += 1;
+      for (const { expiresAtMs = 0 } of all) expiredAtMs = Math.max(expiredAtMs, expiresAtMs);
       const keys = all.filter(({ action }) => chosen.includes(action)).map(({ wanted }) => wanted);
       if (keys.length === 0) continue;
       yield { keyspace, keys };
@@ -377,6 +372,12 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
   for (const target of targets) {
     const quota = savedQuota(job, target);
     if (quota !== undefined && isRecreated(job, target)) await calls.write("setQuota", quota);
+  }
+  // Of the keys that were left as possible locks, only those that are renewed outlast the restore.
+  const leftMs = expiredAtMs - calls.wallMs();
+  if (leftMs > 0) {
+    await waitFor(calls.clock, leftMs, options.signal, undefined, true);
+    options.signal?.throwIfAborted();
   }
   const deleted = early.deleted + counts.deleted;
   return { ...counts, created: counts.created - kept, kept: counts.kept + kept, deleted };
