@@ -2,6 +2,7 @@
  * The Vitest configuration that the packages share. `vitest run` runs every file or the named ones,
  * `--mode quick` leaves out the long files, and `--mode long` runs only those.
  */
+import { join } from "node:path";
 import { defineConfig, type TestUserConfig } from "vitest/config";
 
 interface PresetOptions extends TestUserConfig {
@@ -10,6 +11,10 @@ interface PresetOptions extends TestUserConfig {
   /** Quick files that inspect or change their process, and so need one of their own. */
   readonly isolated?: string[];
 }
+
+/** Keeps the spools of followers out of the user's home directory. */
+const XDG_STATE_HOME = join(import.meta.dirname, "../node_modules/.cache/test-state");
+export const ENV = { AWS_EC2_METADATA_DISABLED: "true", XDG_STATE_HOME };
 
 const ALL = ["src/**/*.test.ts", "test/**/*.test.ts"];
 
@@ -32,7 +37,7 @@ export function preset({ long: listed = [], isolated = [], ...overrides }: Prese
       ],
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },
-      env: { AWS_EC2_METADATA_DISABLED: "true" },
+      env: ENV,
       // Machines that run tests are busy, and no test measures time.
       testTimeout: mode === "long" ? 1_800_000 : 300_000,
       hookTimeout: 300_000,

@@ -1,4 +1,5 @@
 import { defineConfig } from "vitest/config";
+import { ENV } from "../scripts/vitest-preset.js";
 
 /** These start a process for each program and command of the docs, so `test:thorough` runs them. */
 const LONG = ["readme.test.ts", "tutorial.test.ts"];
@@ -8,6 +9,7 @@ export default defineConfig(({ mode }) => ({
     root: import.meta.dirname,
     include: mode === "long" ? LONG : ["*.test.ts"],
     exclude: mode === "quick" ? LONG : [],
+    env: ENV,
     isolate: false,
     testTimeout: 300_000,
     hookTimeout: 300_000,

@@ -89,7 +89,8 @@ function passes(cwd, mode, tests, exclusions) {
   const titles = exclusions.map(({ test }) => test.replaceAll(/[^\w ]/g, "\\$&"));
   const skip = titles.length === 0 ? [] : ["--testNamePattern", `^(?!.*(${titles.join("|")}))`];
   const args = [VITEST, "run", "--mode", mode, "--passWithNoTests", ...skip, ...tests];
-  return spawnSync(process.execPath, args, { cwd, stdio: "inherit" }).status === 0;
+  const env = { ...process.env, XDG_STATE_HOME: join(cwd, "node_modules", ".state") };
+  return spawnSync(process.execPath, args, { cwd, env, stdio: "inherit" }).status === 0;
 }
 
 /** @returns the number of test files that the arguments select */

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { TitanClient } from "@titan/client";
 import { inspectFeed } from "@titan/client/backup";
 import { expect, onTestFinished, test } from "vitest";
-import { BINARY, environment, runTitan } from "./process.js";
+import { BINARY, spoolingEnvironment as environment, runTitan } from "./process.js";
 
 const SERVER = join(
   dirname(createRequire(import.meta.url).resolve("@titan/node/package.json")),

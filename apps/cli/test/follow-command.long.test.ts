@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { TitanClient } from "@titan/client";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { BINARY, environment, runTitan, Server } from "./process.js";
+import { BINARY, spoolingEnvironment as environment, runTitan, Server } from "./process.js";
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
 
@@ -80,4 +80,24 @@ test.each([
   [["list", feed, "--keep", "2"], "backup list does not take --keep"],
 ])("misuse %# is refused", async (words, message) => {
   expect(await titan("backup", ...words)).toContain(`2: titan: ${message}`);
+});
+
+test("a follower that is stopped before its first base fails", async () => {
+  const words = [BINARY, "backup", join(directory, "baseless"), "--follow", "--json"];
+  // The signal arrives with the first line of output, before a base can have finished.
+  const hook = `const { write } = process.stdout;
+    process.stdout.write = (...args) => (process.emit("SIGTERM"), write.apply(process.stdout, args));`;
+  const flags = ["--import", `data:text/javascript,${encodeURIComponent(hook)}`];
+  const child = spawn(process.execPath, [...flags, ...words], {
+    env: environment(server.endpoint),
+  });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  const [out, error, [code]] = await Promise.all([
+    child.stdout.toArray(),
+    child.stderr.toArray(),
+    once(child, "exit"),
+  ]);
+  expect(`${code}: ${out.join("")}${error.join("")}`).toMatch(
+    /^1: .*"stopped".*nothing can be restored/s,
+  );
 });

@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { TitanClient } from "@titan/client";
 import { backup, openStorage } from "@titan/client/backup";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { BINARY, environment, Server } from "./process.js";
+import { BINARY, spoolingEnvironment as environment, Server } from "./process.js";
 import { HAS_SEAWEED, type Seaweed, startSeaweed } from "./seaweed.js";
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });

@@ -28,6 +28,12 @@ export function environment(endpoint?: string): NodeJS.ProcessEnv {
   return endpoint === undefined ? env : { ...env, TITAN_ENDPOINTS: endpoint };
 }
 
+/** Also keeps a follower's spool out of the user's home directory. */
+export function spoolingEnvironment(endpoint?: string): NodeJS.ProcessEnv {
+  const { XDG_STATE_HOME, AWS_EC2_METADATA_DISABLED } = process.env;
+  return { ...environment(endpoint), XDG_STATE_HOME, AWS_EC2_METADATA_DISABLED };
+}
+
 /** Runs `titan ...words` to its end. */
 export function runTitan(
   words: readonly string[],

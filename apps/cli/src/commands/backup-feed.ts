@@ -65,7 +65,7 @@ export function planFollow(command: CliCommand, path: string): Work | undefined 
 
 async function runFollow(context: CommandContext, path: string, flags: FollowFlags): Ending {
   const { client, call, ports, print } = context;
-  const { followBackup } = await import("@titan/client/backup");
+  const { BackupError, followBackup } = await import("@titan/client/backup");
   const { resume: _, ...shared } = await transferOptions(flags, context);
   const terminated = new AbortController();
   const stopListening = ports.onSignal(() => terminated.abort(new Interrupted()), "SIGTERM");
@@ -90,6 +90,8 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
       ? `the backup ends at ${isoOf(last.throughMs)}`
       : "its base backup is unfinished, and continues at the next run";
     await print.done(`Stopped; ${text}`, toEvent("stopped", last));
+    if (!last.isRestorable)
+      throw new BackupError("BACKUP_INCOMPLETE", "nothing can be restored from the backup yet");
   } finally {
     stopListening();
   }

@@ -65,6 +65,7 @@ test("only changed keys are saved, through a crash, a split and a restart of the
   expect(await stateOf(sites.from, "later")).toEqual({ a: ["new 0"] });
 
   // A write with W = 1 may be on that node alone, so the follower cannot report a complete stop.
+  await db.alter.keyspace("carts", { w: 1 });
   await cluster.stop("n3");
   await carts.put("k4", "without n3");
   const stop = new AbortController();

@@ -76,3 +76,22 @@ test("status, metrics and the doctor show backups of all keys and followers, thr
   await again.alter.forgetBackups();
   expect((await again.status()).cluster?.backups).toBeUndefined();
 }, 120_000);
+
+test("the doctor warns of a backup without a base, however small its lag is", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
+  await using client = new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs: 30_000 });
+  const storage = memoryStorage({
+    intercept: async (_, name, run) =>
+      name.endsWith(".pending") ? Promise.reject(new Error("no space")) : run(),
+  });
+  const stop = new AbortController();
+  const following = followBackup(client, storage, { signal: stop.signal });
+  const findings = async () =>
+    diagnose([{ kind: "status", status: await client.status() }]).findings;
+  const meaning = expect.stringContaining("until a base backup finishes");
+  await expect
+    .poll(findings, WAIT)
+    .toContainEqual(expect.objectContaining({ severity: "warning", meaning }));
+  stop.abort();
+  expect(await following).toMatchObject({ isRestorable: false });
+});

@@ -64,3 +64,18 @@ test("it keeps 32 MiB, and tells a reader that is further behind", async () => {
   expect((await read(position)).lost).toBe(true);
   expect((await read(recent, Infinity)).keys).toHaveLength(64);
 });
+
+test("it is removed once it has overflowed unread, and the next read starts it again", async () => {
+  const { world, read, entries } = await start();
+  const { position } = await read();
+  const { store } = world.node(1).quorum;
+  const keys = Array.from({ length: 64 }, (_, at) => world.storeKey(`${at}`.padEnd(16_384, "k")));
+  for (let mebibytes = 1; mebibytes <= 36; mebibytes += 1) {
+    const record = { context: new Map([["a", mebibytes]]), siblings: [] };
+    await Promise.all(keys.map((key) => store.update(key, () => record)));
+  }
+  expect(entries()).toHaveLength(0);
+  const again = await read(position);
+  await world.node(1).put("new", "1", ALL);
+  expect([again.lost, (await read(again.position)).keys]).toEqual([true, ["new"]]);
+});

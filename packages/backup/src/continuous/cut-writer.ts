@@ -162,7 +162,12 @@ export class CutWriter {
     const { selection } = this.#store.identity;
     const place = { before, throughMs: this.throughMs, sequence: this.#head + 1 };
     const round = { ...place, selection, intervalMs: this.#intervalMs, isLast: purpose === "last" };
-    const copied = await copyQuorumChanges(this.#calls, round, (page) => delta.add(page));
+    const copied = await copyQuorumChanges(
+      this.#calls,
+      round,
+      (page) => delta.add(page),
+      this.#warn,
+    );
     if (copied.problem !== undefined && this.quorumProblem === undefined && !round.isLast)
       await this.#warn(`the backup of the quorum keyspaces is falling behind: ${copied.problem}`);
     this.quorumProblem = copied.problem;
@@ -186,6 +191,15 @@ export class CutWriter {
       const answer = await spool.ask(() => this.#readHead());
       if (answer !== undefined) this.#continueFrom(answer.result);
     }
+  }
+
+  /** Continues after the spool's last cut without reading the target. @returns false if it has none */
+  async resumeOffline(): Promise<boolean> {
+    this.#continueFrom(this.stored);
+    const record = await this.#spool.load();
+    this.#writer = record?.writer;
+    if (record !== undefined) this.#add(record, this.savedMs);
+    return record !== undefined;
   }
 
   async #resume(): Promise<void> {

@@ -114,8 +114,13 @@ export class FeedStore {
   /** Does nothing if another process was faster. */
   static async create(storage: BackupStorage, secret: Secret, identity: FeedIdentity) {
     const frames = (await Frames.create(secret)).withVersion(FORMAT_VERSION.feed);
-    const frame = await frames.encode(Buffer.from(JSON.stringify(identity)));
-    await storage.create(FEED_FILE, Buffer.concat([frames.header, frame]));
+    await storage.create(FEED_FILE, await new FeedStore(storage, frames, identity).header());
+  }
+
+  /** The contents of {@link FEED_FILE}. */
+  async header(): Promise<Buffer> {
+    const frame = await this.#frames.rewound().encode(Buffer.from(JSON.stringify(this.identity)));
+    return Buffer.concat([this.#frames.header, frame]);
   }
 
   get isEncrypted(): boolean {

@@ -1,7 +1,8 @@
 /** Starts or resumes a continuous backup. */
 
+import { createHash } from "node:crypto";
 import { homedir } from "node:os";
-import { join } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
 import { checkOptions, onAbort, randomHex, reasonOf } from "@titan/platform";
 import { FEED_FILE } from "../format/feed-names.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
@@ -16,6 +17,7 @@ import { checkCluster } from "./cut-writer.js";
 import { FeedStore } from "./feed-store.js";
 import { Follower, type Timing } from "./follower.js";
 import { toStorage } from "./location.js";
+import { openWhileSpooling } from "./offline-start.js";
 import type { FeedIdentity } from "./types.js";
 
 const HOUR_MS = 3_600_000;
@@ -61,10 +63,24 @@ export async function followBackup(
   const stopListening = signal && onAbort(signal, stop);
   try {
     const { root, maxBytes } = await openSpool(storage, options);
-    const store = await openOrCreate(calls, storage, options);
     // The id comes from the target, and must not lead out of the directory.
-    const spool = { local: root.at(store.identity.id.replace(/\W/g, "_")), maxBytes };
-    return await new Follower(calls, store, options, timing, spool).run(end.signal);
+    const spoolOf = (target: FeedStore) => ({
+      target,
+      local: root.at(target.identity.id.replace(/\W/g, "_")),
+      maxBytes,
+    });
+    const place = isUrl(storage.location) ? storage.location : resolve(storage.location);
+    const copy = root.at(`targets/${createHash("sha256").update(place).digest("hex")}`);
+    const known = await FeedStore.open(copy, options.encryptionKey).catch(() => undefined);
+    const warn = async (message: string) => options.onWarning?.(message);
+    const deps = known && { ...spoolOf(known), clock: calls.clock, signal: end.signal, warn };
+    const open = () => openOrCreate(calls, storage, options);
+    const store = await (deps ? openWhileSpooling(calls, deps, timing, open) : open());
+    // Without this copy, only a start during an outage fails.
+    await copy.write(FEED_FILE, await store.header()).catch(() => {});
+    const last = await new Follower(calls, store, options, timing, spoolOf(store)).run(end.signal);
+    await copy.delete(FEED_FILE).catch(() => {});
+    return last;
   } finally {
     stopListening?.();
     cancel?.();
@@ -85,6 +101,7 @@ async function openSpool(target: BackupStorage, options: FollowOptions) {
     return { root: memoryStorage(), maxBytes };
   try {
     const state = () => process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
+    if (spool === undefined && !isAbsolute(state())) throw new Error("no home directory is known");
     const root = toStorage(spool ?? join(state(), "titan", "spool"));
     await root.write(".titan-probe", new Uint8Array(0));
     await root.delete(".titan-probe");

@@ -160,7 +160,7 @@ export class Follower {
     this.#outage ??= { sinceMs: startedMs, hasWarned: false };
     const sinceMs = Math.max(this.#outage.sinceMs, this.#spool.uploadedMs, this.#cuts.savedMs);
     const stalledMs = this.#calls.clock.monotonicMs() - sinceMs;
-    const isAtStart = failure !== undefined && this.#rounds === 0;
+    const isAtStart = failure !== undefined && this.#rounds === 0 && !this.#spool.isInherited;
     if (isAtStart || stalledMs >= this.#timing.retryForMs || isFatal(error)) throw error;
     if (this.#outage.hasWarned || (failure === undefined && stalledMs < WARN_AFTER_MS)) return;
     this.#outage.hasWarned = true;
@@ -190,7 +190,7 @@ export class Follower {
     }
   }
 
-  /** A first base that is unfinished is left to the next run: nobody relies on that backup yet. */
+  /** A first base that is unfinished is left to the next run, and the result is not restorable. */
   async #needsBase(last: CutRecord, stoppedAt: number): Promise<boolean> {
     const { newest } = this.#bases;
     if (newest === undefined) return false;

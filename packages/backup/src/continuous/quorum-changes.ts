@@ -33,6 +33,7 @@ export async function copyQuorumChanges(
   calls: ClusterCalls,
   { before, throughMs, sequence, selection, intervalMs, isLast }: Round,
   add: (page: ReadQuorumChangesResponse) => Promise<void>,
+  warn: (message: string) => unknown,
 ): Promise<{ state: QuorumState | undefined; needsCut: boolean; problem: string | undefined }> {
   const { clock, options } = calls;
   const limits = isLast ? options : { ...options, timeoutMs: ROUND.timeoutMs };
@@ -44,7 +45,11 @@ export async function copyQuorumChanges(
   let problem: string | undefined;
   let hasPages = false;
   try {
-    if (isLast && (await hasHints(calls, selection))) problem = "some hints are undelivered";
+    const settings = isLast ? await settingsOf(calls, selection) : [];
+    // Only a sloppy quorum acknowledges a write that no replica has.
+    if (settings.some(({ sloppy }) => sloppy) && !(await awaitHints(calls)))
+      problem = "some hints are undelivered";
+    let unread = 0;
     do {
       const readMs = calls.wallMs();
       const after = (state?.positions ?? []).map(([node, hex]) => {
@@ -59,8 +64,7 @@ export async function copyQuorumChanges(
         await add(values);
         at += values.count;
       }
-      if (isLast && journals.some(({ read }) => !read))
-        problem = "a node that may have the only copy of a write is not responding";
+      unread = journals.filter(({ read }) => !read).length;
       state = {
         since: page.lost ? sequence : (state?.since ?? sequence),
         positions: journals.map((one) => [one.node, Buffer.from(one.position).toString("hex")]),
@@ -68,6 +72,11 @@ export async function copyQuorumChanges(
         ...(page.more && { behindSinceMs }),
       };
     } while (state.behindSinceMs !== undefined && clock.monotonicMs() < endMs);
+    // A page comes from a majority of each shard's replicas, which suffices for W = 0, a majority.
+    if (settings.some(({ w }) => w > 0 && w <= unread))
+      problem = "a node that may have the only copy of a write is not responding";
+    else if (unread > 0 && settings.length > 0)
+      await warn("a node is down, so writes with a lower W than their keyspace's may be missing");
     if (state.behindSinceMs !== undefined) problem = "there is a backlog of changed keys";
   } catch (error) {
     if (!isClientError(error)) throw error;
@@ -77,11 +86,10 @@ export async function copyQuorumChanges(
   return { state, needsCut: hasPages || !isSame, problem };
 }
 
-/** Only a sloppy quorum acknowledges a write that no replica has. */
-async function hasHints(calls: ClusterCalls, selection: Round["selection"]): Promise<boolean> {
+async function settingsOf(calls: ClusterCalls, selection: Round["selection"]) {
   const { keyspaces } = await calls.read("listKeyspaces", {});
   const chosen = keyspaces.filter(({ name }) => selection.keyspaces?.includes(name) ?? true);
-  return chosen.some(({ quorum }) => quorum?.sloppy) && !(await awaitHints(calls));
+  return chosen.flatMap(({ quorum }) => quorum ?? []);
 }
 
 function fromHex(hex: string): Uint8Array {

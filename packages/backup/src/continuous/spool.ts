@@ -22,13 +22,13 @@ import { type BackupStorage, readObject, type StoredObject } from "../model/stor
 import { memoryStorage } from "../storage/memory-storage.js";
 import { type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
 
-interface SpoolDeps {
+export interface SpoolDeps {
   readonly clock: ClusterCalls["clock"];
   readonly target: FeedStore;
   readonly local: BackupStorage;
   readonly maxBytes: number;
   readonly signal: AbortSignal;
-  readonly warn: (message: string) => unknown;
+  readonly warn: (message: string) => Promise<unknown>;
 }
 
 interface Entry extends StoredObject {
@@ -51,6 +51,8 @@ export class Spool {
   uploadedMs = -Infinity;
   /** How often the spool was dropped. */
   drops = 0;
+  /** Whether an earlier follower has left cuts, which shows that the target used to work. */
+  isInherited = false;
   readonly #deps: SpoolDeps;
   readonly #local: FeedStore;
   #entries: Entry[] = [];
@@ -80,6 +82,7 @@ export class Spool {
     const record = last && (await this.#local.readableCut(last.sequence));
     this.#bytes = found.reduce((sum, { size }) => sum + size + FILE_BYTES, 0);
     for (const object of found) this.#add(object);
+    this.isInherited = record !== undefined;
     // No cut can follow a damaged one, so those before it are stored first.
     if (record === undefined) await this.flush();
     return record;

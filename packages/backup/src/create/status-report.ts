@@ -51,6 +51,7 @@ export async function reportFeed(
       target: location.slice(-MAX_TARGET_LENGTH),
       lagMs: Math.max(0, Math.round(nowMs - restorableMs - excusedMs)),
       gaps,
+      ...(!isRestorable && { needsBase: true }),
       lastGapAgeMs: lastGapMs === undefined ? undefined : ageOf(calls, lastGapMs),
     };
     if (await send(calls, { feed }, signal))

@@ -31,6 +31,9 @@ function checkFeed(feed: ContinuousBackupStatus): readonly Observation[] {
   if (silent) {
     const advice = `Start \`titan backup --follow\` again. ${FORGET}`;
     found.push(warning("troubles", `${behind}, and its follower is silent.`, advice));
+  } else if (feed.needsBase) {
+    const meaning = `${behind}, and its latest cut cannot be restored until a base backup finishes.`;
+    found.push(warning("troubles", meaning, "If this lasts, read the follower's messages."));
   } else if (lagMs > MAX_LAG_MS) {
     const advice =
       "Read the follower's messages: its target may be slow, full, unreachable or damaged, or its quorum keyspaces may be behind.";

@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { deltaName } from "../../../backup/src/format/feed-names.js";
+import { openStore } from "../../../backup/src/continuous/feed.js";
+import type { CutRecord } from "../../../backup/src/continuous/feed-store.js";
+import { deltaName, partName } from "../../../backup/src/format/feed-names.js";
 import { permanent } from "../../../backup/src/model/errors.js";
 import {
   type BackupClient,
@@ -36,9 +38,25 @@ function damage(rig: Rig, name: string, kind: (typeof KINDS)[number], draw = dra
     );
 }
 
+/** Moves the data of every third delta into a part, as the follower does only above 8 MiB. */
+async function makeParts(rig: Rig): Promise<void> {
+  const store = await openStore(rig.storage, {}, "makeParts()");
+  for (const name of rig.names(/^deltas/).filter((_, at) => at % 3 === 0)) {
+    const opened = (await store.openObject<CutRecord>(name))!;
+    const frames: Buffer[] = [];
+    for await (const frame of opened.data()) frames.push(frame);
+    if (frames.length === 0) continue;
+    const part = partName(opened.record.cut.sequence, opened.record.id, 0);
+    rig.objects.set(part, await store.encode(part, {}, frames));
+    rig.objects.set(name, await store.encode(name, { ...opened.record, parts: 1 }));
+  }
+  expect(rig.names(/^deltas.*\.0$/)).not.toEqual([]);
+}
+
 /** Two runs with full and incremental bases, and the cluster's state at and between the cuts. */
 async function history(draw: Draw) {
   const rig = new Rig();
+  rig.keyspaces.push({ name: "carts", id: 2, defaultTtlMs: 0, quorum: { w: 0 } });
   const moments = new Map<number, object>();
   for (const seconds of [6, 2]) {
     rig.floor = rig.log.push({ key: "unseen", value: `${seconds}` });
@@ -46,6 +64,7 @@ async function history(draw: Draw) {
     await rig.clock.advanceAsync(0);
     for (let second = 0; second < seconds; second += 1) {
       rig.put(`k${draw(7)}`, undefined);
+      rig.put(rig.quorumPrefix + draw(2), draw(3) === 0 ? undefined : `${rig.nowMs}`);
       await rig.busy(1);
       moments.set(rig.nowMs + draw(2) * 500, rig.state());
     }
@@ -55,6 +74,7 @@ async function history(draw: Draw) {
     await rig.clock.advanceAsync(1_000);
   }
   await rig.clock.advanceAsync(60_000);
+  await makeParts(rig);
   return { rig, moments };
 }
 
@@ -170,10 +190,12 @@ test.each(["base", "delta"])("a lost %s counts as lag until it is replaced", asy
   await rig.busy(60);
   expect(follower.progress?.isRestorable).toBe(false);
   expect(rig.reports.at(-1)?.lagMs).toBeGreaterThan(55_000);
+  expect(rig.reports.at(-1)?.needsBase).toBe(true);
   rig.onCall = undefined;
   await rig.busy(20);
   expect(await rig.restored("latest")).toEqual(rig.state());
   expect(rig.reports.at(-1)?.lagMs).toBeLessThan(2_000);
+  expect(rig.reports.at(-1)?.needsBase).toBeUndefined();
 });
 
 test("periods without cuts are not listed", async () => {

@@ -4,6 +4,8 @@ import { ManualClock } from "@titan/platform/testing";
 import {
   ChangeSet,
   type ListChangesRequest,
+  type ListQuorumChangesRequest,
+  QuorumChangeSet,
   type ReportBackupRequest,
   type TakeCutRequest,
 } from "@titan/proto";
@@ -42,7 +44,12 @@ export class Rig {
   /** A rollback changes it. */
   era = 1;
   readonly reports: NonNullable<ReportBackupRequest["feed"]>[] = [];
-  keyspaces = [{ name: "default", id: 1, defaultTtlMs: 0 }];
+  /** Keys that begin with this are in the quorum keyspace 2, which a test has to add. */
+  readonly quorumPrefix = "quorum/";
+  isNodeDown = false;
+  keyspaces: { name: string; id: number; defaultTtlMs: number; quorum?: object }[] = [
+    { name: "default", id: 1, defaultTtlMs: 0 },
+  ];
   /** An entry's revision is its place, from 1. Cuts and pins are entries without a key. */
   readonly log: { key?: string; value?: string | undefined }[] = [];
   #draws = 0;
@@ -130,13 +137,26 @@ export class Rig {
         era: this.era,
         diverged: (request.era ?? this.era) !== this.era,
       }),
+      listKeyspaces: () => ({ keyspaces: this.keyspaces }),
+      listQuorumChanges: (request: ListQuorumChangesRequest) => this.#listQuorumChanges(request),
+      readQuorumChanges: ({ keys: [key = ""] }: { keys: string[] }) => {
+        const puts = this.#entries([key], this.log.length);
+        const set = { keyspaceId: 2, puts, deletes: puts.length > 0 ? [] : [Buffer.from(key)] };
+        return {
+          changes: QuorumChangeSet.encode({ keyspaces: [set] }).finish(),
+          count: 1,
+          bytes: 1,
+        };
+      },
       reportBackup: ({ feed }: ReportBackupRequest) => ({ count: feed && this.reports.push(feed) }),
       pinShards: () => {
         const pin = { shard: 0, node: 1, revision: this.log.push({}), pinnedAtMs: this.nowMs };
         return { pins: [{ ...pin, keys: 0 }], keyspaces: this.keyspaces };
       },
       readPin: ({ pin, keyspaceId }: { pin: { revision: number }; keyspaceId: number }) => {
-        const keys = keyspaceId === 1 ? Object.keys(this.state(pin.revision)).sort() : [];
+        const keys = Object.keys(this.state(pin.revision))
+          .filter((key) => this.#keyspaceOf(key) === keyspaceId)
+          .sort();
         return { entries: this.#entries(keys, pin.revision), more: false, lost: "" };
       },
     };
@@ -147,6 +167,21 @@ export class Rig {
     const random = { nextInt: () => (this.#draws += 1) };
     const caller = { context: { clock: this.clock, random }, options: { endpoints: [] }, call };
     return { shared: { caller } } as unknown as BackupClient;
+  }
+
+  #keyspaceOf(key: string): number {
+    return key.startsWith(this.quorumPrefix) ? 2 : 1;
+  }
+
+  #listQuorumChanges({ journals: [after] }: ListQuorumChangesRequest) {
+    const all = this.log.flatMap(({ key = "" }) => (this.#keyspaceOf(key) === 2 ? key : []));
+    const position = Buffer.from(`${all.length}`);
+    const journals = [1, 2, 3].map((node) => ({
+      node,
+      position,
+      read: node < 3 || !this.isNodeDown,
+    }));
+    return { journals, keys: after ? all.slice(Number(text(after.position))) : [], lost: !after };
   }
 
   #takeCut({ revisions, unlessEpoch }: TakeCutRequest) {
@@ -170,7 +205,8 @@ export class Rig {
     const [after, through] = [position?.after ?? 0, Number(text(snapshotId))];
     if (after < this.floor) return { overflowed: true };
     const { key } = this.log[after] ?? {};
-    const keys = key === undefined || keyspaces.length === 0 ? [] : [key];
+    const keys =
+      key === undefined || keyspaces.length === 0 || this.#keyspaceOf(key) === 2 ? [] : [key];
     const puts = this.#entries(keys, through);
     const deletes = puts.length > 0 ? [] : keys.map((one) => Buffer.from(one));
     const changes = ChangeSet.encode({ keyspaces: [{ keyspaceId: 1, puts, deletes }] }).finish();

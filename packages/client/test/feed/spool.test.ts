@@ -1,5 +1,5 @@
 import { sleep } from "@titan/platform";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { permanent } from "../../../backup/src/model/errors.js";
 import {
   BackupError,
@@ -13,7 +13,11 @@ const down = () => Promise.reject(new BackupError("BACKUP_IO", "the target fails
 
 async function started(options: FollowOptions = {}, rig = new Rig()) {
   const files = new Map<string, Uint8Array>();
-  const follow = () => rig.follow({ spool: memoryStorage({ objects: files }), ...options });
+  // The copies of headers are kept apart, so that `files` has only cuts.
+  const [cuts, headers] = [memoryStorage({ objects: files }), memoryStorage()];
+  const at = (name: string) => (name.startsWith("targets/") ? headers : cuts).at(name);
+  const spool = Object.assign(memoryStorage(), { at });
+  const follow = () => rig.follow({ spool, ...options });
   const follower = follow();
   await rig.busy(3);
   return { rig, files, follow, follower };
@@ -64,6 +68,73 @@ test.each(["intact", "damaged", "missing", "outdated"])(
     ]);
   },
 );
+
+/** A follower has given up during an outage, and has left its spool. */
+async function interrupted() {
+  const all = await started({ retryForMs: 30_000 });
+  all.rig.onStorage = down;
+  while (all.follower.error === undefined) await forgetful(all.rig, 1);
+  return all;
+}
+
+test.each(["fails", "hangs", "only reads"])(
+  "a restart while the target %s makes no gap",
+  async (kind) => {
+    const { rig, files, follow } = await interrupted();
+    if (kind === "hangs") rig.onStorage = () => sleep(rig.clock, 21_000).then(down);
+    if (kind === "only reads")
+      rig.onStorage = async (operation, _, run) => (operation === "create" ? down() : run());
+    const next = follow();
+    await forgetful(rig, 20);
+    const [during, state] = [rig.nowMs, rig.state()];
+    rig.onStorage = undefined;
+    await forgetful(rig, 6);
+    expect(await next.stop()).toMatchObject({ gaps: 0, isRestorable: true });
+    expect([await rig.restored(during), files.size]).toEqual([state, 0]);
+  },
+);
+
+test("a restart during an outage gives up in time, and adds nothing to another backup", async () => {
+  const { rig, follow } = await interrupted();
+  const second = follow();
+  await rig.busy(31);
+  expect([String(second.error), rig.clock.timerCount]).toEqual([
+    "BackupError: the target fails",
+    0,
+  ]);
+  follow();
+  await rig.busy(3);
+  rig.objects.clear();
+  rig.onStorage = undefined;
+  await rig.busy(4);
+  await verifyFeed(rig.storage);
+  expect([await rig.restored("latest"), rig.names(/^deltas/).length < 10]).toEqual([
+    rig.state(),
+    true,
+  ]);
+});
+
+test.each(["relative", import.meta.filename])(
+  "an unusable state directory is only a warning (%#)",
+  async (path) => {
+    vi.stubEnv("XDG_STATE_HOME", path);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const rig = new Rig();
+    Object.assign(rig.storage, { location: "backups/live" });
+    const follower = rig.follow();
+    await vi.waitUntil(async () => (await rig.busy(1), follower.progress?.isRestorable), 60_000);
+    expect(rig.warnings).toEqual([expect.stringContaining("there is no spool")]);
+  },
+);
+
+test.each([0, 1, 2])("with a node down, a stop fails only for W = 1 (W = %i)", async (w) => {
+  const rig = new Rig();
+  rig.keyspaces.push({ name: "carts", id: 2, defaultTtlMs: 0, quorum: { w } });
+  const { follower } = await started({}, rig);
+  rig.isNodeDown = true;
+  await follower.stop();
+  expect(String(follower.error ?? rig.warnings)).toContain(w === 1 ? "only copy" : "a lower W");
+});
 
 test("a full spool warns, and keeps what it has", async () => {
   const { rig, files, follower } = await started({ spoolBytes: 15_000 });

@@ -9,7 +9,7 @@ import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
 import type { QuorumLevel } from "../../model/map/cluster-map.js";
-import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import { keyspaceAdmin } from "./access-rules.js";
 import { ADMIN_CALL, ADMIN_STEP_CALL } from "./call-definition.js";
@@ -63,8 +63,12 @@ export function createAlterService(
     ),
     // Nobody reads a report back, so it does not wait for the other nodes, one of which may hang.
     reportBackup: calls.write(ADMIN_STEP_CALL, async (request) => {
-      const { meta, clusterClock } = cluster();
-      const report = toReport(request, Math.floor(clusterClock.nowMs()));
+      const { meta, map, clusterClock } = cluster();
+      const report = toReport(
+        request,
+        Math.floor(clusterClock.nowMs()),
+        featureLevelOf(map.current),
+      );
       await requireFeatureLevel(cluster(), FEATURE_LEVELS.corrections, RECORD);
       await meta.change(report, ADMIN_CHANGE);
       return {};
@@ -76,7 +80,11 @@ export function createAlterService(
   };
 }
 
-function toReport({ backupAgeMs, feed }: ReportBackupRequest, nowMs: number): MapCommand {
+function toReport(
+  { backupAgeMs, feed }: ReportBackupRequest,
+  nowMs: number,
+  level: number,
+): MapCommand {
   const timeOf = (ageMs: number | undefined) =>
     ageMs === undefined ? undefined : nowMs - Math.min(ageMs, MAX_AGE_MS);
   const report = { type: "report-backup", backupAtMs: timeOf(backupAgeMs) } as const;
@@ -84,7 +92,9 @@ function toReport({ backupAgeMs, feed }: ReportBackupRequest, nowMs: number): Ma
   const { target, gaps } = feed;
   checkTarget(target, "feed.target");
   const times = { reportedAtMs: nowMs, lastGapAtMs: timeOf(feed.lastGapAgeMs) };
-  return { ...report, feed: { target, gaps, lagMs: Math.min(feed.lagMs, MAX_AGE_MS), ...times } };
+  const lagMs = Math.min(feed.lagMs, MAX_AGE_MS);
+  const base = feed.needsBase && level >= FEATURE_LEVELS.baseReports && { needsBase: true };
+  return { ...report, feed: { target, gaps, lagMs, ...times, ...base } };
 }
 
 function checkTarget(target: string, field: string): void {

@@ -38,7 +38,7 @@ export interface BackupAges {
   readonly feeds: readonly FeedAges[];
 }
 
-interface FeedAges extends Pick<MapFeed, "target" | "lagMs" | "gaps"> {
+interface FeedAges extends Pick<MapFeed, "target" | "lagMs" | "gaps" | "needsBase"> {
   readonly isSilent: boolean;
   readonly lastGapAgeMs: number | undefined;
 }
@@ -47,13 +47,12 @@ interface FeedAges extends Pick<MapFeed, "target" | "lagMs" | "gaps"> {
 export function backupAges({ backups }: ClusterMap, nowMs: number): BackupAges | undefined {
   if (backups === undefined) return undefined;
   const since = (atMs: number): number => Math.max(0, Math.round(nowMs - atMs));
-  const feeds = backups.feeds.map(({ target, reportedAtMs, lagMs, gaps, lastGapAtMs }) => {
+  const feeds = backups.feeds.map(({ reportedAtMs, lagMs, lastGapAtMs, ...rest }) => {
     const isSilent = since(reportedAtMs) > SILENCE_MS;
     return {
-      target,
+      ...rest,
       lagMs: isSilent ? lagMs + since(reportedAtMs) : lagMs,
       isSilent,
-      gaps,
       lastGapAgeMs: lastGapAtMs === undefined ? undefined : since(lastGapAtMs),
     };
   });

@@ -170,6 +170,7 @@ export const feedSchema = record({
   lagMs: z.int().min(0),
   gaps: z.int().min(0),
   lastGapAtMs: z.int().optional(),
+  needsBase: z.boolean().optional(),
 });
 export type MapFeed = z.output<typeof feedSchema>;
 

@@ -34,6 +34,8 @@ export const FEATURE_LEVELS = {
   orderedBackups: 8,
   /** Nodes keep a journal of changed quorum keys once a continuous backup asks for it. */
   quorumJournals: 8,
+  /** The map records that a continuous backup needs a new base. */
+  baseReports: 8,
   /** Peers know the calls that keep a resent write from running on a second node. */
   writeClaims: 8,
 } as const;

@@ -7,6 +7,7 @@
  *
  * - Nothing is written before the first read. From then on, a record and its entry share a batch.
  * - A reader gets every entry after its position, or is told that some are lost.
+ * - A journal that has overflowed since its last read is of no use to any reader, and is removed.
  * - Removals are not listed, since collecting a tombstone or handing a record over changes no value.
  *
  * For example, a backup has read up to offset 256. A delete of `k` adds the entry 512, the tombstone is
@@ -37,26 +38,31 @@ const KEPT_BYTES = 32 * 1024 * 1024;
 const MIN_ENTRY_BYTES = 256;
 /** The records of one entry, and the entries that are removed together. */
 const CHUNK_BYTES = 64 * 1024;
+const REMOVALS_PER_BATCH = 256;
 const PREFIX = Uint8Array.of(AREA.journal);
 
 export class Journal {
-  /** Whether batches get entries. */
+  /** If not, batches get entries only until all older ones are removed. */
   isWanted: boolean;
   /** The position of the newest durable entry. */
   last: Uint8Array | undefined;
   readonly #engine: StoreReader;
   readonly #random: Random;
+  /** No reader has a position beyond this offset. */
+  #readOffset: number;
 
   constructor(engine: StoreReader, random: Random) {
     this.#engine = engine;
     this.#random = random;
     [this.last] = engine.keysSync({ prefix: PREFIX, reverse: true });
     this.isWanted = this.last !== undefined;
+    this.#readOffset = offsetOf(this.last);
   }
 
   /** Adds the entries for `written` to a batch. @returns the value of `last` once that is durable */
   append(written: Written, batch: StoreChange[]): Uint8Array | undefined {
-    if (!this.isWanted) return undefined;
+    if (offsetOf(this.last) - this.#readOffset > KEPT_BYTES) this.isWanted = false;
+    if (!this.isWanted && (this.last === undefined || this.#removeOldest(batch))) return undefined;
     let { last } = this;
     let entry = { bytes: 0, keys: [] as Uint8Array[] };
     const close = (): void => {
@@ -80,7 +86,18 @@ export class Journal {
     return last;
   }
 
+  /** @returns whether no entry is left */
+  #removeOldest(batch: StoreChange[]): boolean {
+    const limit = batch.length + REMOVALS_PER_BATCH;
+    for (const key of this.#engine.keysSync({ prefix: PREFIX })) {
+      if (batch.length === limit) return false;
+      batch.push({ type: "delete", key });
+    }
+    return true;
+  }
+
   read(after: Uint8Array, maxBytes: number): JournalPage {
+    this.#readOffset = offsetOf(this.last);
     const lost = { position: this.last ?? after, keys: [], more: false, lost: true };
     if (after[0] !== AREA.journal || !this.#engine.has(after)) return lost;
     const range = { gt: after, lt: positionAt(offsetOf(this.last) + 1, 0) };

@@ -167,6 +167,8 @@ export interface ContinuousBackupStatus {
   /** How many periods in it cannot be restored. */
   readonly gaps: number;
   readonly lastGapAgeMs?: number | undefined;
+  /** Set while its latest cut cannot be restored without a new base backup. From feature level 8. */
+  readonly needsBase?: boolean | undefined;
   /** Whether the follower has stopped reporting. */
   readonly silent?: boolean | undefined;
 }

@@ -294,7 +294,11 @@ export interface ContinuousBackupStatus {
     | number
     | undefined;
   /** Set in a status if its follower has not reported for 45 seconds. */
-  silent?: boolean | undefined;
+  silent?:
+    | boolean
+    | undefined;
+  /** Set while its latest cut cannot be restored without a new base backup. From feature level 8. */
+  needsBase?: boolean | undefined;
 }
 
 /** A rise of the number of shards that is in progress. */

@@ -1879,6 +1879,7 @@ function writeContinuousBackupStatus($w: WireWriter, $m: cluster.DeepPartial<clu
   if ($m.gaps != null && !($m.gaps === 0)) $w.uint32(24, $m.gaps);
   if ($m.lastGapAgeMs != null) { $w.uint64(32, $m.lastGapAgeMs); }
   if ($m.silent != null) { $w.bool(40, $m.silent); }
+  if ($m.needsBase != null) { $w.bool(48, $m.needsBase); }
 }
 
 function readContinuousBackupStatus($r: WireReader, $end: number): cluster.ContinuousBackupStatus {
@@ -1887,6 +1888,7 @@ function readContinuousBackupStatus($r: WireReader, $end: number): cluster.Conti
   let gaps: cluster.ContinuousBackupStatus["gaps"] = 0;
   let lastGapAgeMs: cluster.ContinuousBackupStatus["lastGapAgeMs"] = undefined;
   let silent: cluster.ContinuousBackupStatus["silent"] = undefined;
+  let needsBase: cluster.ContinuousBackupStatus["needsBase"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1905,12 +1907,15 @@ function readContinuousBackupStatus($r: WireReader, $end: number): cluster.Conti
       case 40:
         silent = $r.bool();
         break;
+      case 48:
+        needsBase = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { target, lagMs, gaps, lastGapAgeMs, silent };
+  return { target, lagMs, gaps, lastGapAgeMs, silent, needsBase };
 }
 
 function completeContinuousBackupStatus($m: cluster.DeepPartial<cluster.ContinuousBackupStatus>): cluster.ContinuousBackupStatus {
@@ -1920,6 +1925,7 @@ function completeContinuousBackupStatus($m: cluster.DeepPartial<cluster.Continuo
     gaps: $m.gaps ?? 0,
     lastGapAgeMs: $m.lastGapAgeMs ?? undefined,
     silent: $m.silent ?? undefined,
+    needsBase: $m.needsBase ?? undefined,
   };
 }
 

@@ -1,0 +1,53 @@
+/** Lets a follower that is restarted during an outage continue its spool until the target answers. */
+
+import { reasonOf, waitFor } from "@titan/platform";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { BackupError, isBackupError, isPermanent, permanent } from "../model/errors.js";
+import { memoryStorage } from "../storage/memory-storage.js";
+import { CutWriter } from "./cut-writer.js";
+import type { FeedStore } from "./feed-store.js";
+import type { Timing } from "./follower.js";
+import { Spool, type SpoolDeps } from "./spool.js";
+
+const ROUND_MS = 1_000;
+
+/**
+ * Retries `open` only if the spool has cuts.
+ * @param deps its `target` is the local copy of the feed's header
+ */
+export async function openWhileSpooling(
+  calls: ClusterCalls,
+  deps: SpoolDeps,
+  { intervalMs, retryForMs }: Timing,
+  open: () => Promise<FeedStore>,
+): Promise<FeedStore> {
+  const { clock, signal, warn } = deps;
+  const silence = () => new BackupError("BACKUP_IO", "the target does not answer");
+  // Nothing is uploaded from here, since the target may have another feed by now.
+  const offline = memoryStorage({ intercept: () => Promise.reject(permanent(silence())) });
+  const target = deps.target.withStorage(offline);
+  const cuts = new CutWriter(calls, target, new Spool({ ...deps, target }), warn, intervalMs);
+  if (!(await cuts.resumeOffline().catch(() => false))) return open();
+  const endMs = clock.monotonicMs() + retryForMs;
+  const state: { store?: FeedStore; error: unknown } = { error: silence() };
+  let opening: Promise<unknown> | undefined;
+  for (let round = 0; ; round += 1) {
+    opening ??= open().then(
+      (store) => (state.store = store),
+      (error: unknown) => ([state.error, opening] = [error, undefined]),
+    );
+    await waitFor(
+      clock,
+      ROUND_MS,
+      signal,
+      (wake) => void opening?.then(() => state.store && wake()),
+    );
+    const { store, error } = state;
+    if (store !== undefined) return store;
+    const isOutage = isBackupError(error) && error.code === "BACKUP_IO" && !isPermanent(error);
+    if (!isOutage || signal.aborted || clock.monotonicMs() >= endMs) throw error;
+    if (round === 0) await warn(`cuts are only being spooled; retrying: ${reasonOf(error)}`);
+    // The next round retries, and the follower reports a gap if one results.
+    await cuts.advance("regular").catch(() => {});
+  }
+}
