@@ -18,6 +18,7 @@ const running = new Set();
 const background = [];
 const mounts = [];
 const env = { ...process.env, PATH: `${folder}${delimiter}${process.env.PATH}`, no_proxy: "*" };
+env.XDG_STATE_HOME = join(folder, ".state");
 const LOCAL_SCP = `#!/bin/bash
 target=\${!#}
 mkdir -p "\${target%%:*}" && cp "\${@:1:$#-1}" "\${target/://}"

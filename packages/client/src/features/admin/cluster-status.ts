@@ -133,7 +133,7 @@ export interface ClusterStatus {
     readonly primaryClusterId?: string;
     /** The last moment of the primary that it has applied completely, in ISO 8601. */
     readonly moment?: string;
-    /** How long ago that was. */
+    /** How long ago that was, or the age of the quorum keyspaces if they are over 10 s older. */
     readonly lagMs?: number;
   };
   /** Present if the cluster was a standby. Times are in ISO 8601. */
