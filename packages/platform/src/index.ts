@@ -24,7 +24,7 @@ export {
   runCallback,
   type Settled,
 } from "./nesting.js";
-export { NodeFileSystem } from "./node/node-file-system.js";
+export { GroupFileSystem, NodeFileSystem } from "./node/node-file-system.js";
 export { NodeProcessTable } from "./node/process-table.js";
 export {
   checkOptions,

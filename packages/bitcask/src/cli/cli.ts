@@ -16,6 +16,7 @@ import { MAX_KEY_BYTES } from "../index/keys/key-probe.js";
 import { BitcaskError, isBitcaskError } from "../model/errors.js";
 import type { BitcaskOptions } from "../model/options.js";
 import { openAsGuest } from "../shared/open-shared.js";
+import { forGroup } from "../shared/settings.js";
 import { findEndpoints } from "../shared/wire/endpoint.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { readKeys } from "./keys.js";
@@ -95,7 +96,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     const report = await repair(directoryOf(line), {
       encryption,
       indexMemoryBytes,
-      ports: ports.store,
+      ports: forGroup(ports.store),
     });
     await print(line, ports, report, describeRepair(report));
     const isLossless = report.found.damages.every(({ kind }) => kind === "hint");
@@ -249,7 +250,7 @@ async function storeOptions(line: CommandLine, ports: CliPorts): Promise<Bitcask
     createIfMissing: line.mayCreate,
     autoMerge: false,
     encryption: await readKeys(line.keyFiles, ports),
-    ports: ports.store,
+    ports: forGroup(ports.store),
     index: line.index,
     indexMemoryBytes: line.indexMemoryBytes,
     onOpenProgress: ({ loadedBytes, totalBytes }) =>

@@ -1,11 +1,11 @@
 /** Copies, commands, users and scripts around a shared store. */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, chownSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { COMMAND, isLinux, kill, OPEN, start, startOwner } from "./programs.js";
+import { COMMAND, ENTRY, isLinux, kill, OPEN, start, startOwner } from "./programs.js";
 import { newDirectory, open, openPair, range } from "./rig.js";
 
 const PATIENTLY = { timeout: 60_000 };
@@ -20,13 +20,36 @@ test("the directory of a killed owner can be copied", async () => {
   expect(await (await open(copy)).get("k")).toBe("v");
 });
 
-test.runIf(isLinux)("the entry becomes a socket when another container asks for one", async () => {
+const canUnshare = spawnSync("unshare", ["-n", "true"]).status === 0;
+
+test.runIf(canUnshare)("a process of another network namespace gets a socket", async () => {
   const { directory, follower } = await openPair();
-  const entry = join(directory, entryOf(directory) ?? "");
-  writeFileSync(entry, "\n");
-  await expect.poll(() => statSync(entry).isSocket(), PATIENTLY).toBe(true);
-  await (await open(directory)).put("k", "v");
+  const load = spawn("unshare", ["-n", process.execPath, COMMAND, "load", directory]);
+  onTestFinished(() => void load.kill());
+  load.stdin.end('{"key":"k","value":"v"}\n');
+  expect(await once(load, "exit")).toEqual([0, null]);
   expect(await follower.get("k")).toBe("v");
+});
+
+test.runIf(isLinux)("so does release 0.2.0, which only keeps trying the lock", async () => {
+  const { directory } = await openPair();
+  const tryLock = (): boolean => {
+    const record = join(directory, "lock.0123456789abcdef.tmp");
+    writeFileSync(record, "{}");
+    rmSync(record);
+    return statSync(join(directory, entryOf(directory) ?? "")).isSocket();
+  };
+  await expect.poll(tryLock, PATIENTLY).toBe(true);
+});
+
+test.runIf(isLinux)("a store that is not shared stays private in a group's directory", async () => {
+  const directory = newDirectory();
+  chmodSync(directory, 0o2770);
+  const entry = JSON.stringify(join(ENTRY, "../../index.js"));
+  const source = `const { Bitcask } = await import(${entry});
+    process.umask(0o007); await Bitcask.open(process.env.STORE);`;
+  await start(directory, source).exited;
+  expect(statSync(join(directory, "manifest")).mode & 0o777).toBe(0o600);
 });
 
 test("a server with its own options takes the store over from bitcask load", async () => {

@@ -22,8 +22,6 @@ const OPEN_FLAGS: Readonly<Record<OpenMode, string>> = {
 /** Only the owner may read the data. */
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
-/** The exception: a setgid directory that its group may write, and others may not. */
-const GROUP_DIRECTORY = { mask: 0o2022, bits: 0o2020 };
 const GROUP_FILE_MODE = 0o660;
 
 /** The longest pause between attempts to replace a file that is in use. */
@@ -60,31 +58,22 @@ async function makeOneDirectory(path: string): Promise<Error | undefined> {
   }
 }
 
-/** The directory of a file that is about to be created. Opening reports why there is none. */
-function parentOf(path: string, mode: OpenMode): fs.Stats | undefined {
-  try {
-    return mode === "create-exclusive" ? fs.statSync(dirname(path)) : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function fileModeIn(parent: fs.Stats | undefined): number {
-  const isOfGroup = ((parent?.mode ?? 0) & GROUP_DIRECTORY.mask) === GROUP_DIRECTORY.bits;
-  return isOfGroup ? GROUP_FILE_MODE : FILE_MODE;
+function accessOf(fileSystem: FileSystem, path: string, mode: OpenMode): number {
+  if (mode !== "create-exclusive" || !(fileSystem instanceof GroupFileSystem)) return FILE_MODE;
+  return (fs.statSync(dirname(path)).mode & 0o2022) === 0o2020 ? GROUP_FILE_MODE : FILE_MODE;
 }
 
 /**
  * Keeps a new file private unless the umask, too, lets the group write. Gives a file that root
  * created to the directory's owner, who could not open it otherwise.
  */
-function setAccess(descriptor: number, parent: fs.Stats): void {
+function setAccess(descriptor: number, path: string, access: number): void {
   try {
-    const mode = fileModeIn(parent);
-    if (mode !== FILE_MODE && (fs.fstatSync(descriptor).mode & mode) !== mode)
+    if (access !== FILE_MODE && (fs.fstatSync(descriptor).mode & access) !== access)
       fs.fchmodSync(descriptor, FILE_MODE);
-    if (process.geteuid?.() === 0 && parent.uid !== 0)
-      fs.fchownSync(descriptor, parent.uid, parent.gid);
+    if (process.geteuid?.() !== 0) return;
+    const { uid, gid } = fs.statSync(dirname(path));
+    if (uid !== 0) fs.fchownSync(descriptor, uid, gid);
   } catch {
     // Network shares and FAT disks do not let the owner be changed.
   }
@@ -106,16 +95,16 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async open(path: string, mode: OpenMode): Promise<FileHandle> {
-    const parent = parentOf(path, mode);
-    const descriptor = await openAsync(path, OPEN_FLAGS[mode], fileModeIn(parent));
-    if (parent !== undefined) setAccess(descriptor, parent);
+    const access = accessOf(this, path, mode);
+    const descriptor = await openAsync(path, OPEN_FLAGS[mode], access);
+    if (mode === "create-exclusive") setAccess(descriptor, path, access);
     return new NodeFileHandle(descriptor, mode);
   }
 
   openSync(path: string, mode: OpenMode): FileHandle {
-    const parent = parentOf(path, mode);
-    const descriptor = fs.openSync(path, OPEN_FLAGS[mode], fileModeIn(parent));
-    if (parent !== undefined) setAccess(descriptor, parent);
+    const access = accessOf(this, path, mode);
+    const descriptor = fs.openSync(path, OPEN_FLAGS[mode], access);
+    if (mode === "create-exclusive") setAccess(descriptor, path, access);
     return new NodeFileHandle(descriptor, mode);
   }
 
@@ -197,6 +186,9 @@ export class NodeFileSystem implements FileSystem {
     return availableBytes(await statfsAsync(path));
   }
 }
+
+/** Shares new files with the group of a setgid directory that the group may write, and others may not. */
+export class GroupFileSystem extends NodeFileSystem {}
 
 class NodeFileHandle implements FileHandle {
   readonly #descriptor: number;

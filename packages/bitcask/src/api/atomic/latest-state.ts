@@ -23,7 +23,7 @@ import {
 import { createLocation } from "../../index/key-index.js";
 import type { ValueUnpacker } from "../../model/compression/value-packer.js";
 import type { StoredEntry } from "../../model/entries.js";
-import { asNotApplied, notApplied } from "../../model/errors.js";
+import { asNotApplied, notApplied, rejection } from "../../model/errors.js";
 import type { SyncMode } from "../../model/options.js";
 
 const IDLE_ANSWERS_PER_TURN = 256;
@@ -64,7 +64,7 @@ export class LatestState {
    * @param bytes size of the call's arguments, for the bounds of the queue
    * @param reads bring what `decide` needs from a slow disk into the caches; they never reject
    */
-  async change<T>(
+  change<T>(
     bytes: number,
     sync: SyncMode,
     decide: () => Decision<T>,
@@ -92,7 +92,11 @@ export class LatestState {
       if (records.length === 0) await this.pause();
       return result;
     };
-    return this.#inTurn(bytes, step, reads);
+    try {
+      return this.#inTurn(bytes, step, reads);
+    } catch (error) {
+      return rejection(error);
+    }
   }
 
   /**
@@ -223,10 +227,6 @@ class QueuedWrites {
       this.#index(last, segment.records);
       return;
     }
-    // Each deletion begins a cohort.
-    const before = segment?.cohorts.at(-2);
-    if (segment && last && before && this.#indexed.get(before)?.end === before.end)
-      return this.#index(last, segment.records);
     const unread = [];
     for (const queued of this.#backlog.newestFirst()) {
       unread.push(queued);

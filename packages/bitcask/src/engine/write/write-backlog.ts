@@ -21,6 +21,8 @@ const FIRST_BUFFER_BYTES = 16 * 1024;
 const MAX_COHORT_CALLS = 256;
 /** A cohort is never divided, and its keys must fit into the memtable of a disk index. */
 const MAX_COHORT_KEY_BYTES = 64 * 1024;
+/** Deletions share a cohort only up to a size that the spare space of a full disk can take. */
+const MAX_COHORT_DELETION_BYTES = 2048;
 
 /** Learns a call's result, or its error, when the call has its place in the order of writes. */
 export type OnDecided = (result?: unknown, error?: unknown) => void;
@@ -105,7 +107,7 @@ export class WriteBacklog {
     if (kind === "sync" && segment.lastCohort?.kind === "sync") return segment.lastCohort.promise;
     const start = segment.records.length;
     segment.write(records);
-    const cohort = this.#cohortOf(segment, start, kind, sync);
+    const cohort = this.#cohortOf(segment, start, kind, sync, size.keys);
     cohort.add(segment.records.length, size.keys, size.keyBytes);
     this.end += records.length;
     this.onDecided?.();
@@ -123,7 +125,7 @@ export class WriteBacklog {
     const segment = this.#openSegment();
     const start = segment.records.length;
     segment.records.append(key, value, expiresAt, 0);
-    const cohort = this.#cohortOf(segment, start, "write", sync);
+    const cohort = this.#cohortOf(segment, start, "write", sync, 1);
     cohort.add(segment.records.length, 1, keyBytes);
     this.end += 1;
     this.onDecided?.();
@@ -131,11 +133,11 @@ export class WriteBacklog {
   }
 
   /** The cohort for a call whose records lie in the segment from `start` on. */
-  #cohortOf(segment: WriteSegment, start: number, kind: CohortKind, sync: SyncMode): WriteCohort {
+  #cohortOf(segment: WriteSegment, start: number, kind: CohortKind, sync: SyncMode, keys: number) {
     const bytes = segment.records.length - start;
     const isFileFull = this.#plan(bytes);
     let cohort = segment.lastCohort;
-    if (cohort === undefined || isFileFull || !cohort.takes(kind, sync)) {
+    if (cohort === undefined || isFileFull || !cohort.takes(kind, sync, keys, bytes)) {
       cohort = new WriteCohort(kind, sync, start);
       segment.cohorts.push(cohort);
     }
@@ -149,7 +151,7 @@ export class WriteBacklog {
     const segment = this.#openSegment();
     const start = segment.records.length;
     segment.records.append(NO_KEY, encodeTimeFloor(floor), 0, CONTROL);
-    const cohort = this.#cohortOf(segment, start, "control", sync);
+    const cohort = this.#cohortOf(segment, start, "control", sync, 0);
     cohort.add(segment.records.length, 0, 0);
     this.end += 1;
     return cohort.promise;
@@ -320,13 +322,13 @@ export class WriteCohort {
   }
 
   /** Whether a call of this kind may be answered with those that are in already. */
-  takes(kind: CohortKind, sync: SyncMode): boolean {
+  takes(kind: CohortKind, sync: SyncMode, keys: number, bytes: number): boolean {
     const isShared = kind === "write" && kind === this.kind && sync === this.sync;
     // Deletions that are refused along with a later put could not use the spare space.
     const onlyDeletes = this.keys === 0 && this.end > this.start;
     return (
       isShared &&
-      !onlyDeletes &&
+      (!onlyDeletes || (keys === 0 && this.bytes + bytes <= MAX_COHORT_DELETION_BYTES)) &&
       this.calls < MAX_COHORT_CALLS &&
       this.keyBytes < MAX_COHORT_KEY_BYTES
     );

@@ -119,8 +119,8 @@ export class Receipts {
       const failure = error === undefined ? undefined : encodeError(error);
       const untilMs = holdMs === undefined || failure ? undefined : time.now() + holdMs;
       const receipt: Receipt =
-        result === undefined && failure === undefined
-          ? [ledger.ticket[1], id, queue.backlog.end]
+        failure === undefined && untilMs === undefined
+          ? [ledger.ticket[1], id, queue.backlog.end, result]
           : [ledger.ticket[1], id, queue.backlog.end, result, failure, untilMs];
       ledger.receipts.push(receipt);
       if (this.#unwritten.push(receipt) >= MAX_UNWRITTEN_RECEIPTS) this.flush();
@@ -207,7 +207,8 @@ function receiptsOf({ ticket, receipts }: Ledger): Receipt[] {
 function encode(writer: ByteWriter, receipts: readonly Receipt[]): void {
   for (const receipt of receipts) {
     for (let at = 0; at < 3; at++) writer.varint(receipt[at] as number);
-    writeValue(writer, receipt.length > 3 ? receipt.slice(3) : undefined);
+    writeValue(writer, receipt[3]);
+    writeValue(writer, receipt.length > 4 ? receipt.slice(4) : undefined);
   }
 }
 
@@ -217,8 +218,9 @@ async function read(store: Store, path: string, ownerId: string, end: number, ke
   for (const fields of (await SideFile.at(store, path, ownerId, keyId)).read()) {
     while (fields.remaining > 0) {
       const head = [fields.varint(), fields.varint(), fields.varint()] as const;
-      const outcome = (readValue(fields, true) ?? []) as [unknown?, object?, number?];
-      if (head[2] <= end) receipts.push([...head, ...outcome]);
+      const result = readValue(fields, true);
+      const rest = (readValue(fields, true) ?? []) as [object?, number?];
+      if (head[2] <= end) receipts.push([...head, result, ...rest]);
     }
   }
   return receipts;

@@ -54,7 +54,7 @@ export class SideFile {
   /** Atomically replaces the content by one record, and opens the file for appending. */
   replace(fields: Fields): void {
     this.close();
-    const aside = join(dirname(this.path), `lock.${randomHex(this.#random, 16)}.tmp`);
+    const aside = join(dirname(this.path), `lock.${randomHex(this.#random, 16)}.new`);
     try {
       // The port gives a file of root to the directory's user, who may be the next owner.
       this.#file = this.#store.options.fileSystem.openSync(aside, "create-exclusive");
