@@ -18,6 +18,7 @@ const SUITES = [
   "lifecycle",
   "memory",
   "quorum-chaos",
+  "soak",
   "transaction-chaos",
 ];
 const [name, ...flags] = process.argv.slice(2);
