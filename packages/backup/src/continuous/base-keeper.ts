@@ -57,6 +57,8 @@ export class BaseKeeper {
   protectedMs: number | undefined;
   /** The failure of a base that waiting cannot cure. */
   fatal: Error | undefined;
+  /** The check that is running, or else the last one. */
+  checking: Promise<void> = Promise.resolve();
   readonly #deps: BaseKeeperDeps;
   readonly #checker: FeedChecker;
   #verdict: Verdict | undefined;
@@ -107,7 +109,8 @@ export class BaseKeeper {
   async check(isBeforeBase = false): Promise<void> {
     const { options, warn } = this.#deps;
     try {
-      await this.#accept(await this.#checker.check(isBeforeBase));
+      this.checking = this.#checker.check(isBeforeBase).then((verdict) => this.#accept(verdict));
+      await this.checking;
     } catch (error) {
       if (!options.signal?.aborted) await warn(`the backup was not checked: ${reasonOf(error)}`);
     }

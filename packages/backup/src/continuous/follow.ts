@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { homedir } from "node:os";
-import { isAbsolute, join, resolve } from "node:path";
+import { isAbsolute, join, resolve, sep } from "node:path";
 import { checkOptions, onAbort, randomHex, reasonOf } from "@titan/platform";
 import { FEED_FILE } from "../format/feed-names.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
@@ -103,6 +103,8 @@ async function openSpool(target: BackupStorage, options: FollowOptions) {
     const state = () => process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
     if (spool === undefined && !isAbsolute(state())) throw new Error("no home directory is known");
     const root = toStorage(spool ?? join(state(), "titan", "spool"));
+    if ((resolve(root.location) + sep).startsWith(resolve(target.location) + sep))
+      throw new RangeError("spool must be a directory outside the backup");
     await root.write(".titan-probe", new Uint8Array(0));
     await root.delete(".titan-probe");
     return { root, maxBytes };

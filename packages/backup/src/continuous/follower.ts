@@ -36,6 +36,8 @@ const WARN_AFTER_MS = 5_000;
 /** The longest interval that a slow target causes. */
 const MAX_PACE_MS = 10_000;
 const BASES_AT_STOP = 3;
+/** How long a stop waits for a running check. Reading a large base would outlast its deadline. */
+const CHECK_AT_STOP_MS = 10_000;
 const FATAL = new Set([
   "BACKUP_MISMATCH",
   "BACKUP_NOT_EMPTY",
@@ -172,9 +174,7 @@ export class Follower {
     const { signal } = this.#background;
     let stoppedAt: number | undefined;
     for (let bases = 0; ; bases += 1) {
-      await this.#advance("last");
-      if (isPermanent(this.#spool.failure?.error)) await this.#spool.flush();
-      const last = await this.#storedCut();
+      const last = await this.#lastCut();
       if (this.#cuts.quorumProblem !== undefined) throw new Error(this.#cuts.quorumProblem);
       stoppedAt ??= last.cut.sequence;
       this.#error = undefined;
@@ -190,11 +190,33 @@ export class Follower {
     }
   }
 
+  /** Retries while the target fails, until the deadline of the stop. */
+  async #lastCut(): Promise<CutRecord> {
+    const { signal } = this.#background;
+    for (let failures = 1; ; failures += 1) {
+      try {
+        await this.#advance("last");
+        if (isPermanent(this.#spool.failure?.error)) await this.#spool.flush();
+        const last = await this.#storedCut();
+        await unlessAborted(this.#checkTarget(), signal);
+        return last;
+      } catch (error) {
+        const isOutage = isBackupError(error) && error.code === "BACKUP_IO" && !isFatal(error);
+        if (!isOutage || this.#spool.failure === undefined) throw error;
+        await waitFor(this.#calls.clock, backoffMs(failures, BACKOFF), signal);
+        if (signal.aborted) throw error;
+      }
+    }
+  }
+
   /** A first base that is unfinished is left to the next run, and the result is not restorable. */
   async #needsBase(last: CutRecord, stoppedAt: number): Promise<boolean> {
     const { newest } = this.#bases;
     if (newest === undefined) return false;
     if (!this.#tasks.has("base")) await this.#bases.check();
+    await waitFor(this.#calls.clock, CHECK_AT_STOP_MS, this.#background.signal, (wake) => {
+      void this.#bases.checking.then(wake, wake);
+    });
     if (!this.#bases.leadsTo(last.cut)) return true;
     const { keyspaces } = await this.#store.catalogOf(last);
     return (
@@ -204,7 +226,8 @@ export class Follower {
 
   async #round(): Promise<void> {
     const request = this.#request;
-    await this.#checkTarget();
+    if (this.#calls.clock.monotonicMs() - this.#checkedMs >= CHECK_TARGET_MS)
+      await this.#spool.ask(() => this.#checkTarget());
     await this.#advance(request === undefined ? "regular" : "base");
     if (request !== undefined) this.#request = undefined;
     request?.resolve(this.#storedCut());
@@ -220,13 +243,10 @@ export class Follower {
   /** Writes would still succeed, but nothing could be restored from them. */
   async #checkTarget(): Promise<void> {
     const nowMs = this.#calls.clock.monotonicMs();
-    if (nowMs - this.#checkedMs < CHECK_TARGET_MS) return;
     const { storage } = this.#store;
-    await this.#spool.ask(async () => {
-      const message = `${locationOf(storage, FEED_FILE)} has disappeared: if the backup was deleted, use a new target`;
-      if (!(await isFeed(storage))) throw permanent(mismatch(message));
-      this.#checkedMs = nowMs;
-    });
+    const message = `${locationOf(storage, FEED_FILE)} has disappeared: if the backup was deleted, use a new target`;
+    if (!(await isFeed(storage))) throw permanent(mismatch(message));
+    this.#checkedMs = nowMs;
   }
 
   async #advance(purpose: Purpose): Promise<void> {

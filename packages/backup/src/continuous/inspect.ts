@@ -14,6 +14,8 @@ import type { Planner } from "./planner.js";
 import { isoOf } from "./timeline.js";
 import type { FeedBase } from "./types.js";
 
+const ATTEMPTS = 3;
+
 /**
  * Says which moments of a continuous backup can be restored. It finds missing files, and knows the
  * damage that {@link verifyFeed} or the follower has found.
@@ -24,7 +26,8 @@ export async function inspectFeed(
   options: VerifyOptions = {},
 ): Promise<FeedSummary> {
   const store = await openStore(location, options, "inspectFeed()");
-  return (await summarize(store, await new Feed(store, options).planner())).summary;
+  const read = async () => summarize(store, await new Feed(store, options).planner());
+  return (await despiteRetention(store, read)).summary;
 }
 
 /**
@@ -37,6 +40,34 @@ export async function verifyFeed(
   options: VerifyOptions = {},
 ): Promise<VerifiedFeed> {
   const store = await openStore(location, options, "verifyFeed()");
+  const read = () => readAll(store, options);
+  const { planner, deltas, summary, cause } = await despiteRetention(store, read);
+  const isSaved = await saveFindings(store, planner.findings);
+  if (cause === undefined) {
+    return { ...summary, deltas, manifest: (await planner.plan("latest")).base.manifest };
+  }
+  const left = summary.intervals.map(({ from, to }) => `${from} to ${to}`).join(", ");
+  const unsaved = isSaved ? "" : ". The backup is not writable, so its list may show more";
+  const message = `${cause.message}. What can be restored: ${left || "nothing"}${unsaved}`;
+  throw new BackupError(cause.code, message, { cause });
+}
+
+/** Files that retention removes during a reading look like damage, so that reading is repeated. */
+async function despiteRetention<Result extends { cause: unknown }>(
+  store: FeedStore,
+  read: () => Promise<Result>,
+): Promise<Result> {
+  for (let attempt = 1; attempt < ATTEMPTS; attempt += 1) {
+    const before = await store.entries();
+    const reading = read();
+    if (await reading.then(({ cause }) => !cause).catch(() => false)) return reading;
+    const kept = new Set((await store.entries()).map(({ name }) => name));
+    if (before.every(({ name }) => kept.has(name))) return reading;
+  }
+  return read();
+}
+
+async function readAll(store: FeedStore, options: VerifyOptions) {
   const planner = await new Feed(store, options).planner(new Map());
   for (const entry of planner.entries) {
     const base = await unlessDamaged(planner.base(entry));
@@ -48,15 +79,7 @@ export async function verifyFeed(
     if (planner.isOrphan(base)) await (await planner.readBase(base))?.close();
   }
   const deltas = await planner.readSpans(options);
-  const { summary, cause } = await summarize(store, planner);
-  const isSaved = await saveFindings(store, planner.findings);
-  if (cause === undefined) {
-    return { ...summary, deltas, manifest: (await planner.plan("latest")).base.manifest };
-  }
-  const left = summary.intervals.map(({ from, to }) => `${from} to ${to}`).join(", ");
-  const unsaved = isSaved ? "" : ". The backup is not writable, so its list may show more";
-  const message = `${cause.message}. What can be restored: ${left || "nothing"}${unsaved}`;
-  throw new BackupError(cause.code, message, { cause });
+  return { planner, deltas, ...(await summarize(store, planner)) };
 }
 
 /** @returns also the first damage, as `cause` */
