@@ -3,7 +3,6 @@ import type { KeyValue } from "@titan/proto";
 import { expect, test } from "vitest";
 import { ClusterCalls } from "../../backup/src/model/cluster-calls.js";
 import { type Comparison, differences } from "../../backup/src/restore/live-comparison.js";
-import type { RestoreSource } from "../../backup/src/restore/restore-source.js";
 import { connectionOf } from "../src/backup/connection.js";
 import type { TitanClient } from "../src/features/client/api.js";
 import { createTestServer } from "../src/testing/index.js";
@@ -30,7 +29,7 @@ async function compare(client: TitanClient, entries: KeyValue[], more: Partial<C
   const doubtful: string[] = [];
   for await (const { keys } of differences({
     calls,
-    source: { pages } as unknown as RestoreSource,
+    source: { pages },
     targets: [
       { saved: { id: 1, name: "default", defaultTtlMs: 0 }, name: "default", exists: true },
     ],

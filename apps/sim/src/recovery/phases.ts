@@ -6,9 +6,9 @@ import { tagsOfRanges } from "../splits/phases.js";
 import { Backup } from "./backup.js";
 import { auditFeed } from "./feed-audit.js";
 import type { RecoveryPlan } from "./plan.js";
+import { SIDE_KEYSPACES } from "./plan.js";
 import { rescue } from "./rescue.js";
 import { restoreMoments } from "./restore.js";
-import { SIDE_KEYSPACES } from "./side-keyspaces.js";
 import { runCommand } from "./site.js";
 import { Standby } from "./standby.js";
 

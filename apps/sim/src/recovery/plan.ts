@@ -1,7 +1,8 @@
 import type { FollowOptions } from "@titan/client/backup";
 import type { Dice } from "@titan/testkit/world";
-import type { SideKeyspace } from "./side-keyspaces.js";
 
+export const SIDE_KEYSPACES = { cache: {}, carts: { quorum: true } } as const;
+export type SideKeyspace = keyof typeof SIDE_KEYSPACES;
 const DISASTERS = ["rescue", "restore", "standby"] as const;
 
 export interface RecoveryPlan {

@@ -3,9 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { Workload } from "../workloads/workload.js";
-
-export const SIDE_KEYSPACES = { cache: {}, carts: { quorum: true } } as const;
-export type SideKeyspace = keyof typeof SIDE_KEYSPACES;
+import type { SideKeyspace } from "./plan.js";
 
 /** No clock is wrong by this much. */
 const LONG_TTL_MS = 1e12;

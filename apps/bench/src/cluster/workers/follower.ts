@@ -11,6 +11,7 @@ export async function startFollower(setup: { endpoints: string[]; directory: str
     if (last !== undefined) maxLagMs = Math.max(maxLagMs, Date.now() - last.throughMs);
   };
   void followBackup(new TitanClient({ endpoints: setup.endpoints }), setup.directory, {
+    spool: `${setup.directory}-spool`,
     onWarning: (message) => console.error(message),
     onProgress: (progress) => {
       // The saved state is oldest just before the next cut is saved.
