@@ -207,10 +207,14 @@ class Soak {
   }
 
   async #audit(signal: AbortSignal): Promise<string> {
+    // Inside the loop, the compiled form of `using` would throw one error in all later rounds.
+    const read = async (): Promise<void> => {
+      await using snapshot = await this.#sites.to.snapshot();
+      this.#totals.push(await totalOf(snapshot.entries({ prefix: "account/" })));
+    };
     while (!signal.aborted) {
       try {
-        await using snapshot = await this.#sites.to.snapshot();
-        this.#totals.push(await totalOf(snapshot.entries({ prefix: "account/" })));
+        await read();
       } catch (error) {
         // The standby may be down, or a killed restorer may have left a delta unfinished.
         this.#log(`the standby was not read: ${describe(error)}`);
