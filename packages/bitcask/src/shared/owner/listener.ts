@@ -24,8 +24,9 @@ export class Listener {
   }
 
   async start(directory: string, heldPath: string): Promise<void> {
+    const isCrowded = (): boolean => this.#strangers.size >= MAX_STRANGERS;
     try {
-      this.#stop = await listenAt(directory, heldPath, this.id, (socket) => this.#accept(socket));
+      this.#stop = await listenAt(directory, heldPath, this.id, this.#accept.bind(this), isCrowded);
     } catch (error) {
       throw writeFailure(error, "listen for other processes in", directory);
     }
