@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -135,4 +136,35 @@ test("a transaction with a lost shard is listed, and restored only on request", 
   const { warnings } = await restore(restored, at("lost"), { acceptInDoubt: true });
   expect(warnings).toEqual([expect.stringContaining(named)]);
   expect(await keysIn(restored.entries())).toEqual([keys[0]]);
+});
+
+test("a stale increment never relies on a value that a transaction has replaced in its base", async () => {
+  await using cluster = await TestCluster.start({ nodes: 2, shards: 4, replicationFactor: 1 });
+  await connect(cluster).admin.pauseBalancer();
+  await cluster.led();
+  const holders = await Promise.all([0, 1, 2, 3].map((shard) => cluster.leaderOf(shard)));
+  const home = holders.findIndex((id) => id !== holders[0]);
+  const keys = [keyOn(cluster, 0, "k"), keyOn(cluster, home, "k")];
+  const client = connect(cluster, [holders[0]!]);
+  const rig = new TransactionRig(cluster);
+  await rig.write(keys.map(bytes), "old");
+  await rig.unlocked();
+  rig.setRecovery(false);
+  await rig.dieAfter(2, (router) => rig.write(keys.map(bytes), "new", router));
+  const manifest = await backup(client, at("cut"));
+  await client.put(keyOn(cluster, 0, "later"), "v");
+  await cluster.crash(holders[home]!);
+
+  const options = { stale: true, allowMissingShards: true };
+  // Release 0.2.0 does not know `ordered`.
+  const { ordered: _ordered, checksum: _checksum, ...fields } = manifest;
+  const base = { ...fields, checksum: hash("sha256", JSON.stringify(fields)) };
+  const older = backup(client, at("older"), { ...options, base });
+  await expect(older).rejects.toThrow("take a full backup");
+  const chain = [at("cut")];
+  for (const name of ["on-cut", "on-stale"]) {
+    await backup(client, at(name), { ...options, base: chain.at(-1) });
+    chain.push(at(name));
+    expect(await keysIn(readBackup(chain))).toContain(keys[0]);
+  }
 });

@@ -3,13 +3,14 @@
 import type { Clock } from "@titan/platform";
 import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin, ShardToPin } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
-import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
+import { fromStoreKey, toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { parseToken } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import { noReplica } from "../../routing/shard-access.js";
 import type { Freshness } from "../../shard/shard-replica.js";
+import { changesOf, readParts } from "../../shard/state/prepared-table.js";
 import { decodeStoredRecord } from "../../shard/state/stored-record.js";
 import { PREPARED_PREFIX } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
@@ -166,7 +167,9 @@ export class LocalPins {
     if (request.sinceRevision > (held.splitRevision ?? Infinity)) throw shardsChanged();
     this.#extend(request.backupId);
     try {
-      return await readPage(held, request, this.#deps.clock);
+      const page = await readPage(held, request, this.#deps.clock);
+      if (held.pin.stale && request.sinceRevision > 0) checkBase(held, request, page.entries);
+      return page;
     } catch (error) {
       if (held.view.isOpen) throw error;
       return lostPin("the replica was closed or released its snapshot");
@@ -229,6 +232,22 @@ export class LocalPins {
 
 export function lostPin(why: string): ReadPinResponse {
   return { entries: [], more: false, lost: why };
+}
+
+/**
+ * A base from a cut may have a transaction's writes in place of the values that a stale replica still
+ * shows. Clients up to 0.2.0 would leave those out, and write a backup that cannot be restored.
+ */
+function checkBase({ view, mayBeCut }: Pinned, request: ReadPinRequest, entries: KeyValue[]): void {
+  const { keyspaceId, sinceRevision } = request;
+  const parts = mayBeCut ? readParts(view).filter(({ ticket }) => ticket <= sinceRevision) : [];
+  const changes = parts.flatMap((part) => [...changesOf(part, true), ...changesOf(part, false)]);
+  const written = new Set(changes.map(({ storeKey }) => toMapKey(storeKey)));
+  const mayBeMissing = ({ key, revision }: KeyValue): boolean =>
+    revision <= sinceRevision && written.has(toMapKey(toStoreKey(keyspaceId, key)));
+  if (written.size === 0 || !entries.some(mayBeMissing) || !mayBeCut?.(sinceRevision)) return;
+  const message = "the base may have a transaction that this replica lacks: take a full backup";
+  throw new KvError({ code: "CLUSTER_STATE", message });
 }
 
 async function readPage(

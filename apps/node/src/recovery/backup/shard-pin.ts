@@ -11,6 +11,7 @@ import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { noReplica } from "../../routing/shard-access.js";
+import { decodeCommand } from "../../shard/commands/command-codec.js";
 import { SHARD_CUT } from "../../shard/cut/cut-types.js";
 import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
@@ -46,6 +47,8 @@ export interface ShardSnapshot {
   readonly end: bigint | undefined;
   /** Set if it is merged: from this revision on, its shards count separately. */
   readonly splitRevision?: number;
+  /** False if the log shows that no cut was taken at a revision. Absent if merged or of a cut. */
+  readonly mayBeCut?: (revision: number) => boolean;
   readonly ofCut?: Pick<ShardPin, "cut" | "latestChange" | "unrecorded">;
 }
 
@@ -91,6 +94,11 @@ export async function pinShard(
       nowMs: Math.max(nowMs, head.nowMs),
       logMs: head.nowMs,
       end: layout?.end,
+      mayBeCut(revision) {
+        const index = revision - (head.revisionOffset ?? 0);
+        const [last] = replica.loggedCommands?.(index) ?? [];
+        return !last || (last.index === index && decodeCommand(last.data).body.type === "mark");
+      },
     };
     if (layout === undefined || layout.generation < shardCount) return own;
     if (wanted.merge !== true) throw shardsChanged();

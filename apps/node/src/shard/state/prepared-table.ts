@@ -223,7 +223,7 @@ export class PreparedTable {
 }
 
 /** The parts that a store holds, the oldest first. */
-export function readParts(db: StoreReader): PreparedPart[] {
+export function readParts(db: Pick<StoreReader, "entriesSync">): PreparedPart[] {
   const parts: Uint8Array[][] = [];
   for (const { key, value } of db.entriesSync({ prefix: PREPARED_PREFIX })) {
     if (isFirstChunk(key)) parts.push([]);
