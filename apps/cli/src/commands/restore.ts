@@ -108,6 +108,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
     ...({ ttl, minToken, spaceCheck, into, force, dryRun, existing, acceptInDoubt } as const),
     onMoment: async (chosen: string) => {
       restoredAt = chosen;
+      for (const keys of Object.values(samples)) keys.length = 0;
       if (!print.isJson && !dryRun) await print.aside(`restoring the moment ${chosen}`, {});
     },
     onChange: ({ action, keyspace, key }: RestoreChange) => {
@@ -129,7 +130,9 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
       text: "the restore is unfinished",
       counts: { unknown: 1 },
       outcome: "unknown",
-      advice: `To continue, repeat the command with --resume${at}${when}.`,
+      advice: /retention removed/.test(reasonOf(error))
+        ? "Drop its titan-restore-… keyspace, if any, and restore a moment that is left: into an empty cluster, or with --only-missing or --replace."
+        : `To continue, repeat the command with --resume${at}${when}.`,
     });
   });
   await print.done(summarize(result, samples).join("\n  "), result);

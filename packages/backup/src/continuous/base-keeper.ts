@@ -59,8 +59,8 @@ export class BaseKeeper {
   fatal: Error | undefined;
   /** The check that is running, or else the last one. */
   checking: Promise<void> = Promise.resolve();
+  readonly checker: FeedChecker;
   readonly #deps: BaseKeeperDeps;
-  readonly #checker: FeedChecker;
   #verdict: Verdict | undefined;
   /** The base from which the latest moment is restored. */
   #usable: FeedBase | undefined;
@@ -73,12 +73,12 @@ export class BaseKeeper {
 
   constructor(deps: BaseKeeperDeps) {
     this.#deps = deps;
-    this.#checker = new FeedChecker(deps.store, deps.calls.clock, deps.options);
+    this.checker = new FeedChecker(deps.store, deps.calls.clock, deps.options);
   }
 
   async load(): Promise<void> {
     const { store } = this.#deps;
-    const verdict = await this.#checker.judge();
+    const verdict = await this.checker.judge();
     await this.#accept(verdict);
     const { entries } = verdict.planner;
     this.newest = entries.findLast(({ run }) => run !== 0);
@@ -101,15 +101,11 @@ export class BaseKeeper {
       : 0;
   }
 
-  get isCheckDue(): boolean {
-    return this.#checker.isDue;
-  }
-
   /** Damage makes a base due. It must not run at the same time as {@link take}. */
   async check(isBeforeBase = false): Promise<void> {
     const { options, warn } = this.#deps;
     try {
-      this.checking = this.#checker.check(isBeforeBase).then((verdict) => this.#accept(verdict));
+      this.checking = this.checker.check(isBeforeBase).then((verdict) => this.#accept(verdict));
       await this.checking;
     } catch (error) {
       if (!options.signal?.aborted) await warn(`the backup was not checked: ${reasonOf(error)}`);

@@ -21,6 +21,8 @@ const CHECK_MS = 60_000;
 const BYTES_PER_MS = 1_000;
 
 export class FeedChecker {
+  /** Whether a check has read every byte. */
+  hasRead = false;
   readonly #store: FeedStore;
   readonly #clock: ClusterCalls["clock"];
   readonly #feed: Feed;
@@ -42,10 +44,10 @@ export class FeedChecker {
     return this.#clock.monotonicMs() >= this.#checkAtMs;
   }
 
-  /** The first check reads every byte, and so does one before a base if the rate allows it. */
+  /** If the rate allows it, it reads every byte before a base, and until that has once succeeded. */
   async check(isBeforeBase: boolean): Promise<Verdict> {
     const nowMs = this.#clock.monotonicMs();
-    const shouldRead = this.#readAtMs === -Infinity || (isBeforeBase && nowMs >= this.#readAtMs);
+    const shouldRead = (isBeforeBase || !this.hasRead) && nowMs >= this.#readAtMs;
     this.#checkAtMs = nowMs + CHECK_MS;
     const planner = await this.#feed.planner();
     if (!shouldRead) return this.judge(planner);
@@ -61,6 +63,7 @@ export class FeedChecker {
       await (await planner.readBase(full))?.close();
     }
     await saveFindings(this.#store, planner.findings);
+    this.hasRead = true;
     return this.judge(planner);
   }
 

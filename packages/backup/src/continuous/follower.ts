@@ -38,6 +38,8 @@ const MAX_PACE_MS = 10_000;
 const BASES_AT_STOP = 3;
 /** How long a stop waits for a running check. Reading a large base would outlast its deadline. */
 const CHECK_AT_STOP_MS = 10_000;
+const UNCHECKED =
+  "the base backup is unchecked, because the follower stopped before it had read it: run `titan backup verify` before you rely on it";
 const FATAL = new Set([
   "BACKUP_MISMATCH",
   "BACKUP_NOT_EMPTY",
@@ -117,6 +119,7 @@ export class Follower {
           cause,
         });
       });
+      if (this.#bases.newest && !this.#bases.checker.hasRead) await this.#warn(UNCHECKED);
       return this.#progress();
     } finally {
       stopListening();
@@ -211,13 +214,17 @@ export class Follower {
 
   /** A first base that is unfinished is left to the next run, and the result is not restorable. */
   async #needsBase(last: CutRecord, stoppedAt: number): Promise<boolean> {
-    const { newest } = this.#bases;
+    const { newest, checker } = this.#bases;
+    const { signal } = this.#background;
     if (newest === undefined) return false;
-    if (!this.#tasks.has("base")) await this.#bases.check();
-    await waitFor(this.#calls.clock, CHECK_AT_STOP_MS, this.#background.signal, (wake) => {
-      void this.#bases.checking.then(wake, wake);
+    const isBusy = this.#tasks.has("base");
+    this.#start("base", () => this.#bases.check());
+    await waitFor(this.#calls.clock, CHECK_AT_STOP_MS, signal, (wake) => {
+      void (isBusy ? this.#bases.checking : this.#tasks.get("base"))?.then(wake, wake);
     });
-    if (!this.#bases.leadsTo(last.cut)) return true;
+    // That check may be old, unfinished or failed, so it does not show that all files are there.
+    const { plan } = await unlessAborted(checker.judge(), signal);
+    if (plan?.base.run !== last.cut.run || !this.#bases.leadsTo(last.cut)) return true;
     const { keyspaces } = await this.#store.catalogOf(last);
     return (
       keyspaces.some(({ quorum }) => quorum) && newest.from < (last.cut.quorum?.since ?? stoppedAt)
@@ -281,7 +288,7 @@ export class Follower {
         await this.#bases.take();
         this.#isPruningDue = true;
       });
-    } else if (this.#error === undefined && this.#bases.isCheckDue) {
+    } else if (this.#error === undefined && this.#bases.checker.isDue) {
       this.#start("base", () => this.#bases.check());
     }
     if (this.#isPruningDue && this.#rounds >= ROUNDS_BEFORE_PRUNING) {

@@ -84,7 +84,7 @@ export interface RestoreOptions extends TransferOptions {
   readonly at?: Date | number | undefined;
   /** In place of `at`, so long before now. `resume` keeps the interrupted run's moment. */
   readonly agoMs?: number | undefined;
-  /** Called before the first write with the time of the chosen cut, in ISO 8601. */
+  /** Called before the first write with the chosen cut's time in ISO 8601, once for each plan. */
   readonly onMoment?: ((restoredAt: string) => unknown) | undefined;
   /**
    * Restores into a cluster that is in use. `"keep"` adds only the keys that are missing.

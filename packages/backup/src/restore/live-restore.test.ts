@@ -3,7 +3,7 @@ import type { Feed } from "../continuous/feed.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import type { RestoreOptions } from "../model/options.js";
 import { restoreLive } from "./live-restore.js";
-import { momentSource } from "./restore-moment.js";
+import { restoreMoment } from "./restore-moment.js";
 
 const CUT_MS = 1_000_000;
 const PASSED = "the checks of the backup have passed";
@@ -29,7 +29,7 @@ async function replace(name: string, idleMs: number, more: object, options: Rest
     open: async () => ({ plan, chain: {} }),
   } as unknown as Feed;
   const all = { keyspaces: [name], existing: "replace", ...options } as const;
-  return restoreLive(calls, await momentSource(calls, feed, CUT_MS + 60_000, all), all);
+  return restoreMoment(calls, feed, CUT_MS + 60_000, all, (one) => restoreLive(calls, one, all));
 }
 
 test.each([

@@ -6,15 +6,16 @@
 import { sleep, throwIfAborted } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
+import type { Planner } from "../continuous/planner.js";
 import { isoOf, MAX_LAG_MS } from "../continuous/timeline.js";
 import type { DeltaPage, FeedPlan } from "../continuous/types.js";
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import type { Page } from "../format/verify.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { aged } from "../model/entries.js";
-import { mismatch } from "../model/errors.js";
+import { BackupError, isBackupError, mismatch } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
-import { type RestoreOptions, toSelection } from "../model/options.js";
+import { type RestoreOptions, type RestoreResult, toSelection } from "../model/options.js";
 import { KeyTable, nameOf } from "./key-table.js";
 import {
   type Chosen,
@@ -27,16 +28,47 @@ import {
 const MAX_SKEW_MS = 1_000;
 const POLL_MS = 250;
 const DELETED = -1;
+const ATTEMPTS = 3;
+const UNREADABLE = ["BACKUP_IO", "BACKUP_INCOMPLETE", "BACKUP_CORRUPT"];
+const OVERTAKEN = "the follower's retention removed files that this restore was reading";
 
-/** Verifies everything that the moment needs. @throws BackupError */
-export async function momentSource(
+/** If retention removes the base before `restore` has written anything, it plans again. */
+export async function restoreMoment(
   calls: ClusterCalls,
   feed: Feed,
   atMs: number | undefined,
   options: RestoreOptions,
-): Promise<RestoreSource> {
+  restore: (source: RestoreSource) => Promise<RestoreResult>,
+): Promise<RestoreResult> {
   if (atMs !== undefined) await awaitMoment(calls, feed, atMs);
-  const planner = await feed.planner(new Map());
+  const isEarlier = (base: { readyMs: number }): boolean => base.readyMs <= (atMs ?? Infinity);
+  for (let attempt = 1; ; attempt += 1) {
+    const planner = await feed.planner(new Map());
+    let source: RestoreSource | undefined;
+    try {
+      source = await momentSource(feed, planner, atMs, options);
+      const repeats = attempt > 1 ? [`${OVERTAKEN}, so it has started over`] : [];
+      return await restore({ ...source, warnings: [...repeats, ...source.warnings] });
+    } catch (cause) {
+      if (!isBackupError(cause) || !UNREADABLE.includes(cause.code)) throw cause;
+      const { from = Infinity } = source ?? planner.entries.findLast(isEarlier) ?? {};
+      const [oldest] = (await feed.planner(new Map()).catch(() => planner)).entries;
+      if (oldest === undefined || oldest.from <= from) throw cause;
+      const { outcome } = cause;
+      if (outcome === "not-applied" && attempt < ATTEMPTS && isEarlier(oldest)) continue;
+      const message = `${OVERTAKEN}, and the backup now begins at ${isoOf(oldest.readyMs)}: raise the follower's --keep before you restore again`;
+      throw new BackupError("BACKUP_INCOMPLETE", message, { cause, outcome });
+    }
+  }
+}
+
+/** Verifies everything that the moment needs. @throws BackupError */
+async function momentSource(
+  feed: Feed,
+  planner: Planner,
+  atMs: number | undefined,
+  options: RestoreOptions,
+): Promise<RestoreSource> {
   const { cut, catalog, base } = await planner.plan(atMs ?? "latest");
   const restoredAt = new Date(cut.timeMs).toISOString();
   checkKeyspaces(catalog.keyspaces, options, restoredAt);
@@ -71,6 +103,7 @@ export async function momentSource(
     moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: isoOf(quorumMs) }) },
     uncopied,
     cut: cut.sequence,
+    from: plan.base.from,
     pages: () => fold(parts, chosen, plan.asOfMs),
     close: () => chain.close(),
   };

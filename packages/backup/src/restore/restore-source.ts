@@ -38,6 +38,8 @@ export interface RestoreSource {
   readonly moment?: Pick<RestoreResult, "restoredAt" | "quorumCopiedAt">;
   /** The number of that moment's cut. */
   readonly cut?: number;
+  /** The number of the cut at which its base began. */
+  readonly from?: number;
   /** Every call yields the same entries in the same order. Unselected ones may be among them. */
   pages(): AsyncIterable<SourcePage>;
   close(): Promise<void>;

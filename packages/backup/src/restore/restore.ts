@@ -18,7 +18,7 @@ import {
 import { isStorage } from "../model/storage.js";
 import { restoreIntoEmpty } from "./empty-restore.js";
 import { restoreLive } from "./live-restore.js";
-import { momentSource } from "./restore-moment.js";
+import { restoreMoment } from "./restore-moment.js";
 import { MAX_MIN_TOKEN } from "./restore-revisions.js";
 import { backupSource, type RestoreSource } from "./restore-source.js";
 import { loadCheckpoint, progressKeyspaceOf } from "./restore-target.js";
@@ -52,23 +52,21 @@ export async function restore(
   const asked = agoMs === undefined ? at && Number(at) : nowMs - agoMs;
   const feed = await findFeed([sources].flat(), options);
   if (feed === undefined && asked !== undefined) await refuseMoment([sources].flat(), options);
-  let source: RestoreSource;
-  let progressKeyspace: string | undefined;
-  if (feed === undefined) source = await openBackup(sources, options);
-  else {
-    // Verifying may take hours, so a wrong endpoint or token must show before it.
-    await calls.read("restoreEntries", { keyspace: "", entries: [] });
-    const { ttl = "deadline" } = options;
-    progressKeyspace = progressKeyspaceOf([feed.identity.id, toSelection(options), ttl]);
-    const resumed = await resumedMoment(calls, feed, progressKeyspace, options);
-    source = await momentSource(calls, feed, resumed ?? asked, options);
-  }
-  try {
-    if (isLive(options)) return await restoreLive(calls, source, options);
-    return await restoreIntoEmpty(calls, source, options, progressKeyspace);
-  } finally {
-    await source.close();
-  }
+  const run = async (source: RestoreSource, progressKeyspace?: string): Promise<RestoreResult> => {
+    try {
+      if (isLive(options)) return await restoreLive(calls, source, options);
+      return await restoreIntoEmpty(calls, source, options, progressKeyspace);
+    } finally {
+      await source.close();
+    }
+  };
+  if (feed === undefined) return run(await openBackup(sources, options));
+  // Verifying may take hours, so a wrong endpoint or token must show before it.
+  await calls.read("restoreEntries", { keyspace: "", entries: [] });
+  const { ttl = "deadline" } = options;
+  const progressKeyspace = progressKeyspaceOf([feed.identity.id, toSelection(options), ttl]);
+  const atMs = (await resumedMoment(calls, feed, progressKeyspace, options)) ?? asked;
+  return restoreMoment(calls, feed, atMs, options, (source) => run(source, progressKeyspace));
 }
 
 async function openBackup(sources: BackupInput | readonly BackupInput[], options: RestoreOptions) {

@@ -73,3 +73,46 @@ test("a spool inside the target is refused", async () => {
   await follower.stop();
   expect(String(follower.error)).toContain("outside the backup");
 });
+
+async function stoppedBackup() {
+  const rig = new Rig();
+  const first = rig.follow();
+  await rig.busy(3);
+  await first.stop();
+  return { rig, base: rig.names(/data\.titan/)[0]! };
+}
+
+test("a stop before the end of the first check says that the base is unchecked", async () => {
+  const { rig, base } = await stoppedBackup();
+  const slow = sleep(rig.clock, 20_000);
+  rig.onStorage = async (_operation, name, run) => (name === base ? slow.then(run) : run());
+  const follower = rig.follow();
+  await rig.busy(1);
+  await Promise.all([follower.stop(), rig.clock.advanceAsync(20_000)]);
+  expect([follower.error, ...rig.warnings]).toEqual([
+    undefined,
+    expect.stringContaining("is unchecked"),
+  ]);
+});
+
+test("a first check that has failed is repeated", async () => {
+  const { rig, base } = await stoppedBackup();
+  rig.objects.get(base)!.subarray(-8).fill(7);
+  rig.onStorage = async (_operation, name, run) =>
+    name === base ? Promise.reject(new BackupError("BACKUP_IO", "down")) : run();
+  const follower = rig.follow();
+  await rig.busy(2);
+  rig.onStorage = undefined;
+  await Promise.all([follower.stop(), rig.clock.advanceAsync(10_000)]);
+  expect([follower.error, await rig.restored("latest")]).toEqual([undefined, rig.state()]);
+});
+
+test("a stop fails if it cannot look for missing files", async () => {
+  const rig = new Rig();
+  const follower = rig.follow();
+  await rig.busy(3);
+  rig.onStorage = async (_operation, name, run) =>
+    name.startsWith("index/") ? Promise.reject(new BackupError("BACKUP_IO", "down")) : run();
+  await follower.stop();
+  expect(follower.error).toMatchObject({ code: "BACKUP_IO" });
+});
