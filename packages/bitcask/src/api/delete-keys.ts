@@ -12,7 +12,7 @@ interface DeleteKeysOptions extends WriteOptions {
 const RECORD_OVERHEAD_BYTES = 64;
 const BATCH_BYTES = 1024 * 1024;
 
-/** Deletes the keys of a scan. A key put meanwhile may be deleted if the scan saw it. */
+/** Deletes the keys of a scan. A key that another user of the store puts meanwhile may be deleted. */
 export async function deleteKeys(
   store: Pick<Bitcask, "batch" | "merge">,
   keys: AsyncIterable<Uint8Array>,
@@ -41,4 +41,21 @@ export async function deleteKeys(
     do await write(batch);
     while (operations.length > 0);
   });
+}
+
+/** Keeps an adapter's later writes behind its `clear()`. */
+export class Clears {
+  /** Set until the last `clear()` has ended. Writes await it, and so continue in their order. */
+  pending: Promise<void> | undefined;
+
+  run(clear: () => Promise<void>): Promise<void> {
+    const result = this.pending?.then(clear) ?? clear();
+    const pending = result.catch(() => undefined);
+    this.pending = pending;
+    // This runs directly before the waiting writes, so no new one can overtake them.
+    void pending.then(() => {
+      if (this.pending === pending) this.pending = undefined;
+    });
+    return result;
+  }
 }

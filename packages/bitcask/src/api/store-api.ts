@@ -143,6 +143,11 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
   watch(
     options?: WatchOptions & { readonly keysOnly?: false | undefined },
   ): Watch<WatchEvent<V, K>>;
+  watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
+  // Repeated, because `ReturnType` uses the last overload.
+  watch(
+    options?: WatchOptions & { readonly keysOnly?: false | undefined },
+  ): Watch<WatchEvent<V, K>>;
   watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>> {
     return this.#backend.watch(this.#coding, options);
   }

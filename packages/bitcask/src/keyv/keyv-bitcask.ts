@@ -8,7 +8,7 @@ import { continuingKeys } from "@titan/kv-common";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { reasonOf } from "@titan/platform";
 import type { Bitcask } from "../api/bitcask.js";
-import { deleteKeys } from "../api/delete-keys.js";
+import { Clears, deleteKeys } from "../api/delete-keys.js";
 import { partlyDeleted } from "../engine/write/range-deletion.js";
 import { asBuffer } from "../model/bytes.js";
 import type { ViewOptions } from "../model/coding.js";
@@ -63,6 +63,7 @@ export class KeyvBitcask extends EventEmitter {
   #release: (() => Promise<void>) | undefined;
   #released: Promise<void> | undefined;
   #store: AdaptedStore | undefined;
+  readonly #clears = new Clears();
   #isDisconnected = false;
 
   /**
@@ -131,6 +132,7 @@ export class KeyvBitcask extends EventEmitter {
       return true;
     }
     const operation = toOperation(stored);
+    if (this.#clears.pending) await this.#clears.pending;
     const { store } = await this.#opened();
     if (operation.type === "delete") await store.delete(operation.key);
     else await store.put(operation.key, operation.value, { ttlMs: operation.ttlMs });
@@ -148,6 +150,7 @@ export class KeyvBitcask extends EventEmitter {
     }));
     const operations = stored.map(toOperation);
     const marker = this.#namespaces.markerFor(stored);
+    if (this.#clears.pending) await this.#clears.pending;
     const access = await this.#opened(
       entries.map(({ key }) => key),
       marker?.key,
@@ -169,6 +172,7 @@ export class KeyvBitcask extends EventEmitter {
   /** @returns whether any of the keys was there */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const stored = keys.map((key) => this.#namespaces.storedKey(key));
+    if (this.#clears.pending) await this.#clears.pending;
     const access = await this.#opened(keys);
     const legacy = keys.filter((key) => this.#legacyValue(access, key) !== undefined);
     const results = await Promise.allSettled(
@@ -204,17 +208,19 @@ export class KeyvBitcask extends EventEmitter {
    */
   async clear(): Promise<void> {
     const scope = this.#namespaces.scopeToClear();
-    const known = this.#namespaces.knownLegacyKeys();
-    const access = await this.#opened(known);
-    const { store } = access;
-    const { maxBatchBytes } = this.#options ?? {};
-    const legacy = known.filter((key) => this.#legacyValue(access, key) !== undefined);
-    const scoped = scope.filter(continuingKeys(store, scope.prefix));
-    async function* keys(): AsyncGenerator<Uint8Array, void> {
-      yield* scoped;
-      for (const key of legacy) yield Buffer.from(key);
-    }
-    await deleteKeys(store, keys(), { maxBatchBytes });
+    await this.#clears.run(async () => {
+      const known = this.#namespaces.knownLegacyKeys();
+      const access = await this.#opened(known);
+      const { store } = access;
+      const { maxBatchBytes } = this.#options ?? {};
+      const legacy = known.filter((key) => this.#legacyValue(access, key) !== undefined);
+      const scoped = scope.filter(continuingKeys(store, scope.prefix));
+      async function* keys(): AsyncGenerator<Uint8Array, void> {
+        yield* scoped;
+        for (const key of legacy) yield Buffer.from(key);
+      }
+      await deleteKeys(store, keys(), { maxBatchBytes });
+    });
   }
 
   /**
@@ -242,6 +248,7 @@ export class KeyvBitcask extends EventEmitter {
 
   /** The last adapter of a directory closes its store. Later calls fail with `BITCASK_CLOSED`. */
   async disconnect(): Promise<void> {
+    if (this.#clears.pending) await this.#clears.pending;
     this.#isDisconnected = true;
     // Calls that are waiting for the store go first.
     await this.#store?.access([]);

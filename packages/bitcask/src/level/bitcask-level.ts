@@ -1,6 +1,6 @@
 import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
 import { Bitcask } from "../api/bitcask.js";
-import { deleteKeys } from "../api/delete-keys.js";
+import { Clears, deleteKeys } from "../api/delete-keys.js";
 import type { MergeResult } from "../engine/merge/merge.js";
 import { isBitcaskError } from "../model/errors.js";
 import type { BatchOperation, BitcaskOptions } from "../model/options.js";
@@ -91,6 +91,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   readonly #location: string;
   readonly #isShared: boolean;
   #store: LevelStore | undefined;
+  readonly #clears = new Clears();
   #options: BitcaskOptions = {};
 
   /**
@@ -182,7 +183,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected async _close(): Promise<void> {
-    await this.#use((store) => {
+    await this.#write((store) => {
       this.#store = undefined;
       return store.close();
     });
@@ -235,17 +236,17 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected _put(key: LevelKey, value: LevelKey, options: WriteRequest): Promise<void> {
-    return this.#use((store) => store.put(toStoredKey(key), value, toPutOptions(options)));
+    return this.#write((store) => store.put(toStoredKey(key), value, toPutOptions(options)));
   }
 
   protected _del(key: LevelKey, options: WriteRequest): Promise<void> {
-    return this.#use(async (store) => {
+    return this.#write(async (store) => {
       await store.delete(toStoredKey(key), { sync: toSyncMode(options.sync) });
     });
   }
 
   protected _batch(operations: readonly LevelOperation[], options: WriteRequest): Promise<void> {
-    return this.#use((store) =>
+    return this.#write((store) =>
       store.batch(operations.map(toBatchOperation), { sync: toSyncMode(options.sync) }),
     );
   }
@@ -253,12 +254,12 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   protected _clear(options: ClearRequest): Promise<void> {
     const limit = options.limit < 0 ? undefined : options.limit;
     const scan = { limit, consistent: false };
-    return this.#use((store) =>
+    const clear = (store: LevelStore): Promise<void> =>
       deleteKeys(store, sourceOf(store, options).keys({ ...toScanOptions(options), ...scan }), {
         sync: toSyncMode(options.sync),
         maxBatchBytes: this.#options.maxBatchBytes,
-      }),
-    );
+      });
+    return this.#clears.run(() => this.#use(clear));
   }
 
   protected _iterator(request: IteratorRequest): object {
@@ -287,6 +288,10 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     if (!this.#isShared) return this.#opened() as Bitcask;
     const message = `${call}() is synchronous, which a shared database does not support`;
     throw new BitcaskLevelError({ code: "LEVEL_NOT_SUPPORTED", message });
+  }
+
+  #write(work: (store: LevelStore) => Promise<void>): Promise<void> {
+    return this.#clears.pending?.then(() => this.#use(work)) ?? this.#use(work);
   }
 
   /** Runs `work` on the open store, and translates its errors. */

@@ -103,3 +103,23 @@ test.each(["Keyv", "Level"])("clear() of %s continues after a change ahead of it
   await expect(owner.has("k1150")).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
   expect(await gather(follower.keys())).toEqual([]);
 });
+
+test.each([
+  [false, "k1150", true],
+  [false, "k1149", false],
+  [true, "k1049", true],
+  [true, "k1050", false],
+])(
+  "a limited scan (reverse: %s) after a delete of %s continues: %s",
+  async (reverse, key, continues) => {
+    const { owner, follower } = await filledPair();
+    const expected = await gather(follower.keys({ reverse, limit: 150 }));
+    const scan = follower.keys({ reverse, limit: 150 });
+    await scan.next();
+    await owner.delete(key);
+    await owner.delete(reverse ? "k1000" : "k1199");
+    await owner.close();
+    if (continues) expect(await gather(scan)).toEqual(expected.slice(1));
+    else await expect(gather(scan)).rejects.toMatchObject(REFUSAL);
+  },
+);

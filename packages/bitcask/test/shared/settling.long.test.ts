@@ -121,6 +121,16 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     },
   );
 
+  test("a deleteRange that continues keeps later writes", async () => {
+    const { directory, arm } = await startFaulty(`if (n === 3) { ${ENDS.after} }`);
+    const db = await open(directory);
+    await db.putMany(range(5000).map((at) => [`k${at}`, "5"] as const));
+    await arm();
+    const calls = [db.deleteRange({ prefix: "k" }), db.put("k0", "a"), db.increment("k999")];
+    expect(await Promise.all(calls)).toEqual([5000, undefined, { value: 1 }]);
+    expect([db.isOwner, await gather(db.keys())]).toEqual([true, ["k0", "k999"]]);
+  });
+
   test("a write that the disk refused is not taken for a later one", async () => {
     const { directory, arm } = await startFaulty(
       // From the refusal on, no reply leaves the owner.

@@ -153,6 +153,11 @@ export interface KeyValueStore<V, K extends Key = string, W = NoInfer<V>> extend
   watch(
     options?: WatchOptions & { readonly keysOnly?: false | undefined },
   ): Watch<WatchEvent<V, K>>;
+  watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
+  // Repeated, because `ReturnType` uses the last overload.
+  watch(
+    options?: WatchOptions & { readonly keysOnly?: false | undefined },
+  ): Watch<WatchEvent<V, K>>;
 
   /**
    * The same data with other types of values or keys. Closing a view does nothing.

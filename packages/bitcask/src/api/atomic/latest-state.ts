@@ -13,6 +13,7 @@ import { ChurnMap, turnOfEventLoop } from "@titan/platform";
 import type { FrozenView } from "../../engine/read/scan.js";
 import type { Store } from "../../engine/store.js";
 import type { RecordBuffer } from "../../engine/write/record-buffer.js";
+import type { StepNeeds } from "../../engine/write/waiting-calls.js";
 import type { QueuedRecord, WriteBacklog, WriteCohort } from "../../engine/write/write-backlog.js";
 import {
   COMPRESSED,
@@ -62,13 +63,12 @@ export class LatestState {
   /**
    * Decides at the call's place in the order of writes, and answers when the decision is stored.
    * @param bytes size of the call's arguments, for the bounds of the queue
-   * @param reads bring what `decide` needs from a slow disk into the caches; they never reject
    */
   change<T>(
     bytes: number,
     sync: SyncMode,
     decide: () => Decision<T>,
-    reads?: Promise<void>,
+    needs: StepNeeds,
   ): Promise<T> {
     const { queue } = this.store;
     const step = async (): Promise<T> => {
@@ -93,7 +93,7 @@ export class LatestState {
       return result;
     };
     try {
-      return this.#inTurn(bytes, step, reads);
+      return this.#inTurn(bytes, step, needs);
     } catch (error) {
       return rejection(error);
     }
@@ -108,12 +108,12 @@ export class LatestState {
   }
 
   /** Runs `step` at the call's place in the order of writes: at once, unless the queue is full. */
-  inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
+  inTurn<T>(bytes: number, step: () => T, scope: StepNeeds["scope"] = []): T | Promise<Awaited<T>> {
     this.store.queue.hurry();
-    return this.#inTurn(bytes, step);
+    return this.#inTurn(bytes, step, { scope });
   }
 
-  #inTurn<T>(bytes: number, step: () => T, reads?: Promise<void>): T | Promise<Awaited<T>> {
+  #inTurn<T>(bytes: number, step: () => T, needs: StepNeeds): T | Promise<Awaited<T>> {
     this.store.health.assertSound();
     const run = (): T => {
       this.queued.catchUp();
@@ -123,7 +123,7 @@ export class LatestState {
         throw asNotApplied(error);
       }
     };
-    return this.store.queue.inTurn(bytes, run, reads);
+    return this.store.queue.inTurn(bytes, run, needs);
   }
 
   /** The latest version of `key`, unless it is absent. Call it in a step, or after `catchUp`. */

@@ -103,7 +103,7 @@ export const RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = { ...BOUNDS, ...WR
 /** `deleteRange` ignores holds, but an empty table of them lets it seek past queued deletions. */
 const emptyHolds = new WeakMap<LatestState, Holds>();
 
-/** `deleteRange`: one pass over a range, in batches of bounded size. */
+/** `deleteRange`: one pass over a range, in batches of bounded size. Later writes wait at its fence. */
 export async function deleteRange(
   state: LatestState,
   range: BoundedRange,
@@ -125,32 +125,41 @@ export async function deleteRange(
     describe: (message: string, deleted: number) =>
       `deleteRange() stopped after ${deleted} keys: ${message}`,
   };
-  let from: string | undefined = range.from;
+  const rest = { ...range };
+  let isDone = false;
   let deleted = 0;
   const { onDecided } = queue.backlog;
   const batch = async (maxKeys: number): Promise<number> => {
-    const rest = { ...range, from: from as string };
     const decide = (begin: () => void): ReturnType<typeof nextBatch> => {
       begin();
       const end = endOfStep(state, rest);
       const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
       const { records, result } = nextBatch(versions, { maxBytes, maxKeys }, end);
+      if (result.next !== undefined) queue.fences.add(rest);
       // With the total and the next key, another owner of a shared store can continue.
       return { records, result: { count: deleted + result.count, next: result.next } };
     };
     const reads = warmRange(state, rest, { rows: host.maxKeys + 1, hiddenKeys: MAX_HIDDEN_KEYS });
+    if (reads && queue.fences.has(rest)) await limit(() => reads);
+    const needs = { scope: rest, reads };
     const { count, next } = await limit((begin) =>
-      queue.backlog.observed(onDecided, () => state.change(0, sync, () => decide(begin), reads)),
+      queue.backlog.observed(onDecided, () => state.change(0, sync, () => decide(begin), needs)),
     );
     const added = count - deleted;
-    [from, deleted] = [next, count];
+    [rest.from, isDone, deleted] = [next ?? rest.to, next === undefined, count];
+    queue.resume();
     return added;
   };
   return deleteInBatches(host, async (write) => {
-    for (;;) {
-      await write(batch);
-      if (from === undefined) return;
-      await slices.pause();
+    try {
+      for (;;) {
+        await write(batch);
+        if (isDone) return;
+        await slices.pause();
+      }
+    } finally {
+      queue.fences.delete(rest);
+      queue.resume();
     }
   });
 }

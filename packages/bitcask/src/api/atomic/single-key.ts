@@ -9,7 +9,7 @@ import {
   WRITE_OPTIONS,
 } from "../../engine/call-arguments.js";
 import { hasLimits, limitWrites } from "../../engine/call-deadline.js";
-import { sizeOf } from "../../engine/write/waiting-calls.js";
+import { type StepNeeds, sizeOf } from "../../engine/write/waiting-calls.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { toBytes, valueBytes } from "../../model/bytes.js";
 import type { Key } from "../../model/entries.js";
@@ -90,8 +90,8 @@ function changeKey<T>(
   options: WriteOptions | undefined,
   decide: (old: Version | undefined) => Decision<T>,
 ): Promise<T> {
-  const reads = state.store.reader.warm([key]);
-  return changeWithin(state, key.length, options, () => decide(state.find(key)), reads);
+  const needs = { scope: [{ key }], reads: state.store.reader.warm([key]) };
+  return changeWithin(state, key.length, options, () => decide(state.find(key)), needs);
 }
 
 /** A `put` or `batch` that can be withdrawn while it waits for room in the queue. */
@@ -101,7 +101,7 @@ export function writeRecords(
   options: WriteOptions,
 ): Promise<void> {
   const decide = (): Decision<void> => ({ records, result: undefined });
-  return changeWithin(state, sizeOf(records).bytes, options, decide);
+  return changeWithin(state, sizeOf(records).bytes, options, decide, { scope: records });
 }
 
 /** A `delete` that can be withdrawn while it waits for room in the queue. */
@@ -111,7 +111,8 @@ export function deleteKey(state: LatestState, given: Key, options: WriteOptions)
     records: [deletionOf(key)],
     result: state.find(key) !== undefined,
   });
-  return changeWithin(state, key.length, options, decide, state.store.keydir.prefetch?.([key]));
+  const reads = state.store.keydir.prefetch?.([key]);
+  return changeWithin(state, key.length, options, decide, { scope: [{ key }], reads });
 }
 
 /** `LatestState.change` with the call's `sync`, `timeoutMs` and `signal`. */
@@ -120,17 +121,17 @@ export function changeWithin<T>(
   bytes: number,
   options: WriteOptions | undefined,
   decide: () => Decision<T>,
-  reads?: Promise<void>,
+  needs: StepNeeds,
 ): Promise<T> {
   const settings = state.store.options;
   const sync = toSyncMode(options, settings.sync);
-  if (!hasLimits(options)) return state.change(bytes, sync, decide, reads);
+  if (!hasLimits(options)) return state.change(bytes, sync, decide, needs);
   const limit = limitWrites(settings.clock, options);
   return limit((begin) => {
     const decideInTime = (): Decision<T> => {
       begin();
       return decide();
     };
-    return state.change(bytes, sync, decideInTime, reads);
+    return state.change(bytes, sync, decideInTime, needs);
   });
 }

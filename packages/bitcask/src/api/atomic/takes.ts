@@ -58,8 +58,8 @@ export class Takes {
     const { limit = 1, holdMs, waitMs = 0, signal } = options;
     const decide = (): Decision<ByteEntry[]> => this.#decide(range, limit, holdMs);
     const extent = { rows: limit, bytes: this.#state.store.options.maxBatchBytes };
-    const attempt = () =>
-      changeWithin(this.#state, 0, options, decide, warmRange(this.#state, range, extent));
+    const needs = () => ({ scope: range, reads: warmRange(this.#state, range, extent) });
+    const attempt = () => changeWithin(this.#state, 0, options, decide, needs());
     return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
   }
 
@@ -76,7 +76,7 @@ export class Takes {
       const [first] = freeVersions(this.#state, range, this.#holds);
       return { records: [], result: first ? [{ key: first.key, value: first.key }] : [] };
     };
-    const attempt = () => this.#state.change(0, "never", peek);
+    const attempt = () => this.#state.change(0, "never", peek, { scope: [] });
     await this.waiting.run(range, Number.POSITIVE_INFINITY, signal, attempt);
   }
 

@@ -217,10 +217,12 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       0,
     );
     let hasEnded = false;
-    const result = this.#state.inTurn(bytes, (): CommitResult => {
+    const step = (): CommitResult => {
       call.onEndInCommit = undefined;
       return hasEnded ? { committed: false, keys: [] } : this.#decide(request);
-    });
+    };
+    const scope = [...request.reads, ...writes];
+    const result = this.#state.inTurn(bytes, step, scope);
     if ("committed" in result) return result;
     // The queue is full. Until the step runs, the call can still end without having written.
     return new Promise((resolve, reject) => {

@@ -55,10 +55,8 @@ export function transact(
   const { conditions } = request;
   const onSuccess = toOperations(store, request.onSuccess);
   const onFailure = toOperations(store, request.onFailure);
-  const bytes = [...conditions, ...onSuccess, ...onFailure].reduce(
-    (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
-    0,
-  );
+  const scope = [...conditions, ...onSuccess, ...onFailure];
+  const bytes = scope.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
   const decide = (): Decision<ByteResult> => {
     const succeeded = conditions.every(
       conditionTest(conditions, (key) => toCompared(state.find(key))),
@@ -66,7 +64,7 @@ export function transact(
     return perform(state, succeeded ? onSuccess : onFailure, succeeded);
   };
   const reads = store.keydir.persistent && warm(store, conditions, [...onSuccess, ...onFailure]);
-  return changeWithin(state, bytes, options, decide, reads);
+  return changeWithin(state, bytes, options, decide, { scope, reads });
 }
 
 /** Fetches from a slow disk the values that are compared or returned, and looks up other keys. */

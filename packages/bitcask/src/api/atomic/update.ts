@@ -76,10 +76,12 @@ export class Update<V, W> {
     const deadline = this.#deadline;
     const key = this.#key;
     deadline.check();
-    const reading = state.inTurn(0, () => ({
+    const scope = [{ key }];
+    const read = () => ({
       old: state.find(key, this.#keyText)?.read(),
       stored: state.queued.newest.get(this.#keyText)?.cohort.promise,
-    }));
+    });
+    const reading = state.inTurn(0, read, scope);
     const { old, stored } = isThenable(reading) ? await deadline.race(reading) : reading;
     let value: Uint8Array | undefined;
     let result: V | undefined;
@@ -97,7 +99,7 @@ export class Update<V, W> {
       };
       return { stored, answer };
     }
-    const writing = state.inTurn(value?.length ?? 0, () => this.#commit(old, value, result));
+    const writing = state.inTurn(value?.length ?? 0, () => this.#commit(old, value, result), scope);
     return isThenable(writing) ? deadline.race(writing) : writing;
   }
 

@@ -1,10 +1,14 @@
 /**
  * The writes that wait for admission while the backlog is full, or behind a call that waits for a
- * slow disk, in the order of the calls.
+ * slow disk or at a fence, in the order of the calls.
  * `maxBytes` bounds them, though a single write of any size may wait; the write queue bounds their
  * number. Adjacent syncs share one entry.
+ *
+ * A **fence** is the part of its range that a `deleteRange` has yet to delete. A later write with a
+ * key in it waits until the deletion has passed that key.
  */
 
+import type { TextSpan } from "@titan/kv-common";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
@@ -19,6 +23,17 @@ export interface WriteSize {
   readonly keyBytes: number;
 }
 
+/** The keys of a call, or its range. */
+type Scope = readonly Pick<QueuedRecord, "key">[] | TextSpan;
+
+/** What a step may have to wait for. Later writes then wait too. */
+export interface StepNeeds {
+  /** If it is itself a fence, the step continues that deletion, ahead of the waiting calls. */
+  readonly scope: Scope;
+  /** They bring data from a slow disk into the caches, and never reject. */
+  readonly reads?: Promise<void> | undefined;
+}
+
 /** A call that waits outside, its strings encoded. */
 export interface WaitingCall {
   readonly kind: CohortKind;
@@ -27,6 +42,7 @@ export interface WaitingCall {
   readonly size: WriteSize;
   /** The work of a call that reads before it writes. On admission it queues its own records. */
   readonly step?: () => unknown;
+  readonly scope?: Scope;
   readonly onDecided: OnDecided | undefined;
   readonly answer: Promise<unknown>;
   readonly resolve: (answer: unknown) => void;
@@ -36,6 +52,7 @@ export interface WaitingCall {
 export class WaitingCalls {
   readonly #maxBytes: number;
   readonly #backlog: WriteBacklog;
+  readonly #fences: ReadonlySet<TextSpan>;
   #calls: WaitingCall[] = [];
   /** The steps that wait for their reads. */
   readonly #held = new Set<WaitingCall>();
@@ -45,7 +62,8 @@ export class WaitingCalls {
   /** Bytes that the records of all calls take up. */
   bytes = 0;
 
-  constructor(maxBytes: number, backlog: WriteBacklog) {
+  constructor(maxBytes: number, backlog: WriteBacklog, fences: ReadonlySet<TextSpan>) {
+    this.#fences = fences;
     this.#backlog = backlog;
     this.#maxBytes = maxBytes;
   }
@@ -57,7 +75,26 @@ export class WaitingCalls {
   /** Whether the first call waits only for room. */
   get isNextReady(): boolean {
     const next = this.#calls[0];
-    return next !== undefined && !this.#held.has(next);
+    return next !== undefined && !this.#isBlocked(next);
+  }
+
+  /** Whether a new call has to wait even if the backlog has room. */
+  mustWait(scope: Scope): boolean {
+    return this.#calls.length > 0 || this.#isFenced(scope);
+  }
+
+  #isBlocked(call: WaitingCall): boolean {
+    return this.#held.has(call) || this.#isFenced(call.scope ?? call.records);
+  }
+
+  #isFenced(scope: Scope): boolean {
+    if (this.#fences.size === 0) return false;
+    const fences = [...this.#fences];
+    if ("from" in scope) return fences.some(({ from, to }) => from < scope.to && scope.from < to);
+    return scope.some(({ key }) => {
+      const text = Buffer.from(key).toString("latin1");
+      return fences.some(({ from, to }) => from <= text && text < to);
+    });
   }
 
   /** Whether a call of this size would be refused. */
@@ -100,9 +137,9 @@ export class WaitingCalls {
   }
 
   /** As {@link WaitingCalls.add}, for a call whose records are not known until it is admitted. */
-  addStep(bytes: number, step: () => unknown): Promise<unknown> {
+  addStep(bytes: number, step: () => unknown, scope: Scope): Promise<unknown> {
     const size = { bytes, keys: 0, keyBytes: 0 };
-    return this.#push({ kind: "write", sync: "never", records: [], size, step });
+    return this.#push({ kind: "write", sync: "never", records: [], size, step, scope });
   }
 
   #push(call: Omit<WaitingCall, "onDecided" | "answer" | "resolve" | "reject">): Promise<unknown> {
@@ -126,7 +163,7 @@ export class WaitingCalls {
     let admitted = 0;
     this.#isAdmitting = true;
     for (const call of this.#calls) {
-      if (this.#held.has(call) || !fits(call.size.bytes)) break;
+      if (this.#isBlocked(call) || !fits(call.size.bytes)) break;
       this.#backlog.observed(call.onDecided, () => admit(call));
       this.bytes -= call.size.bytes;
       admitted += 1;

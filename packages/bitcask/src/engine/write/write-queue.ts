@@ -9,6 +9,7 @@
  * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
  */
 
+import type { TextSpan } from "@titan/kv-common";
 import { turnOfEventLoop } from "@titan/platform";
 import type { KeyIndex } from "../../index/key-index.js";
 import type { WriteGate } from "../../index/persistent-index.js";
@@ -28,6 +29,7 @@ import { GroupCommitter } from "./group-committer.js";
 import { mostBytes } from "./record-buffer.js";
 import {
   mostRecordBytes,
+  type StepNeeds,
   sizeOf,
   type WaitingCall,
   WaitingCalls,
@@ -54,6 +56,8 @@ export class WriteQueue {
   readonly #health: Health;
   readonly #options: ResolvedOptions;
   readonly backlog: WriteBacklog;
+  /** See `waiting-calls.ts`. Call `resume` after one has shrunk or gone. */
+  readonly fences = new Set<TextSpan>();
   /** The calls that wait for admission because of `maxQueuedBytes`. */
   readonly #waiting: WaitingCalls;
   /** The writes that wait in `first`. */
@@ -87,7 +91,7 @@ export class WriteQueue {
     this.#health = health;
     this.#options = options;
     this.backlog = new WriteBacklog(log, options);
-    this.#waiting = new WaitingCalls(options.maxWaitingBytes, this.backlog);
+    this.#waiting = new WaitingCalls(options.maxWaitingBytes, this.backlog, this.fences);
     this.#committer = new GroupCommitter(parts, applier);
     this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
     this.#committer.isMerging = () => this.throttle?.isMerging === true;
@@ -133,7 +137,7 @@ export class WriteQueue {
       return rejection(error);
     }
     this.#reserveKeys(1, keyBytes);
-    this.#startPump();
+    this.resume();
     return answer as Promise<void>;
   }
 
@@ -155,15 +159,15 @@ export class WriteQueue {
   /**
    * Runs `step` when every earlier write is in the backlog or answered, and no later one is. That
    * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
-   * @param reads spare the step from blocking; it waits for them, and later writes do too
    */
-  inTurn<T>(bytes: number, step: () => T, reads?: Promise<void>): T | Promise<Awaited<T>> {
+  inTurn<T>(bytes: number, step: () => T, { scope, reads }: StepNeeds): T | Promise<Awaited<T>> {
+    if ("from" in scope && this.fences.has(scope)) return step();
     const refusal = this.#refusalOf("write");
     if (refusal !== undefined) throw refusal;
     if (this.#waiting.isFullFor(bytes)) this.hurry();
-    if (reads === undefined && this.#waiting.count === 0 && this.#fits(bytes)) return step();
-    const answer = this.#waiting.addStep(bytes, step) as Promise<Awaited<T>>;
-    void reads?.then(this.#waiting.holdLast()).then(() => this.#startPump());
+    if (reads === undefined && !this.#waiting.mustWait(scope) && this.#fits(bytes)) return step();
+    const answer = this.#waiting.addStep(bytes, step, scope) as Promise<Awaited<T>>;
+    void reads?.then(this.#waiting.holdLast()).then(() => this.resume());
     return answer;
   }
 
@@ -171,7 +175,7 @@ export class WriteQueue {
   hurry(): void {
     if (!this.#waiting.releaseAll()) return;
     this.#admitWaiting();
-    this.#startPump();
+    this.resume();
   }
 
   /**
@@ -186,7 +190,7 @@ export class WriteQueue {
     if (refusal !== undefined) throw refusal;
     const answer = this.#enqueue("write", records, size, sync);
     this.#reserveKeys(size.keys, size.keyBytes);
-    this.#startPump();
+    this.resume();
     return answer;
   }
 
@@ -221,16 +225,17 @@ export class WriteQueue {
     void turnOfEventLoop().then(this.#begin);
   }
 
-  /** Resolves when everything submitted before is durable. */
-  sync(): Promise<void> {
+  /** Resolves when everything submitted before is durable, except waiting calls if it overtakes. */
+  sync(overtakes = false): Promise<void> {
     if (this.queuedWrites === 0 && !this.#log.hasUnsynced) return Promise.resolve();
-    return this.#submit("sync", NO_RECORDS, "always") as Promise<void>;
+    return this.#submit("sync", NO_RECORDS, "always", overtakes) as Promise<void>;
   }
 
   /** Writes the time floor if one is wanted, and syncs everything. */
   async settle(): Promise<void> {
     if (this.#time.wantsFloor) this.#enqueueFloor();
-    await this.#submit("sync", NO_RECORDS, "always");
+    // Calls at a fence wait for a deletion, which may in turn wait for the merge that settles.
+    await this.#submit("sync", NO_RECORDS, "always", this.fences.size > 0);
   }
 
   /** Settles, then refuses all further records, for closing. */
@@ -275,7 +280,7 @@ export class WriteQueue {
     }
   }
 
-  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
+  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode, overtakes = false) {
     const size = sizeOf(records);
     const refusal = this.#refusalOf(kind) ?? this.#indexRefusal(records, size);
     if (refusal !== undefined) return Promise.reject(refusal);
@@ -283,7 +288,7 @@ export class WriteQueue {
     let answer: Promise<unknown>;
     try {
       answer =
-        this.#waiting.count > 0 || !this.#fits(size.bytes)
+        !overtakes && (this.#waiting.mustWait(records) || !this.#fits(size.bytes))
           ? this.#waiting.add(kind, records, size, sync)
           : this.#enqueue(kind, records, size, sync);
     } catch (error) {
@@ -291,7 +296,7 @@ export class WriteQueue {
       return rejection(error);
     }
     this.#reserveKeys(size.keys, size.keyBytes);
-    this.#startPump();
+    this.resume();
     return answer;
   }
 
@@ -299,7 +304,7 @@ export class WriteQueue {
   #takesAtOnce(bytes: number, keyBytes: number): boolean {
     return (
       !this.#isStopped &&
-      this.#waiting.count === 0 &&
+      this.#waiting.count + this.fences.size === 0 &&
       this.backlog.calls < this.#options.maxQueuedWrites &&
       this.#fits(bytes) &&
       !this.#time.wantsFloor &&
@@ -374,7 +379,7 @@ export class WriteQueue {
     this.#releaseKeys(cohort);
   }
 
-  #startPump(): void {
+  resume(): void {
     if (this.#isPumping || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
     this.#isPumping = true;
     // The pump starts a microtask later, so that all writes of this turn share a group. It avoids
@@ -414,7 +419,7 @@ export class WriteQueue {
       return;
     }
     this.#isPumping = false;
-    this.#startPump();
+    this.resume();
   }
 
   #admitWaiting(): void {
@@ -473,7 +478,7 @@ export class WriteQueue {
   #timedSync(): void {
     this.#cancelTimedSync = undefined;
     // A failure poisons the store, so that every later call reports it.
-    if (!this.#health.isPoisoned) this.sync().catch(() => undefined);
+    if (!this.#health.isPoisoned) this.sync(this.fences.size > 0).catch(() => undefined);
   }
 
   #cancelFloor(): void {
@@ -487,7 +492,7 @@ export class WriteQueue {
       this.#cancelFloorTimer = undefined;
       if (this.#health.isPoisoned || !this.#time.wantsFloor) return;
       this.#enqueueFloor(this.#options.sync);
-      this.#startPump();
+      this.resume();
     });
   }
 }

@@ -251,6 +251,11 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   scan(
     options?: WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
   ): AsyncIterable<Entry<V, K>>;
+  scan(options?: WithQuorum<ScanOptions>): AsyncIterable<Entry<V, K> | KeyEntry<K>>;
+  // Repeated, because `ReturnType` uses the last overload.
+  scan(
+    options?: WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
+  ): AsyncIterable<Entry<V, K>>;
 
   /**
    * Yields changes of keys, from now or from an earlier watch's `position`. It starts when the
@@ -258,6 +263,11 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * @example for await (const event of client.watch({ prefix: "jobs/" })) console.log(event.type);
    */
   watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
+  watch(
+    options?: WatchOptions & { readonly keysOnly?: false | undefined },
+  ): Watch<WatchEvent<V, K>>;
+  watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
+  // Repeated, because `ReturnType` uses the last overload.
   watch(
     options?: WatchOptions & { readonly keysOnly?: false | undefined },
   ): Watch<WatchEvent<V, K>>;
