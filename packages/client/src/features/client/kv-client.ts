@@ -14,7 +14,7 @@ import { forMany, writeMany } from "../../call/many.js";
 import { READ, REPEATABLE_WRITE } from "../../call/natures.js";
 import type { CallScope } from "../../model/call-scope.js";
 import { parseEndpoint } from "../../model/endpoint-address.js";
-import { checkKeysOption, type Key, keyToBytes } from "../../model/keys.js";
+import { checkKeysOption, type Key, keyToBytes, listKeys } from "../../model/keys.js";
 import { ENTRY_FIELDS, freshness, MessageCodec } from "../../model/messages.js";
 import { CALL_OPTIONS, checkInteger, WRITE_OPTIONS } from "../../model/options.js";
 import type { CallOnKeys } from "../../model/ports.js";
@@ -169,8 +169,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     const consistent = options.consistent ?? false;
     if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
     if (consistent) {
-      if (!Array.isArray(keys)) throw new TypeError("expected an array");
-      const all = Array.from(keys, keyToBytes);
+      const all = listKeys(keys).map(keyToBytes);
       const results = await readConsistently(this.shared, all, options);
       return all.map((key, at) => valueOf(key, results[at] as GetResponse));
     }
@@ -178,7 +177,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       const key = keyToBytes(given);
       return valueOf(key, (await this.read(key, one)).answer);
     };
-    return forMany(this.shared.caller, keys, get, options);
+    return forMany(this.shared.caller, listKeys(keys), get, options);
   }
 
   async putMany(

@@ -138,11 +138,15 @@ export function readRange<Row>(
 
 export async function take<V, K extends Key>(
   view: View<V, K>,
-  options: TakeOptions,
+  given: TakeOptions,
 ): Promise<Entry<V, K>[]> {
-  checkOptions(options, TAKE_OPTIONS, "take()");
-  const waitMs = checkInteger(options?.waitMs ?? 0, "waitMs", 0);
-  return takeDecodable(options ?? {}, {
+  checkOptions(given, TAKE_OPTIONS, "take()");
+  // The caller may reuse its object while this call waits. Options may also be inherited.
+  const names = Object.keys(TAKE_OPTIONS) as (keyof TakeOptions)[];
+  const options: TakeOptions = Object.fromEntries(names.map((name) => [name, given?.[name]]));
+  const waitMs = options.waitMs ?? 0;
+  if (typeof waitMs !== "number" || !(waitMs >= 0)) checkInteger(waitMs, "waitMs", 0);
+  return takeDecodable(options, {
     async take(isFirst) {
       const entries = await takeNow(view, options);
       const waits = isFirst && entries.length === 0 && waitMs > 0;
