@@ -12,6 +12,7 @@ import {
   WRITE_OPTIONS,
 } from "../../engine/call-arguments.js";
 import { toBytes, valueBytes } from "../../model/bytes.js";
+import { copyOf } from "../wire/values.js";
 import { LOST, SharedBackend } from "./backend.js";
 import type { Handle } from "./handle.js";
 import { incrementChecked, update } from "./optimistic.js";
@@ -24,7 +25,7 @@ export function ownerBackend(handle: Handle): ByteBackend {
   return {
     options: handle.options,
     admit: (call) => handle.write(call),
-    update: (coding, key, change, options) => update(handle, coding, key, change, options),
+    update: (coding, key, change, options) => update(handle, coding, copyOf(key), change, options),
     transaction(coding, callback, limits, sync) {
       // Giving way costs an attempt, and only a true conflict may use up a limited number of them.
       const backend = new SharedBackend(handle, sync, limits.maxAttempts === undefined);
@@ -42,7 +43,8 @@ export function ownerBackend(handle: Handle): ByteBackend {
     watch: (coding, options) => new SharedWatch(handle, coding, options),
     txn: (request, options) => transact(handle, request, options),
     increment(codec, key, delta, options) {
-      if (constrainsCounters(codec)) return incrementChecked(handle, codec, key, delta, options);
+      if (constrainsCounters(codec))
+        return incrementChecked(handle, codec, copyOf(key), delta, options);
       const { ttlMs, initialTtlMs } = options;
       const request = { ttlMs, initialTtlMs, sync: handle.syncOf(options) };
       // A schema that rejects all numbers alike only gets a warning.
