@@ -315,6 +315,11 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   scan(
     options?: api.WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
   ): AsyncIterable<api.Entry<V, K>>;
+  scan(options?: api.WithQuorum<ScanOptions>): AsyncIterable<api.Entry<V, K> | api.KeyEntry<K>>;
+  // Repeated, because `ReturnType` uses the last overload.
+  scan(
+    options?: api.WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
+  ): AsyncIterable<api.Entry<V, K>>;
   scan(
     options: api.WithQuorum<ScanOptions> = {},
   ): AsyncIterable<api.KeyEntry<K> | api.Entry<V, K>> {
@@ -329,7 +334,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   watch(
     options?: WatchOptions & { readonly keysOnly?: false | undefined },
   ): Watch<WatchEvent<V, K>>;
-  watch(options: WatchOptions = {}): Watch<KeyWatchEvent<K>> | Watch<WatchEvent<V, K>> {
+  watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
+  // Repeated, because `ReturnType` uses the last overload.
+  watch(
+    options?: WatchOptions & { readonly keysOnly?: false | undefined },
+  ): Watch<WatchEvent<V, K>>;
+  watch(options: WatchOptions = {}): Watch<KeyWatchEvent<K> | WatchEvent<V, K>> {
     checkOptions(options, WATCH_OPTIONS, "watch()");
     return new EventWatch<V, K>(this.shared, options ?? {});
   }
