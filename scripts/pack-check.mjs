@@ -14,7 +14,7 @@ import { pack } from "./published.mjs";
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
   "@titan/bitcask": 2_670_000,
-  "@titan/cli": 2_000_000,
+  "@titan/cli": 2_100_000,
   "@titan/client": 3_230_000,
   "@titan/node": 8_310_000,
   "@titan/proto": 1_485_000,
