@@ -133,7 +133,9 @@ test.each([0, 1, 2])("with a node down, a stop fails only for W = 1 (W = %i)", a
   const { follower } = await started({}, rig);
   rig.isNodeDown = true;
   await follower.stop();
-  expect(String(follower.error ?? rig.warnings)).toContain(w === 1 ? "only copy" : "a lower W");
+  expect(
+    follower.error === undefined ? rig.warnings.join() : (follower.error as Error).message,
+  ).toContain(w === 1 ? "only copy" : "a lower W");
 });
 
 test("a full spool warns, and keeps what it has", async () => {
