@@ -8,6 +8,9 @@ import type { SideKeyspace } from "./plan.js";
 /** No clock is wrong by this much. */
 const LONG_TTL_MS = 1e12;
 const BRIEF = "brief";
+/** A write that has timed out may still be on its way for this long after the faults. */
+const IN_FLIGHT_MS = 3_000;
+const lastFailureMs = new WeakMap<SimCluster, number>();
 const finalKeys = new WeakMap<SimCluster, readonly string[]>();
 
 async function readAll(client: SimClient, primary: SimCluster): Promise<string[]> {
@@ -27,7 +30,11 @@ async function write(client: SimClient, name: SideKeyspace): Promise<void> {
   const value = dice.chance(0.8) && client.unique();
   await client.call<unknown>(`set ${name}/${key} to ${value} for ${ttlMs} ms`, (sdk, options) => {
     const keyspace = sdk.keyspace(name);
-    return value ? keyspace.put(key, value, { ...options, ttlMs }) : keyspace.delete(key, options);
+    const sent = value
+      ? keyspace.put(key, value, { ...options, ttlMs })
+      : keyspace.delete(key, options);
+    sent.catch(() => lastFailureMs.set(client.cluster, client.nowMs));
+    return sent;
   });
 }
 
@@ -39,6 +46,8 @@ export const keyspaces: Workload = (cluster) => {
       client.run(() => client.burst(atMs, 2, () => write(client, name)));
   }
   return async (judge) => {
+    const waitMs = (lastFailureMs.get(cluster) ?? -Infinity) + IN_FLIGHT_MS - judge.nowMs;
+    if (waitMs > 0) await judge.sleep(waitMs);
     const lines = await judge.insist("read the keyspaces", () => readAll(judge, cluster));
     const lasting = lines.filter((line) => !line.includes(BRIEF));
     finalKeys.set(cluster, lasting);
