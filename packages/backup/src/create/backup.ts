@@ -258,7 +258,8 @@ function baseRevision(base: BackupManifest | undefined, pin: ShardPin, keyspaceI
   // The base has writes that were only prepared at its revision, in place of the older values.
   if (base.rescue?.completedParts) return 0;
   // So may a base from a cut, and a stale replica may not have applied them yet.
-  if (base.ordered === true && base.shards.length > 1 && pin.stale === true) return 0;
+  const mayLackThem = pin.stale === true && pin.hasPrepared !== false;
+  if (base.ordered === true && base.shards.length > 1 && mayLackThem) return 0;
   // A stale node may not know of a split, and then this shard has keys of a later one of the base.
   if (base.shards.length + base.missingShards.length > (pin.shardCount ?? Infinity)) return 0;
   const revision = base.shards.find(({ shard }) => shard === pin.shard)?.revision ?? 0;

@@ -111,6 +111,7 @@ export class LocalPins {
       const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys, ...snapshot.ofCut };
       if (lastCommit > 0) pin.lastCommit = lastCommit;
       if (stale) pin.stale = true;
+      if (stale && snapshot.store) pin.hasPrepared = readParts(view).length > 0;
       if (shardCount !== undefined) pin.shardCount = shardCount;
       const end = wanted.endToken === undefined ? undefined : parseToken(wanted.endToken);
       const endToken = end === snapshot.end ? undefined : end;
@@ -137,6 +138,7 @@ export class LocalPins {
     const held = this.#find({ backupId, pin: base });
     if (held === undefined) return undefined;
     const pin = { ...held.pin, revision: later.revision };
+    delete pin.hasPrepared;
     if (later.lastCommit > 0) pin.lastCommit = later.lastCommit;
     // Only the revision and the time tell two pins of a shard apart.
     while (this.#find({ backupId, pin }) !== undefined) pin.pinnedAtMs += 1;

@@ -36,7 +36,7 @@ export interface ShardPin {
   unrecorded?:
     | boolean
     | undefined;
-  /** Answers a probe: whether the shard has a prepared transaction. */
+  /** For a probe or a stale pin: whether the shard has a prepared transaction, if that is known. */
   hasPrepared?:
     | boolean
     | undefined;
