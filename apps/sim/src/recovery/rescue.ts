@@ -37,7 +37,7 @@ export async function rescue(backup: Backup): Promise<void> {
 /** The survivors miss the entries of some leaders, so each of their shards ends at another time. */
 function makeLag({ world }: SimCluster, doomed: SimNode[], survivors: SimNode[]): void {
   const { dice, network } = world;
-  const [node] = sample(dice, doomed, 1);
+  const [node] = sample(dice, doomed, Math.min(1, doomed.length));
   if (node === undefined) return;
   if (dice.chance(0.2)) for (const one of doomed) one.lossRate = 0.3;
   else for (const { machine } of survivors) network.link(node.machine, machine).cuts += 1;
