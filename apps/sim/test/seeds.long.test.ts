@@ -29,6 +29,7 @@ test.each([
   ["quorum seeds pass, twice with the same trace", "--quorum --twice --seeds 1..3,84,912 --jobs 1"],
   ["a node that missed a split hands over the new shard", "--splits --seeds 1777 --jobs 1"],
   ["a snapshot whose cut uses up its time is no internal error", "--recovery --seeds 590 --jobs 1"],
+  ["a base that a second follower finishes is not resumed", "--recovery --seeds 809 --jobs 1"],
   ["fresh seeds pass", "--minutes 0.3 --jobs 1"],
 ])("%s", async (_title, words) => {
   const { code, output } = await sim(words);

@@ -172,7 +172,12 @@ export class BaseKeeper {
     const resumed = await this.#resumable(now);
     const start = resumed ?? now;
     const from = start.cut.sequence;
-    const { keyspaces, parent } = await this.#planAt(start);
+    const { keyspaces, parent, entries } = await this.#planAt(start);
+    if (resumed && entries.some((entry) => entry.from >= from)) {
+      // Another follower has finished it while this one waited.
+      this.unfinished = undefined;
+      return this.#take();
+    }
     const isFull = parent === undefined;
     const kept = resumed && this.unfinished;
     const base = kept ?? { name: baseName(from, randomHex(calls.random, 8), isFull), stalls: 0 };
@@ -246,7 +251,8 @@ export class BaseKeeper {
     // One of the chosen keyspaces may have been dropped.
     const names = (await store.catalogOf(start)).keyspaces.map(({ name }) => name).sort();
     const keyspaces = options.keyspaces && names.length > 0 ? names : options.keyspaces;
-    return { keyspaces, parent: await this.#parentFor(start, keyspaces) };
+    const entries = await store.entries();
+    return { keyspaces, entries, parent: await this.#parentFor(start, keyspaces, entries) };
   }
 
   async #discard(name: string): Promise<void> {
@@ -261,9 +267,10 @@ export class BaseKeeper {
   async #parentFor(
     { cut, lineage }: CutRecord,
     keyspaces: BackupOptions["keyspaces"],
+    entries: readonly BaseEntry[],
   ): Promise<FeedBase | undefined> {
-    const { store, fullIntervalMs } = this.#deps;
-    const full = (await store.entries()).findLast(({ isFull }) => isFull);
+    const { fullIntervalMs } = this.#deps;
+    const full = entries.findLast(({ isFull }) => isFull);
     if (full === undefined || full.from < lineage) return undefined;
     if (Math.abs(cut.timeMs - full.readyMs) >= fullIntervalMs) return undefined;
     const base = this.#verdict && (await unlessDamaged(this.#verdict.planner.base(full)));
