@@ -219,7 +219,9 @@ export class ClusterPins {
     const { shard, shardCount = 0 } = wanted;
     const limits = { timeoutMs: timeoutMs / 2 };
     // A forked replica is read only through its own node, and then whatever its revision.
-    if (this.#deps.local.isForked(shard))
+    // Under a forked map, other nodes may give its keyspace numbers another meaning.
+    const hasOwnMap = view.isMapForked?.() === true && view.replica(shard) !== undefined;
+    if (hasOwnMap || this.#deps.local.isForked(shard))
       return pinOn(view, view.nodeNumber, wanted, request, limits);
     const asked = rankHolders(view, shard, request.avoidNode).map((node) =>
       pinOn(view, node, wanted, request, limits).catch(async (error: unknown) => {
