@@ -137,7 +137,7 @@ export interface CursorOptions extends Pick<ScanOptions, "gt" | "gte" | "lt" | "
   /** Called with the records that come next, so that their values can be prefetched too. */
   readonly onPrefetch?: ((ids: Int32Array, range: IdRange) => void) | undefined;
   /** The view to read. Without one, the cursor opens its own and releases it on `close`. */
-  readonly snapshot?: IndexSnapshot;
+  readonly snapshot?: IndexSnapshot | undefined;
   /** Leaves out the keys that have expired by this time. */
   readonly time?: { now(): number; noteExpired(expiresAt: number): void };
 }

@@ -125,3 +125,36 @@ test("it fails rather than read newer data after the owner has changed", async (
   }, READ_ONLY);
   await expect(read).rejects.toMatchObject({ code: "BITCASK_SNAPSHOT_GONE" });
 });
+
+test("it fills and uses the cache, but never sees a later write there", async () => {
+  const { raw, db } = await open();
+  await db.putMany([
+    ["a", "\uFEFFé"],
+    ["b", "1"],
+  ]);
+  await db.put("c", "1", { ttlMs: 500 });
+  const read = async (tx: Transaction) => [await tx.getMany(["a", "b"]), await valuesOf(tx)];
+  const first = await db.transaction(read, READ_ONLY);
+  await db.get("c");
+  const { misses } = raw.stats().cache;
+  await db.transaction(async (tx) => {
+    expect(await read(tx)).toEqual(first);
+    expect(await tx.getEntry("c")).toEqual({ key: "c", value: "1", ttlMs: 500 });
+    const bytes = await tx.view({ values: "bytes" }).get("a");
+    expect(bytes).toStrictEqual(new TextEncoder().encode("\uFEFFé"));
+    expect(raw.stats().cache.misses).toBe(misses);
+    await db.put("b", "2");
+    expect(await read(tx)).toEqual(first);
+  }, READ_ONLY);
+});
+
+test("overlapping calls of an iterator are answered in order, across pages", async () => {
+  const { db } = await open();
+  const values = range(40).map((at) => String(100 + at));
+  await db.putMany(values.map((value) => [value, value] as const));
+  const rows = await db.transaction((tx) => {
+    const entries = tx.entries();
+    return Promise.all(range(42).map(() => entries.next()));
+  }, READ_ONLY);
+  expect(rows.map((row) => row.value?.value)).toEqual([...values, undefined, undefined]);
+});

@@ -438,3 +438,15 @@ test("a value that expires at any step of the commit is never kept without its e
     assert.ok(entry === undefined || entry.ttlMs !== undefined, `revived with ${ttlMs} ms`);
   }
 });
+
+test("a key that expires is a conflict for a range, although nothing was written", async () => {
+  const { bench, db } = await open();
+  await db.put("a", 1, { ttlMs: 100 });
+  const counts: number[] = [];
+  await db.transaction(async (tx) => {
+    counts.push((await collect(tx.entries())).length);
+    bench.clock.advance(100);
+    tx.put("count", counts.at(-1) as number);
+  });
+  expect(counts).toEqual([1, 0]);
+});

@@ -145,3 +145,16 @@ test.each(["deleted", "expired", "resized"])("%s values leave the cache's memory
   for (const key of kept) await db.delete(key);
   expect(db.stats().cache.bytes).toBeLessThanOrEqual(256 * 1024);
 });
+
+test("by default, documents are cached at their second read", async () => {
+  const db = await new Bench().open();
+  const keys = Array.from({ length: 5000 }, (_, at) => `document ${at}`);
+  await db.putMany(keys.map((key) => [key, Buffer.alloc(2000, key)] as const));
+  await db.getMany(keys);
+  expect(db.stats().cache.bytes).toBeLessThanOrEqual(1024 * 1024);
+  await db.getMany(keys);
+  const { hits } = db.stats().cache;
+  await db.getMany(keys);
+  expect(db.stats().cache.hits - hits).toBeGreaterThan(0.95 * keys.length);
+  await db.close();
+});

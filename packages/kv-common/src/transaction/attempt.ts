@@ -24,6 +24,7 @@ import {
   type TransactionLimits,
 } from "./backend.js";
 import { RangeReader } from "./range-reader.js";
+import { Rows, type Step } from "./rows.js";
 
 type Expiry = Pick<BufferedWrite, "ttlMs" | "keepTtl">;
 
@@ -152,20 +153,23 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     this.#checkOpen();
     if (!Array.isArray(keys)) throw new TypeError("tx.getMany() requires an array of keys");
     const owner = this.#owner;
-    const reads = owner.limits === undefined ? new Map<string, Read>() : this.#reads;
+    const reads = this.#reads;
     const missing: Uint8Array[] = [];
     const names: string[] = [];
     // Writes are looked up now, so that a later put does not change this read.
-    const sources: (string | BufferedWrite)[] = [];
+    const sources: (number | Read | BufferedWrite)[] = [];
     for (const key of keys as readonly Key[]) {
       const bytes = this.#keyBytes(key);
       const name = nameOfGiven(key, bytes);
-      const write = this.#writes.get(name);
-      sources.push(write ?? name);
-      if (reads.has(name) || (write !== undefined && !(needsTtl && write.keepTtl))) continue;
+      // Even an empty map would hash the name.
+      const write = this.#writes.size === 0 ? undefined : this.#writes.get(name);
+      const known = reads.size === 0 ? undefined : reads.get(name);
+      sources.push(write ?? known ?? names.length);
+      if (known !== undefined || (write !== undefined && !(needsTtl && write.keepTtl))) continue;
       missing.push(bytes);
       names.push(name);
     }
+    let found: Read[];
     try {
       this.#checkReads(names.length);
       const turn = owner.beforeRead(names, this.#readCount + this.#pendingReads === 0);
@@ -173,18 +177,24 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
         await turn;
         owner.check();
       }
-      const found = await (names.length > 0 ? owner.backend.read(missing, owner, names) : []);
-      for (let index = 0; index < names.length; index++) {
-        const name = names[index] as string;
-        // Of two overlapping reads of a key, the first result counts for both.
-        if (reads.has(name)) continue;
-        this.#count(found[index] as Read);
-        reads.set(name, found[index] as Read);
-      }
+      found = await (names.length > 0 ? owner.backend.read(missing, owner, names) : []);
+      if (owner.limits !== undefined)
+        found = names.map((name, at) => this.#keep(name, found[at] as Read));
     } catch (error) {
       throw this.#fail(error);
     }
-    return pick(sources.map((source) => resolve(source, reads)));
+    return pick(
+      sources.map((one) => (typeof one === "number" ? (found[one] as Read) : seen(one, reads))),
+    );
+  }
+
+  /** Of two overlapping reads of a key, the first result counts for both. */
+  #keep(name: string, read: Read): Read {
+    const earlier = this.#reads.get(name);
+    if (earlier !== undefined) return earlier;
+    this.#count(read);
+    this.#reads.set(name, read);
+    return read;
   }
 
   #entries(
@@ -199,21 +209,23 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
     }
     const span = this.#owner.coding.spanOf(range);
-    const rows = this.#rows(
-      coding,
-      span && { from: copyOf(span.from), to: copyOf(span.to), reverse, limit },
-    );
-    const next = rows.next.bind(rows);
-    rows.next = () => this.#track(next());
-    return rows;
+    const page = span && { from: copyOf(span.from), to: copyOf(span.to), reverse, limit };
+    let reader: RangeReader<Read> | undefined;
+    const step = (): Step<TransactionEntry<V, K>> => {
+      this.#checkOpen();
+      if (page === undefined) return undefined;
+      reader ??= this.#openRange(page);
+      try {
+        if (!reader.advance()) return reader.fetch().then(step, this.#failRead);
+      } catch (error) {
+        throw this.#fail(error);
+      }
+      return reader.current && this.#entryOf(coding, reader.current);
+    };
+    return new Rows(step, (row) => this.#track(row));
   }
 
-  async *#rows(
-    coding: TransactionCoding<V, K, W>,
-    range: PageRequest | undefined,
-  ): AsyncIterableIterator<TransactionEntry<V, K>> {
-    this.#checkOpen();
-    if (range === undefined) return;
+  #openRange(range: PageRequest): RangeReader<Read> {
     const owner = this.#owner;
     this.#count({ key: range.from, value: range.to });
     const reader = new RangeReader<Read>(range, this.#writesIn(range), {
@@ -221,18 +233,12 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       count: owner.limits && ((entry) => this.#count(entry)),
     });
     if (owner.limits !== undefined) this.#ranges.push(reader);
-    for (;;) {
-      let found: KeyRead | undefined;
-      try {
-        found = await reader.next();
-      } catch (error) {
-        throw this.#fail(error);
-      }
-      if (found === undefined) return;
-      yield this.#entryOf(coding, found);
-      this.#checkOpen();
-    }
+    return reader;
   }
+
+  readonly #failRead = (error: unknown): never => {
+    throw this.#fail(error);
+  };
 
   #put(
     coding: TransactionCoding<V, K, W>,
@@ -268,6 +274,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   #writesIn({ from, to, reverse }: PageRequest): Iterable<BufferedWrite> {
+    if (this.#writes.size === 0) return [];
     if (this.#sortedWrites === undefined) {
       this.#sortedWrites = new SortedMap();
       for (const [name, write] of this.#writes) this.#sortedWrites.set(name, write);
@@ -301,31 +308,33 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   #keyBytes(key: Key): Uint8Array {
-    const read = typeof key === "string" ? this.#reads.get(key) : undefined;
+    const read = typeof key === "string" && this.#reads.size > 0 ? this.#reads.get(key) : undefined;
     if (read !== undefined && isAscii(read.key)) return read.key;
     const bytes = this.#owner.coding.encodeKey(key);
     return bytes === key ? copyOf(bytes) : bytes;
   }
 
   #entryOf(coding: TransactionCoding<V, K, W>, found: KeyRead): TransactionEntry<V, K> {
+    const key = this.#owner.coding.decodeKey(found.key);
     const entry = {
-      key: this.#owner.coding.decodeKey(new Uint8Array(found.key)),
+      key: typeof key === "string" ? key : (new Uint8Array(found.key) as K),
       value: this.#valueOf(coding, found) as V,
     };
     return found.ttlMs === undefined ? entry : { ...entry, ttlMs: found.ttlMs };
   }
 
-  #valueOf(coding: TransactionCoding<V, K, W>, { key, value }: KeyRead): V | undefined {
+  #valueOf(coding: TransactionCoding<V, K, W>, { key, value, text }: KeyRead): V | undefined {
     if (value === undefined) return undefined;
-    const decoded = coding.decodeValue(value, key);
+    const decoded = coding.decodeValue(value, key, text);
     // Custom codecs get a copy from `resolveValues`, so only plain bytes can be shared.
     return decoded === value ? (new Uint8Array(value) as V) : decoded;
   }
 }
 
-function resolve(source: string | BufferedWrite, reads: ReadonlyMap<string, KeyRead>): KeyRead {
-  if (typeof source === "string") return reads.get(source) as KeyRead;
-  return source.keepTtl ? afterWrite(source, reads.get(toLatin1(source.key))) : source;
+/** A key as the transaction sees it, given its latest write or else its read. */
+function seen(source: KeyRead | BufferedWrite, reads: ReadonlyMap<string, KeyRead>): KeyRead {
+  if (!("keepTtl" in source && source.keepTtl)) return source;
+  return afterWrite(source, reads.get(toLatin1(source.key)));
 }
 
 function toExpiry(options: TransactionPutOptions): Expiry {
@@ -352,9 +361,9 @@ function nameOfGiven(key: Key, bytes: Uint8Array): string {
 }
 
 function isAscii(bytes: Uint8Array): boolean {
-  let seen = 0;
-  for (const byte of bytes) seen |= byte;
-  return seen < 0x80;
+  let bits = 0;
+  for (let at = 0; at < bytes.length; at++) bits |= bytes[at] as number;
+  return bits < 0x80;
 }
 
 export function checkPositive(value: number | undefined, name: string): void {

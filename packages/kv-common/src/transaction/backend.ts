@@ -18,6 +18,8 @@ export interface KeyRead {
   readonly key: Uint8Array;
   /** `undefined` if the key is absent. */
   readonly value: Uint8Array | undefined;
+  /** A snapshot may give the value as text instead, if its coding `isText`. `value` is then empty. */
+  readonly text?: string | undefined;
   readonly ttlMs?: number | undefined;
 }
 
@@ -84,10 +86,12 @@ export interface TransactionLimits {
 
 /** Converts arguments and results, with the errors of plain calls. The loop makes all copies. */
 export interface TransactionCoding<V, K extends Key, W> {
+  /** Whether values are decoded faster from text than from bytes. */
+  readonly isText?: boolean;
   encodeKey(key: Key): Uint8Array;
   encodeValue(value: W): Uint8Array;
   decodeKey(key: Uint8Array): K;
-  decodeValue(value: Uint8Array, key: Uint8Array): V;
+  decodeValue(value: Uint8Array, key: Uint8Array, text?: string): V;
   /** @returns `undefined` if the bounds leave no key */
   spanOf(range: TransactionRange): KeySpan | undefined;
   withValues(values: ValuesOption): TransactionCoding<unknown, K, unknown>;

@@ -30,6 +30,8 @@ export class RangeReader<Read extends KeyRead> {
   #pageSize: number;
   #left: number;
   #reached: Uint8Array | "end" | undefined;
+  /** The entry that `advance` has found, or `undefined` at the end. */
+  current: KeyRead | undefined;
 
   /** @param writes those within the range, in the opposite order of the scan */
   constructor(range: PageRequest, writes: Iterable<BufferedWrite>, source: RangeSource<Read>) {
@@ -40,18 +42,19 @@ export class RangeReader<Read extends KeyRead> {
     this.#writes = [...writes];
   }
 
-  /** The next entry that exists. Calls must not overlap. */
-  async next(): Promise<KeyRead | undefined> {
-    while (this.#left > 0) {
-      if (this.#at === this.#page.entries.length && this.#page.hasMore) await this.#fetch();
-      const entry = this.#advance();
+  /** Goes to the next entry that exists. @returns false if it needs a `fetch` first */
+  advance(): boolean {
+    this.current = undefined;
+    while (this.#left > 0 && this.current === undefined) {
+      if (this.#at === this.#page.entries.length && this.#page.hasMore) return false;
+      const entry = this.#take();
       this.#reached = entry?.key ?? "end";
       if (entry === undefined) break;
       if (entry.value === undefined) continue;
       this.#left -= 1;
-      return entry;
+      this.current = entry;
     }
-    return undefined;
+    return true;
   }
 
   condition(): RangeRead<Read> | undefined {
@@ -63,7 +66,7 @@ export class RangeReader<Read extends KeyRead> {
     return reverse ? { from: reached, to, entries } : { from, to: keyAfter(reached), entries };
   }
 
-  #advance(): KeyRead | undefined {
+  #take(): KeyRead | undefined {
     const stored = this.#page.entries[this.#at];
     const written = this.#writes.at(-1);
     if (stored === undefined) return this.#writes.pop();
@@ -78,7 +81,8 @@ export class RangeReader<Read extends KeyRead> {
     return afterWrite(this.#writes.pop() as BufferedWrite, order === 0 ? stored : undefined);
   }
 
-  async #fetch(): Promise<void> {
+  /** Reads the next page. Calls must not overlap. */
+  async fetch(): Promise<void> {
     const { from, to } = this.#unread();
     const isEmpty = to.length > 0 && Buffer.compare(from, to) >= 0;
     this.#page = isEmpty

@@ -28,7 +28,8 @@ export function localBackend(changes: Changes): ByteBackend {
       changes.run(({ state, turns }) => new Update(state, coding, key, change, options).run(turns)),
     transaction: (coding, callback, limits, sync) =>
       changes.run(({ state, transactions }) => {
-        const backend = new StoreBackend(state, transactions, sync);
+        const asText = limits.readOnly === true && coding.isText === true;
+        const backend = new StoreBackend(state, transactions, sync, asText);
         return limits.readOnly === true
           ? transactions.runReadOnly(new FrozenBackend(backend), coding, callback, limits)
           : transactions.run(backend, coding, callback, limits);

@@ -19,30 +19,28 @@ export class FrozenBackend implements SnapshotBackend<StoreRead> {
     return this.#store.freeze();
   }
 
-  async read(
+  read(
     keys: readonly Uint8Array[],
     call: TransactionCall,
     names: readonly string[],
-  ): Promise<StoreRead[]> {
-    const reads = await this.#store.read(keys, call, names);
-    await this.#pace(reads.length);
-    return reads;
+  ): StoreRead[] | Promise<StoreRead[]> {
+    return this.#paced(this.#store.read(keys, call, names), keys.length);
   }
 
-  async scan(request: PageRequest): Promise<RangePage<StoreRead>> {
-    const page = await this.#store.scan(request);
-    await this.#pace(page.hasMore ? request.limit : page.entries.length + 1);
-    return page;
+  scan(request: PageRequest): RangePage<StoreRead> | Promise<RangePage<StoreRead>> {
+    const page = this.#store.scan(request);
+    const isShort = "entries" in page && !page.hasMore;
+    return this.#paced(page, isShort ? page.entries.length + 1 : request.limit);
   }
 
   release(): void {
     this.#store.release();
   }
 
-  #pace(count: number): Promise<void> | undefined {
+  #paced<T>(result: T | Promise<T>, count: number): T | Promise<T> {
     this.#reads += count;
-    if (this.#reads < READS_PER_TURN) return undefined;
+    if (this.#reads < READS_PER_TURN) return result;
     this.#reads = 0;
-    return turnOfEventLoop();
+    return Promise.resolve(result).then((read) => turnOfEventLoop().then(() => read));
   }
 }

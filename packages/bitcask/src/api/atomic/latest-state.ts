@@ -128,7 +128,7 @@ export class LatestState {
 
   /** The latest version of `key`, unless it is absent. Call it in a step, or after `catchUp`. */
   find(key: Uint8Array, keyText = toKeyText(key)): Version | undefined {
-    const { keydir, time, reader, files } = this.store;
+    const { time } = this.store;
     const write = this.queued.newest.get(keyText);
     if (write !== undefined) {
       if (write.isDelete || time.hasExpired(write.expiresAt)) return undefined;
@@ -139,23 +139,22 @@ export class LatestState {
         read: () => this.queued.read(write),
       };
     }
-    const location = createLocation();
-    if (!keydir.get(key, location) || time.hasExpired(location.expiresAt)) return undefined;
-    const read = (shouldCache = false) =>
-      shouldCache
-        ? reader.readAndCacheSync(key, location)
-        : reader.readSync(key, location, files.get(location.fileId));
-    return { key, expiresAt: location.expiresAt, identity: location.sequence, read };
+    return this.findStored(key);
   }
 
-  /** The version of `key` in an earlier, stored state. */
-  findIn(view: FrozenView, key: Uint8Array): Version | undefined {
-    const { keydir, reader } = this.store;
+  /** The version of `key` in the index, or in an earlier state of it. */
+  findStored(key: Uint8Array, view?: FrozenView): Version | undefined {
+    const { keydir, time, reader, files } = this.store;
     const location = createLocation();
-    if (!keydir.get(key, location, view.snapshot) || view.hasExpired(location.expiresAt))
-      return undefined;
-    const read = () => reader.readSync(key, location, view.file(location.fileId));
-    return { key, expiresAt: location.expiresAt, read };
+    if (!keydir.get(key, location, view?.snapshot)) return undefined;
+    if ((view ?? time).hasExpired(location.expiresAt)) return undefined;
+    const read = (shouldCache = false): Uint8Array => {
+      const file = (view?.files ?? files).get(location.fileId);
+      return shouldCache
+        ? reader.readAndCacheSync(key, location, file)
+        : reader.readSync(key, location, file);
+    };
+    return { key, expiresAt: location.expiresAt, identity: location.sequence, read };
   }
 
   entryOf(version: Version): ByteEntry {
@@ -172,7 +171,9 @@ export function deletionOf(key: Uint8Array): QueuedRecord {
 export { toKeyText };
 
 export function fromKeyText(text: string): Uint8Array {
-  return new Uint8Array(Buffer.from(text, "latin1"));
+  const key = new Uint8Array(text.length);
+  for (let at = 0; at < key.length; at++) key[at] = text.charCodeAt(at);
+  return key;
 }
 
 /** Follows the writes of a store. Unless it is active, it may miss some. */

@@ -9,6 +9,7 @@ import { deleteInBatches } from "../../engine/write/range-deletion.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
+import type { Key } from "../../model/entries.js";
 import type { ScanOptions, WriteOptions } from "../../model/options.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { Holds } from "./holds.js";
@@ -42,16 +43,16 @@ export function toBoundedRange(options: TakeOptions | undefined, call: string): 
 
 export function toTextRange(options: ScanOptions): BoundedRange {
   const cursor = toRange(options) ?? { lt: "" };
-  const bounds = BOUND_NAMES.map((name) => {
-    const bound = cursor[name];
-    return bound === undefined ? undefined : toKeyText(toBytes(bound, name));
-  });
-  const [gt, gte = "", lt = AFTER_ALL_KEYS, lte, prefix = ""] = bounds;
-  const lower = [gt === undefined ? "" : `${gt}\0`, gte, prefix];
-  const afterPrefix = toKeyText(prefixEnd(fromKeyText(prefix))) || AFTER_ALL_KEYS;
-  const upper = [lte === undefined ? lt : `${lte}\0`, lt, afterPrefix];
-  const from = lower.reduce((a, b) => (a > b ? a : b));
-  const to = upper.reduce((a, b) => (a < b ? a : b));
+  const { gt, gte, lt, lte, prefix } = cursor;
+  const textOf = (bound: Key): string => toKeyText(toBytes(bound, "bound"));
+  let from = prefix === undefined ? "" : textOf(prefix);
+  let to = (from && toKeyText(prefixEnd(toBytes(prefix as Key, "prefix")))) || AFTER_ALL_KEYS;
+  for (const lower of [gt && `${textOf(gt)}\0`, gte && textOf(gte)]) {
+    if (lower !== undefined && lower > from) from = lower;
+  }
+  for (const upper of [lte && `${textOf(lte)}\0`, lt && textOf(lt)]) {
+    if (upper !== undefined && upper < to) to = upper;
+  }
   return { from, to, reverse: cursor.reverse === true };
 }
 

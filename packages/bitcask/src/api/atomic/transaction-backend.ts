@@ -19,9 +19,11 @@ import {
   type TransactionLimits,
   TransactionRunner,
 } from "@titan/kv-common";
+import { ScanHistory } from "../../engine/read/read-ahead.js";
 import { FrozenView, toRange } from "../../engine/read/scan.js";
 import { plainBytes } from "../../engine/write/record-buffer.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
+import { createLocation } from "../../index/key-index.js";
 import { keyBytes, valueBytes } from "../../model/bytes.js";
 import { type Coding, createCoding } from "../../model/coding.js";
 import type { Key } from "../../model/entries.js";
@@ -42,13 +44,16 @@ import { DEFAULT_TIMEOUT_MS } from "./update.js";
 const MAX_KEYS = 100_000;
 const MIN_READ_BYTES = 128 * 1024 * 1024;
 const PAGE_BYTES = 1024 * 1024;
+const FIRST_PAGE_ROWS = 32;
+const NO_BYTES = new Uint8Array(0);
 const NOT_APPLIED = { outcome: "not-applied" } as const;
 
 export interface StoreRead extends KeyRead {
-  readonly keyText: string;
+  /** Set if it was at hand. */
+  readonly keyText: string | undefined;
   readonly expiresAt: number;
-  readonly identity: unknown;
-  /** How many groups had been applied at the time of the read. */
+  readonly identity?: unknown;
+  /** How many groups had been applied at the time of the read, or -1 for a read of a view. */
   readonly groupCount: number;
 }
 
@@ -70,11 +75,16 @@ export function transactionCoding<V, K extends Key, W>(
   options: ResolvedOptions,
 ): TransactionCoding<V, K, W> {
   const { maxKeyBytes, maxValueBytes } = options;
+  const isText = coding.codec.decodeText !== undefined;
   return {
+    isText,
     encodeKey: (key) => keyBytes(key, maxKeyBytes),
     encodeValue: (value) => valueBytes(coding.encode(value), maxValueBytes),
     decodeKey: (key) => coding.key(key, NOT_APPLIED),
-    decodeValue: (value, key) => coding.value(value, key, NOT_APPLIED),
+    decodeValue(value, key, text) {
+      if (text === undefined) return coding.value(value, key, NOT_APPLIED);
+      return coding.value(isText ? text : new TextEncoder().encode(text), key, NOT_APPLIED);
+    },
     withValues: (values) =>
       transactionCoding(
         { ...createCoding({ values }), key: (key, write) => coding.key(key, write) },
@@ -104,11 +114,22 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   readonly #state: LatestState;
   readonly #runner: Pick<TransactionRunner, "size">;
   readonly #sync: SyncMode;
+  readonly #asText: boolean;
   /** Read by a read-only transaction, and after a conflict by one that wrote nothing. */
   #view: FrozenView | undefined;
+  /** The count of groups, if all reads so far saw the index at that count; otherwise -1. */
+  #groupCount: number | undefined;
+  #groupCountOfView = -1;
   #isReleased = false;
 
-  constructor(state: LatestState, runner: Pick<TransactionRunner, "size">, sync: SyncMode) {
+  /** @param asText whether cached values are given as text, which no commit can validate */
+  constructor(
+    state: LatestState,
+    runner: Pick<TransactionRunner, "size">,
+    sync: SyncMode,
+    asText = false,
+  ) {
+    this.#asText = asText;
     this.#state = state;
     this.#runner = runner;
     this.#sync = sync;
@@ -133,29 +154,35 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   }
 
   #read(keys: readonly Uint8Array[], names: readonly string[]): StoreRead[] {
-    return this.#reading(() =>
-      keys.map((key, index) => {
+    const { reader, queue } = this.#state.store;
+    return this.#reading(() => {
+      // The cache has the newest values, which are those of the view until the next write.
+      const asText = this.#asText && this.#groupCountOfView === queue.written.groupCount;
+      return keys.map((key, index) => {
         const keyText = names[index] as string;
+        const text = asText ? reader.cachedText(key, false) : undefined;
+        if (text !== undefined) return textRead(key, text);
         const version = this.#view
-          ? this.#state.findIn(this.#view, key)
+          ? this.#state.findStored(key, this.#view)
           : this.#state.find(key, keyText);
         return this.#toRead(key, keyText, version, true);
-      }),
-    );
+      });
+    });
   }
 
   #scan(page: PageRequest): RangePage<StoreRead> {
     return this.#reading(() => {
       const entries: StoreRead[] = [];
       let bytes = 0;
-      const versions = this.#view
-        ? this.#versionsIn(this.#view, page)
-        : this.#versions(page, page.reverse);
-      for (const [keyText, version] of versions) {
-        const entry = this.#toRead(version.key, keyText, version);
-        entries.push(entry);
-        bytes += entry.value?.length ?? 0;
-        if (entries.length === page.limit || bytes >= PAGE_BYTES) return { entries, hasMore: true };
+      const add = (entry: StoreRead): boolean => {
+        bytes += (entry.text ?? entry.value)?.length ?? 0;
+        return entries.push(entry) !== page.limit && bytes < PAGE_BYTES;
+      };
+      if (this.#view !== undefined || this.#state.queued.newest.size === 0) {
+        return { entries, hasMore: this.#scanStored(page, add) };
+      }
+      for (const [keyText, version] of this.#versions(page)) {
+        if (!add(this.#toRead(version.key, keyText, version))) return { entries, hasMore: true };
       }
       return { entries, hasMore: false };
     });
@@ -167,6 +194,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     const earlier = () => store.queue.backlog.lastCohort?.promise.catch(() => undefined);
     if (!store.isReadOnly) await this.#state.inTurn(0, earlier);
     if (!this.#isReleased) this.#view = this.#reading(() => new FrozenView(store));
+    this.#groupCountOfView = store.queue.written.groupCount;
   }
 
   release(): void {
@@ -201,6 +229,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   #dropView(): void {
     this.#view?.release();
     this.#view = undefined;
+    this.#groupCountOfView = -1;
   }
 
   #commit(
@@ -221,7 +250,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       call.onEndInCommit = undefined;
       return hasEnded ? { committed: false, keys: [] } : this.#decide(request);
     };
-    const scope = [...request.reads, ...writes];
+    const scope = (request.reads as readonly KeyRead[]).concat(writes);
     const result = this.#state.inTurn(bytes, step, scope);
     if ("committed" in result) return result;
     // The queue is full. Until the step runs, the call can still end without having written.
@@ -241,11 +270,13 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       keepTtl ? state.find(key)?.expiresAt : undefined,
     );
     const keys: Uint8Array[] = [];
+    const isCurrent = this.#groupCount !== -1 && this.#groupCount === this.#settledGroupCount();
     for (const read of reads) {
-      if (this.#isUntouched(read)) continue;
+      if ((isCurrent && read.expiresAt === 0) || this.#isUntouched(read)) continue;
       if (!isUnchanged(read, state.find(read.key, read.keyText))) keys.push(read.key);
     }
     for (const range of ranges) {
+      if (isCurrent && range.entries.every(({ expiresAt }) => expiresAt === 0)) continue;
       const key = this.#firstChange(range);
       if (key !== undefined) keys.push(key);
     }
@@ -260,23 +291,33 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     };
   }
 
+  /** @returns -1 unless the count of groups identifies the state, apart from keys that expire */
+  #settledGroupCount(): number {
+    const { queue, time } = this.#state.store;
+    // Correcting a wrong clock brings expired keys back without a write.
+    const isSettled = this.#view === undefined && queue.backlog.calls === 0 && time.claimMs === 0;
+    return isSettled ? queue.written.groupCount : -1;
+  }
+
   /** Spares a lookup if the value came from the index, and no write can have replaced it. */
-  #isUntouched({ identity, expiresAt, groupCount, keyText }: StoreRead): boolean {
+  #isUntouched({ identity, expiresAt, groupCount, key, keyText }: StoreRead): boolean {
     const { store, queued } = this.#state;
     return (
       typeof identity === "number" &&
       expiresAt === 0 &&
       groupCount === store.queue.written.groupCount &&
-      !queued.newest.has(keyText)
+      !queued.newest.has(keyText ?? toKeyText(key))
     );
   }
 
   #firstChange(range: RangeRead<StoreRead>): Uint8Array | undefined {
     let index = 0;
-    for (const [keyText, version] of this.#versions(range, false)) {
+    for (const [keyText, version] of this.#versions({ ...range, reverse: false })) {
       const read = range.entries[index++];
-      if (read === undefined || keyText < read.keyText) return version.key;
-      if (keyText !== read.keyText || !isUnchanged(read, version)) return read.key;
+      if (read === undefined) return version.key;
+      const readText = read.keyText ?? toKeyText(read.key);
+      if (keyText < readText) return version.key;
+      if (keyText !== readText || !isUnchanged(read, version)) return read.key;
     }
     return range.entries[index]?.key;
   }
@@ -299,26 +340,53 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     throw notApplied("BITCASK_TRANSACTION_TOO_LARGE", message);
   }
 
-  *#versions(span: KeySpan, reverse: boolean): Generator<[string, Version]> {
-    for (const keyText of keysIn(this.#state, toTextSpan(span), reverse)) {
+  *#versions(span: Omit<PageRequest, "limit">): Generator<[string, Version]> {
+    for (const keyText of keysIn(this.#state, toTextSpan(span), span.reverse)) {
       if (this.#state.queued.newest.get(keyText)?.isDelete) continue;
       const version = this.#state.find(fromKeyText(keyText), keyText);
       if (version !== undefined) yield [keyText, version];
     }
   }
 
-  *#versionsIn(view: FrozenView, { from, to, reverse }: PageRequest): Generator<[string, Version]> {
-    const range = toRange({ gte: from, lt: to.length === 0 ? undefined : to, reverse });
-    const cursor = this.#state.store.keydir.cursor({
-      ...range,
-      snapshot: view.snapshot,
-      time: view,
+  /** Gives `add` the rows of the view, or else of the index. @returns whether it declined more */
+  #scanStored(
+    { from, to, reverse, limit }: PageRequest,
+    add: (row: StoreRead) => boolean,
+  ): boolean {
+    const { keydir, files, reader, time } = this.#state.store;
+    const view = this.#view;
+    const range = toRange({ gte: from, lt: to.length === 0 ? undefined : to }) ?? {};
+    const cursor = keydir.cursor({
+      gt: range.gt,
+      gte: range.gte,
+      lt: range.lt,
+      lte: range.lte,
+      reverse,
+      snapshot: view?.snapshot,
+      time: view ?? time,
+      expected: limit,
+      onPrefetch: reader.prefetchValues,
     });
+    const location = createLocation();
+    const history = new ScanHistory();
+    // Only the first page is cached as a listing.
+    if (limit > FIRST_PAGE_ROWS) history.rows = Number.POSITIVE_INFINITY;
     try {
       while (cursor.next()) {
-        const version = this.#state.findIn(view, cursor.key());
-        if (version !== undefined) yield [toKeyText(version.key), version];
+        const key = cursor.key();
+        cursor.location(location);
+        const { expiresAt, sequence: identity } = location;
+        const text =
+          this.#asText && expiresAt === 0 ? reader.cachedTextAt(key, location) : undefined;
+        const read = (): Uint8Array =>
+          reader.readSync(key, location, (view?.files ?? files).get(location.fileId), history);
+        const row =
+          text === undefined
+            ? this.#toRead(key, undefined, { key, expiresAt, identity, read })
+            : textRead(key, text);
+        if (!add(row)) return true;
       }
+      return false;
     } finally {
       cursor.close();
     }
@@ -330,6 +398,8 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       this.#state.store.assertReadable();
       this.#state.store.queue.hurry();
       this.#state.queued.catchUp();
+      const count = this.#settledGroupCount();
+      this.#groupCount = (this.#groupCount ?? count) === count ? count : -1;
       return read();
     } catch (error) {
       throw asNotApplied(error);
@@ -338,7 +408,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
 
   #toRead(
     key: Uint8Array,
-    keyText: string,
+    keyText: string | undefined,
     version: Version | undefined,
     shouldCache = false,
   ): StoreRead {
@@ -346,9 +416,13 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     const expiresAt = version?.expiresAt ?? 0;
     const ttlMs =
       expiresAt === 0 ? undefined : Math.max(1, expiresAt - this.#state.store.time.now());
-    const { groupCount } = this.#state.store.queue.written;
+    const groupCount = this.#view ? -1 : this.#state.store.queue.written.groupCount;
     return { key, keyText, value, groupCount, expiresAt, ttlMs, identity: version?.identity };
   }
+}
+
+function textRead(key: Uint8Array, text: string): StoreRead {
+  return { key, keyText: undefined, value: NO_BYTES, text, groupCount: -1, expiresAt: 0 };
 }
 
 function isUnchanged(read: StoreRead, now: Version | undefined): boolean {

@@ -16,9 +16,17 @@ const MIN_SEGMENTS = 16;
 const WANTED_SEGMENTS = 128;
 /** Free segments beyond this number are left to the garbage collector. */
 const MAX_VACANT_SEGMENTS = 16;
+/** A shared budget takes any value at its first read until it has this many segments. */
+const FIRST_READ_SEGMENTS = 4;
+/** It takes small values for longer, since the system call is most of the time of their gets. */
+const MAX_SMALL_BYTES = 512;
+const SMALL_FIRST_READ_SHARE = 1 / 16;
+const FIRST_GHOST_BITS = 14;
+/** With one slot, two keys that are read in turn would displace each other for ever. */
+const BUCKET_SLOTS = 8;
 const MAX_DEFAULT_BYTES = 1024 ** 3;
 /** The ESM and CommonJS builds share the budget under this key. Raise it with the interface. */
-const SHARED = Symbol.for("@titan/bitcask.cacheBudget.2");
+const SHARED = Symbol.for("@titan/bitcask.cacheBudget.3");
 
 /** A cache that holds segments. */
 export interface BudgetMember {
@@ -58,6 +66,12 @@ export class CacheBudget {
 
   get isShared(): boolean {
     return this.#mayGrow !== undefined;
+  }
+
+  /** Whether a value of this size is cached although it may never be read again. */
+  takesFirstRead(bytes: number): boolean {
+    if (!this.isShared || this.#used < FIRST_READ_SEGMENTS) return true;
+    return bytes <= MAX_SMALL_BYTES && this.#used < this.#maxSegments * SMALL_FIRST_READ_SHARE;
   }
 
   /** Whether a segment is free. The last one is kept for entries that survive an eviction. */
@@ -166,34 +180,58 @@ function segmentBytesFor(maxBytes: number): number {
 }
 
 /**
- * Remembers the hashes of recent keys that were evicted unread. A key is forgotten when another one
- * falls on its slot, and a collision mistakes one key in billions for another.
+ * Remembers the hashes of recent keys that were read once, or evicted unread. A key may be forgotten
+ * when its bucket is full, and a collision mistakes one key in billions for another.
  */
 export class GhostTable {
-  readonly #count: number;
-  readonly #shift: number;
-  /** Allocated for the first key, so that opening a store touches no page of it. */
-  #slots: Int32Array | undefined;
+  readonly #maxBits: number;
+  #bits = 0;
+  /** It grows with the keys, since even a few would touch every page of the largest table. */
+  #slots = new Int32Array(0);
+  #size = 0;
+  #replacements = 0;
 
-  /** @param count slots, rounded up to a power of two */
+  /** @param count the most slots, rounded up to a power of two */
   constructor(count: number) {
-    const bits = Math.max(4, Math.ceil(Math.log2(Math.max(1, count))));
-    this.#count = 1 << bits;
-    this.#shift = 32 - bits;
+    this.#maxBits = Math.max(4, Math.ceil(Math.log2(Math.max(1, count))));
   }
 
   add(hash: number): void {
-    this.#slots ??= new Int32Array(this.#count);
-    this.#slots[hash >>> this.#shift] = hash;
+    if (2 * this.#size >= this.#slots.length && this.#bits < this.#maxBits) this.#grow();
+    const free = this.#find(hash, 0);
+    if (free >= 0) this.#size += 1;
+    const slot = free >= 0 ? free : this.#home(hash) ^ (this.#replacements++ % BUCKET_SLOTS);
+    this.#slots[slot] = hash;
   }
 
   /** @returns whether the key was remembered; it no longer is */
   takeOut(hash: number): boolean {
-    const slots = this.#slots;
-    const slot = hash >>> this.#shift;
     // An empty slot holds 0, so a key with that hash is never remembered.
-    if (slots === undefined || hash === 0 || slots[slot] !== hash) return false;
-    slots[slot] = 0;
+    const slot = hash === 0 || this.#size === 0 ? -1 : this.#find(hash, hash);
+    if (slot < 0) return false;
+    this.#slots[slot] = 0;
+    this.#size -= 1;
     return true;
+  }
+
+  /** @returns the slot of the bucket of `hash` that holds `content`, or -1 */
+  #find(hash: number, content: number): number {
+    const home = this.#home(hash);
+    for (let step = 0; step < BUCKET_SLOTS; step++) {
+      if (this.#slots[home ^ step] === content) return home ^ step;
+    }
+    return -1;
+  }
+
+  #home(hash: number): number {
+    return hash >>> (32 - this.#bits);
+  }
+
+  #grow(): void {
+    const old = this.#slots;
+    this.#bits = Math.min(Math.max(FIRST_GHOST_BITS, this.#bits + 1), this.#maxBits);
+    this.#slots = new Int32Array(1 << this.#bits);
+    this.#size = 0;
+    for (const hash of old) if (hash !== 0) this.add(hash);
   }
 }

@@ -115,10 +115,10 @@ export class RecordReader {
   }
 
   /** The value as text, if it is cached and valid UTF-8. That spares a copy of its bytes. */
-  cachedText(key: Key): string | undefined {
+  cachedText(key: Key, mayExpire = true): string | undefined {
     if (this.#cache?.isEmpty !== false) return undefined;
     this.#keydir.probe.load(key);
-    return this.#cache.readText(this.#findCached());
+    return this.#cache.readText(this.#findCached(mayExpire));
   }
 
   /** As {@link RecordReader.cachedText}, for a location as in {@link RecordReader.readSync}. */
@@ -274,9 +274,9 @@ export class RecordReader {
   }
 
   /** As {@link RecordReader.readSync}, but caches the value as a get does. */
-  readAndCacheSync(key: Uint8Array, location: Readonly<Location>): Uint8Array {
+  readAndCacheSync(key: Uint8Array, location: Readonly<Location>, file: DataFile): Uint8Array {
     this.#keydir.probe.load(key);
-    return this.#valueSync(key, location);
+    return this.#valueSync(key, location, file);
   }
 
   /** As {@link RecordReader.readSync}, but a large or slow value comes as a promise. */
@@ -310,16 +310,15 @@ export class RecordReader {
   }
 
   /** The value of the key in the probe. */
-  #valueSync(key: Key, location: Readonly<Location>): Uint8Array {
+  #valueSync(key: Key, location: Readonly<Location>, file = this.#fileOf(location)): Uint8Array {
     const cache = this.#cache;
-    const file = this.#fileOf(location);
     if (cache === undefined || !location.isNewest) return this.#readRecordSync(key, location, file);
     const { probe } = this.#keydir;
     const address = cache.find(probe);
     if (address !== 0) return cache.read(address, this.#slab);
     cache.misses += 1;
     const value = this.#readRecordSync(key, location, file);
-    cache.add(probe, versionOf(value, location));
+    cache.offer(probe, versionOf(value, location));
     return value;
   }
 
@@ -328,13 +327,14 @@ export class RecordReader {
    * version.
    * @returns 0 when there is none, it has expired, or reads see an earlier state
    */
-  #findCached(): Address {
+  #findCached(mayExpire = true): Address {
     const cache = this.#cache;
     if (cache === undefined || this.#view !== undefined) return 0;
     const address = cache.find(this.#keydir.probe);
     const expiresAt = address === 0 ? 0 : cache.expiresAt(address);
     // Reading the time may correct expiries, which empties the cache of a disk index.
-    return expiresAt !== 0 && (this.#time.hasExpired(expiresAt) || cache.isEmpty) ? 0 : address;
+    if (expiresAt === 0) return address;
+    return !mayExpire || this.#time.hasExpired(expiresAt) || cache.isEmpty ? 0 : address;
   }
 
   #readRecordSync(

@@ -72,8 +72,8 @@ export class ValueCache implements BudgetMember {
   /** Holds the key of an entry that is being evicted, moved or dropped. */
   readonly #leaving: KeyProbe;
   readonly #ahead = new Int32Array(PREFETCH_KEYS);
-  /** Keeps this store's listed keys apart from those of other stores, whose hashes may be equal. */
-  readonly #listingSalt: number;
+  /** Keeps this store's ghosts apart from those of other stores, whose hashes may be equal. */
+  readonly #ghostSalt: number;
   #unpaidWrites = 0;
   #readsAtLastWrite = 0;
   hits = 0;
@@ -92,7 +92,7 @@ export class ValueCache implements BudgetMember {
     this.#entries = new CacheEntries(this.#segmentBytes);
     this.#leaving = new KeyProbe(seed);
     budget.caches += 1;
-    this.#listingSalt = Math.imul(budget.caches, 0x9e3779b1);
+    this.#ghostSalt = Math.imul(budget.caches, 0x9e3779b1);
   }
 
   get bytes(): number {
@@ -179,7 +179,14 @@ export class ValueCache implements BudgetMember {
 
   /** Takes a copy of the newest version of the probe's key. */
   add(probe: KeyProbe, version: CachedVersion): void {
-    this.#addTo(this.#budget.ghosts.takeOut(probe.hash) ? this.#main : this.#small, probe, version);
+    const isRepeated = this.#budget.ghosts.takeOut(this.#ghostOf(probe));
+    this.#addTo(isRepeated ? this.#main : this.#small, probe, version);
+  }
+
+  /** As {@link ValueCache.add}, for a get. A shared cache takes most values at their second read. */
+  offer(probe: KeyProbe, version: CachedVersion): void {
+    if (this.#budget.takesFirstRead(version.value.length)) this.add(probe, version);
+    else this.addIfRepeated(probe, version);
   }
 
   /** Caches a key that comes for the second time, so that a single pass fills no memory. */
@@ -187,9 +194,12 @@ export class ValueCache implements BudgetMember {
     const budget = this.#budget;
     // A cache of its own takes scanned values into its free room anyway.
     if (!budget.isShared) return;
-    const hash = probe.hash ^ this.#listingSalt;
-    if (budget.ghosts.takeOut(hash)) this.#addTo(this.#small, probe, version);
-    else budget.ghosts.add(hash);
+    if (budget.ghosts.takeOut(this.#ghostOf(probe))) this.#addTo(this.#main, probe, version);
+    else budget.ghosts.add(this.#ghostOf(probe));
+  }
+
+  #ghostOf({ hash }: KeyProbe): number {
+    return hash ^ this.#ghostSalt;
   }
 
   #addTo(queue: Segment[], probe: KeyProbe, version: CachedVersion): void {
@@ -323,7 +333,7 @@ export class ValueCache implements BudgetMember {
         this.#moveFound(segment, at, this.#main, isSmall ? 0 : reads - 1);
       } else {
         this.#index.removeFound();
-        if (isSmall) this.#budget.ghosts.add(this.#leaving.hash);
+        if (isSmall) this.#budget.ghosts.add(this.#ghostOf(this.#leaving));
       }
     });
     // An index never shrinks, so a cache that has lost most of its memory to others starts over.

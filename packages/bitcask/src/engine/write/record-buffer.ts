@@ -217,8 +217,12 @@ export function mostBytes(input: Uint8Array | string | undefined): number {
 export function plainBytes(records: readonly QueuedRecord[]): number {
   let bytes = 0;
   for (const { key, value, expiresAt } of records) {
-    bytes += RECORD_HEADER_BYTES + (expiresAt === 0 ? 0 : EXPIRY_BYTES) + Buffer.byteLength(key);
-    if (value !== undefined) bytes += Buffer.byteLength(value);
+    bytes += RECORD_HEADER_BYTES + (expiresAt === 0 ? 0 : EXPIRY_BYTES) + byteLength(key);
+    if (value !== undefined) bytes += byteLength(value);
   }
   return bytes;
+}
+
+function byteLength(input: Uint8Array | string): number {
+  return typeof input === "string" ? Buffer.byteLength(input) : input.length;
 }
