@@ -1,8 +1,9 @@
 /** Keeps the stored fields that a schema hides from the function of an `update`. */
 import { isDeepStrictEqual } from "node:util";
 import { isRecord } from "@titan/platform";
-import { matchItems } from "./array-items.js";
-import { decodeJson, encodeJson, formatPath, type JsonPath } from "./json-values.js";
+import type { JsonPath } from "./json-path.js";
+import { decodeJson, encodeJson } from "./json-values.js";
+import { refusal, restoreHidden, visiblePart } from "./restore-hidden.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
 
@@ -12,7 +13,6 @@ const EACH = 0;
 const MAX_PROBES = 256;
 /** A value that no transform is likely to ignore. */
 const JUNK = [[{}]];
-const ADVICE = "use a schema that keeps unknown fields, or put() to replace the whole value";
 
 /**
  * Adds to `next` the fields of `old` that the schema strips, such as those of a newer program.
@@ -40,11 +40,6 @@ export function withHiddenFields(
   const bytes = encodeJson(merged);
   if (attempt(() => isDeepStrictEqual(codec.decode(bytes), codec.decode(next)))) return bytes;
   throw refusal([], "they do not fit the new value");
-}
-
-function refusal(path: JsonPath, reason: string): TypeError {
-  const problem = "update() would drop stored fields that the schema does not know";
-  return new TypeError(`${formatPath(path) || "the value"}: ${problem}, as ${reason}; ${ADVICE}`);
 }
 
 /** A field that affects what is read is not hidden, but renamed or consumed by a transform. */
@@ -106,67 +101,4 @@ function replaced(whole: unknown, [step, ...rest]: JsonPath, value: unknown): un
     field === step ? replaced(part, rest, value) : part,
   ]);
   return Object.fromEntries(fields.filter(([, part]) => part !== undefined));
-}
-
-/** `stored` without the fields that are missing in `seen`. */
-function visiblePart(stored: unknown, seen: unknown): unknown {
-  if (Array.isArray(stored) && Array.isArray(seen)) {
-    return stored.map((item, index) => visiblePart(item, seen[index]));
-  }
-  if (!isRecord(stored) || !isRecord(seen)) return stored;
-  const fields = Object.keys(stored).filter((field) => Object.hasOwn(seen, field));
-  return Object.fromEntries(
-    fields.map((field) => [field, visiblePart(stored[field], seen[field])]),
-  );
-}
-
-/** Makes a function that reduces a value to the fields that any of `samples` has, in their order. */
-function narrowingTo(samples: readonly unknown[]): (value: unknown) => unknown {
-  if (samples.length === 0) return (value) => value;
-  const parts = new Map<string, unknown[]>();
-  for (const [field, part] of samples.filter(isRecord).flatMap(Object.entries)) {
-    const known = parts.get(field) ?? [];
-    known.push(part);
-    parts.set(field, known);
-  }
-  const fields = [...parts].map(([field, known]) => [field, narrowingTo(known)] as const);
-  const narrowItem = narrowingTo(samples.filter(Array.isArray).flat());
-  return (value) => {
-    if (!isRecord(value)) return Array.isArray(value) ? value.map(narrowItem) : value;
-    const present = fields.filter(([field]) => Object.hasOwn(value, field));
-    return Object.fromEntries(present.map(([field, narrow]) => [field, narrow(value[field])]));
-  };
-}
-
-/** Adds to `next` the fields of `stored` that are missing in `seen`. */
-function restoreHidden(stored: unknown, seen: unknown, next: unknown, path: JsonPath): void {
-  if (Array.isArray(stored) && Array.isArray(seen) && Array.isArray(next)) {
-    restoreInItems(stored, seen, next, path);
-  } else if (isRecord(stored) && isRecord(seen) && isRecord(next)) {
-    for (const [field, value] of Object.entries(stored)) {
-      const [wasSeen, isWritten] = [Object.hasOwn(seen, field), Object.hasOwn(next, field)];
-      if (wasSeen && isWritten) {
-        restoreHidden(value, seen[field], next[field], [...path, field]);
-      }
-      // An assignment would treat "__proto__" specially.
-      if (!wasSeen && !isWritten) Object.defineProperty(next, field, { value, enumerable: true });
-    }
-  }
-}
-
-function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], path: JsonPath): void {
-  // A schema may sort or filter, so the items that were seen are first found in the stored array.
-  const sources = matchItems(stored.map(narrowingTo(seen)), seen).origins;
-  const storedAt = (index: number): unknown => stored[sources[index] ?? index];
-  const hasHidden = (index: number): boolean =>
-    !isDeepStrictEqual(visiblePart(storedAt(index), seen[index]), storedAt(index));
-  const { origins, doubtful } = matchItems(seen, next, storedAt);
-  const unsure = doubtful.find(hasHidden);
-  if (unsure !== undefined) {
-    throw refusal([...path, unsure], "the item has no id to tell a change from a replacement");
-  }
-  for (const [at, index] of origins.entries()) {
-    if (index === undefined || !hasHidden(index)) continue;
-    restoreHidden(storedAt(index), seen[index], next[at], [...path, index]);
-  }
 }

@@ -26,6 +26,7 @@ export {
 } from "./conditions.js";
 export { checkConditionText } from "./exact-json.js";
 export { HoldIndex } from "./hold-index.js";
+export { formatPath, type JsonPath } from "./json-path.js";
 export {
   isWithin,
   type KeyBounds,
@@ -44,9 +45,10 @@ export {
   toCondition,
 } from "./kv-messages.js";
 export { listEntries } from "./put-entries.js";
+export { restoreHidden } from "./restore-hidden.js";
 export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
 export { SpanTree } from "./span-tree.js";
-export type { StandardSchema } from "./standard-schema.js";
+export { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
 export type {
   ActiveTransaction,
   ActiveTransactionCallback,

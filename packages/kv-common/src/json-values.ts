@@ -1,8 +1,7 @@
 /** JSON encoding that refuses what `JSON.stringify` would silently drop or change. */
 import { TextDecoder, types } from "node:util";
 import { checkJson } from "./import/json-syntax.js";
-
-export type JsonPath = (string | number)[];
+import { formatPath, type JsonPath } from "./json-path.js";
 
 /** What the prototypes of a class define. */
 interface ClassInfo {
@@ -54,14 +53,6 @@ export function encodeJson(value: unknown): Uint8Array {
   check.visit(value, "", false);
   const text = JSON.stringify(value);
   return Buffer.from(check.hasNegativeZero ? withNegativeZeros(value, text) : text, "utf8");
-}
-
-/** For example `orders[2].tags`. */
-export function formatPath(path: JsonPath): string {
-  const steps = path.map((step) =>
-    /^[A-Za-z_$][\w$]*$/.test(String(step)) ? `.${step}` : `[${JSON.stringify(step)}]`,
-  );
-  return steps.join("").replace(/^\./, "");
 }
 
 /** The fast path: whether `value` is plain JSON data. Anything else needs a {@link JsonCheck}. */

@@ -2,7 +2,8 @@
 
 import { reasonOf } from "@titan/platform";
 import { withHiddenFields } from "./hidden-fields.js";
-import { decodeJson, formatPath, type JsonPath } from "./json-values.js";
+import { formatPath, type JsonPath } from "./json-path.js";
+import { decodeJson } from "./json-values.js";
 import { toLatin1 } from "./key-span.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";

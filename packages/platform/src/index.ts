@@ -1,5 +1,5 @@
 export { NONCE_BYTES, seal, TAG_BYTES, unseal } from "./aes-gcm.js";
-export { isBytes, isError, isRangeError, isRecord, posixCode, reasonOf } from "./any-realm.js";
+export { isBytes, isError, isRangeError, posixCode, reasonOf } from "./any-realm.js";
 export { type BackoffBounds, backoffMs, equalJitterMs, fullJitterMs } from "./backoff.js";
 export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";
@@ -16,6 +16,7 @@ export {
 } from "./format.js";
 export { parseGoBoolean, parseGoDuration, splitGoFlag } from "./go-flags.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
+export { isRecord } from "./is-record.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export {
   isInsideCallback,

@@ -2,7 +2,6 @@
  * Refuses options that a call does not have. Ignoring one does silent harm: a value without its
  * time to live stays for ever, and a range without its bounds is the whole store.
  */
-import { types } from "node:util";
 
 /** Lists the names of `Options`; the compiler checks that none is missing. */
 export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
@@ -57,8 +56,7 @@ export function checkOptions(given: unknown, known: object, call: string): void 
 /** As `typeof`, but tells apart the objects that people give in the place of options. */
 function kindOf(given: unknown): string {
   if (typeof given !== "object" || given?.constructor === Object) return typeof given;
-  if (types.isRegExp(given)) return "RegExp";
-  return types.isDate(given) ? "Date" : "object";
+  return /^\[object (RegExp|Date)\]$/.exec(Object.prototype.toString.call(given))?.[1] ?? "object";
 }
 
 /**

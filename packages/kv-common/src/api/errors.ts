@@ -1,11 +1,13 @@
 /** One classification of the errors of all backends. */
 
-/** Each kind with its server reasons, and its codes without `BITCASK_` or `CLIENT_`. */
+/** Each kind with its server reasons, and its codes without `BITCASK_`, `CLIENT_` or `COLLECTION_`. */
 const KINDS = {
-  "invalid-argument": "INVALID_ARGUMENT INVALID_STRING KEY_EMPTY KEY_TOO_LARGE VALUE_TOO_LARGE",
+  "invalid-argument":
+    "INVALID_ARGUMENT INVALID_STRING KEY_EMPTY KEY_TOO_LARGE VALUE_TOO_LARGE NOT_INDEXABLE KEY_CHANGED WRONG_CURSOR",
   "too-large": "BATCH_TOO_LARGE TRANSACTION_TOO_LARGE REQUEST_TOO_LARGE RESPONSE_TOO_LARGE",
   "transaction-misused": "TRANSACTION_MISUSED",
   conflict: "CONFLICT",
+  duplicate: "DUPLICATE",
   "not-a-counter": "NOT_A_COUNTER",
   "decode-failed": "DECODE_FAILED",
   timeout: "TIMEOUT",
@@ -14,11 +16,12 @@ const KINDS = {
   compacted: "COMPACTED SNAPSHOT_GONE",
   overloaded: "OVERLOADED TOO_MANY_FILES TOO_MANY_SNAPSHOTS",
   full: "RESOURCE_EXHAUSTED DISK_FULL INDEX_FULL",
-  unavailable: "UNAVAILABLE OWNER_LOST LOCKED READ_FAILED WRITE_FAILED SYNC_FAILED",
+  unavailable: "UNAVAILABLE OWNER_LOST LOCKED READ_FAILED WRITE_FAILED SYNC_FAILED INDEX_NOT_READY",
   denied: "PERMISSION_DENIED ACCESS_DENIED READ_ONLY ENCRYPTION_KEY_MISSING ENCRYPTION_KEY_WRONG",
   "not-found": "NOT_FOUND",
-  unsupported: "UNIMPLEMENTED NEEDS_CONSENSUS CROSS_SHARD UNORDERED INCOMPATIBLE NEWER_FORMAT",
-  corrupt: "DATA_LOSS CORRUPT BACKUP_DAMAGED INCOMPLETE_COPY",
+  unsupported:
+    "UNIMPLEMENTED NEEDS_CONSENSUS CROSS_SHARD UNORDERED INCOMPATIBLE NEWER_FORMAT DEFINITION_CHANGED UNSUPPORTED",
+  corrupt: "DATA_LOSS CORRUPT BACKUP_DAMAGED INCOMPLETE_COPY INCONSISTENT",
 };
 
 /** What went wrong, on any backend. Kinds may be added. See docs/guide/portable.md. */
@@ -29,7 +32,7 @@ const BROAD_CODES = ["INVALID_ARGUMENT", "FAILED_PRECONDITION", "RESOURCE_EXHAUS
 
 /**
  * Tells what kind of error a call rejected with, and whether its write happened. It goes by the
- * error's fields, so it takes errors of either package, and of other installed copies.
+ * error's fields, so it takes errors of any Titan package, and of other installed copies.
  * @example await db.put("a", "1").catch((error) => console.log(classifyError(error).outcome));
  */
 export function classifyError(error: unknown): {
@@ -38,7 +41,8 @@ export function classifyError(error: unknown): {
 } {
   // A store's reads have no outcome.
   const { name, code, reason, metadata, applied, outcome = "not-applied" } = Object(error);
-  const bare = typeof code === "string" ? /^(?:BITCASK|CLIENT)_(.+)/.exec(code)?.[1] : undefined;
+  const bare =
+    typeof code === "string" ? /^(?:BITCASK|CLIENT|COLLECTION)_(.+)/.exec(code)?.[1] : undefined;
   if (bare === undefined) {
     return name === "TypeError" || name === "RangeError"
       ? { kind: "invalid-argument", outcome: "not-applied" }
