@@ -240,3 +240,20 @@ test("a fake of transaction() may pass a Transaction that has no getEntry", asyn
   expect(await client.transaction((given) => given.getEntry("none"))).toBeUndefined();
   expect(await client.transaction<unknown>((given) => given.getEntry("none"))).toBeUndefined();
 });
+
+test("without a pipeline, many keys are read in one request, unless it is too large", async () => {
+  const methods: string[] = [];
+  const record: Interceptor = (call, next) => {
+    methods.push(call.method);
+    return next();
+  };
+  const client = server.client({ pipelining: false, interceptors: [record] });
+  const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
+  await server.client().put("k1", "one");
+  const read = () => client.transaction((tx) => tx.getMany(keys));
+  const expected = keys.map((key) => (key === "k1" ? "one" : undefined));
+  expect([await read(), methods]).toEqual([expected, ["getMany", "commit"]]);
+  server.failNext({ method: "getMany", reason: "RESPONSE_TOO_LARGE" });
+  expect(await read()).toEqual(expected);
+  expect(methods.filter((method) => method === "get")).toHaveLength(20);
+});

@@ -126,6 +126,7 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
     ...rest,
     endpoints: [`${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`],
     discovery: false,
+    pipelining: false,
     exactlyOnce: rest.exactlyOnce ?? true,
     maxConcurrentCalls: rest.maxConcurrentCalls ?? CONCURRENT_CALLS,
   });

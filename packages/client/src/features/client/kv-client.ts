@@ -39,7 +39,6 @@ import {
 } from "../locks/lock.js";
 import { ClientSnapshot } from "../operations/client-snapshot.js";
 import { cas, txn } from "../operations/conditional-writes.js";
-import { readConsistently } from "../operations/consistent-read.js";
 import {
   type DeleteRangeOptions,
   deleteRange,
@@ -55,6 +54,7 @@ import type { Snapshot } from "../operations/snapshot-api.js";
 import { increment, update } from "../operations/value-changes.js";
 import type { QuorumKeyspaceOptions } from "../quorum/api.js";
 import { QuorumClient } from "../quorum/quorum-client.js";
+import { readConsistently } from "../transaction/consistent-read.js";
 import {
   type Coding,
   checkKeyspaceName,

@@ -28,7 +28,8 @@ import { NO_BYTES } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import type { CallOptions } from "../../model/requests.js";
 import { transactionFailure } from "../../model/transaction-refusals.js";
-import { ReadSnapshot } from "./read-snapshot.js";
+import { readConsistently } from "./consistent-read.js";
+import { isSizeError, ReadSnapshot } from "./read-snapshot.js";
 import { type Read, toRange, toRead } from "./reads.js";
 
 /** These only bound the client's memory. The server's batch limits are lower by default. */
@@ -85,10 +86,31 @@ export class ClusterBackend implements TransactionBackend<Read> {
       const known = this.#snapshot && (await this.#snapshot.read(keys, this.#readBounds(call)));
       if (known !== undefined) return known;
       const bounds = this.#readBounds(call);
-      if (keys.length > FEW_KEYS) return await forMany(caller, keys, get, bounds);
-      return await Promise.all(keys.map((key) => get(key, bounds)));
+      if (keys.length <= FEW_KEYS) return await Promise.all(keys.map((key) => get(key, bounds)));
+      const together = caller.options.pipelining
+        ? undefined
+        : await this.#readTogether(keys, bounds);
+      return together ?? (await forMany(caller, keys, get, this.#readBounds(call)));
     } catch (error) {
       throw transactionFailure(error);
+    }
+  }
+
+  /**
+   * Without a pipeline, as in the fetch client, each get would be a request of its own.
+   * @returns `undefined` if the keys or their values do not fit one request
+   */
+  async #readTogether(
+    keys: readonly Uint8Array[],
+    bounds: CallOptions,
+  ): Promise<Read[] | undefined> {
+    const view = { caller: this.#deps.caller, keyspace: this.keyspace };
+    try {
+      const results = await readConsistently(view, keys, bounds);
+      return results.map((result, at) => toRead(keys[at] as Uint8Array, result));
+    } catch (error) {
+      if (isSizeError(error)) return undefined;
+      throw error;
     }
   }
 

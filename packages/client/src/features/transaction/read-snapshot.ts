@@ -16,6 +16,10 @@ type Found = ReadonlyMap<string, Read>;
 const MAX_EARLIER_KEYS = 256;
 const SIZE_ERRORS = ["CLIENT_RESOURCE_EXHAUSTED", "CLIENT_INVALID_ARGUMENT"];
 
+export function isSizeError(error: unknown): boolean {
+  return isClientError(error) && SIZE_ERRORS.includes(error.code);
+}
+
 export class ReadSnapshot {
   readonly #caller: Caller;
   readonly #keyspace: string;
@@ -104,7 +108,7 @@ export class ReadSnapshot {
       }
       return found;
     } catch (error) {
-      this.#isTooLarge = isClientError(error) && SIZE_ERRORS.includes(error.code);
+      this.#isTooLarge = isSizeError(error);
       if (this.#isTooLarge) return undefined;
       throw error;
     }

@@ -1,13 +1,13 @@
 /** `getMany` with `consistent`. */
 import type { GetResponse } from "@titan/proto";
+import type { Caller } from "../../call/caller.js";
 import { notApplied } from "../../model/errors.js";
 import type { GetOptions } from "../../model/requests.js";
 import { explainUnsupported } from "../../model/transaction-refusals.js";
-import type { View } from "../view/view.js";
 
 /** @returns one result for each key, all as of one instant */
 export async function readConsistently(
-  { caller, keyspace }: Pick<View, "caller" | "keyspace">,
+  { caller, keyspace }: { readonly caller: Caller; readonly keyspace: string },
   keys: readonly Uint8Array[],
   options: GetOptions,
 ): Promise<GetResponse[]> {
