@@ -63,6 +63,7 @@ module.exports = {
     ...layered(SERVER, SERVER_LAYERS),
     ...layered("^packages/client/src/", SDK_LAYERS),
     ...ordered("^packages/backup/src/", BACKUP_LAYERS),
+    ...ordered("^packages/collections/src/", ["model", "format", "records", "maintenance"]),
     {
       name: "backup-without-the-sdk",
       severity: "error",

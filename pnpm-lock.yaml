@@ -120,6 +120,9 @@ catalogs:
     rou3:
       specifier: ^1.0.0
       version: 1.0.0
+    sql.js:
+      specifier: ^1.17.0
+      version: 1.17.0
     tape:
       specifier: ^5.10.2
       version: 5.10.2
@@ -221,6 +224,9 @@ importers:
       '@titan/client':
         specifier: workspace:^
         version: link:../../packages/client
+      '@titan/collections':
+        specifier: workspace:^
+        version: link:../../packages/collections
       '@titan/node':
         specifier: workspace:^
         version: link:../node
@@ -533,9 +539,15 @@ importers:
       '@titan/bitcask':
         specifier: workspace:*
         version: link:../packages/bitcask
+      '@titan/cli':
+        specifier: workspace:*
+        version: link:../apps/cli
       '@titan/client':
         specifier: workspace:*
         version: link:../packages/client
+      '@titan/collections':
+        specifier: workspace:*
+        version: link:../packages/collections
       '@titan/node':
         specifier: workspace:*
         version: link:../apps/node
@@ -551,6 +563,9 @@ importers:
       keyv:
         specifier: 'catalog:'
         version: 5.6.0
+      sql.js:
+        specifier: 'catalog:'
+        version: 1.17.0
       valibot:
         specifier: 'catalog:'
         version: 1.6.0(typescript@7.0.2)
@@ -715,6 +730,30 @@ importers:
       '@smithy/credential-provider-imds':
         specifier: ^4.6.0
         version: 4.6.0
+
+  packages/collections:
+    devDependencies:
+      '@titan/kv-common':
+        specifier: workspace:^
+        version: link:../kv-common
+      '@titan/platform':
+        specifier: workspace:^
+        version: link:../platform
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      fast-check:
+        specifier: 'catalog:'
+        version: 4.10.2
+      tsup:
+        specifier: 'catalog:'
+        version: 8.5.1(jiti@2.7.0)(postcss@8.5.33)(typescript@5.9.3)(yaml@2.9.1)
+      typescript:
+        specifier: 'catalog:'
+        version: 5.9.3
+      vitest:
+        specifier: 'catalog:'
+        version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
 
   packages/kv-common:
     devDependencies:
@@ -4466,6 +4505,9 @@ packages:
 
   sprintf-js@1.0.3:
     resolution: {integrity: sha512-D9cPgkvLlV3t3IzL0D0YLvGA9Ahk4PcvVwUbN0dSGr1aP0Nrt4AEnTUbuGvquEC0mA64Gqt1fzirlRs5ibXx8g==}
+
+  sql.js@1.17.0:
+    resolution: {integrity: sha512-HNdo5+2eSTEm7iLcfXUd2mjZX3Oe+5mJ0uDgIpirS7gSLHhZIw9kWDWxNcDVeFGEIBxJlkgo525g0CZJoH8GgA==}
 
   sqlite3@5.1.7:
     resolution: {integrity: sha512-GGIyOiFaG+TUra3JIfkI/zGP8yZYLPQ0pl1bH+ODjiX57sPhrLU5sQJn1y9bDKZUFYkX1crlrPfSYt0BKKdkog==}
@@ -8652,6 +8694,8 @@ snapshots:
   split2@4.2.0: {}
 
   sprintf-js@1.0.3: {}
+
+  sql.js@1.17.0: {}
 
   sqlite3@5.1.7:
     dependencies:

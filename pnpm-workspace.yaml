@@ -48,6 +48,7 @@ catalog:
   protobufjs-cli: ^2.7.1
   reflect-metadata: ^0.2.2
   rou3: ^1.0.0
+  sql.js: ^1.17.0
   tape: ^5.10.2
   ts-proto: 2.18.0
   tsup: 8.5.1

@@ -1,12 +1,13 @@
 import { defineConfig } from "vitest/config";
 
-export default defineConfig({
+export default defineConfig(({ mode }) => ({
   test: {
-    include: ["test/*.test.ts"],
+    include: ["test/*.test.ts", "test/collections/*.test.ts"],
+    exclude: mode === "quick" ? ["test/collections/{cluster,kills}.test.ts"] : [],
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 120_000 } },
     // The packages are loaded as users load them, without being transformed.
     server: { deps: { external: [/\/dist\//] } },
   },
-});
+}));

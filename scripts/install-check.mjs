@@ -28,7 +28,7 @@ import { execute, pnpmScript, ROOT, TSC } from "./toolchain.mjs";
 const START_TIMEOUT_MS = 240_000;
 const STOP_TIMEOUT_MS = 20_000;
 const COMMAND_TIMEOUT_MS = 1_200_000;
-const LIBRARIES = ["bitcask", "raft", "ring", "versions", "proto", "client"];
+const LIBRARIES = ["bitcask", "raft", "ring", "versions", "proto", "client", "collections"];
 /** The compiler that most users have. It is slow, so it checks one of the installations. */
 const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
 const YARN = ["--yes", "--prefer-offline", "--package", "@yarnpkg/cli-dist@4.10.3", "yarn"];

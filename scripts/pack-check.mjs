@@ -16,6 +16,7 @@ const BUDGETS = {
   "@titan/bitcask": 2_670_000,
   "@titan/cli": 2_100_000,
   "@titan/client": 3_230_000,
+  "@titan/collections": 260_000,
   "@titan/node": 8_310_000,
   "@titan/proto": 1_485_000,
   "@titan/raft": 1_900_000,

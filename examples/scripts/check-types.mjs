@@ -13,6 +13,7 @@ const programs = writeDocPrograms("types", [
   ...readdirSync(new URL("../../docs/guide", import.meta.url)).map((name) => `docs/guide/${name}`),
   "packages/bitcask/README.md",
   "packages/client/README.md",
+  "packages/collections/README.md",
 ]);
 const folder = dirname(programs[0].file);
 const config = {

@@ -9,6 +9,14 @@ const PRELUDE = `
 import { classifyError, type KeyValueStore, REMOVE, type TypedBitcask } from "@titan/bitcask";
 import type { SharedBitcask } from "@titan/bitcask/shared";
 import type { TitanClient } from "@titan/client";
+import { isCollectionError, openCollection, unchecked } from "@titan/collections";
+declare const error: unknown;
+const zurich = { id: 7, slug: "zurich", country: "CH", population: 341_730 };
+const cities = await openCollection(client, "cities", {
+  schema: unchecked<typeof zurich>(),
+  key: "id",
+  indexes: { slug: { fields: ["slug"], unique: true }, size: { fields: ["country", "population"] } },
+});
 declare const client: TitanClient;`;
 
 function declarationsOf(name: string): string {
@@ -39,6 +47,7 @@ test("the examples compile", () => {
     "KeyValueStore<string>": sdk,
     SharedBitcask: shared,
     TypedBitcask: store.replace(shared, ""),
+    "KeyValueStore<string, string>": declarationsOf("collections"),
   };
   const functions = Object.entries(sources).flatMap(([type, text]) =>
     captures(text, /@example([^]*?)(?:\*\/|\* @)/g).map(

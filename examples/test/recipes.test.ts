@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { createTestServer, type TestServer } from "@titan/client/testing";
+import { openCollection } from "@titan/collections";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { featureFlags } from "../feature-flags.js";
 import { jobQueue } from "../job-queue.js";
@@ -239,7 +240,9 @@ test("the leaderboard sorts any score and loses no concurrent points", async () 
   await times(20, () => Promise.all([addPoints("a:b", -50), elsewhere("a:b", 50)]));
   for (const bad of [NaN, Infinity, "1", null, 1])
     await expect(addPoints("a", bad)).rejects.toThrow(RangeError);
-  expect(await all(json().values({ prefix: "{board}:rank:", reverse: true }))).toEqual(
+  const indexes = { rank: { fields: ["score"] } } as const;
+  const board = await openCollection(json(), "board", { key: "player", indexes });
+  expect(await all(board.by.rank.iterate({ reverse: true }))).toEqual(
     NAMES.map((player, at) => ({ player, score: scores[at] })),
   );
 });

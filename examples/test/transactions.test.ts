@@ -3,7 +3,15 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { TitanClient, Transaction, WatchEvent } from "@titan/client";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { z } from "zod";
-import { type Account, changeEmail, openAccount, relay, total, transfer } from "../bank.js";
+import {
+  type Account,
+  changeEmail,
+  openAccount,
+  openBank,
+  relay,
+  total,
+  transfer,
+} from "../bank.js";
 import { BACKENDS, startCluster, type ViewOf } from "./backends.js";
 
 const { node: _, ...IN_PROCESS } = BACKENDS;
@@ -46,15 +54,15 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
   beforeEach(async () => void (await db.deleteRange({ prefix: "" })));
 
   test("the bank keeps its total, its unique addresses and its outbox", async () => {
-    const bank = view("json") as TitanClient<Account>;
+    const bank = await openBank(view("json"));
     await Promise.all(
-      range(6).map((id) => openAccount(bank, `${id}`, { email: `${id}@x`, balance: 100 })),
+      range(6).map((id) => openAccount(bank, { id: `${id}`, email: `${id}@x`, balance: 100 })),
     );
     const claims = await Promise.all(
       range(3).map((id) => messageOf(changeEmail(bank, `${id}`, "New@x"))),
     );
     expect(claims.toSorted()).toEqual(["New@x is taken", "New@x is taken", "ok"]);
-    await openAccount(bank, "6", { email: `${claims.indexOf("ok")}@x`, balance: 0 });
+    await openAccount(bank, { id: "6", email: `${claims.indexOf("ok")}@x`, balance: 0 });
 
     const orders = range(12).map((at) => ({
       id: `t${at}`,
@@ -65,10 +73,10 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     let made: boolean[] | undefined;
     const audit = async (): Promise<void> => {
       expect(await total(bank)).toBe(600);
-      const accounts = await bank.getMany(
-        range(6).map((id) => `account:${id}`),
-        { consistent: true },
-      );
+      const keys = range(6).map((id) => `accounts#r#s:${id}`);
+      const accounts = await bank.db
+        .view<Account>({ values: "json" })
+        .getMany(keys, { consistent: true });
       expect(accounts.reduce((sum, one) => sum + one!.balance, 0)).toBe(600);
       if (made === undefined) await nextTurn().then(audit);
     };
@@ -79,7 +87,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     while ((await relay(bank, (id) => published.push(id))) > 0);
     expect(published.toSorted()).toEqual(orders.map(({ id }) => id).toSorted());
 
-    const amount = (await bank.get("account:0"))!.balance;
+    const amount = (await bank.accounts.get("0"))!.balance;
     const spent = ["x", "y"].map((id) =>
       messageOf(transfer(bank, { id, from: "0", to: "6", amount })),
     );

@@ -1,0 +1,91 @@
+/** What compiles with `@titan/collections`, and what does not. It is never run. */
+import type { Bitcask, TypedBitcask } from "@titan/bitcask";
+import type { SharedBitcask } from "@titan/bitcask/shared";
+import type { TitanClient } from "@titan/client";
+import type { TitanClient as FetchClient } from "@titan/client/fetch";
+import { openCollection, unchecked } from "@titan/collections";
+import { z } from "zod";
+
+const City = z.object({
+  id: z.number(),
+  slug: z.string(),
+  country: z.enum(["CH", "FR"]),
+  population: z.number().default(0),
+  founded: z.coerce.date().nullable(),
+  mayor: z.object({ name: z.string() }).optional(),
+  sights: z.array(z.object({ kind: z.string() })),
+});
+
+export async function accepted(
+  stores: [
+    Bitcask,
+    TypedBitcask<number>,
+    SharedBitcask,
+    FetchClient,
+    TitanClient<Uint8Array, Uint8Array>,
+  ],
+): Promise<void> {
+  const loose = await openCollection(stores[0], "a", {
+    key: "id",
+    indexes: { x: { fields: ["a.b[]"] } },
+  });
+  await loose.by.x.list({ prefix: [1] });
+  await openCollection(stores[1], "a", { key: "id" });
+  await openCollection(stores[2], "a", { key: "id" });
+  await openCollection(stores[3], "a", { key: "id" });
+  await stores[4].transaction((tx) => loose.in(tx).delete("a"));
+  const schema = unchecked<{ id: string; at: Date; next?: { id: string } }>();
+  const events = await openCollection(stores[0], "b", {
+    schema,
+    key: "id",
+    indexes: { at: { fields: ["at"] } },
+  });
+  ((await events.by.at.list({ gt: new Date() })).items[0]?.at ?? "") satisfies string;
+}
+
+export async function refused(db: TitanClient, zurich: z.input<typeof City>): Promise<void> {
+  const cities = await openCollection(db, "cities", {
+    schema: City,
+    key: "id",
+    indexes: {
+      slug: { fields: ["slug"], unique: true },
+      size: { fields: ["country", "population"] },
+      office: { fields: ["mayor.name", "founded"], unique: true },
+      sight: { fields: ["sights[].kind"] },
+    },
+  });
+  (await cities.put(zurich)).population satisfies number;
+  await cities.by.office.get(["Ada", new Date()]);
+  await cities.by.size.list({ prefix: ["CH"], gte: 1, reverse: true });
+  await cities.by.size.list({ startsWith: "C" });
+  // @ts-expect-error there is no such field
+  await openCollection(db, "a", { schema: City, key: "ID" });
+  // @ts-expect-error an optional field is no primary key
+  await openCollection(db, "a", { schema: City, key: "mayor.name" });
+  // @ts-expect-error there is no such field
+  await openCollection(db, "a", { schema: City, key: "id", indexes: { a: { fields: ["name"] } } });
+  await openCollection(db, "a", {
+    schema: City,
+    key: "id",
+    // @ts-expect-error an array needs "[]"
+    indexes: { a: { fields: ["sights"] } },
+  });
+  // @ts-expect-error there is no such index
+  await cities.by.name.list();
+  // @ts-expect-error the index is not unique
+  await cities.by.size.get(["CH", 1]);
+  // @ts-expect-error the key is a number
+  await cities.get("7");
+  // @ts-expect-error the slug is a string
+  await cities.by.slug.get(7);
+  // @ts-expect-error there is no such country
+  await cities.by.size.list({ prefix: ["XX"] });
+  // @ts-expect-error the bound is on the population
+  await cities.by.size.list({ prefix: ["CH"], gte: "CH" });
+  // @ts-expect-error the population is no string
+  await cities.by.size.list({ prefix: ["CH"], startsWith: "1" });
+  // @ts-expect-error the prefix has too many values
+  await cities.by.slug.list({ prefix: ["a", "b"] });
+  // @ts-expect-error fields are missing
+  await cities.put({ id: 1 });
+}

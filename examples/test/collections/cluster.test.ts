@@ -1,0 +1,111 @@
+/** What `@titan/collections` does only on a cluster: keyspace checks, and moving there. */
+import { execFile } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { TitanClient } from "@titan/client";
+import { openCollection } from "@titan/collections";
+import { TestCluster } from "@titan/node/testing";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import type * as AddressBook from "../../address-book.js";
+
+const ROOT = join(import.meta.dirname, "../../..");
+const unsupported = (text: string) => ({
+  code: "COLLECTION_UNSUPPORTED",
+  message: expect.stringContaining(text),
+});
+let endpoint: string;
+let client: TitanClient;
+
+beforeAll(async () => {
+  const cluster = await TestCluster.start({ nodes: 1, waitTimeoutMs: 120_000 });
+  endpoint = cluster.endpoint("n1");
+  client = new TitanClient({ endpoints: [endpoint], timeoutMs: 120_000 });
+  return () => client.close().then(() => cluster.shutdown());
+});
+
+test.each([
+  ["quorum", { quorum: {} }, "quorum keyspaces"],
+  ["expiring", { defaultTtlMs: 600_000 }, "default TTL"],
+])("a %s keyspace is refused and stays empty", async (keyspace, options, text) => {
+  await client.admin.createKeyspace(keyspace, options);
+  const db = client.view({ keyspace });
+  await expect(openCollection(db, "users", { key: "id" })).rejects.toMatchObject(unsupported(text));
+  expect((await db.keys().next()).done).toBe(true);
+});
+
+test("a default TTL that is set later stops the writes of an open collection", async () => {
+  await client.admin.createKeyspace("altered");
+  const users = await openCollection(client.view({ keyspace: "altered" }), "users", { key: "id" });
+  await client.alter.keyspace("altered", { defaultTtlMs: 600_000 });
+  const now = performance.now.bind(performance);
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 10_000);
+  const refused = users.put({ id: 1 });
+  await expect(refused).rejects.toMatchObject(unsupported("default TTL"));
+  await client.alter.keyspace("altered", { defaultTtlMs: null });
+  await users.put({ id: 1 });
+  clock.mockRestore();
+  expect(await users.verify()).toMatchObject({ records: 1, problems: [] });
+});
+
+test("putMany splits records that exceed one transaction", async () => {
+  const files = await openCollection(client, "files", { key: "id" });
+  await files.putMany(Array.from({ length: 30 }, (_, id) => ({ id, text: "x".repeat(100_000) })));
+  const indexes = { id: { fields: ["id"] } } as const;
+  expect(await (await openCollection(client, "files", { key: "id", indexes })).by.id.count()).toBe(
+    30,
+  );
+});
+
+test("the address book moves to a cluster by export, import and one changed line", async () => {
+  const scratch = mkdtempSync(join(tmpdir(), "titan-address-book-"));
+  onTestFinished(() => rmSync(scratch, { recursive: true }));
+  const source = readFileSync(join(ROOT, "examples/address-book.ts"), "utf8");
+  const load = (name: string, code: string) => {
+    const folder = join(ROOT, "examples/.snippets/address-book");
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, name), code);
+    return (import(join(folder, name)) as Promise<typeof AddressBook>).then((one) =>
+      one.openAddressBook(),
+    );
+  };
+  const run = (script: string, ...args: string[]) =>
+    promisify(execFile)(process.execPath, [join(ROOT, script), ...args], { cwd: scratch });
+
+  const before = await load(
+    "before.ts",
+    source.replace('"./address-book"', JSON.stringify(join(scratch, "address-book"))),
+  );
+  const ada = await before.add({ name: "Ada", email: "Ada@example.com", groups: ["{work}"] });
+  await before.add({ name: "Grace", email: "grace@example.com", groups: ["{work}", "navy"] });
+  const [members, newest] = [await before.members("{work}"), await before.newest(2)];
+  await before.close();
+
+  const dump = await run("packages/bitcask/bin/bitcask.js", "dump", "./address-book");
+  writeFileSync(join(scratch, "book.ndjson"), dump.stdout);
+  await run(
+    "apps/cli/bin/titan.js",
+    "--endpoint",
+    endpoint,
+    "--timeout",
+    "2m",
+    "import",
+    "book.ndjson",
+  );
+  const line = /^ \* +(const open = .*)$/m.exec(source)![1]!;
+  const connected = line.replace(
+    "TitanClient()",
+    `TitanClient({ endpoints: ["${endpoint}"], timeoutMs: 120_000 })`,
+  );
+  const after = await load("after.ts", source.replace(/^const open = .*$/m, connected));
+  onTestFinished(() => after.close());
+
+  expect(members.items.map(({ name }) => name)).toEqual(["Ada", "Grace"]);
+  expect([await after.members("{work}"), await after.newest(2)]).toEqual([members, newest]);
+  expect(await after.find("ada@example.com")).toEqual(ada);
+  await expect(after.add({ name: "A", email: "ADA@example.com" })).rejects.toMatchObject({
+    index: "email",
+  });
+  expect(await after.verify()).toMatchObject({ records: 2, problems: [] });
+});

@@ -1,0 +1,186 @@
+/** Seeded random writes and queries give the same results as SQLite. */
+import { createRequire } from "node:module";
+import { isCollectionError, openCollection } from "@titan/collections";
+import { expect, onTestFinished, test } from "vitest";
+import { BACKENDS } from "../backends.js";
+
+const SQL = await createRequire(import.meta.url)("sql.js")();
+const isQuick = process.env["MODE"] === "quick";
+const FIRST_SEED = Number(process.env["TITAN_SEED"] ?? 1);
+const STRINGS = [
+  "",
+  "a",
+  "A",
+  "a b",
+  "a#",
+  "a#n:a1",
+  "a%",
+  "a%23",
+  "ab",
+  "{a}",
+  "|",
+  "~",
+  "é",
+  "\uffee",
+  "😀",
+];
+const VALUES = [...STRINGS, 0, 1, -1, 9, 10, -10, 1.5, -1.5, -1.25, 1e-9, 2 ** 53, 1e30, -1e30];
+const INDEXES = {
+  u: { fields: ["u"], unique: true },
+  ab: { fields: ["a", "n.b"] },
+  tag: { fields: ["tags[]", "a"] },
+} as const;
+const SOURCES = {
+  id: ["id"],
+  u: ["u"],
+  ab: ["a", "b"],
+  tag: ["tag", "a"],
+} as const;
+const OPERATORS = { gt: ">", gte: ">=", lt: "<", lte: "<=" };
+
+type Value = string | number;
+type Row = { id: Value; u: Value | null; a: Value | null; n?: { b: Value }; tags: Value[] };
+
+class Oracle {
+  readonly db = new SQL.Database();
+
+  constructor() {
+    this.db.run("create table r(id primary key, u unique, a, b, json); create table t(owner, tag)");
+  }
+
+  /** @returns false for a duplicate */
+  write(rows: Row[], deleted: Value[]): boolean {
+    this.db.run("begin");
+    try {
+      for (const id of deleted) {
+        this.db.run("delete from r where id = ?", [id]);
+        this.db.run("delete from t where owner = ?", [id]);
+      }
+      for (const row of rows) {
+        const { id, u, a, n } = row;
+        this.db.run("insert into r values(?, ?, ?, ?, ?)", [
+          id,
+          u,
+          a,
+          n?.b ?? null,
+          JSON.stringify(row),
+        ]);
+        for (const tag of row.tags) this.db.run("insert into t values(?, ?)", [id, tag]);
+      }
+      this.db.run("commit");
+      return true;
+    } catch (error) {
+      this.db.run("rollback");
+      expect(String(error)).toContain("UNIQUE");
+      return false;
+    }
+  }
+
+  select(columns: readonly string[], query: Record<string, unknown>): Row[] {
+    const prefix = query["prefix"] as Value[];
+    const next = columns[prefix.length];
+    const where = [
+      ...columns.map((one) => `${one} is not null`),
+      ...prefix.map((_, at) => `${columns[at]} = ?`),
+    ];
+    const values: unknown[] = [...prefix];
+    for (const [name, operator] of Object.entries(OPERATORS)) {
+      if (query[name] === undefined) continue;
+      where.push(`${next} ${operator} ?`);
+      values.push(query[name]);
+    }
+    if (query["startsWith"] !== undefined) {
+      where.push(`typeof(${next}) = 'text' and substr(${next}, 1, length(?)) = ?`);
+      values.push(query["startsWith"], query["startsWith"]);
+    }
+    const order = [...columns, "id"].map((one) => (query["reverse"] ? `${one} desc` : one));
+    const from = columns[0] === "tag" ? "r join t on owner = id" : "r";
+    const [result] = this.db.exec(
+      `select json from ${from} where ${where.join(" and ")} order by ${order.join()}`,
+      values,
+    );
+    return [...new Set<string>(result?.values.flat())].map((json) => JSON.parse(json));
+  }
+}
+
+const RUNS = Object.keys(BACKENDS).flatMap((backend) => {
+  const seeds = backend === "store" ? (isQuick ? 1 : 20) : isQuick ? 0 : 1;
+  return Array.from({ length: seeds }, (_, at) => ({ backend, seed: FIRST_SEED + at }));
+});
+
+test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backend, seed }) => {
+  const { view, close } = await BACKENDS[backend]!();
+  onTestFinished(async () => void (await close()));
+  let state = seed;
+  const below = (bound: number) => {
+    state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
+    return Math.floor((state / 2 ** 32) * bound);
+  };
+  const pick = <T>(list: readonly T[]): T => list[below(list.length)]!;
+  const value = () => pick(VALUES);
+  const row = (id: Value): Row => ({
+    id,
+    u: below(2) ? value() : null,
+    a: below(6) ? pick(VALUES.slice(0, 4).concat(-1, 9)) : null,
+    ...(below(6) ? { n: { b: value() } } : {}),
+    tags: Array.from({ length: below(4) }, value),
+  });
+  const oracle = new Oracle();
+  const db = view("string");
+  // The writer never declares the last two indexes, which are built over its records.
+  const writer = await openCollection(db, "r", { key: "id", indexes: { u: INDEXES.u } });
+  const stored = (call: Promise<unknown>) =>
+    call.then(
+      () => true,
+      (error) =>
+        isCollectionError(error, "COLLECTION_DUPLICATE") ? false : Promise.reject(error as Error),
+    );
+  const write = async () => {
+    const [id, kind] = [value(), below(5)];
+    const rows = [...new Set([id, value(), value()])].map(row);
+    if (kind === 0) expect(await stored(writer.delete(id))).toBe(oracle.write([], [id]));
+    if (kind === 1)
+      expect(await stored(writer.insert(rows[0]!))).toBe(oracle.write([rows[0]!], []));
+    if (kind === 2) expect(await stored(writer.put(rows[0]!))).toBe(oracle.write([rows[0]!], [id]));
+    if (kind === 3)
+      expect(await stored(writer.update(id, () => rows[0]))).toBe(oracle.write([rows[0]!], [id]));
+    if (kind === 4)
+      expect(await stored(writer.putMany(rows))).toBe(
+        oracle.write(
+          rows,
+          rows.map((one) => one.id),
+        ),
+      );
+  };
+  for (let step = 0; step < 40; step++) await write();
+  const reader = await openCollection(db, "r", { key: "id", indexes: INDEXES });
+  let matches = 0;
+  for (let step = 0; step < (backend === "store" ? 300 : 60); step++) {
+    await write();
+    const name = pick(["id", "u", "ab", "ab", "tag", "tag"] as const);
+    const columns = SOURCES[name];
+    const length = below(2) * below(columns.length + 1);
+    const query: Record<string, unknown> = {
+      prefix: Array.from({ length }, value),
+      reverse: below(2) === 0,
+    };
+    if (length < columns.length) {
+      for (const bound of Object.keys(OPERATORS)) if (below(5) === 0) query[bound] = value();
+      if (below(6) === 0) query["startsWith"] = pick(STRINGS);
+    }
+    const index = name === "id" ? reader : reader.by[name];
+    const expected = oracle.select(columns, query);
+    const items: unknown[] = [];
+    let cursor: string | undefined;
+    do {
+      const page = await index.list({ ...query, limit: 1 + below(12), cursor });
+      items.push(...page.items);
+      ({ cursor } = page);
+    } while (cursor !== undefined);
+    expect([name, query, items]).toEqual([name, query, expected]);
+    expect(await index.count(query)).toBe(expected.length);
+    matches += expected.length;
+  }
+  expect(matches).toBeGreaterThan(100);
+  expect(await reader.verify()).toMatchObject({ problems: [] });
+});

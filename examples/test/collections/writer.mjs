@@ -1,0 +1,43 @@
+/** A process of kills.test.ts. It writes until it is killed, and builds indexes if it is "new". */
+import { openShared } from "@titan/bitcask/shared";
+import { classifyError, TitanClient } from "@titan/client";
+import { openCollection } from "@titan/collections";
+
+const [version, place, records] = process.argv.slice(2);
+const db = place.startsWith("127.")
+  ? new TitanClient({ endpoints: place.split(",") })
+  : await openShared(place);
+const old = { email: { fields: ["email"], unique: true } };
+const added = { handle: { fields: ["handle"], unique: true }, tag: { fields: ["tags[]", "age"] } };
+const indexes = version === "old" ? old : { ...old, ...added };
+const EXPECTED = ["duplicate", "timeout", "unavailable", "compacted"];
+const below = (bound) => Math.floor(Math.random() * bound);
+
+process.on("disconnect", () => process.exit());
+const options = { key: "id", indexes, build: false, timeoutMs: 120_000 };
+const users = await openCollection(db, "users", options);
+if (version === "new")
+  void users.build({ timeoutMs: 60_000, onProgress: () => process.send("step") });
+
+let isHandleUnique = false;
+for (let count = 0; count < 10_000_000; count++) {
+  try {
+    // Duplicates from before the index was registered would rightly fail its build.
+    isHandleUnique ||= (await users.indexes()).some(({ name }) => name === "handle");
+    const id = below(2) ? below(Number(records)) : below(40) * 97;
+    const change = {
+      email: `contested-${below(30)}`,
+      handle: isHandleUnique && below(2) ? `contested-${below(30)}` : `handle-${id}`,
+      tags: [`${below(5)}`, `${below(5)}`],
+      age: below(90),
+    };
+    if (below(2)) change.email = `email-${id}`;
+    if (below(8) === 0) await users.delete(id);
+    else await users.update(id, (user) => ({ ...user, ...change, id }));
+    process.send(`wrote ${version}`);
+  } catch (error) {
+    const { kind } = classifyError(error);
+    if (!EXPECTED.includes(kind)) throw error;
+    process.send(kind);
+  }
+}

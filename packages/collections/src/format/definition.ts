@@ -1,0 +1,101 @@
+/**
+ * The stored definition of a collection. Every write reads it in its transaction, and maintains the
+ * indexes that it lists. A write that began before the definition changed therefore runs again.
+ */
+import type { IndexStatus } from "../model/api.js";
+import { CollectionError, type CollectionErrorCode, show } from "../model/errors.js";
+import { dataOf, IndexLayout, type Layout, type StoredIndex } from "./layout.js";
+
+export const FORMAT_VERSION = 1;
+
+export interface StoredDefinition {
+  readonly format: number;
+  readonly key: string;
+  readonly indexes: readonly StoredIndex[];
+  /** The number of the index that was added last. */
+  readonly lastIndex: number;
+  /** The IDs of dropped indexes whose entries may not all be deleted yet. */
+  readonly dropped: readonly string[];
+  /** Why the last failed build failed, for other processes that were waiting for it. */
+  readonly failure?:
+    | { readonly id: string; readonly code: CollectionErrorCode; readonly message: string }
+    | undefined;
+}
+
+export interface Definition {
+  readonly stored: StoredDefinition;
+  readonly indexes: readonly IndexLayout[];
+}
+
+/** An index as the program declares it. */
+export type DeclaredIndex = Omit<IndexStatus, "state">;
+
+/** Parses a definition only when its text differs from the last one. */
+export class DefinitionParser {
+  readonly #layout: Layout;
+  #last: { readonly text: string; readonly definition: Definition } | undefined;
+
+  constructor(layout: Layout) {
+    this.#layout = layout;
+  }
+
+  parse(text: string | undefined): Definition {
+    if (this.#last !== undefined && text === this.#last.text) return this.#last.definition;
+    const { name, keyPath, definitionKey } = this.#layout;
+    if (text === undefined) {
+      const message = `the collection ${name} does not exist in this store or keyspace; if it was deleted, open it again`;
+      throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message);
+    }
+    const stored = (dataOf(text) ?? {}) as unknown as StoredDefinition;
+    if (stored.format > FORMAT_VERSION) {
+      const message = `the collection ${name} has format ${stored.format}; upgrade @titan/collections`;
+      throw new CollectionError("COLLECTION_UNSUPPORTED", message);
+    }
+    if (!isWellFormed(stored)) {
+      const message = `the key ${definitionKey} does not hold a collection's definition; delete it, open the collection and call rebuild()`;
+      throw new CollectionError("COLLECTION_INCONSISTENT", message);
+    }
+    if (stored.key !== keyPath) {
+      const message = `the primary key of ${name} is ${show(stored.key)}, not ${show(keyPath)}; to change it, copy the records to a new collection`;
+      throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message);
+    }
+    const indexes = stored.indexes.map((index) => new IndexLayout(this.#layout, index));
+    this.#last = { text, definition: { stored, indexes } };
+    return this.#last.definition;
+  }
+
+  /**
+   * The stored index with the name of a declared one, if there is one.
+   * @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if they differ
+   */
+  find(definition: Definition, declared: DeclaredIndex): IndexLayout | undefined {
+    const { name, fields, unique } = declared;
+    const found = definition.indexes.find(({ stored }) => stored.name === name);
+    if (found === undefined) return undefined;
+    const { stored } = found;
+    const hasSameFields =
+      stored.fields.length === fields.length &&
+      fields.every((path, at) => path === stored.fields[at]);
+    if (hasSameFields && stored.unique === unique) return found;
+    const message =
+      `index "${name}" of ${this.#layout.name} is stored as ${describe(stored)}, not ${describe(declared)}; ` +
+      "give the new index another name, or remove the old one with dropIndex() first";
+    throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { index: name });
+  }
+}
+
+function describe({ fields, unique }: DeclaredIndex): string {
+  return show({ fields, unique });
+}
+
+function isWellFormed({ format, indexes, lastIndex, dropped }: StoredDefinition): boolean {
+  const areStrings = (list: unknown): boolean =>
+    Array.isArray(list) && list.every((item) => typeof item === "string");
+  return (
+    format === FORMAT_VERSION &&
+    Number.isInteger(lastIndex) &&
+    areStrings(dropped) &&
+    Array.isArray(indexes) &&
+    indexes.every((index) => areStrings(index?.fields) && areStrings([index.id, index.name]))
+  );
+}

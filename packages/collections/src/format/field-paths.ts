@@ -1,0 +1,57 @@
+/** Finds the values of indexed fields in a record's JSON data. */
+import { isRecord } from "@titan/platform";
+import { encodePart, kindOf, notIndexable } from "./key-values.js";
+
+const EACH = "[]";
+const PATH = /^[^.[\]]+(\[\])*(\.[^.[\]]+(\[\])*)*$/;
+const MAX_ELEMENTS = 1000;
+
+export function isFieldPath(path: unknown): path is string {
+  return typeof path === "string" && PATH.test(path);
+}
+
+export function isArrayPath(path: string): boolean {
+  return path.includes(EACH);
+}
+
+export class Field {
+  /** Names the field in errors. */
+  readonly subject: string;
+  readonly isArray: boolean;
+  readonly #steps: readonly string[];
+
+  constructor(path: string, subject: string) {
+    this.subject = subject;
+    this.isArray = isArrayPath(path);
+    this.#steps = path.match(/\[\]|[^.[\]]+/g) ?? [];
+  }
+
+  /** The value of a field that is not within an array; `undefined` if it is missing or null. */
+  valueIn(data: unknown): unknown {
+    let value = data;
+    for (const step of this.#steps) value = childOf(value, step);
+    return value ?? undefined;
+  }
+
+  /** The distinct values of a field within an array, as parts of keys. */
+  partsIn(data: unknown): string[] {
+    let values = [data];
+    for (const step of this.#steps) {
+      values = values
+        .flatMap((value) => (step === EACH ? this.#elementsOf(value) : [childOf(value, step)]))
+        .filter((value) => value !== undefined && value !== null);
+    }
+    const parts = new Set(values.map((value) => encodePart(value, this.subject)));
+    if (parts.size <= MAX_ELEMENTS) return [...parts];
+    throw notIndexable(this.subject, `has ${parts.size} values; the limit is ${MAX_ELEMENTS}`);
+  }
+
+  #elementsOf(value: unknown): unknown[] {
+    if (Array.isArray(value)) return value;
+    throw notIndexable(this.subject, `requires an array, not ${kindOf(value)}`);
+  }
+}
+
+function childOf(value: unknown, name: string): unknown {
+  return isRecord(value) && Object.hasOwn(value, name) ? value[name] : undefined;
+}

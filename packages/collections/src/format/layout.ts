@@ -1,0 +1,138 @@
+/**
+ * The keys of a collection. An *ID* is a primary key, encoded as a part of a key.
+ *
+ *   NAME#definition              the primary key and the indexes, as JSON
+ *   NAME#r ID                    a record, as JSON
+ *   NAME#i#INDEX.N VALUES ID     an index entry, whose value is the ID
+ *   NAME#i#INDEX.N VALUES        an entry of a unique index, whose value is the ID
+ *   NAME#build#INDEX.N           how far the build of an index has come
+ *
+ * An index that is dropped and added again gets another number N, so old entries never count.
+ */
+import { isRecord } from "@titan/platform";
+import type { IndexStatus } from "../model/api.js";
+import { CollectionError, show } from "../model/errors.js";
+import type { Scalar } from "../model/field-types.js";
+import { Field } from "./field-paths.js";
+import { decodeParts, encodePart, kindOf, notIndexable } from "./key-values.js";
+
+export interface StoredIndex extends IndexStatus {
+  /** `INDEX.N` */
+  readonly id: string;
+}
+
+export class Layout {
+  readonly name: string;
+  readonly keyPath: string;
+  readonly definitionKey: string;
+  readonly recordPrefix: string;
+  readonly entryPrefix: string;
+  readonly keyField: Field;
+
+  constructor(name: string, keyPath: string) {
+    this.name = name;
+    this.keyPath = keyPath;
+    this.definitionKey = `${name}#definition`;
+    this.recordPrefix = `${name}#r`;
+    this.entryPrefix = `${name}#i`;
+    this.keyField = new Field(keyPath, `the primary key ${show(keyPath)} of ${name}`);
+  }
+
+  idOf(key: unknown): string {
+    const { subject } = this.keyField;
+    if (typeof key === "string" || typeof key === "number") return encodePart(key, subject);
+    throw notIndexable(subject, `must be a string or a number, not ${kindOf(key)}`);
+  }
+
+  idIn(data: unknown): string {
+    return this.idOf(this.keyField.valueIn(data));
+  }
+
+  indexPrefix(indexId: string): string {
+    return `${this.entryPrefix}#${indexId}`;
+  }
+
+  buildKey(indexId: string): string {
+    return `${this.name}#build#${indexId}`;
+  }
+
+  /** Names a record in a message. */
+  describe(id: string): string {
+    return `record ${show(keyOf(id))} of ${this.name}`;
+  }
+}
+
+/** The primary key that an ID stands for. */
+export function keyOf(id: string): Scalar {
+  return decodeParts(id)[0] ?? id;
+}
+
+/** A stored record's data, or `undefined` if it is missing or not a JSON object. */
+export function dataOf(text: string | undefined): Record<string, unknown> | undefined {
+  try {
+    const data: unknown = text === undefined ? undefined : JSON.parse(text);
+    return isRecord(data) ? data : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Derives the entries of one index. They depend only on the stored JSON, never on a schema. */
+export class IndexLayout {
+  readonly stored: StoredIndex;
+  readonly prefix: string;
+  readonly fields: readonly Field[];
+  readonly #collection: string;
+
+  constructor(layout: Layout, stored: StoredIndex) {
+    this.stored = stored;
+    this.prefix = layout.indexPrefix(stored.id);
+    this.fields = indexFields(layout.name, stored);
+    this.#collection = layout.name;
+  }
+
+  /** @throws CollectionError `COLLECTION_NOT_INDEXABLE` */
+  entriesOf(data: unknown, id: string): string[] {
+    let head = this.prefix;
+    let elements: string[] | undefined;
+    let tail = "";
+    for (const field of this.fields) {
+      if (field.isArray) {
+        elements = field.partsIn(data);
+        continue;
+      }
+      const value = field.valueIn(data);
+      if (value === undefined) return [];
+      if (elements === undefined) head += encodePart(value, field.subject);
+      else tail += encodePart(value, field.subject);
+    }
+    if (!this.stored.unique) tail += id;
+    return elements?.map((part) => head + part + tail) ?? [head + tail];
+  }
+
+  /** The entries that a stored record should have. One that cannot be indexed has none. */
+  entriesOfStored(data: unknown, id: string): string[] {
+    try {
+      return data === undefined ? [] : this.entriesOf(data, id);
+    } catch {
+      return [];
+    }
+  }
+
+  /** The error for a second record with the unique `entry`, which belongs to `ownerId`. */
+  duplicate(entry: string, ownerId: string): CollectionError {
+    const values = decodeParts(entry.slice(this.prefix.length));
+    const value = values.length === 1 ? (values[0] as Scalar) : values;
+    const [index, key] = [this.stored.name, keyOf(ownerId)];
+    const message = `record ${show(key)} of ${this.#collection} already has the value ${show(value)} in the unique index "${index}"`;
+    return new CollectionError("COLLECTION_DUPLICATE", message, { index, value, key });
+  }
+}
+
+export function indexFields(
+  collection: string,
+  { name, fields }: Pick<IndexStatus, "name" | "fields">,
+): Field[] {
+  const index = `index "${name}" of ${collection}`;
+  return fields.map((path) => new Field(path, `the field ${show(path)} in ${index}`));
+}

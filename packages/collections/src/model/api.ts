@@ -1,0 +1,253 @@
+/**
+ * The public types. Records are read as `T` and written as `W`. `K` is the path of the primary key,
+ * and `I` has the definitions of the indexes.
+ */
+import type {
+  CallOptions,
+  Change,
+  Key,
+  StandardSchema,
+  Transaction,
+  Watch,
+  WatchOptions,
+  WatchPosition,
+} from "@titan/kv-common";
+import type { FieldValue, KeyValue } from "./field-types.js";
+
+export interface IndexOptions<Path = string> {
+  /**
+   * The fields by which the index sorts. `"a.b"` is a nested field, and `"a[]"` or `"a[].b"` each
+   * element of an array. A record in which one is missing or null is left out of the index.
+   */
+  readonly fields: readonly [Path, ...Path[]];
+  /** Refuses a second record with the same values. @default false */
+  readonly unique?: boolean | undefined;
+}
+
+export interface BuildProgress {
+  readonly index: string;
+  /** Records indexed so far, including those of earlier, interrupted runs. */
+  readonly done: number;
+  /** An estimate while records are being written. */
+  readonly total: number;
+}
+
+/** `timeoutMs` bounds each step, and `signal` ends the whole call. */
+export interface BuildOptions extends CallOptions {
+  /** Called after each step. If it throws, the build is interrupted. */
+  readonly onProgress?: ((progress: BuildProgress) => void) | undefined;
+}
+
+export interface CollectionOptions<T, W, K, I> extends BuildOptions {
+  /** A synchronous Standard Schema that checks each write and read, or `unchecked<T>()`. */
+  readonly schema?: StandardSchema<W, T> | undefined;
+  /** The field with the primary key, which is a string or a number. */
+  readonly key: K;
+  readonly indexes?: I | undefined;
+  /** With `false`, new indexes are only registered, and `build()` completes them. @default true */
+  readonly build?: boolean | undefined;
+}
+
+interface Bounds<Value> {
+  readonly gt?: Value | undefined;
+  readonly gte?: Value | undefined;
+  readonly lt?: Value | undefined;
+  readonly lte?: Value | undefined;
+  /** Only strings that begin with this. */
+  readonly startsWith?: ([Extract<Value, string>] extends [never] ? never : string) | undefined;
+}
+
+/** `prefix` has exact values for the first fields, and the bounds apply to the field after them. */
+type Selection<Values, Given extends unknown[] = []> =
+  | ((Given extends [] ? { readonly prefix?: readonly [] } : { readonly prefix: Readonly<Given> }) &
+      Bounds<Values extends readonly [infer Next, ...unknown[]] ? Next : never>)
+  | (Values extends readonly [infer Next, ...infer Rest]
+      ? Selection<Rest, [...Given, Next]>
+      : never);
+
+/** Selects records by the values of an index's fields. Ties are in the order of the primary key. */
+export type Query<Values> = Selection<Values> &
+  CallOptions & {
+    /** Descending order. @default false */
+    readonly reverse?: boolean | undefined;
+    /** The most records. @default 100 for `list`, and otherwise all */
+    readonly limit?: number | undefined;
+    /** Continues after a page of the same query. */
+    readonly cursor?: string | undefined;
+  };
+
+export interface Page<T> {
+  readonly items: T[];
+  /** Continues the query. `undefined` on the last page. */
+  readonly cursor: string | undefined;
+}
+
+export interface Index<T, Values> {
+  /**
+   * Reads one page, at one instant.
+   * @example const { items, cursor } = await cities.by.size.list({ prefix: ["CH"], limit: 10 });
+   */
+  list(query?: Query<Values>): Promise<Page<T>>;
+  /**
+   * Reads page after page, each at its own instant. `timeoutMs` bounds each page.
+   * @example for await (const city of cities.by.size.iterate({ prefix: ["CH"] })) console.log(city);
+   */
+  iterate(query?: Query<Values>): AsyncIterableIterator<T>;
+  /**
+   * Counts the matching records at one instant, by reading their index entries.
+   * @example const large = await cities.by.size.count({ prefix: ["CH"], gte: 100_000 });
+   */
+  count(query?: Query<Values>): Promise<number>;
+}
+
+export interface UniqueIndex<T, Values> extends Index<T, Values> {
+  /**
+   * The record with this value, which is an array for a compound index.
+   * @example const city = await cities.by.slug.get("zurich");
+   */
+  get(
+    value: Values extends readonly [infer Only] ? Only : Readonly<Values>,
+    options?: CallOptions,
+  ): Promise<T | undefined>;
+}
+
+type ValuesOf<T, W, Paths> = { -readonly [At in keyof Paths]: FieldValue<T, W, Paths[At]> };
+
+type Indexes<T, W, I> = {
+  readonly [Name in keyof I]: I[Name] extends { readonly fields: infer Paths }
+    ? I[Name] extends { readonly unique: true }
+      ? UniqueIndex<T, ValuesOf<T, W, Paths>>
+      : Index<T, ValuesOf<T, W, Paths>>
+    : never;
+};
+
+/**
+ * Reads and writes records. `list`, `iterate` and `count` go by primary key. Within a transaction,
+ * its `timeoutMs` and `signal` apply instead of those of the call.
+ */
+export interface Records<T, W, K, I> extends Index<T, [KeyValue<T, K>]> {
+  /** The indexes that this program declared. */
+  readonly by: Indexes<T, W, I>;
+  /** @example const city = await cities.get(7); */
+  get(key: KeyValue<T, K>, options?: CallOptions): Promise<T | undefined>;
+  /**
+   * The records in the order of `keys`. To read them at one instant, use a transaction.
+   * @example const [a, b] = await cities.getMany([7, 8]);
+   */
+  getMany(keys: readonly KeyValue<T, K>[], options?: CallOptions): Promise<(T | undefined)[]>;
+  /**
+   * As `put`, but fails with `COLLECTION_DUPLICATE` if the primary key exists.
+   * @example await cities.insert(zurich);
+   */
+  insert(record: W | T, options?: CallOptions): Promise<T>;
+  /**
+   * Adds or replaces a record, and returns it with the schema's defaults.
+   * @example await cities.put(zurich);
+   */
+  put(record: W | T, options?: CallOptions): Promise<T>;
+  /**
+   * Stores up to 500 records atomically. More, or more than fit a transaction, are stored in order
+   * in several transactions, and can fail with `COLLECTION_PARTLY_WRITTEN`.
+   * @example await cities.putMany([zurich]);
+   */
+  putMany(records: Iterable<W | T>, options?: CallOptions): Promise<void>;
+  /**
+   * Atomically replaces a record by what `change` returns, and returns the record afterwards.
+   * `undefined` leaves it as it is, and the store's `REMOVE` deletes it. `change` may run more than
+   * once. Stored fields that the schema does not know are kept.
+   * @example await cities.update(7, (city) => city && { ...city, population: city.population + 1 });
+   */
+  update(
+    key: KeyValue<T, K>,
+    change: Change<T, W | T>,
+    options?: CallOptions,
+  ): Promise<T | undefined>;
+  /**
+   * Removes a record, and returns whether it existed.
+   * @example await cities.delete(7);
+   */
+  delete(key: KeyValue<T, K>, options?: CallOptions): Promise<boolean>;
+}
+
+export interface CollectionWatchOptions<Id>
+  extends Pick<
+    WatchOptions,
+    "initial" | "from" | "progressIntervalMs" | "giveUpAfterMs" | "timeoutMs" | "signal"
+  > {
+  /** Watches only the record with this primary key. */
+  readonly key?: Id | undefined;
+}
+
+export type CollectionEvent<T, Id> =
+  | { readonly type: "put"; readonly key: Id; readonly record: T }
+  | { readonly type: "delete"; readonly key: Id }
+  /** All changes up to here have been delivered. The first one says that the watch has begun. */
+  | { readonly type: "progress"; readonly position: WatchPosition };
+
+export interface IndexStatus {
+  readonly name: string;
+  readonly fields: readonly string[];
+  readonly unique: boolean;
+  readonly state: "building" | "ready";
+}
+
+export interface Problem {
+  /** `rebuild` repairs the first three kinds. For the others, replace or delete the record. */
+  readonly type: "missing-entry" | "stale-entry" | "expiring-key" | "duplicate" | "invalid-record";
+  /** The key in the store. */
+  readonly storedKey: string;
+  readonly message: string;
+}
+
+export interface CheckReport {
+  /** How many records and index entries were checked. */
+  readonly records: number;
+  readonly entries: number;
+  /** How many problems `rebuild` has repaired. */
+  readonly repaired: number;
+  /** How many problems remain, and the first 100 of them. */
+  readonly problemCount: number;
+  readonly problems: readonly Problem[];
+}
+
+/** A collection holds no resources. It can be used as long as its store or client is open. */
+export interface Collection<T, W, K, I> extends Records<T, W, K, I> {
+  readonly name: string;
+  /**
+   * The collection within a transaction of its store or client. Await every call, including writes.
+   * @example await db.transaction((tx) => cities.in(tx).delete(7));
+   */
+  in(tx: Pick<Transaction<unknown, Key, never>, "view">): Records<T, W, K, I>;
+  /**
+   * Yields the changes of records, in order for each record.
+   * @example for await (const event of cities.watch({ initial: true })) console.log(event.type);
+   */
+  watch(
+    options?: CollectionWatchOptions<KeyValue<T, K>>,
+  ): Watch<CollectionEvent<T, KeyValue<T, K>>>;
+  /**
+   * The stored indexes, including those that this program does not declare.
+   * @example console.table(await cities.indexes());
+   */
+  indexes(options?: CallOptions): Promise<IndexStatus[]>;
+  /**
+   * Completes the indexes that are being built. If records do not fit one, it is dropped.
+   * @example await cities.build({ onProgress: ({ done, total }) => console.log(done, total) });
+   */
+  build(options?: BuildOptions): Promise<void>;
+  /**
+   * Removes an index and its entries for all programs, and returns whether it existed.
+   * @example await cities.dropIndex("size");
+   */
+  dropIndex(name: string, options?: CallOptions): Promise<boolean>;
+  /**
+   * Compares all records and complete indexes, beside live writes. `timeoutMs` bounds each step.
+   * @example const { problems } = await cities.verify();
+   */
+  verify(options?: CallOptions): Promise<CheckReport>;
+  /**
+   * As `verify`, but corrects the index entries. It never changes a record's value.
+   * @example const { repaired } = await cities.rebuild();
+   */
+  rebuild(options?: CallOptions): Promise<CheckReport>;
+}

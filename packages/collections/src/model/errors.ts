@@ -1,0 +1,66 @@
+import type { Scalar } from "./field-types.js";
+
+export type CollectionErrorCode =
+  /** Another record has this primary key, or this value in the unique `index`. */
+  | "COLLECTION_DUPLICATE"
+  /** A primary key or an indexed field has an unsupported type, or is too long. */
+  | "COLLECTION_NOT_INDEXABLE"
+  /** The function of `update` returned a record with another primary key. */
+  | "COLLECTION_KEY_CHANGED"
+  /** The cursor is damaged, or belongs to another query. */
+  | "COLLECTION_WRONG_CURSOR"
+  /** The stored primary key or index has other fields than the program's, or the collection is gone. */
+  | "COLLECTION_DEFINITION_CHANGED"
+  /** The index is still being built, or has been dropped. */
+  | "COLLECTION_INDEX_NOT_READY"
+  /** A stored record is not JSON, or does not fit the schema. */
+  | "COLLECTION_DECODE_FAILED"
+  /** A write that bypassed the collection has damaged an index or the definition. */
+  | "COLLECTION_INCONSISTENT"
+  /** The keyspace has no transactions or has a default TTL, or a newer release wrote the collection. */
+  | "COLLECTION_UNSUPPORTED"
+  /** A large `putMany` failed with `cause`, after it had stored the first `written` records. */
+  | "COLLECTION_PARTLY_WRITTEN";
+
+type Details = Partial<Pick<CollectionError, "index" | "value" | "key" | "written" | "cause">>;
+
+/** A failure of a collection's own rules. Errors of the store or client are passed on unchanged. */
+export class CollectionError extends Error {
+  override readonly name: string = "CollectionError";
+  readonly code: CollectionErrorCode;
+  /** Only `COLLECTION_PARTLY_WRITTEN` has the outcome "unknown". */
+  readonly outcome: "not-applied" | "unknown";
+  /** The name of the index concerned. */
+  declare readonly index?: string;
+  /** The duplicate value; an array for a compound index. */
+  declare readonly value?: Scalar | readonly Scalar[];
+  /** The primary key of the record concerned. For a duplicate, that of the value's owner. */
+  declare readonly key?: Scalar;
+  /** How many records `putMany` has certainly stored. */
+  declare readonly written?: number;
+
+  constructor(code: CollectionErrorCode, message: string, details: Details = {}) {
+    super(message);
+    this.code = code;
+    this.outcome = code === "COLLECTION_PARTLY_WRITTEN" ? "unknown" : "not-applied";
+    Object.assign(this, details);
+  }
+}
+
+/**
+ * Recognizes the errors of any installed copy of this package, optionally with one code.
+ * @example if (isCollectionError(error, "COLLECTION_DUPLICATE")) console.log(error.index);
+ */
+export function isCollectionError(
+  error: unknown,
+  code?: CollectionErrorCode,
+): error is CollectionError {
+  const { name, code: actual } = Object(error) as Partial<CollectionError>;
+  return name === "CollectionError" && (code === undefined || actual === code);
+}
+
+/** A user's value for a message: quoted, so that it stays text, and shortened. */
+export function show(value: unknown): string {
+  const text = typeof value === "number" ? String(value) : (JSON.stringify(value) ?? "undefined");
+  return text.length > 200 ? `${text.slice(0, 200)}…` : text;
+}

@@ -1,0 +1,164 @@
+import {
+  type CallOptions,
+  classifyError,
+  isStandardSchema,
+  type Key,
+  type KeyValueStore,
+} from "@titan/kv-common";
+import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
+import { createCollection } from "./collection.js";
+import {
+  type DeclaredIndex,
+  DefinitionParser,
+  type StoredDefinition,
+} from "./format/definition.js";
+import { isArrayPath, isFieldPath } from "./format/field-paths.js";
+import { kindOf } from "./format/key-values.js";
+import { Layout } from "./format/layout.js";
+import { buildIndex, deleteDropped, registerIndexes } from "./maintenance/index-changes.js";
+import type { Collection, CollectionOptions, IndexOptions } from "./model/api.js";
+import { CollectionError, show } from "./model/errors.js";
+import type { FieldPath, KeyPath } from "./model/field-types.js";
+import type { Context } from "./records/context.js";
+import { DefaultTtlCheck } from "./records/default-ttl-check.js";
+import { messageOf, RecordCodec } from "./records/record-codec.js";
+
+type NoIndexes = { readonly [Name in never]: never };
+type AnyOptions = CollectionOptions<unknown, unknown, unknown, unknown>;
+
+const OPTIONS: OptionNames<AnyOptions> = {
+  schema: true,
+  key: true,
+  indexes: true,
+  build: true,
+  onProgress: true,
+  timeoutMs: true,
+  signal: true,
+};
+const INDEX_OPTIONS: OptionNames<IndexOptions> = { fields: true, unique: true };
+const COLLECTION_NAME = /^[\p{L}\p{N}_.:/@-]{1,128}$/u;
+const INDEX_NAME = /^[\p{L}\p{N}_-]{1,64}$/u;
+const MAX_FIELDS = 8;
+
+/**
+ * Opens the collection `name`, and creates it if necessary. Indexes that it lacks are built before
+ * the call returns. Stored indexes that are not declared stay, and are maintained by every write.
+ *
+ * @param db a store, shared store or client, with any type of values
+ * @example
+ * const users = await openCollection(db, "users", {
+ *   schema: unchecked<{ id: number; email: string }>(),
+ *   key: "id",
+ *   indexes: { email: { fields: ["email"], unique: true } },
+ * });
+ */
+export async function openCollection<
+  T = Record<string, unknown>,
+  W = object,
+  const K extends KeyPath<T> = KeyPath<T>,
+  const I extends Readonly<Record<string, IndexOptions<FieldPath<T>>>> = NoIndexes,
+>(
+  db: Pick<KeyValueStore<unknown, Key, never>, "view">,
+  name: string,
+  options: CollectionOptions<T, W, K, I>,
+): Promise<Collection<T, W, K, I>> {
+  if (typeof db?.view !== "function") {
+    throw new TypeError(
+      "openCollection() requires an open store or a client as its first argument",
+    );
+  }
+  if (typeof name !== "string" || !COLLECTION_NAME.test(name)) {
+    throw new TypeError(
+      `a collection's name has 1 to 128 letters, digits or any of _.:/@-, unlike ${kindOf(name)}`,
+    );
+  }
+  const declared = checkDeclaration(options);
+  const { schema, key, build = true, onProgress, timeoutMs, signal } = options;
+  const store = db.view({ values: "string", keys: "string" });
+  const layout = new Layout(name, key);
+  const context: Context = {
+    store,
+    layout,
+    definitions: new DefinitionParser(layout),
+    codec: new RecordCodec(layout, schema),
+    defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
+  };
+  const call = { timeoutMs, signal };
+  const stored = await register(context, declared, call);
+  if (build) {
+    // A program that may only read cannot finish a drop, and does not depend on it.
+    await deleteDropped(context, stored, call).catch(() => undefined);
+    for (const index of stored.indexes) {
+      const isNeeded =
+        index.state === "building" && declared.some((one) => one.name === index.name);
+      if (isNeeded) await buildIndex(context, index, { ...call, onProgress });
+    }
+  }
+  // The implementation handles any record. The signature above narrows it to the declared types.
+  return createCollection(context, declared) as Collection<T, W, K, I>;
+}
+
+async function register(
+  context: Context,
+  declared: readonly DeclaredIndex[],
+  options: CallOptions,
+): Promise<StoredDefinition> {
+  const { store, layout, defaultTtl } = context;
+  try {
+    const found = await store.getEntry(layout.definitionKey, options);
+    // Only the entries of a cluster have revisions, and only a cluster has default TTLs.
+    if (found !== undefined && !("revision" in found)) defaultTtl.disable();
+    const refusal = await defaultTtl.start(options);
+    if (refusal !== undefined) throw refusal;
+    const stored = await store.transaction((tx) => registerIndexes(context, tx, declared), options);
+    const entry = found ?? (await store.getEntry(layout.definitionKey, options));
+    if (entry !== undefined && !("revision" in entry)) defaultTtl.disable();
+    return stored;
+  } catch (cause) {
+    if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
+      throw cause;
+    const message = `the collection ${layout.name} needs transactions, which quorum keyspaces and old clusters lack: ${messageOf(cause)}`;
+    throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
+  }
+}
+
+function checkDeclaration(options: AnyOptions): DeclaredIndex[] {
+  checkOptions(options, OPTIONS, "openCollection()");
+  const { schema, key, indexes = {}, build = true, onProgress } = options ?? {};
+  if (!isFieldPath(key) || isArrayPath(key)) {
+    throw new TypeError(`key must name one field, such as "id", not ${kindOf(key)}`);
+  }
+  if (schema !== undefined && !isStandardSchema(schema)) {
+    throw new TypeError("schema must be a Standard Schema, such as one of zod, valibot or arktype");
+  }
+  if (typeof build !== "boolean") throw new TypeError("build must be true or false");
+  if (onProgress !== undefined && typeof onProgress !== "function") {
+    throw new TypeError("onProgress must be a function");
+  }
+  if (!isRecord(indexes)) {
+    throw new TypeError('indexes must be an object, such as { email: { fields: ["email"] } }');
+  }
+  return Object.entries(indexes).map(([name, index]) => checkIndex(name, index));
+}
+
+function checkIndex(name: string, index: unknown): DeclaredIndex {
+  const subject = `index ${show(name)}`;
+  if (!INDEX_NAME.test(name)) {
+    throw new TypeError(`the name of ${subject} must have 1 to 64 letters, digits, _ or -`);
+  }
+  if (!isRecord(index)) throw new TypeError(`${subject} must be an object: { fields, unique }`);
+  checkOptions(index, INDEX_OPTIONS, subject);
+  const { fields, unique = false } = index;
+  const paths: unknown[] = Array.isArray(fields) ? [...fields] : [];
+  if (paths.length === 0 || paths.length > MAX_FIELDS || !paths.every(isFieldPath)) {
+    throw new TypeError(
+      `${subject} needs an array of 1 to ${MAX_FIELDS} fields, such as "name", "address.city" or "tags[]"`,
+    );
+  }
+  if (paths.filter(isArrayPath).length > 1) {
+    throw new TypeError(`${subject} can have only one field within an array`);
+  }
+  if (typeof unique !== "boolean")
+    throw new TypeError(`unique of ${subject} must be true or false`);
+  return { name, fields: paths, unique };
+}

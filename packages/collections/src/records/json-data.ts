@@ -1,0 +1,64 @@
+/** Copies a record as plain JSON data, and refuses what JSON would silently drop or change. */
+import { formatPath, type JsonPath } from "@titan/kv-common";
+
+const MAX_DEPTH = 256;
+
+/**
+ * As in `JSON.stringify`, `toJSON` is applied and fields that are `undefined` are omitted.
+ * @throws TypeError with the path of the first part that would not read back
+ */
+export function toJsonData(given: unknown, path: JsonPath = []): unknown {
+  if (typeof given === "string" || typeof given === "boolean" || given === null) return given;
+  if (typeof given === "number") return Number.isFinite(given) ? given : refuse(`${given}`, path);
+  if (typeof given !== "object") return refuse(typeof given, path);
+  if (path.length > MAX_DEPTH) return refuse("a circular reference", path.slice(0, 4));
+  if ("toJSON" in given && typeof given.toJSON === "function") {
+    const value: unknown = given.toJSON();
+    if (value === null && tagOf(given) === "Date") return refuse("an invalid Date", path);
+    if (typeof value !== "object" || value === null) return toJsonData(value, path);
+    return copyObject(value, path);
+  }
+  return copyObject(given, path);
+}
+
+function copyObject(value: object, path: JsonPath): unknown {
+  if (Array.isArray(value)) {
+    const items: unknown[] = [];
+    for (let index = 0; index < value.length; index++) {
+      items.push(copyPart(value[index], index, path));
+    }
+    return items;
+  }
+  const names = Object.keys(value);
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype !== Object.prototype && prototype !== null) {
+    // A plain object of another realm, such as that of Jest, has another `Object.prototype`.
+    const hidesItsState = names.length === 0 && Object.getPrototypeOf(prototype) !== null;
+    if (hidesItsState || tagOf(value) !== "Object") refuse(value.constructor.name, path);
+  }
+  let copy: Record<string, unknown> = {};
+  for (const name of names) {
+    const part = (value as Record<string, unknown>)[name];
+    if (part === undefined) continue;
+    // An assignment would treat "__proto__" specially.
+    if (name === "__proto__") copy = { ...copy, [name]: copyPart(part, name, path) };
+    else copy[name] = copyPart(part, name, path);
+  }
+  return copy;
+}
+
+function copyPart(part: unknown, name: string | number, path: JsonPath): unknown {
+  if (typeof part === "string") return part;
+  path.push(name);
+  const copy = toJsonData(part, path);
+  path.pop();
+  return copy;
+}
+
+function tagOf(value: object): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+function refuse(what: string, path: JsonPath): never {
+  throw new TypeError(`${formatPath(path) || "the record"}: JSON cannot represent ${what}`);
+}

@@ -1,0 +1,139 @@
+/**
+ * Checks a query, and turns it into a range of *positions*. A position is a key without the prefix of
+ * its index, or of the records. A cursor holds the last position and a hash of its query.
+ */
+import type { CallOptions } from "@titan/kv-common";
+import { checkOptions } from "@titan/platform";
+import type { Field } from "../format/field-paths.js";
+import { AFTER_PARTS, compareKeys, encodePart, kindOf } from "../format/key-values.js";
+import { CollectionError } from "../model/errors.js";
+
+const BOUNDS = ["gt", "gte", "lt", "lte", "startsWith"] as const;
+const OPTIONS = Object.fromEntries(
+  ["prefix", ...BOUNDS, "reverse", "limit", "cursor", "timeoutMs", "signal"].map((name) => [
+    name,
+    true,
+  ]),
+);
+
+export type AnyQuery = CallOptions & {
+  readonly [Name in "prefix" | "reverse" | "limit" | "cursor" | (typeof BOUNDS)[number]]?: unknown;
+};
+
+/** What a query reads: an index, or the records by primary key. */
+export interface QueryTarget {
+  /** Identifies it in cursors. */
+  readonly label: string;
+  readonly fields: readonly Field[];
+}
+
+export interface QueryPlan {
+  /** Matching positions begin with `prefix`, and are at least `from` and less than `to`. */
+  readonly prefix: string;
+  readonly from: string;
+  readonly to: string;
+  readonly reverse: boolean;
+  /** Whether one record can match at several positions, through the elements of an array. */
+  readonly mayRepeat: boolean;
+  readonly limit: number | undefined;
+  /** The position after which the query continues. */
+  readonly after: string | undefined;
+  readonly options: CallOptions;
+}
+
+export function planQuery(
+  target: QueryTarget,
+  given: AnyQuery | undefined,
+  call: string,
+): QueryPlan {
+  checkOptions(given, OPTIONS, call);
+  if (Array.isArray(given)) throw new TypeError(`${call} takes an object, such as { prefix: [] }`);
+  const query = given ?? {};
+  const { prefix: values = [], reverse = false, limit, cursor, timeoutMs, signal } = query;
+  const { fields } = target;
+  if (!Array.isArray(values) || values.length > fields.length) {
+    const advice = "to match the beginning of a string, use startsWith";
+    throw new TypeError(
+      `prefix must be an array of exact values for at most ${fields.length} fields; ${advice}`,
+    );
+  }
+  if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
+  const isCount = Number.isSafeInteger(limit) && (limit as number) > 0;
+  if (limit !== undefined && limit !== Number.POSITIVE_INFINITY && !isCount) {
+    throw new RangeError(`limit must be a positive integer, not ${kindOf(limit)}`);
+  }
+  let base = "";
+  for (const [at, value] of values.entries()) base += encodePart(value, fields[at]?.subject ?? "");
+  const { prefix, from, to } = rangeOf(base, fields[values.length], query);
+  const range = { prefix, from, to, reverse };
+  return {
+    prefix,
+    from,
+    to,
+    reverse,
+    mayRepeat: fields.findIndex((field) => field.isArray) >= values.length,
+    limit: limit as number | undefined,
+    after: cursor === undefined ? undefined : positionOf(target, range, cursor),
+    options: { timeoutMs, signal },
+  };
+}
+
+type Range = Pick<QueryPlan, "prefix" | "from" | "to">;
+type OrderedRange = Range & Pick<QueryPlan, "reverse">;
+
+function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Range {
+  let [prefix, from, to] = [base, base, base + AFTER_PARTS];
+  for (const name of BOUNDS) {
+    const value = query[name];
+    if (value === undefined) continue;
+    if (field === undefined) {
+      throw new TypeError(`${name} bounds the field after prefix, but prefix gives all fields`);
+    }
+    const at = base + encodePart(value, field.subject);
+    const bound = name === "gt" || name === "lte" ? at + AFTER_PARTS : at;
+    if (name === "startsWith") {
+      if (typeof value !== "string") throw new TypeError("startsWith must be a string");
+      prefix = at;
+    } else if (name === "gt" || name === "gte") {
+      if (compareKeys(bound, from) > 0) from = bound;
+    } else if (compareKeys(bound, to) < 0) {
+      to = bound;
+    }
+  }
+  return { prefix, from, to };
+}
+
+export function isInRange({ prefix, from, to }: Range, position: string): boolean {
+  return (
+    position.startsWith(prefix) && compareKeys(position, from) >= 0 && compareKeys(position, to) < 0
+  );
+}
+
+/** Cursors are safe in URLs. They are not secret, and cannot lead outside their query's range. */
+export function cursorAt(target: QueryTarget, range: OrderedRange, position: string): string {
+  const ascii = encodeURIComponent(position).replace(/%(..)/g, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+  const base64 = btoa(ascii).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  return checksum(target, range, position) + base64;
+}
+
+function positionOf(target: QueryTarget, range: OrderedRange, cursor: unknown): string {
+  try {
+    const bytes = atob((cursor as string).slice(8).replaceAll("-", "+").replaceAll("_", "/"));
+    const position = new TextDecoder().decode(Uint8Array.from(bytes, (one) => one.charCodeAt(0)));
+    if (cursorAt(target, range, position) === cursor && isInRange(range, position)) return position;
+  } catch {
+    // Text that is not base64 is refused below.
+  }
+  const message = `the cursor does not belong to this query of ${target.label}; pass it with the same prefix, bounds and reverse`;
+  throw new CollectionError("COLLECTION_WRONG_CURSOR", message);
+}
+
+/** FNV-1a, as eight hexadecimal digits. */
+function checksum({ label }: QueryTarget, range: OrderedRange, position: string): string {
+  const text = `${label} ${range.prefix} ${range.from} ${range.to} ${range.reverse} ${position}`;
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  return (hash >>> 0).toString(16).padStart(8, "0");
+}

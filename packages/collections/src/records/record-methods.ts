@@ -1,0 +1,179 @@
+/** The methods that read and write records by primary key. */
+import { type CallOptions, type Change, classifyError } from "@titan/kv-common";
+import { checkOptions } from "@titan/platform";
+import { keyOf } from "../format/layout.js";
+import { CollectionError, show } from "../model/errors.js";
+import type { Context, TextTransaction } from "./context.js";
+import { type EncodedRecord, messageOf } from "./record-codec.js";
+import type { Scope } from "./scopes.js";
+import { duplicateKey, type RecordChange, type Replaced, writeRecords } from "./writes.js";
+
+/** The `REMOVE` of the store and the SDK. */
+const REMOVE = Symbol.for("titan.remove");
+const RECORDS_PER_TRANSACTION = 500;
+/** Ends an `update` whose function itself keeps writing the record in the same transaction. */
+const UPDATE_ATTEMPTS = 10_000;
+export const CALL_OPTIONS = { timeoutMs: true, signal: true };
+
+export function checkCall(options: unknown, call: string): void {
+  checkOptions(options, CALL_OPTIONS, call);
+}
+
+export interface RecordMethods {
+  get(key: unknown, options?: CallOptions): Promise<unknown>;
+  getMany(keys: readonly unknown[], options?: CallOptions): Promise<unknown[]>;
+  insert(record: unknown, options?: CallOptions): Promise<unknown>;
+  put(record: unknown, options?: CallOptions): Promise<unknown>;
+  putMany(records: Iterable<unknown>, options?: CallOptions): Promise<void>;
+  update(key: unknown, change: Change<unknown>, options?: CallOptions): Promise<unknown>;
+  delete(key: unknown, options?: CallOptions): Promise<boolean>;
+}
+
+export function recordMethods(context: Context, scope: Scope): RecordMethods {
+  const { layout, codec } = context;
+  const write = (
+    changes: readonly RecordChange[],
+    options: CallOptions | undefined,
+    isWanted?: (replaced: Replaced) => boolean,
+  ): Promise<Replaced> =>
+    scope.transaction(
+      (tx) => scope.exclusively(() => writeRecords(context, tx, changes, isWanted)),
+      options,
+    );
+  return {
+    async get(key, options) {
+      checkCall(options, "get()");
+      const id = layout.idOf(key);
+      const text = await scope.reader.get(layout.recordPrefix + id, options);
+      return text === undefined ? undefined : codec.decode(text, id);
+    },
+
+    async getMany(keys, options) {
+      checkCall(options, "getMany()");
+      if (!Array.isArray(keys)) throw new TypeError("getMany() requires an array of primary keys");
+      const ids = Array.from(keys, (key) => layout.idOf(key));
+      const storedKeys = ids.map((id) => layout.recordPrefix + id);
+      const texts = await scope.reader.getMany(storedKeys, options);
+      return ids.map((id, at) =>
+        texts[at] === undefined ? undefined : codec.decode(texts[at], id),
+      );
+    },
+
+    async insert(record, options) {
+      checkCall(options, "insert()");
+      const encoded = codec.encode(record);
+      const [existing] = await write([encoded], options, ([old]) => old === undefined);
+      if (existing !== undefined) throw duplicateKey(context, encoded.id);
+      return encoded.output;
+    },
+
+    async put(record, options) {
+      checkCall(options, "put()");
+      const encoded = codec.encode(record);
+      await write([encoded], options);
+      return encoded.output;
+    },
+
+    async putMany(records, options) {
+      checkCall(options, "putMany()");
+      const encoded = encodeAll(context, records);
+      if (scope.isShared) await write(encoded, options);
+      else await writeInSteps(encoded, (step) => write(step, options));
+    },
+
+    async update(key, change, options) {
+      checkCall(options, "update()");
+      const id = layout.idOf(key);
+      if (typeof change !== "function") {
+        throw new TypeError("update() requires a function: (old) => next");
+      }
+      return scope.transaction((tx) => updateRecord(context, scope, tx, id, change), options);
+    },
+
+    async delete(key, options) {
+      checkCall(options, "delete()");
+      const [existing] = await write(
+        [{ id: layout.idOf(key) }],
+        options,
+        ([old]) => old !== undefined,
+      );
+      return existing !== undefined;
+    },
+  };
+}
+
+/** Of several records with one primary key, only the last is written. */
+function encodeAll({ codec }: Context, records: Iterable<unknown>): EncodedRecord[] {
+  if (typeof records !== "object" || typeof records?.[Symbol.iterator] !== "function") {
+    throw new TypeError("putMany() requires an array or another iterable of records");
+  }
+  const byId = new Map<string, EncodedRecord>();
+  let at = 0;
+  for (const record of records) {
+    try {
+      const encoded = codec.encode(record);
+      byId.set(encoded.id, encoded);
+    } catch (error) {
+      if (error instanceof Error) error.message = `records[${at}]: ${error.message}`;
+      throw error;
+    }
+    at += 1;
+  }
+  return [...byId.values()];
+}
+
+async function writeInSteps(
+  records: readonly EncodedRecord[],
+  write: (step: readonly EncodedRecord[]) => Promise<unknown>,
+): Promise<void> {
+  let size = RECORDS_PER_TRANSACTION;
+  for (let written = 0; written < records.length; ) {
+    const step = records.slice(written, written + size);
+    try {
+      await write(step);
+      written += step.length;
+    } catch (cause) {
+      size = step.length >> 1;
+      if (size > 0 && classifyError(cause).kind === "too-large") continue;
+      if (written === 0) throw cause;
+      const message = `putMany() failed after it had stored ${written} of ${records.length} records: ${messageOf(cause)}`;
+      throw new CollectionError("COLLECTION_PARTLY_WRITTEN", message, { written, cause });
+    }
+  }
+}
+
+/**
+ * `change` may use the same transaction, so other calls can run meanwhile. If one of them has
+ * written the record, `change` runs again.
+ */
+async function updateRecord(
+  context: Context,
+  scope: Scope,
+  tx: TextTransaction,
+  id: string,
+  change: Change<unknown>,
+): Promise<unknown> {
+  const { layout, codec } = context;
+  // Both keys are read together, which saves a cluster one round trip.
+  const keys = [layout.recordPrefix + id, layout.definitionKey];
+  for (let attempt = 0; attempt < UPDATE_ATTEMPTS; attempt++) {
+    const [text] = await scope.exclusively(() => tx.getMany(keys));
+    const old = text === undefined ? undefined : codec.decode(text, id);
+    const before = JSON.stringify(old);
+    const next = await change(old);
+    if (next === undefined) {
+      if (JSON.stringify(old) === before) return old;
+      throw new TypeError("the update() callback changed its argument but did not return it");
+    }
+    const encoded = next === REMOVE ? undefined : codec.encode(next, text);
+    if (encoded !== undefined && encoded.id !== id) {
+      const message = `update() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
+      throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: keyOf(id) });
+    }
+    const [replaced] = await scope.exclusively(() =>
+      writeRecords(context, tx, [encoded ?? { id }], ([stored]) => stored === text),
+    );
+    if (replaced === text) return encoded?.output;
+  }
+  throw new TypeError("the update() callback must not write the record that it updates");
+}

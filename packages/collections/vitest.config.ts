@@ -1,0 +1,3 @@
+import { preset } from "../../scripts/vitest-preset.js";
+
+export default preset();
