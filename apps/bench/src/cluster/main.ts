@@ -8,6 +8,7 @@ import { chosen, createDataDirectory, positive, readFlags } from "../command.js"
 import { PAIRED_COLUMNS, table } from "../figures.js";
 import { Comparison } from "./comparison.js";
 import { client } from "./parts/client.js";
+import { collections } from "./parts/collections.js";
 import { command } from "./parts/command.js";
 import { cost } from "./parts/cost.js";
 import { failover } from "./parts/failover.js";
@@ -40,6 +41,7 @@ const PARTS = new Map<string, Part>([
   ["plain-grpc", plainGrpc],
   ["plain-http", plainHttp],
   ["transactions", transactions],
+  ["collections", collections],
   ["cost", cost],
   ["floor", floor],
   ["open-loop", openLoop],
