@@ -51,6 +51,7 @@ export async function portable(db: KeyValueStore<User>): Promise<void> {
   await db.view(counted).put("visits", {});
   for await (const event of db.watch()) if (event.type === "put") event.value satisfies User;
   for await (const key of db.view({ keys: "bytes" }).keys()) key satisfies Uint8Array;
+  for await (const user of db.values({ consistent: false })) user satisfies User;
   const entry = await db.transaction((tx) => tx.getEntry("ada"), { readOnly: true });
   entry satisfies StoredEntry<User> | undefined;
   // @ts-expect-error: a user has a name

@@ -50,6 +50,7 @@ function isDocumentedDifference({ method, wrong }: Call): boolean {
     /\.(expected|if\.\d)\.misspelled$/.test(place) ||
     /^(entries|keys|values|watch) 0\.(reverse|keysOnly)$/.test(place) ||
     (/^(entries|keys|values) 0$/.test(place) && Array.isArray(wrong.value)) ||
+    (/^(entries|keys|values) 0\.consistent$/.test(place) && wrong.value === true) ||
     /^(get|getEntry|has) 1/.test(place)
   );
 }

@@ -79,6 +79,7 @@ export function randomCall(seed: string): Call {
   const signal = isAborted ? AbortSignal.abort() : maybe(new AbortController().signal);
   const call = { timeoutMs: DAY_MS, signal };
   const reading = { ...call, onError: maybe(() => {}) };
+  const scanning = { ...reading, consistent: maybe(false) };
   const [next, steps] = [pick([value(), value(), undefined, REMOVE]), some(step)];
   const expected = pick(["absent", "present", { value: value() }]);
   // A cluster applies the entries of `putMany` in any order.
@@ -128,9 +129,9 @@ export function randomCall(seed: string): Call {
       args: [{ ...range(), ...reading, holdMs: maybe(DAY_MS), waitMs: maybe(1) }],
     },
     deleteRange: { method: "deleteRange", args: [{ ...bounds(), ...call }] },
-    entries: { method: "entries", args: [{ ...range(), ...reading }] },
-    keys: { method: "keys", args: [{ ...range(), ...reading }] },
-    values: { method: "values", args: [{ ...range(), ...reading }] },
+    entries: { method: "entries", args: [{ ...range(), ...scanning }] },
+    keys: { method: "keys", args: [{ ...range(), ...scanning }] },
+    values: { method: "values", args: [{ ...range(), ...scanning }] },
     watch: {
       method: "watch",
       args: [{ ...pick([bounds(), { key: key() }]), ...reading, initial: true, keysOnly: false }],

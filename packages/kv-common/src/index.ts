@@ -1,4 +1,4 @@
-export { continuingKeys } from "./api/continuing-keys.js";
+export { continuingScan } from "./api/continuing-scan.js";
 export { classifyError, type ErrorKind } from "./api/errors.js";
 export type { KeyValueStore } from "./api/key-value-store.js";
 export type * from "./api/requests.js";

@@ -4,7 +4,7 @@
  * there.
  */
 import { EventEmitter } from "node:events";
-import { continuingKeys } from "@titan/kv-common";
+import { continuingScan, type RawEntry } from "@titan/kv-common";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { reasonOf } from "@titan/platform";
 import type { Bitcask } from "../api/bitcask.js";
@@ -214,7 +214,8 @@ export class KeyvBitcask extends EventEmitter {
       const { store } = access;
       const { maxBatchBytes } = this.#options ?? {};
       const legacy = known.filter((key) => this.#legacyValue(access, key) !== undefined);
-      const scoped = scope.filter(continuingKeys(store, scope.prefix));
+      const scan = continuingScan<Uint8Array>((gt) => store.keys({ prefix: scope.prefix, gt }));
+      const scoped = scope.filter(scan);
       async function* keys(): AsyncGenerator<Uint8Array, void> {
         yield* scoped;
         for (const key of legacy) yield Buffer.from(key);
@@ -225,16 +226,16 @@ export class KeyvBitcask extends EventEmitter {
 
   /**
    * Keys as Keyv gave them, with their values, in byte order, as of the first step. Legacy
-   * entries follow them.
+   * entries follow them. After a shared store has changed owner, it may show later writes.
    * @param namespace only its keys. @default all keys
    */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
     const scope = this.#namespaces.scopeToIterate(namespace);
     const legacy = new Set(namespace ? this.#namespaces.knownLegacyKeys() : []);
     const { store } = await this.#opened();
-    const entries: AsyncIterable<{ key: Uint8Array; value: Uint8Array }> = store.entries({
-      prefix: scope.prefix,
-    });
+    const entries = continuingScan<RawEntry>((last) =>
+      store.entries({ prefix: scope.prefix, gt: last?.key }),
+    );
     for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
       if (key === undefined) continue;
       legacy.delete(key);

@@ -82,6 +82,18 @@ test("a Level iterator continues, but does not seek back into a change", async (
   await expect(keys.next()).rejects.toMatchObject({ cause: REFUSAL });
 });
 
+test("Keyv's iterator continues after a change ahead of it", async () => {
+  const { directory, owner } = await filledPair();
+  const adapter = new KeyvBitcask(directory, { shared: true, ...PATIENT });
+  onTestFinished(() => adapter.disconnect());
+  const entries = adapter.iterator();
+  await entries.next();
+  await owner.put("k1150", "new");
+  await owner.close();
+  const expected = KEYS.slice(1).map((key) => [key, key === "k1150" ? "new" : "v"]);
+  expect(await gather(entries)).toEqual(expected);
+});
+
 test.each(["Keyv", "Level"])("clear() of %s continues after a change ahead of it", async (name) => {
   const { directory, owner, follower } = await filledPair();
   const options = { shared: true, lockTimeoutMs: PATIENT.lockTimeoutMs } as const;

@@ -1,7 +1,7 @@
 /** A driver for unstorage 1. It fits the `Driver` interface by shape, without importing it. */
 import { isAnyArrayBuffer } from "node:util/types";
 import type { Key, KeyValueStore } from "@titan/kv-common";
-import { classifyError, continuingKeys, utf8ToBytes } from "@titan/kv-common";
+import { classifyError, continuingScan, utf8ToBytes } from "@titan/kv-common";
 import { guardListener, isError, unknownOption } from "@titan/platform";
 import type { TitanClient as Api } from "../features/client/api.js";
 import { clearRanges } from "../features/client/clear-range.js";
@@ -138,7 +138,9 @@ export function titanDriver(options: AnyOptions = {}): PortableDriver {
     },
     async getKeys(below = "") {
       const keys: string[] = [];
-      const stored = continuingKeys(stringKeys, prefix + below);
+      const stored = continuingScan<string>((gt) =>
+        stringKeys.keys({ prefix: prefix + below, gt }),
+      );
       for await (const key of stored) keys.push(key.slice(prefix.length));
       return keys;
     },

@@ -131,19 +131,19 @@ export interface KeyValueStore<V, K extends Key = string, W = NoInfer<V>> extend
    * Reads a range in byte order. To see one instant on every backend, use a read-only transaction.
    * @example for await (const { key, value } of db.entries({ gte: "m" })) console.log(key, value);
    */
-  entries(options?: kv.RangeOptions): AsyncIterableIterator<StoredEntry<V, K>>;
+  entries(options?: kv.ScanOptions): AsyncIterableIterator<StoredEntry<V, K>>;
 
   /**
    * As `entries`, but yields keys and reads no values.
    * @example for await (const key of db.keys({ reverse: true, limit: 10 })) console.log(key);
    */
-  keys(options?: kv.RangeOptions): AsyncIterableIterator<K>;
+  keys(options?: kv.ScanOptions): AsyncIterableIterator<K>;
 
   /**
    * As `entries`, but yields only the values.
    * @example for await (const job of db.values({ prefix: "jobs/" })) console.log(job);
    */
-  values(options?: kv.RangeOptions): AsyncIterableIterator<V>;
+  values(options?: kv.ScanOptions): AsyncIterableIterator<V>;
 
   /**
    * Yields the changes of a key or range. It starts when the first event is requested.

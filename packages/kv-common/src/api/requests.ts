@@ -165,6 +165,15 @@ export interface RangeOptions<Failure = Error>
     DecodeOptions<Failure>,
     CallOptions {}
 
+/** The options of `entries`, `keys` and `values`. */
+export interface ScanOptions<Failure = Error> extends RangeOptions<Failure> {
+  /**
+   * `false` lets the scan show later writes, as a cluster's always may. A shared store's scan then
+   * continues under the next owner even if its range has changed.
+   */
+  readonly consistent?: false | undefined;
+}
+
 /** At least one bound is required; `prefix: ""` means all keys. */
 export interface DeleteRangeOptions extends RangeBounds, CallOptions {}
 

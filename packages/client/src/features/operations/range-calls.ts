@@ -16,7 +16,7 @@ import { takeWithin } from "./waiting-takes.js";
 
 /** Which keys are read, in byte order. Without bounds: all of them. */
 export interface RangeOptions
-  extends kv.RangeOptions<ClientError>,
+  extends kv.ScanOptions<ClientError>,
     Pick<ReadOptions, "consistency" | "maxStalenessMs"> {
   /** The most keys in a page, which bounds memory. @default the server's choice */
   readonly pageSize?: number | undefined;
@@ -48,6 +48,7 @@ const RANGE_OPTIONS: OptionNames<WithQuorum<RangeOptions>> = {
   limit: true,
   onError: true,
   pageSize: true,
+  consistent: true,
   consistency: true,
   maxStalenessMs: true,
   r: true,
@@ -101,6 +102,8 @@ async function* pagesOf<Row>(
   quorum?: ScanRequest["quorum"],
 ): AsyncGenerator<Page<KeyValue, Row>, void> {
   const { reverse = false, limit, keysOnly = false, pageSize } = options;
+  if (![undefined, false].includes(options.consistent))
+    throw new TypeError("consistent can only be false; to read one instant, scan a snapshot()");
   const request = {
     range: toKeyRange(options),
     keyspace: view.keyspace,

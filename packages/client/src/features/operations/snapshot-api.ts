@@ -7,7 +7,10 @@ import type { CallOptions, Entry } from "../../model/requests.js";
 import type { RangeOptions } from "./range-calls.js";
 
 /** As for the client's ranges, without the options that choose how fresh a read is. */
-export type SnapshotRangeOptions = Omit<RangeOptions, "consistency" | "maxStalenessMs">;
+export type SnapshotRangeOptions = Omit<
+  RangeOptions,
+  "consistent" | "consistency" | "maxStalenessMs"
+>;
 
 /** What a view reads differently from its snapshot. */
 export interface SnapshotViewOptions<Keys extends KeysOption = KeysOption> {
