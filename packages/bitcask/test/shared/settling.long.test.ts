@@ -41,6 +41,10 @@ async function startFaulty(fault: string, options = "") {
         };
         return file;
       }
+      openSync(path, mode) {
+        if (globalThis.isFull) { ${FULL} }
+        return super.openSync(path, mode);
+      }
     }
     const db = await openShared(process.env.STORE, { sync: "never", ports: { fileSystem: new Disk() }, ${options} });
     process.stdin.on("data", () => { n = 0; console.log("armed"); });
@@ -129,6 +133,20 @@ describe.runIf(isLinux)("when the owner is killed", () => {
     const calls = [db.deleteRange({ prefix: "k" }), db.put("k0", "a"), db.increment("k999")];
     expect(await Promise.all(calls)).toEqual([5000, undefined, { value: 1 }]);
     expect([db.isOwner, await gather(db.keys())]).toEqual([true, ["k0", "k999"]]);
+  });
+
+  test.each([1, 1000])("%d receipts outlast a disk that has no room for a file", async (count) => {
+    const { directory, arm } = await startFaulty(
+      `if (n === 1) { globalThis.isFull = true; ${FULL} }
+      if (Buffer.from(chunk).includes("last")) { ${ENDS.after} }`,
+    );
+    const db = await open(directory);
+    await Promise.all(range(count).map(() => db.increment("n")));
+    await arm();
+    await expect(db.increment("n")).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+    const sent = await Promise.all([db.increment("n"), db.increment("last")]);
+    expect(sent).toEqual([{ value: count + 1 }, { value: 1 }]);
+    expect([await db.getMany(["n", "last"]), db.isOwner]).toEqual([[`${count + 1}`, "1"], true]);
   });
 
   test("a write that the disk refused is not taken for a later one", async () => {

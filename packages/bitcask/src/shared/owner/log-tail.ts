@@ -1,7 +1,8 @@
 /**
  * Proves from the log that a range is as it was at an earlier position, so that a scan which began
- * under another owner still shows one instant. Files that no merge has written hold consecutive
- * sequence numbers, so a count shows whether all records since that position are still there.
+ * under another owner still shows one instant, and a watch has missed nothing. Files that no merge
+ * has written hold consecutive sequence numbers, so a count shows whether all records since that
+ * position are still there.
  *
  * For example, a scan of `user:` began at position 100, and the store is now at 102. It continues if
  * records 101 and 102 are both found, and neither has a key that the scan has yet to reach.

@@ -136,11 +136,15 @@ export class Receipts {
     try {
       if (this.#file.bytes < this.#rewriteAt)
         return this.#file.append((writer) => encode(writer, unwritten));
-      this.#file.replace((writer) => encode(writer, [...this.#ledgers].flatMap(receiptsOf)));
-      this.#rewriteAt = Math.max(MIN_REWRITE_BYTES, 4 * this.#file.bytes);
+      this.#rewrite("replace");
     } catch {
-      this.#discard();
+      this.#recover();
     }
+  }
+
+  /** The next sequence number at the opening that followed the unclean end of this owner, if known. */
+  endOf(ownerId: unknown): number | undefined {
+    return this.#sealed(ownerId)?.end;
   }
 
   /** The receipts of the writes that have happened among `ids`; `undefined` if that is unknown. */
@@ -164,6 +168,20 @@ export class Receipts {
     this.#file.close();
   }
 
+  #rewrite(how: "replace" | "overwrite"): void {
+    this.#file[how]((writer) => encode(writer, [...this.#ledgers].flatMap(receiptsOf)));
+    this.#rewriteAt = Math.max(MIN_REWRITE_BYTES, 4 * this.#file.bytes);
+  }
+
+  /** On a full disk, the unconfirmed receipts usually fit where the confirmed ones were. */
+  #recover(): void {
+    try {
+      this.#rewrite("overwrite");
+    } catch {
+      this.#discard();
+    }
+  }
+
   #discard(): void {
     this.#rewriteAt = 0;
     try {
@@ -180,7 +198,7 @@ export class Receipts {
     for (const ledger of this.#ledgers) ledger.receipts = ledger.receipts.filter(isStored);
   }
 
-  #sealed(id: string): SealedFile | undefined {
+  #sealed(id: unknown): SealedFile | undefined {
     return sealedFiles(dirname(this.#file.path)).find(({ ownerId }) => ownerId === id);
   }
 }

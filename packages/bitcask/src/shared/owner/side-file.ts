@@ -22,64 +22,103 @@ import type { Store } from "../../engine/store.js";
 import { removeQuietly } from "../wire/endpoint.js";
 
 const NO_BYTES = new Uint8Array(0);
+/** A signal can end a write only between pages. */
+const PAGE_BYTES = 4096;
+/** Reads as a record that is incomplete. */
+const PADDING = 0xff;
 
 type Fields = (writer: ByteWriter) => void;
 
 export class SideFile {
   readonly path: string;
   readonly #store: Store;
-  readonly #secret: Uint8Array | undefined;
+  /** Records are written with the first, and read with any. `undefined` means no encryption. */
+  readonly #secrets: readonly (Uint8Array | undefined)[];
   readonly #random = new SystemRandom();
   #file: FileHandle | undefined;
   bytes = 0;
 
-  /** @param purpose gives the file an encryption key of its own */
-  static async at(
-    store: Store,
-    path: string,
-    purpose: string,
-    keyId = store.parts.keys.currentKeyId,
-  ): Promise<SideFile> {
-    const key = keyId === 0 ? undefined : await store.parts.keys.load(keyId);
-    const secret = key && createHmac("sha256", key).update(`titan-bitcask ${purpose}`).digest();
-    return new SideFile(store, path, secret);
+  /**
+   * @param purpose gives the file an encryption key of its own
+   * @param keyId by default the current key. The keys of the data files then serve for reading too,
+   *   since an earlier owner may have had another one.
+   */
+  static async at(store: Store, path: string, purpose: string, keyId?: number): Promise<SideFile> {
+    const { keys } = store.parts;
+    const earlier = store.files.list().map(({ cipher }) => cipher?.keyId ?? 0);
+    const ids =
+      keyId === undefined ? [keys.currentKeyId, ...earlier.sort((a, b) => b - a)] : [keyId];
+    const secrets = [...new Set(ids)].map(async (id) => {
+      const key = id === 0 ? undefined : await keys.load(id);
+      return key && createHmac("sha256", key).update(`titan-bitcask ${purpose}`).digest();
+    });
+    return new SideFile(store, path, await Promise.all(secrets));
   }
 
-  private constructor(store: Store, path: string, secret: Uint8Array | undefined) {
+  private constructor(store: Store, path: string, secrets: readonly (Uint8Array | undefined)[]) {
     this.#store = store;
     this.path = path;
-    this.#secret = secret;
+    this.#secrets = secrets;
   }
 
   /** Atomically replaces the content by one record, and opens the file for appending. */
   replace(fields: Fields): void {
-    this.close();
+    const record = this.#encode(fields);
     const aside = join(dirname(this.path), `lock.${randomHex(this.#random, 16)}.new`);
+    let file: FileHandle | undefined;
     try {
       // The port gives a file of root to the directory's user, who may be the next owner.
-      this.#file = this.#store.options.fileSystem.openSync(aside, "create-exclusive");
-      this.bytes = 0;
-      this.append(fields);
+      file = this.#store.options.fileSystem.openSync(aside, "create-exclusive");
+      file.writeSync(record, 0);
+      // Windows cannot replace an open file.
+      this.close();
       renameSync(aside, this.path);
     } catch (error) {
       removeQuietly(aside);
+      file?.closeSync();
       throw error;
     }
+    this.#file = file;
+    this.bytes = record.length;
+  }
+
+  /**
+   * As `replace`, but in the space that the open file has, so it needs no free space or descriptor.
+   * If the process ends meanwhile, the file has the old records, the new one, or none.
+   */
+  overwrite(fields: Fields): void {
+    const file = this.#file;
+    if (file === undefined) throw new Error(`${this.path} is not open`);
+    const record = this.#encode(fields);
+    const content = Buffer.alloc(Math.max(record.length, this.bytes), PADDING);
+    content.set(record);
+    if (content.length > PAGE_BYTES) {
+      file.writeSync(Buffer.alloc(PAGE_BYTES, PADDING), 0);
+      file.writeSync(content.subarray(PAGE_BYTES), PAGE_BYTES);
+    }
+    file.writeSync(content.subarray(0, PAGE_BYTES), 0);
+    this.bytes = record.length;
   }
 
   append(fields: Fields): void {
+    const record = this.#encode(fields);
+    this.#file?.writeSync(record, this.bytes);
+    this.bytes += record.length;
+  }
+
+  #encode(fields: Fields): Uint8Array {
     const writer = new ByteWriter();
     fields(writer);
     let body = writer.finish();
-    if (this.#secret !== undefined) {
+    const [secret] = this.#secrets;
+    if (secret !== undefined) {
       const nonce = randomBytes(this.#random, NONCE_BYTES);
-      body = Buffer.concat([nonce, seal(this.#secret, nonce, NO_BYTES, body)]);
+      body = Buffer.concat([nonce, seal(secret, nonce, NO_BYTES, body)]);
     }
     const record = new ByteWriter(16 + body.length);
     record.u32(crc32(body));
     record.sizedBytes(body);
-    this.#file?.writeSync(record.finish(), this.bytes);
-    this.bytes += record.length;
+    return record.finish();
   }
 
   /** Yields the complete records. @throws if the file is missing, damaged or has another key */
@@ -94,7 +133,9 @@ export class SideFile {
       }
       const [checksum, stored] = record;
       const [nonce, sealed] = [stored.subarray(0, NONCE_BYTES), stored.subarray(NONCE_BYTES)];
-      const body = this.#secret ? unseal(this.#secret, nonce, NO_BYTES, sealed) : stored;
+      let body: Uint8Array | undefined;
+      for (const secret of this.#secrets)
+        body ??= secret ? unseal(secret, nonce, NO_BYTES, sealed) : stored;
       if (body === undefined || crc32(stored) !== checksum) throw new MalformedBytes("no record");
       yield new ByteReader(body);
     }

@@ -41,11 +41,14 @@ interface Calls {
   /** With `since`, it fails unless the range is as it was at that position. */
   scan(id: number, range: ScanOptions, values: boolean, snapshotId?: number, since?: number): Page;
   nextRows(id: number): Page;
+  /** `markedBy` is the id of the owner that sent the mark. Release 0.2.0 ignores it. */
   watch(
     id: number,
     from: string,
     to: string,
-    ...rest: [keysOnly: boolean, maxBytes: number, cursorId: number | undefined, Mark | undefined]
+    keysOnly: boolean,
+    maxBytes: number,
+    ...rest: [cursorId: number | undefined, mark: Mark | undefined, markedBy: string | undefined]
   ): number;
   stats(): BitcaskStats;
   readLatest(id: number, keys: Keys, isFrozen?: boolean): WireRead[];
