@@ -162,6 +162,18 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect((await all(users.iterate())).length).toBe(500);
   });
 
+  test("long reads let the event loop run", async () => {
+    const users = await open();
+    await users.putMany(range(1100).map((id) => ({ id })));
+    for (const read of [() => users.count(), () => users.verify(), () => all(users.iterate())]) {
+      await read();
+      const order: string[] = [];
+      setImmediate(() => order.push("other work"));
+      await read();
+      expect(order).toEqual(["other work"]);
+    }
+  });
+
   test("a cursor continues its own query only", async () => {
     const users = await open();
     await users.putMany(range(5).map((id) => ({ id, tags: ["é#{"], age: id })));

@@ -81,6 +81,10 @@ function encodeString(text: string, subject: string): string {
 }
 
 function encodeNumber(value: number): string {
+  if (value >= 0 && Number.isSafeInteger(value)) {
+    const integer = `${value}`;
+    return LENGTHS[integer.length - 1] + integer;
+  }
   const digits = plainDecimal(Math.abs(value));
   const point = digits.indexOf(".");
   const length = point < 0 ? digits.length : point;

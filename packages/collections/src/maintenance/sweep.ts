@@ -4,7 +4,7 @@
  * after the listing maintains the indexes itself.
  */
 import { type CallOptions, classifyError, type ErrorKind } from "@titan/kv-common";
-import type { Context, TextTransaction } from "../records/context.js";
+import { type Context, nextTurn, type TextTransaction } from "../records/context.js";
 
 const LARGEST_STEP = 500;
 const ATTEMPTS_PER_STEP = 3;
@@ -56,6 +56,7 @@ export async function* sweep<R>(
     size = Math.min(size + (size >> 2) + 1, LARGEST_STEP);
     job.after = keys.at(-1);
     yield { count: keys.length, result };
+    if (keys.length === LARGEST_STEP) await nextTurn();
   }
 }
 
@@ -96,5 +97,6 @@ export async function* scanInPages<Item extends string | { readonly key: string 
     const last = page[LARGEST_STEP - 1];
     if (last === undefined) return;
     gt = typeof last === "string" ? last : last.key;
+    await nextTurn();
   }
 }

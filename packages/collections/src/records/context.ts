@@ -47,3 +47,9 @@ function readableText(bytes: Uint8Array): string {
     return "";
   }
 }
+
+/** Lets timers and requests run. An embedded store can answer reads without ever yielding to them. */
+export function nextTurn(): Promise<void> {
+  const schedule = "setImmediate" in globalThis ? setImmediate : setTimeout;
+  return new Promise((resolve) => void schedule(() => resolve()));
+}

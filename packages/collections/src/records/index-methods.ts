@@ -2,7 +2,7 @@
 import type { CallOptions } from "@titan/kv-common";
 import type { DeclaredIndex } from "../format/definition.js";
 import type { Page } from "../model/api.js";
-import type { Context } from "./context.js";
+import { type Context, nextTurn } from "./context.js";
 import { countRows, type Row, type Rows, readRows, readUnique } from "./queries.js";
 import {
   type AnyQuery,
@@ -52,6 +52,7 @@ export function indexMethods(
         if (last === undefined) return;
         left -= rows.length;
         after = last;
+        if (size === LARGEST_PAGE) await nextTurn();
       }
     },
 

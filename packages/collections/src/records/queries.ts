@@ -4,10 +4,16 @@ import type { DeclaredIndex } from "../format/definition.js";
 import { compareKeys } from "../format/key-values.js";
 import { dataOf, type IndexLayout } from "../format/layout.js";
 import { CollectionError, show } from "../model/errors.js";
-import { type Context, keyText, readDefinition, type TextTransaction } from "./context.js";
+import {
+  type Context,
+  keyText,
+  nextTurn,
+  readDefinition,
+  type TextTransaction,
+} from "./context.js";
 import { isInRange, type QueryPlan } from "./query-plan.js";
 
-/** Bounds the memory of a count that has to read records. */
+/** Bounds the memory of a count, and how long it keeps the event loop. */
 const RECORDS_PER_READ = 500;
 
 export interface Row {
@@ -73,12 +79,15 @@ export async function countRows(call: QueryCall): Promise<number> {
       const { rows, last } = await readRows(call, after, Math.min(RECORDS_PER_READ, limit - count));
       count += rows.length;
       after = last;
+      if (after !== undefined) await nextTurn();
     } while (after !== undefined && count < limit);
     return count;
   }
   const index = declared && (await readyIndex(context, tx, declared));
   const range = storedRange(index?.prefix ?? context.layout.recordPrefix, plan, after, limit);
-  for await (const _ of tx.view({ values: "bytes" }).entries(range)) count += 1;
+  for await (const _ of tx.view({ values: "bytes" }).entries(range)) {
+    if (++count % RECORDS_PER_READ === 0) await nextTurn();
+  }
   return count;
 }
 

@@ -8,6 +8,7 @@ import type { Field } from "../format/field-paths.js";
 import { AFTER_PARTS, compareKeys, encodePart, kindOf } from "../format/key-values.js";
 import { CollectionError } from "../model/errors.js";
 
+const NOT_ASCII = /[^ -~]/;
 const BOUNDS = ["gt", "gte", "lt", "lte", "startsWith"] as const;
 const OPTIONS = Object.fromEntries(
   ["prefix", ...BOUNDS, "reverse", "limit", "cursor", "timeoutMs", "signal"].map((name) => [
@@ -111,10 +112,10 @@ export function isInRange({ prefix, from, to }: Range, position: string): boolea
 
 /** Cursors are safe in URLs. They are not secret, and cannot lead outside their query's range. */
 export function cursorAt(target: QueryTarget, range: OrderedRange, position: string): string {
-  const ascii = encodeURIComponent(position).replace(/%(..)/g, (_, hex: string) =>
-    String.fromCharCode(Number.parseInt(hex, 16)),
-  );
-  const base64 = btoa(ascii).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  const bytes = NOT_ASCII.test(position)
+    ? String.fromCharCode(...new TextEncoder().encode(position))
+    : position;
+  const base64 = btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
   return checksum(target, range, position) + base64;
 }
 
