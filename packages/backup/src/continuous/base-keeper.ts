@@ -55,7 +55,7 @@ export class BaseKeeper {
   copying: BackupProgress | undefined;
   /** At the last check, the last restorable time, or else since when there has been none. */
   protectedMs: number | undefined;
-  /** The failure of a base that waiting cannot cure. */
+  /** The failure of a base or a check that waiting cannot cure. */
   fatal: Error | undefined;
   /** The check that is running, or else the last one. */
   checking: Promise<void> = Promise.resolve();
@@ -108,6 +108,7 @@ export class BaseKeeper {
       this.checking = this.checker.check(isBeforeBase).then((verdict) => this.#accept(verdict));
       await this.checking;
     } catch (error) {
+      if (isPermanent(error)) this.fatal = error as Error;
       if (!options.signal?.aborted) await warn(`the backup was not checked: ${reasonOf(error)}`);
     }
   }

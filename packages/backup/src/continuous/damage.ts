@@ -1,6 +1,8 @@
 /** The damage that only reading a whole file shows. It is saved for those who read less. */
 
+import { reasonOf } from "@titan/platform";
 import { BackupError, type BackupErrorCode, isBackupError } from "../model/errors.js";
+import { isAnswer } from "../storage/s3-client.js";
 import { type FeedStore, unlessDamaged } from "./feed-store.js";
 
 /** By the name of a base, or the sequence number of a delta. */
@@ -31,10 +33,12 @@ export async function saveFindings(store: FeedStore, found: Findings): Promise<b
 }
 
 /**
- * Within a feed, a file with another format or key is damage too.
+ * Within a feed, a file with another format or key is damage too, and an archived one is missing.
  * @throws the error itself if it says nothing about the file, as in an outage
  */
 export function toDamage(error: unknown): BackupError {
+  if (isAnswer(error, "InvalidObjectState"))
+    return new BackupError("BACKUP_INCOMPLETE", reasonOf(error));
   if (!isBackupError(error) || ["BACKUP_IO", "BACKUP_DISK_FULL"].includes(error.code)) throw error;
   if (error.code === "BACKUP_INCOMPLETE") return error;
   return new BackupError("BACKUP_CORRUPT", error.message);

@@ -123,6 +123,20 @@ export class FeedStore {
     return Buffer.concat([this.#frames.header, frame]);
   }
 
+  /** Whether {@link FEED_FILE} is still this feed's, and intact. @returns undefined if it is missing */
+  async hasOwnHeader(): Promise<boolean | undefined> {
+    const reader = await this.storage.open(FEED_FILE);
+    if (reader === undefined) return undefined;
+    try {
+      const read = bytesOf(reader);
+      if (!(await read(HEADER_BYTES)).equals(this.#frames.header)) return false;
+      const content = await unlessDamaged(decode(this.#frames.rewound(), read, FEED_FILE));
+      return content?.toString() === JSON.stringify(this.identity);
+    } finally {
+      await reader.close();
+    }
+  }
+
   get isEncrypted(): boolean {
     return this.#frames.isEncrypted;
   }

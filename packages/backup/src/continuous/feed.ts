@@ -3,11 +3,12 @@
 import { checkOptions, throwIfAborted } from "@titan/platform";
 import { ChangeSet, QuorumChangeSet } from "@titan/proto";
 import { DELTAS, deltaName, parseDeltaName, partName } from "../format/feed-names.js";
+import { adviceFor } from "../format/sources.js";
 import { type Chain, openChain } from "../format/verify.js";
 import { BackupError, corrupt } from "../model/errors.js";
 import type { FeedInterval } from "../model/feed-options.js";
 import { VERIFY_OPTIONS, type VerifyOptions } from "../model/options.js";
-import { type BackupStorage, locationOf } from "../model/storage.js";
+import { type BackupStorage, listNames, locationOf } from "../model/storage.js";
 import { type Findings, loadFindings } from "./damage.js";
 import { type CutRecord, FeedStore } from "./feed-store.js";
 import { isFeed, toStorage } from "./location.js";
@@ -53,9 +54,10 @@ export async function openStore(
   const storage = toStorage(location, options.signal);
   const store = (await isFeed(storage)) && (await FeedStore.open(storage, options.encryptionKey));
   if (store) return store;
-  const message =
-    `${storage.location} contains no continuous backup: specify a directory created by ` +
-    "`titan backup --follow`";
+  const names = await listNames(storage, { shallow: true }).catch(() => []);
+  const advice =
+    adviceFor(storage, names) ?? "specify a directory created by `titan backup --follow`";
+  const message = `${storage.location} contains no continuous backup: ${advice}`;
   throw new BackupError("BACKUP_FORMAT", message);
 }
 

@@ -18,6 +18,7 @@ import { FeedStore } from "./feed-store.js";
 import { Follower, type Timing } from "./follower.js";
 import { toStorage } from "./location.js";
 import { openWhileSpooling } from "./offline-start.js";
+import { guardTarget } from "./target-guard.js";
 import type { FeedIdentity } from "./types.js";
 
 const HOUR_MS = 3_600_000;
@@ -63,24 +64,29 @@ export async function followBackup(
   const stopListening = signal && onAbort(signal, stop);
   try {
     const { root, maxBytes } = await openSpool(storage, options);
-    // The id comes from the target, and must not lead out of the directory.
+    const place = isUrl(storage.location) ? storage.location : resolve(storage.location);
+    const hash = createHash("sha256").update(place).digest("hex");
+    // Copies of a backup share its id. That comes from the target, and must not lead out of the directory.
     const spoolOf = (target: FeedStore) => ({
       target,
-      local: root.at(target.identity.id.replace(/\W/g, "_")),
+      local: root.at(`${target.identity.id.replace(/\W/g, "_")}-${hash.slice(0, 16)}`),
       maxBytes,
     });
-    const place = isUrl(storage.location) ? storage.location : resolve(storage.location);
-    const copy = root.at(`targets/${createHash("sha256").update(place).digest("hex")}`);
+    const copy = root.at(`targets/${hash}`);
     const known = await FeedStore.open(copy, options.encryptionKey).catch(() => undefined);
     const warn = async (message: string) => options.onWarning?.(message);
     const deps = known && { ...spoolOf(known), clock: calls.clock, signal: end.signal, warn };
     const open = () => openOrCreate(calls, storage, options);
     const store = await (deps ? openWhileSpooling(calls, deps, timing, open) : open());
+    if (known !== undefined && known.identity.id !== store.identity.id) {
+      await warn(
+        `${storage.location} had the backup ${known.identity.id} at the last run, and now has ${store.identity.id}: if you did not replace it, check that the right volume is mounted`,
+      );
+    }
     // Without this copy, only a start during an outage fails.
     await copy.write(FEED_FILE, await store.header()).catch(() => {});
-    const last = await new Follower(calls, store, options, timing, spoolOf(store)).run(end.signal);
-    await copy.delete(FEED_FILE).catch(() => {});
-    return last;
+    const target = guardTarget(store, calls.clock);
+    return await new Follower(calls, target, options, timing, spoolOf(store)).run(end.signal);
   } finally {
     stopListening?.();
     cancel?.();

@@ -2,18 +2,17 @@
 
 import { backoffMs, onAbort, reasonOf, unlessAborted, waitFor } from "@titan/platform";
 import { reportFeed } from "../create/status-report.js";
-import { FEED_FILE } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
-import { BackupError, isBackupError, isPermanent, mismatch, permanent } from "../model/errors.js";
+import { BackupError, isBackupError, isPermanent } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
-import { anotherWriter, type BackupStorage, locationOf } from "../model/storage.js";
+import { anotherWriter, type BackupStorage } from "../model/storage.js";
 import { BaseKeeper } from "./base-keeper.js";
 import { CutWriter, type Purpose } from "./cut-writer.js";
 import type { CutRecord, FeedStore } from "./feed-store.js";
-import { isFeed } from "./location.js";
 import { prune } from "./retention.js";
 import { Spool } from "./spool.js";
+import type { GuardedTarget } from "./target-guard.js";
 
 export type Timing = Readonly<
   Record<"intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "retryForMs", number>
@@ -50,6 +49,7 @@ const FATAL = new Set([
 export class Follower {
   readonly #calls: ClusterCalls;
   readonly #store: FeedStore;
+  readonly #checkHeader: GuardedTarget["check"];
   readonly #options: FollowOptions;
   readonly #timing: Timing;
   readonly #cuts: CutWriter;
@@ -70,13 +70,14 @@ export class Follower {
 
   constructor(
     calls: ClusterCalls,
-    store: FeedStore,
+    { store, check }: GuardedTarget,
     options: FollowOptions,
     timing: Timing,
     spool: { readonly local: BackupStorage; readonly maxBytes: number },
   ) {
     this.#calls = calls;
     this.#store = store;
+    this.#checkHeader = check;
     this.#options = options;
     this.#timing = timing;
     this.#checkedMs = calls.clock.monotonicMs();
@@ -247,12 +248,9 @@ export class Follower {
     throw new BackupError("BACKUP_IO", "a spooled cut was dropped");
   }
 
-  /** Writes would still succeed, but nothing could be restored from them. */
   async #checkTarget(): Promise<void> {
     const nowMs = this.#calls.clock.monotonicMs();
-    const { storage } = this.#store;
-    const message = `${locationOf(storage, FEED_FILE)} has disappeared: if the backup was deleted, use a new target`;
-    if (!(await isFeed(storage))) throw permanent(mismatch(message));
+    await this.#checkHeader();
     this.#checkedMs = nowMs;
   }
 

@@ -4,10 +4,14 @@ import { posixCode } from "@titan/platform";
 import { FEED_FILE } from "../format/feed-names.js";
 import type { VerifyOptions } from "../model/options.js";
 import type { BackupStorage } from "../model/storage.js";
+import { DirectoryStorage } from "../storage/directory-storage.js";
 import { openStorage } from "../storage/open-storage.js";
 
 export function toStorage(location: string | BackupStorage, signal?: AbortSignal): BackupStorage {
-  return typeof location === "string" ? openStorage(location, { signal }) : location;
+  const storage = typeof location === "string" ? openStorage(location, { signal }) : location;
+  return storage instanceof DirectoryStorage
+    ? storage.withHooks({ ownedLike: FEED_FILE })
+    : storage;
 }
 
 /** Whether a directory or `s3://` URL has a continuous backup. */

@@ -195,8 +195,8 @@ export class Planner {
     return this.#reader.openBase(base).catch((error: unknown) => {
       const { name, parent = name } = base;
       const damage = toDamage(error);
-      // The message begins with the file. Blaming the parent spares reading it for each sibling.
-      const isParent = damage.message.startsWith(this.#store.baseStorage(parent).location);
+      // The message names the file. Blaming the parent spares reading it for each sibling.
+      const isParent = damage.message.includes(this.#store.baseStorage(parent).location);
       this.findings.set(isParent ? parent : name, damage);
       return undefined;
     });

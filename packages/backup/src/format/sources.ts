@@ -17,11 +17,13 @@ import {
 } from "../model/storage.js";
 import { fileReader, openReader } from "../storage/directory-storage.js";
 import { isUrl, openParent, openStorage } from "../storage/open-storage.js";
-import { FEED_FILE } from "./feed-names.js";
+import { BASES, FEED_FILE, INDEX } from "./feed-names.js";
 import type { ReadBytes } from "./frames.js";
 
 export const DATA_FILE = "data.titan";
 export const MANIFEST_FILE = "manifest.json";
+
+const DATED = /^titan-\d{8}T\d{9}Z\/$/;
 
 export interface Source {
   readonly name: string;
@@ -89,8 +91,21 @@ async function manifestIn(directory: BackupStorage): Promise<BackupManifest> {
     const advice = "choose a moment in it, or specify one of the backups in its directory `bases`";
     throw new BackupError("BACKUP_FORMAT", `${location} is a continuous backup: ${advice}`);
   }
-  const message = `${location} contains no backup: specify a directory created by \`titan backup\``;
-  throw new BackupError("BACKUP_FORMAT", message);
+  const advice = adviceFor(directory, names) ?? "specify a directory created by `titan backup`";
+  throw new BackupError("BACKUP_FORMAT", `${location} contains no backup: ${advice}`);
+}
+
+/** Leads to the backups below a directory that is not one itself. @param names its shallow listing */
+export function adviceFor(directory: BackupStorage, names: readonly string[]): string | undefined {
+  if (names.includes(BASES) && names.includes(INDEX))
+    return `it has lost its file ${FEED_FILE}. Put back a copy, or restore one of the backups in its directory \`bases\``;
+  const isDated = (name: string): boolean =>
+    DATED.test(name) && !names.includes(name.replace("/", ".partial"));
+  const newest = names.findLast(isDated)?.slice(0, -1);
+  return (
+    newest &&
+    `it has the dated backups of --keep. Restore or verify one of them; the newest is ${locationOf(directory, newest)}`
+  );
 }
 
 async function openDirectory(directory: BackupStorage): Promise<Source> {

@@ -88,8 +88,11 @@ export async function io<Result>(action: string, work: () => Promise<Result>): P
   } catch (cause) {
     if (isBackupError(cause)) throw cause;
     const message = `cannot ${action}: ${reasonOf(cause)}`;
-    throw NO_SPACE.has(posixCode(cause) ?? "")
-      ? new BackupError("BACKUP_DISK_FULL", `${message}; free some space`, { cause })
-      : new BackupError("BACKUP_IO", message, { cause });
+    const code = posixCode(cause) ?? "";
+    if (NO_SPACE.has(code))
+      throw new BackupError("BACKUP_DISK_FULL", `${message}; free some space`, { cause });
+    const error = new BackupError("BACKUP_IO", message, { cause });
+    // Windows also denies access to a file while another program has it open.
+    throw code === "EACCES" && process.platform !== "win32" ? permanent(error) : error;
   }
 }

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import {
   type FileHandle,
+  lchown,
   link,
   mkdir,
   open,
@@ -45,18 +46,32 @@ const NO_HARD_LINKS = new Set([
   "EXDEV",
 ]);
 
+interface Hooks {
+  /** Runs before each change, and before something is reported as missing. It may throw. */
+  readonly check?: () => Promise<void>;
+  /** What root creates gets the owner of this file in the top directory. */
+  readonly ownedLike?: string;
+}
+
 export class DirectoryStorage implements BackupStorage {
   readonly location: string;
   /** Deletions remove empty directories below this one. */
   readonly #top: string;
+  readonly #hooks: Hooks;
 
-  constructor(location: string, top = location) {
+  constructor(location: string, top = location, hooks: Hooks = {}) {
     this.location = location;
     this.#top = top;
+    this.#hooks = hooks;
+  }
+
+  withHooks(hooks: Hooks): DirectoryStorage {
+    return new DirectoryStorage(this.location, this.#top, { ...this.#hooks, ...hooks });
   }
 
   at(directory: string): BackupStorage {
-    return new DirectoryStorage(join(this.location, directory.replace(/\/$/, "")), this.#top);
+    const location = join(this.location, directory.replace(/\/$/, ""));
+    return new DirectoryStorage(location, this.#top, this.#hooks);
   }
 
   list(options: ListOptions = {}): AsyncIterable<StoredObject> {
@@ -70,6 +85,7 @@ export class DirectoryStorage implements BackupStorage {
     const entries = await io(`read ${path}`, () =>
       ifPresent(readdir(path, { withFileTypes: true })),
     );
+    if (entries === undefined) await this.#hooks.check?.();
     const statOf = (name: string) =>
       io(`read ${path}`, () => ifPresent(stat(join(this.location, name))));
     const names: string[] = [];
@@ -91,9 +107,11 @@ export class DirectoryStorage implements BackupStorage {
     }
   }
 
-  open(name: string, offset = 0): Promise<ObjectReader | undefined> {
+  async open(name: string, offset = 0): Promise<ObjectReader | undefined> {
     const path = join(this.location, name);
-    return io(`read ${path}`, () => ifPresent(openReader(path, offset)));
+    const reader = await io(`read ${path}`, () => ifPresent(openReader(path, offset)));
+    if (reader === undefined) await this.#hooks.check?.();
+    return reader;
   }
 
   write(name: string, bytes: Uint8Array): Promise<void> {
@@ -123,12 +141,14 @@ export class DirectoryStorage implements BackupStorage {
     const temporary = join(directory, `.titan-${randomUUID()}.tmp`);
     const write = () => writeFile(temporary, bytes, { flag: "wx", mode: 0o600, flush: true });
     return io(`write ${path}`, async () => {
+      await this.#hooks.check?.();
       try {
         await write().catch(async (error: unknown) => {
           if (posixCode(error) !== "ENOENT") throw error;
-          await makeDirectory(directory);
+          await this.#handOver(await makeDirectory(directory));
           await write();
         });
+        await this.#handOver([temporary]);
         const result = await giveName(temporary, path);
         await syncNames(new NodeFileSystem(), directory);
         return result;
@@ -141,6 +161,7 @@ export class DirectoryStorage implements BackupStorage {
   delete(name: string): Promise<void> {
     const path = join(this.location, name);
     return io(`remove ${path}`, async () => {
+      await this.#hooks.check?.();
       await rm(path, { force: true });
       const top = resolve(this.#top);
       for (let at = resolve(dirname(path)); at.length > top.length; at = dirname(at)) {
@@ -152,9 +173,22 @@ export class DirectoryStorage implements BackupStorage {
   openWriter(name: string): Promise<ObjectWriter> {
     const path = join(this.location, name);
     return io(`write to ${this.location}`, async () => {
+      await this.#hooks.check?.();
       const made = await makeDirectory(dirname(path));
-      return new FileWriter(path, (await ifPresent(stat(path))) !== undefined, made);
+      await this.#handOver(made);
+      const exists = (await ifPresent(stat(path))) !== undefined;
+      return new FileWriter(path, exists, made, () => this.#handOver([path]));
     });
+  }
+
+  /** Files are private, so one that root has created would lock the backup's own user out. */
+  async #handOver(paths: readonly string[]): Promise<void> {
+    const { ownedLike } = this.#hooks;
+    if (ownedLike === undefined || process.geteuid?.() !== 0) return;
+    const owner = await ifPresent(stat(join(this.#top, ownedLike)));
+    if (owner === undefined || owner.uid === 0) return;
+    // Some file systems have no owners.
+    for (const path of paths) await lchown(path, owner.uid, owner.gid).catch(() => {});
   }
 }
 
@@ -202,8 +236,10 @@ class FileWriter implements ObjectWriter {
   #size = 0;
   /** The directories that were made for it, innermost first. */
   readonly #made: readonly string[];
+  readonly #onOpen: () => Promise<void>;
 
-  constructor(path: string, exists: boolean, made: readonly string[]) {
+  constructor(path: string, exists: boolean, made: readonly string[], onOpen: () => Promise<void>) {
+    this.#onOpen = onOpen;
     this.#made = made;
     this.#path = path;
     this.exists = exists;
@@ -249,7 +285,10 @@ class FileWriter implements ObjectWriter {
   }
 
   async #ownFile(): Promise<FileHandle> {
-    this.#file ??= await open(this.#path, this.exists ? "a" : "ax", 0o600);
+    if (this.#file === undefined) {
+      this.#file = await open(this.#path, this.exists ? "a" : "ax", 0o600);
+      await this.#onOpen();
+    }
     if ((await this.#file.stat()).size === this.#size) return this.#file;
     throw anotherWriter(this.#path);
   }

@@ -1,0 +1,122 @@
+/** A follower's directory is unmounted, replaced, or shared between users. */
+import {
+  chownSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { TitanClient } from "@titan/client";
+import { type FollowOptions, followBackup, restore, verifyFeed } from "@titan/client/backup";
+import { withTemporaryDirectory } from "@titan/testkit";
+import { expect, test, vi } from "vitest";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+
+vi.setConfig({ testTimeout: 180_000 });
+
+const NOBODY = 65_534;
+const namesIn = (path: string) => readdirSync(path, { recursive: true, encoding: "utf8" });
+
+class Host {
+  readonly warnings: string[] = [];
+  readonly client: TitanClient;
+  readonly directory: string;
+  readonly feed: string;
+
+  constructor(client: TitanClient, directory: string) {
+    this.client = client;
+    this.directory = directory;
+    this.feed = join(directory, "mount", "feed");
+    for (const name of ["volume", "empty"]) mkdirSync(join(directory, name));
+    this.mount("volume");
+  }
+
+  mount(name: "volume" | "empty"): void {
+    symlinkSync(name, join(this.directory, "next"));
+    renameSync(join(this.directory, "next"), join(this.directory, "mount"));
+  }
+
+  /** Resolves once the follower has a base. */
+  async follow(options: FollowOptions = {}) {
+    const stopping = new AbortController();
+    let [rounds, isRestorable] = [0, false];
+    let atNextRound: (() => void) | undefined;
+    const ended = followBackup(this.client, this.feed, {
+      intervalMs: 100,
+      spool: join(this.directory, "spool"),
+      signal: stopping.signal,
+      onProgress: (progress) => {
+        [rounds, isRestorable] = [rounds + 1, progress.isRestorable];
+        atNextRound?.();
+        atNextRound = undefined;
+      },
+      onWarning: (message) => this.warnings.push(message),
+      ...options,
+    }).catch((error: unknown) => error);
+    await vi.waitUntil(() => isRestorable, 60_000);
+    return {
+      ended,
+      stop: () => (stopping.abort(), ended),
+      betweenCuts: (step: () => void) =>
+        new Promise((resolve) => (atNextRound = () => resolve(step()))),
+      put: async (key: string) => {
+        await this.client.put(key, "1");
+        const goal = rounds + 3;
+        await vi.waitUntil(() => rounds >= goal, 60_000);
+      },
+    };
+  }
+}
+
+function withHost(steps: (host: Host) => Promise<void>): Promise<void> {
+  return withTemporaryDirectory("titan-target", async (directory) => {
+    await using cluster = await TestCluster.start({ nodes: 1, shards: 1, waitTimeoutMs: 120_000 });
+    const endpoints = [cluster.endpoint("n1")];
+    await using client = new TitanClient({ endpoints, timeoutMs: 60_000 });
+    await steps(new Host(client, directory));
+  });
+}
+
+test("nothing is written to the mount point while the volume is away, and no cut is lost", () =>
+  withHost(async (host) => {
+    const follower = await host.follow();
+    await follower.put("before");
+    await follower.betweenCuts(() => host.mount("empty"));
+    await follower.put("meanwhile");
+    host.mount("volume");
+    expect(await follower.stop()).toMatchObject({ gaps: 0, isRestorable: true });
+    expect(namesIn(join(host.directory, "empty"))).toEqual([]);
+    expect((await verifyFeed(host.feed)).bases).toHaveLength(1);
+    await restore(host.client, host.feed, { keyspaces: ["default"], into: "copy" });
+    expect(await host.client.keyspace("copy").get("meanwhile")).toBe("1");
+  }));
+
+test("a start before the mount warns, and leaves the real backup alone", () =>
+  withHost(async (host) => {
+    await (await host.follow()).stop();
+    const names = namesIn(host.feed);
+    host.mount("empty");
+    const follower = await host.follow();
+    expect(host.warnings).toContainEqual(expect.stringContaining("the right volume is mounted"));
+    await follower.betweenCuts(() => host.mount("volume"));
+    expect(await follower.stop()).toMatchObject({ code: "BACKUP_MISMATCH" });
+    expect(namesIn(host.feed)).toEqual(names);
+  }));
+
+test.runIf(process.geteuid?.() === 0)("what root adds to a backup keeps its owner", () =>
+  withHost(async (host) => {
+    await (await host.follow()).stop();
+    for (const name of namesIn(host.feed)) chownSync(join(host.feed, name), NOBODY, NOBODY);
+    const data = namesIn(host.feed).find((name) => name.endsWith("data.titan")) ?? "";
+    writeFileSync(join(host.feed, data), readFileSync(join(host.feed, data)).fill(0, 100));
+    await expect(verifyFeed(host.feed)).rejects.toThrow("What can be restored");
+    await (await host.follow()).stop();
+    expect(namesIn(host.feed)).toContain("damage");
+    const owners = namesIn(host.feed).map((name) => statSync(join(host.feed, name)).uid);
+    expect(new Set(owners)).toEqual(new Set([NOBODY]));
+  }),
+);

@@ -1,0 +1,93 @@
+import { expect, test } from "vitest";
+import { io, permanent } from "../../../backup/src/model/errors.js";
+import { S3Error } from "../../../backup/src/storage/s3-client.js";
+import { RequestFailure } from "../../../backup/src/storage/s3-http.js";
+import {
+  BackupError,
+  inspectFeed,
+  memoryStorage,
+  verifyBackup,
+  verifyFeed,
+} from "../../src/backup/index.js";
+import { Rig } from "./rig.js";
+
+async function started(options: Parameters<Rig["follow"]>[0] = {}) {
+  const rig = new Rig();
+  const follower = rig.follow(options);
+  await rig.busy(3);
+  return { rig, follower, data: rig.names(/data/)[0] ?? "" };
+}
+
+test.each([0, -1])("a follower ends if its header is cut off at %i", async (end) => {
+  const { rig, follower } = await started();
+  rig.objects.set("feed.titan", rig.objects.get("feed.titan")!.subarray(0, end));
+  await rig.busy(11);
+  expect(String(follower.error)).toContain("feed.titan has changed");
+});
+
+test("a follower replaces an archived base, which is then not listed", async () => {
+  const { rig, data } = await started({ baseIntervalMs: 5_000 });
+  const [archivedAt, failure] = [rig.nowMs, new RequestFailure("cold", "InvalidObjectState")];
+  const error = permanent(new S3Error(`cannot read ${rig.storage.at(data).location}`, failure));
+  rig.onStorage = async (operation, name, run) =>
+    operation === "open" && name === data ? Promise.reject(error) : run();
+  await rig.busy(5);
+  expect(await rig.restored("latest")).toEqual(rig.state());
+  const { intervals } = await inspectFeed(rig.storage);
+  expect(Date.parse(intervals[0]!.from)).toBeGreaterThan(archivedAt);
+});
+
+test("a follower ends if it may not read the base that it builds on", async () => {
+  const { rig, follower, data } = await started({ baseIntervalMs: 5_000 });
+  const denied = permanent(new BackupError("BACKUP_IO", "access denied"));
+  rig.onStorage = async (operation, name, run) =>
+    operation === "open" && name === data ? Promise.reject(denied) : run();
+  await rig.busy(5);
+  expect(follower.error).toBe(denied);
+});
+
+test.skipIf(process.platform === "win32")(
+  "a follower ends if its directory denies access",
+  async () => {
+    const { rig, follower } = await started();
+    const denied = Object.assign(new Error("permission denied"), { code: "EACCES" });
+    rig.onStorage = () => io("write", () => Promise.reject(denied));
+    await rig.busy(2);
+    expect(String(follower.error)).toContain("permission denied");
+  },
+);
+
+test("the follower of a copy leaves the original's spool alone", async () => {
+  const spool = memoryStorage();
+  const { rig, follower } = await started({ spool });
+  const copy = new Rig();
+  Object.assign(copy.storage, { location: "memory:copy" });
+  for (const [name, bytes] of rig.objects) copy.objects.set(name, bytes);
+  rig.onStorage = () => Promise.reject(new BackupError("BACKUP_IO", "the target fails"));
+  await rig.busy(3);
+  const [during, state] = [rig.nowMs, rig.state()];
+  copy.log.push(...rig.log);
+  await copy.clock.advanceAsync(during - copy.nowMs);
+  copy.follow({ spool });
+  await copy.busy(3);
+  rig.onStorage = undefined;
+  await rig.busy(4);
+  await follower.stop();
+  expect(rig.warnings.join()).not.toContain("dropped");
+  expect(await rig.restored(during)).toEqual(state);
+});
+
+test("a directory that only contains backups leads to them", async () => {
+  const { rig, follower } = await started();
+  await follower.stop();
+  rig.objects.delete("feed.titan");
+  const series = memoryStorage();
+  const [older, newer, unfinished] = [1, 2, 3].map((day) => `titan-2026010${day}T030000000Z`);
+  for (const name of [older, newer, unfinished])
+    await series.write(`${name}/data.titan`, Buffer.alloc(1));
+  await series.write(`${unfinished}.partial`, Buffer.alloc(0));
+  for (const verify of [verifyBackup, verifyFeed]) {
+    await expect(verify(rig.storage)).rejects.toThrow("has lost its file feed.titan");
+    await expect(verify(series)).rejects.toThrow(`the newest is ${series.at(`${newer}`).location}`);
+  }
+});
