@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -71,6 +71,26 @@ test("a follower continues after kill -9, and saves the last writes on SIGTERM",
   expect(restored).toMatch(/^0: /);
   const values = await client.keyspace("copy").getMany(["in-the-base", "while-away", "last"]);
   expect(values).toEqual(["1", "2", "3"]);
+});
+
+test("a follower whose output is closed does not exit with 0", async () => {
+  const words = [BINARY, "backup", join(directory, "unread"), "--follow"];
+  const child = spawn(process.execPath, words, { env: environment(server.endpoint) });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  child.stdout.destroy();
+  expect(await once(child, "exit")).toEqual([1, null]);
+});
+
+test("a backup during an unfinished restore warns, and replaces no other", async () => {
+  const [series, progress] = [join(directory, "series"), `titan-restore-${"0".repeat(16)}`];
+  await titan("backup", series, "--keep", "1");
+  await titan("keyspace", "create", progress);
+  expect(await titan("backup", series, "--keep", "1")).toMatch(/^0: .*restore.* is unfinished/s);
+  expect(readdirSync(series)).toHaveLength(2);
+  await using client = new TitanClient({ endpoints: [server.endpoint], timeoutMs: 60_000 });
+  await client.admin.dropKeyspace(progress);
+  await titan("backup", series, "--keep", "1");
+  expect(readdirSync(series)).toHaveLength(1);
 });
 
 test.each([

@@ -6,7 +6,13 @@ import { Interrupted, UsageError } from "../errors.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
 import { parseSize } from "../quantities.js";
-import { readKey, type TransferFlags, transferOptions, withProgress } from "./backup-shared.js";
+import {
+  asService,
+  readKey,
+  type TransferFlags,
+  transferOptions,
+  withProgress,
+} from "./backup-shared.js";
 
 export interface FollowFlags extends TransferFlags {
   readonly follow?: true;
@@ -60,7 +66,7 @@ export function planFollow(command: CliCommand, path: string): Work | undefined 
   if (path === "-") throw new UsageError("--follow needs a directory");
   if (/^$|^s3:|:\/\//i.test(flags.spoolDir ?? "."))
     throw new UsageError("--spool-dir takes a local directory");
-  return (context) => runFollow(context, path, flags);
+  return (context) => asService(context, () => runFollow(context, path, flags));
 }
 
 async function runFollow(context: CommandContext, path: string, flags: FollowFlags): Ending {

@@ -19,6 +19,8 @@ const DEPENDENT = /^needed-by-[\da-f]{32}$/;
 
 export interface SeriesSteps {
   create(path: string): Promise<unknown>;
+  /** Whether the backup that was created must replace no other. */
+  keepsAll?(): boolean;
   /** Verifies a backup with the current key. */
   inspect(path: string): Promise<BackupContents>;
   warn(text: string): Promise<void>;
@@ -53,7 +55,7 @@ export async function addToSeries(
     const found = await manifestOf(other, signal);
     if (found !== undefined) others.push({ path: other, manifest: found });
   }
-  const removed = await findObsolete(newest, others, keep, steps);
+  const removed = steps.keepsAll?.() ? [] : await findObsolete(newest, others, keep, steps);
   for (const old of removed) await place.remove(old);
   return { manifest, path, removed };
 }

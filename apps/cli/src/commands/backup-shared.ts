@@ -8,12 +8,12 @@ import type {
   BackupRescue,
   BackupSource,
 } from "@titan/client/backup";
-import { UsageError } from "../errors.js";
+import { StoppedMidway, UsageError } from "../errors.js";
 import { readChunks, readValue } from "../input/read.js";
 import { formatCount } from "../output/format.js";
 import { PROGRESS_INTERVAL_MS, progressText } from "../output/progress.js";
 import { toRange } from "../parse/arguments.js";
-import type { CommandContext } from "../parse/command.js";
+import type { CommandContext, Ending } from "../parse/command.js";
 
 /** These include the global options, which are absent unless they were given. */
 export interface TransferFlags {
@@ -111,6 +111,18 @@ export async function withProgress<Result>(
   } finally {
     cancel();
     await show();
+  }
+}
+
+/** Other commands exit with 0 when their reader goes away, but that would pass for a clean stop here. */
+export async function asService({ print }: CommandContext, run: () => Ending): Ending {
+  try {
+    return await run();
+  } catch (error) {
+    await print.streams.out.flush().catch(() => {});
+    if (print.streams.out.failure === undefined) throw error;
+    const soFar = { text: "it has stopped following", counts: {}, needsWholeOutput: true };
+    throw new StoppedMidway(error, { ...soFar, outcome: "unknown" });
   }
 }
 

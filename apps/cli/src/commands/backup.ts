@@ -1,6 +1,6 @@
 /** `backup` and `backup verify`. They load the SDK's backup code only when they run. */
 
-import type { BackupManifest, BackupProgress } from "@titan/client/backup";
+import type { BackupManifest, BackupOptions, BackupProgress } from "@titan/client/backup";
 import { reasonOf } from "@titan/platform";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
@@ -115,7 +115,7 @@ async function createBackup(
   context: CommandContext,
   path: string,
   flags: BackupFlags,
-  series?: string,
+  more: Pick<BackupOptions, "series" | "onWarning"> = {},
 ): Promise<BackupManifest> {
   const { client, ports, print } = context;
   const isStream = path === "-";
@@ -134,7 +134,7 @@ async function createBackup(
         if (progress.phase === "backup") keys = progress.keys;
         show(progress);
       };
-      return backup(client, isStream ? ports.stdout : path, { ...options, series, onProgress });
+      return backup(client, isStream ? ports.stdout : path, { ...options, ...more, onProgress });
     });
     await file?.write(`${JSON.stringify(manifest, undefined, 2)}\n`);
     await file?.commit();
@@ -174,8 +174,14 @@ async function runSeries(
       `${directory} is a continuous backup: add --follow, or use another directory`,
     );
   }
+  let isHalfRestored = false;
+  const onWarning = (message: string): Promise<void> => {
+    isHalfRestored ||= message.startsWith("a restore into this cluster is unfinished");
+    return context.print.warn(message);
+  };
   const { manifest, path, removed } = await addToSeries(directory, keep, {
-    create: (partial) => createBackup(context, partial, flags, absolute(directory)),
+    create: (to) => createBackup(context, to, flags, { series: absolute(directory), onWarning }),
+    keepsAll: () => isHalfRestored,
     inspect: (one) => inspectBackup(one, options),
     warn: (text) => context.print.warn(text),
     nowMs: context.ports.clock.wallMs(),

@@ -4,7 +4,7 @@ import type { FollowRestoreProgress, PromoteResult } from "@titan/client/backup"
 import { StoppedMidway, UsageError } from "../errors.js";
 import { formatDuration } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
-import { clusterOptions, parseToken, type TransferFlags } from "./backup-shared.js";
+import { asService, clusterOptions, parseToken, type TransferFlags } from "./backup-shared.js";
 
 interface PromoteFlags extends TransferFlags {
   readonly force?: true;
@@ -23,7 +23,7 @@ export function planFollowRestore(command: CliCommand, paths: readonly string[])
   const [path] = paths;
   if (path === undefined || path === "-" || paths.length > 1)
     throw new UsageError("--follow takes the directory or URL of one continuous backup");
-  return (context) => runFollow(context, path, flags);
+  return (context) => asService(context, () => runFollow(context, path, flags));
 }
 
 async function runFollow(context: CommandContext, path: string, flags: TransferFlags): Ending {

@@ -27,6 +27,7 @@ test.concurrent("a promotion finds a running primary whose follower has stopped"
   await primary.stop("n1");
   const { warnings } = await promote(to, undefined);
   expect(warnings).toContainEqual(expect.stringContaining("may only be cut off"));
+  expect(warnings).toContainEqual(expect.stringContaining("no backup was given"));
   expect(warnings).toContainEqual(expect.stringContaining(`(${primary.endpoint("n1")}: `));
   await to.put("a", "1");
 });

@@ -18,6 +18,7 @@ import {
   type BackupOptions,
   type BackupStream,
   isEverything,
+  PROGRESS_KEYSPACE,
   selectKeyspaces,
   TRANSFER_OPTIONS,
   toSelection,
@@ -130,7 +131,9 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
   try {
     if (plan === undefined) {
       const startedAt = new Date(calls.wallMs()).toISOString();
-      const keyspaces = selectKeyspaces(await pins.takeAll(), selection, "cluster");
+      const all = await pins.takeAll();
+      const keyspaces = selectKeyspaces(all, selection, "cluster");
+      await warnOfRestore(job, all);
       const level = base === undefined ? 0 : base.level + 1;
       plan = { id: backupId, ...wanted, level, startedAt, keyspaces, ...(series && { series }) };
       const rescue = stale ? await checkPins(calls, plan, pins.all) : undefined;
@@ -234,6 +237,14 @@ async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
     }
   }
   return undefined;
+}
+
+async function warnOfRestore({ options }: Job, all: BackupPlan["keyspaces"]): Promise<void> {
+  const progress = all.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
+  if (progress === undefined) return;
+  await options.onWarning?.(
+    `a restore into this cluster is unfinished, so this backup may have only a part of the keys: finish it, or drop the keyspace ${progress} if it was abandoned`,
+  );
 }
 
 async function checkHints({ calls, writer }: Job, plan: BackupPlan): Promise<void> {

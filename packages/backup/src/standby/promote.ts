@@ -127,6 +127,10 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
   }
   const { revision = 0, copy, applied } = positionOf(progress) ?? {};
   const { momentMs = 0 } = progress ?? {};
+  if (feed === undefined && momentMs > 0)
+    await warn(
+      `no backup was given, so any changes in it after ${toIso(momentMs)} are not applied`,
+    );
   if (momentMs > 0 && calls.wallMs() > momentMs + STALE_MS)
     await warn(`the standby is at ${toIso(momentMs)}: whatever the primary wrote later is lost`);
   const quorum = await quorumNames(calls);
