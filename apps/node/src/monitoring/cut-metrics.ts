@@ -13,7 +13,7 @@ export function cutMetrics<Parts extends WatchedParts>(
   sampler.by(
     "result",
     "titan_cuts_total",
-    "Cuts coordinated by this node: taken, abandoned during the hold, or refused before it.",
+    "Cuts coordinated by this node: taken, reused because nothing had changed, abandoned during the hold, or refused before it.",
     ({ cuts }) => Object.entries(cuts?.outcomes ?? {}),
   );
   sampler.one("titan_cut_views", "Views of cuts that this node's replicas keep.", ({ cluster }) =>

@@ -57,7 +57,7 @@ test("a hold ends by itself, and its cut is replaced, since it would have only t
   resume();
   const cut = await world.settled(taking);
   expect(await cluster.contents(cut, 0)).toEqual({ customer: "1" });
-  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, abandoned: 1, refused: 0 });
+  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, reused: 0, abandoned: 1, refused: 0 });
 });
 
 test("a release that comes after the end of the hold is refused", async () => {
@@ -106,7 +106,7 @@ test("a second coordinator's mark lets the held writes through and ends the firs
   const release = (id: number, { revision }: typeof first) =>
     world.settled(cuts.release({ id, revision, parts: [] }, LIMITS));
   await expect(release(1, first)).rejects.toMatchObject({ code: "TIMED_OUT" });
-  expect(await release(2, second)).toEqual([]);
+  expect(await release(2, second)).toEqual({ verdicts: [], delayMs: 0 });
 });
 
 test("a caller does not join a cut that has begun", async () => {
@@ -120,41 +120,6 @@ test("a caller does not join a cut that has begun", async () => {
   resume();
   expect(await cluster.contents(await world.settled(first), 0)).toEqual({});
   expect(await cluster.contents(await world.settled(second), 0)).toEqual({ a: "1" });
-});
-
-test("callers on all nodes share ten cuts a second, and writes go on between them", async () => {
-  const cluster = await CutWorld.start();
-  const { clock } = cluster.world;
-  const endMs = clock.monotonicMs() + 1_000;
-  const repeat = async <Result>(work: () => Promise<Result>): Promise<Result[]> => {
-    const results = [];
-    while (clock.monotonicMs() < endMs) results.push(await work());
-    return results;
-  };
-  const writing = repeat(() => cluster.propose(1, put("a", "1")));
-  const taking = [1, 2, 3, 1, 2, 3].map((node) => repeat(() => cluster.cuts(node).take(LIMITS)));
-  const cuts = (await cluster.world.settled(Promise.all(taking))).flat();
-  expect(new Set(cuts.map(({ id }) => id)).size).toBe(11);
-  expect(cuts.length).toBeGreaterThanOrEqual(60);
-  expect((await writing).length).toBeGreaterThan(200);
-});
-
-test("a caller that never pauses holds writes for a tenth of the time, after a burst", async () => {
-  const cluster = await CutWorld.start();
-  const { clock } = cluster.world;
-  cluster.intercept = (step, send) =>
-    step === "markShard 1"
-      ? new Promise((resolve) => clock.schedule(70, () => resolve(send())))
-      : send();
-  const shareOf = async (cuts: number): Promise<number> => {
-    const startedMs = clock.monotonicMs();
-    let heldMs = 0;
-    cluster.cuts().stats.onHold = (ms) => (heldMs += ms);
-    for (let cut = 0; cut < cuts; cut += 1) await cluster.take();
-    return heldMs / (clock.monotonicMs() - startedMs);
-  };
-  expect(await shareOf(12)).toBeGreaterThan(0.2);
-  expect(await shareOf(4)).toBeCloseTo(0.1, 2);
 });
 
 test("a shard without a leader makes no other shard hold or log anything", async () => {
@@ -180,7 +145,7 @@ test("a shard that answers probes but cannot commit makes the others hold only o
       message: "no snapshot could be taken: shard 1: no space is left",
     });
   }
-  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 0, abandoned: 1, refused: 2 });
+  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 0, reused: 0, abandoned: 1, refused: 2 });
   cluster.intercept = (_step, send) => send();
   expect((await cluster.take()).shards).toHaveLength(2);
 });
@@ -193,7 +158,7 @@ test("a shard that is slower than the hold gets a longer one", async () => {
       ? new Promise((resolve) => clock.schedule(300, () => resolve(send())))
       : send();
   await cluster.take();
-  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, abandoned: 1, refused: 0 });
+  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, reused: 0, abandoned: 1, refused: 0 });
 });
 
 test("a caller gets its cut even if the attempt outlasts one call to the coordinator", async () => {
@@ -204,7 +169,7 @@ test("a caller gets its cut even if the attempt outlasts one call to the coordin
     ["probeShard 1", "releaseShard 1"].includes(step) ? delay(950).then(send) : send();
   await cluster.take(3, { timeoutMs: 3_000 });
   expect(cluster.steps.filter((step) => step === "takeCut")).toHaveLength(2);
-  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, abandoned: 0, refused: 0 });
+  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, reused: 0, abandoned: 0, refused: 0 });
 });
 
 test("one shard needs no hold", async () => {
@@ -251,10 +216,15 @@ test("only a cut that a backup has asked for is remembered, also if it is shared
     const revisions = shards.map(({ revision }) => revision);
     return (await world.settled(cluster.cuts(1).unchangedAt(revisions, LIMITS))) !== undefined;
   };
-  await cluster.take();
+  const { reached, resume } = cluster.pauseAt("releaseShard 1");
+  void cluster.cuts().take(LIMITS);
+  await reached();
   const asked = [1, 2, 3].map((node) => cluster.cuts(node).take(LIMITS, node === 2));
+  await world.run(10);
+  resume();
   const shared = await world.settled(Promise.all(asked));
   expect(new Set(shared.map(({ id }) => id)).size).toBe(1);
   for (const cut of shared) expect(await isCurrent(cut)).toBe(true);
+  await world.run(1_000);
   expect(await isCurrent(await cluster.take())).toBe(false);
 });

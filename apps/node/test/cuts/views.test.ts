@@ -115,7 +115,7 @@ test("a decision that was held is not in the cut, although the release comes aft
   const readIndex = group.readIndex.bind(group);
   group.readIndex = (options) => deciding.then(() => readIndex(options));
   const parts = [{ shard: 0, ticket: prepared.ticket }];
-  const verdicts = await world.settled(cuts.release({ id: 1, revision, parts }, LIMITS));
+  const { verdicts } = await world.settled(cuts.release({ id: 1, revision, parts }, LIMITS));
   expect([verdicts, (await deciding).status]).toEqual([[undefined], "committed"]);
 });
 
@@ -175,8 +175,8 @@ test("marks do not pile up views, and a restart keeps the watch history across t
   const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
   const { world } = cluster;
   const { revision } = await cluster.run(0, put("a", "1"));
-  await world.settled(Promise.all(Array.from({ length: 100 }, () => cluster.propose(0, MARK))));
-  expect(cluster.leader(0).cuts.views).toBe(64);
+  await world.settled(Promise.all(Array.from({ length: 200 }, () => cluster.propose(0, MARK))));
+  expect(cluster.leader(0).cuts.views).toBe(128);
   const view = await cluster.claim(await cluster.take(), 0);
   await world.settled(world.node(1).host.close());
   expect(() => entryOf(view, "a")).toThrow(expect.toSatisfy(isViewLost));

@@ -147,7 +147,11 @@ describe("when each shard is on one of three nodes", () => {
     await cluster.until("all are released", () => leaseCounts(cluster).every((n) => n === 0));
     const greedy = connect(cluster, ["n1"]);
     const held = [];
-    for (let at = 0; at < 8; at += 1) held.push(await greedy.snapshot());
+    for (let at = 0; at < 8; at += 1) {
+      held.push(await greedy.snapshot());
+      // Without a write, the snapshots would share a cut and count as one.
+      await client.put("greedy", `${at}`);
+    }
     await expect(greedy.snapshot()).rejects.toMatchObject({
       code: "CLIENT_RESOURCE_EXHAUSTED",
       metadata: { snapshot: "limit", limit: "8" },

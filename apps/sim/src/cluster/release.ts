@@ -200,7 +200,7 @@ function watchVerdicts({ ReplicaCuts, verdictsIn }: Release): void {
     const answer = release.apply(this, args);
     if (node.cluster.scenario.recovery?.stallsBarriers !== true) return answer;
     const { revision, parts } = args[0];
-    return answer.then((verdicts) => {
+    return answer.then((released) => {
       // The request does not name its shard, so every mark at this revision is a candidate.
       const atMarks = [...node.stateMachines.keys()].flatMap((group) => {
         try {
@@ -210,9 +210,9 @@ function watchVerdicts({ ReplicaCuts, verdictsIn }: Release): void {
           return [];
         }
       });
-      if (atMarks.length > 0 && !atMarks.includes(JSON.stringify(verdicts)))
+      if (atMarks.length > 0 && !atMarks.includes(JSON.stringify(released.verdicts)))
         node.cluster.world.fail("one instant", `${node.id} reports a verdict from after its mark`);
-      return verdicts;
+      return released;
     });
   };
 }

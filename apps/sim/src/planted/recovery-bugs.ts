@@ -65,6 +65,13 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
     suits: hasSlowSteps,
   },
   {
+    name: "cut-is-reused-after-a-write",
+    file: `${NODE}/recovery/cuts/cut-attempt.ts`,
+    before: "return leaders.every(",
+    after: "return leaders.some(",
+    suits: ({ recovery, settings }) => recovery !== undefined && settings.shards > 1,
+  },
+  {
     name: "backup-continues-at-a-later-cut",
     file: `${BACKUP}/create/pins.ts`,
     before: "latestChange <= pin.revision && ",

@@ -84,15 +84,21 @@ export async function readSnapshot(client: SimClient): Promise<Contents | undefi
       await snapshot.release();
     }
   };
-  const byTransaction = (sdk: TitanClient, options: CallOptions): Promise<Contents> =>
-    sdk.transaction((tx) => collect(tx.entries()), { ...options, readOnly: true });
-  const result = await client.call("snapshot", dice.chance(0.7) ? bySnapshot : byTransaction);
+  if (!dice.chance(0.7)) return readInTransaction(client);
+  const result = await client.call("snapshot", bySnapshot);
   return result.outcome === "ok" ? result.answer : undefined;
 }
 
-async function checkSnapshot(client: SimClient): Promise<boolean> {
+async function readInTransaction(client: SimClient): Promise<Contents | undefined> {
+  const result = await client.call("snapshot", (sdk, options) =>
+    sdk.transaction((tx) => collect(tx.entries()), { ...options, readOnly: true }),
+  );
+  return result.outcome === "ok" ? result.answer : undefined;
+}
+
+async function checkSnapshot(client: SimClient, read = readSnapshot): Promise<boolean> {
   const requestedMs = client.nowMs;
-  const contents = await readSnapshot(client);
+  const contents = await read(client);
   if (contents === undefined) return false;
   writesOf(client.cluster).checkCut(`a snapshot of ${client.name}`, contents, { requestedMs });
   client.cluster.count("checked: snapshots");
@@ -156,11 +162,24 @@ const sequences: Workload = (cluster) => {
   return verdictOf("a sequence of puts", (judge) => putInOrder(judge, shardTags));
 };
 
+/** The second snapshot may reuse the cut of the first. The third follows a write, so it must not. */
+async function checkSnapshotsInARow(client: SimClient): Promise<boolean> {
+  const { cluster, dice } = client;
+  const checkAtOnce = (): Promise<boolean> => checkSnapshot(client, readInTransaction);
+  if (!(await checkAtOnce()) || !(await checkAtOnce())) return false;
+  await (dice.chance(0.5)
+    ? transfer(client)
+    : putInOrder(client, sample(dice, cluster.shardTags, 1)));
+  return checkAtOnce();
+}
+
 const snapshots: Workload = (cluster) => {
-  after(cluster, "prepare", checkSnapshot);
+  after(cluster, "prepare", (client) => checkSnapshot(client));
   const client = cluster.world.dice.pick(cluster.clients);
   client.onRoused(async () => void (await checkSnapshot(client)));
-  return verdictOf("a snapshot", checkSnapshot);
+  const atMs = cluster.world.dice.pick(cluster.scenario.burstsMs);
+  client.run(() => client.burst(atMs, 1, () => checkSnapshotsInARow(client)));
+  return verdictOf("a snapshot", checkSnapshotsInARow);
 };
 
 /** After one of its pages, writes go on, nodes drop their pins, and it may be stopped and resumed. */

@@ -39,7 +39,7 @@ const OPTIONS = {
   spool: true,
   spoolBytes: true,
 } as const;
-/** A cluster takes at most ten cuts per second. */
+/** Each cut holds the writes of the cluster, and older clusters take at most ten per second. */
 const MIN_INTERVAL_MS = 100;
 /** How long the last cut may take after the signal. Kubernetes kills a pod after 30 s. */
 const STOP_MS = 25_000;

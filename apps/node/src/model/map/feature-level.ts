@@ -38,6 +38,8 @@ export const FEATURE_LEVELS = {
   baseReports: 8,
   /** Peers know the calls that keep a resent write from running on a second node. */
   writeClaims: 8,
+  /** A shard tells a cut's coordinator whether it has changed, and how long its writes waited. */
+  pacedCuts: 8,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

@@ -3,12 +3,13 @@
  *
  * Invariant: every mark is applied before the first release is sent, and each release proves that its
  * shard had committed nothing since. So the views are the state of all shards at that instant.
+ * If the probes find every shard still at the marks of the last cut, that cut is the state at their start.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { list, struct, type ValueOf, varint } from "../../model/layout.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
-import { type Marked, SHARD_CUT, type ShardCut } from "../../shard/cut/cut-types.js";
+import { type Marked, type Probed, SHARD_CUT, type ShardCut } from "../../shard/cut/cut-types.js";
 import type { PartName } from "../../shard/transaction-types.js";
 import { ABANDON, type CutDeps, MARK, probeShard, RELEASE } from "./cut-calls.js";
 
@@ -25,9 +26,11 @@ export interface AttemptPlan {
   readonly maxHoldMs: number;
   /** These shards must commit a mark without a hold first. */
   readonly suspects: ReadonlySet<number>;
+  /** The cut that serves again if no shard has changed. */
+  readonly last: TakenCut | undefined;
 }
 
-interface Leader {
+interface Leader extends Probed {
   readonly shard: number;
   readonly generation: number;
   readonly node: number;
@@ -39,6 +42,8 @@ const HOLD_PER_PROBE = 4;
 export class CutAttempt {
   /** From the first mark to the last release; undefined if no shard was held. */
   heldMs: number | undefined;
+  /** The longest wait of a write; the whole hold if a shard has not reported it. */
+  delayMs = 0;
   /** The shards that have not applied their mark. */
   readonly unmarked = new Set<number>();
   readonly #deps: CutDeps;
@@ -52,16 +57,19 @@ export class CutAttempt {
   /** @throws KvError */
   async run(): Promise<TakenCut> {
     const { view, clock } = this.#deps;
-    const { id, stepMs, maxHoldMs, suspects } = this.#plan;
+    const { id, stepMs, maxHoldMs, suspects, last } = this.#plan;
     const layout = layoutOf(view.map);
     const startedMs = clock.monotonicMs();
     const leaders = await Promise.all(
       Array.from({ length: layout.count }, async (_, shard): Promise<Leader> => {
         const generation = layout.generationOf(shard);
         const probing = probeShard(this.#deps, shard, generation, { timeoutMs: stepMs });
-        return { shard, generation, node: (await naming(shard, probing)).node };
+        return { shard, generation, ...(await naming(shard, probing)) };
       }),
     );
+    if (last !== undefined && isUnchanged(last, leaders)) {
+      return { ...last, atMs: Math.min(...leaders.map(({ atMs }) => atMs)) };
+    }
     const [only] = leaders;
     if (only !== undefined && leaders.length === 1) {
       const { revision, nowMs, atMs } = await this.#mark(only, 0, stepMs);
@@ -85,6 +93,7 @@ export class CutAttempt {
       const atMs = Math.max(...marks.map((mark) => mark.atMs));
       return { id, atMs, shards: await this.#release(leaders, marks) };
     } catch (error) {
+      this.delayMs = Infinity;
       for (const { node, shard } of leaders) {
         // A hold that this call misses ends by itself.
         this.#deps.view.peers
@@ -94,6 +103,7 @@ export class CutAttempt {
       throw error;
     } finally {
       this.heldMs = Math.min(holdMs, clock.monotonicMs() - startedMs);
+      this.delayMs = Math.min(this.delayMs, this.heldMs);
     }
   }
 
@@ -125,7 +135,8 @@ export class CutAttempt {
       const parts = byHome[home] as PartName[];
       const request = { shard: home, id, revision: (marks[home] as Marked).revision, parts };
       const releasing = this.#deps.view.peers.call(node, RELEASE, request, { timeoutMs: stepMs });
-      const verdicts = await naming(home, releasing);
+      const { verdicts, delayMs = Infinity } = await naming(home, releasing);
+      this.delayMs = Math.max(this.delayMs, delayMs);
       for (const [at, { shard, ticket }] of parts.entries()) {
         const verdict = verdicts[at];
         // A home forgets a verdict only after the finish, so both cannot be true at one instant.
@@ -142,6 +153,13 @@ export class CutAttempt {
       committed: committed[shard] ?? [],
     }));
   }
+}
+
+function isUnchanged({ shards }: TakenCut, leaders: readonly Leader[]): boolean {
+  return leaders.every(
+    ({ shard, atMark, hasDueKeys }) =>
+      atMark !== undefined && atMark === shards[shard]?.revision && !hasDueKeys,
+  );
 }
 
 function unresolved(shard: number, why: string): KvError {

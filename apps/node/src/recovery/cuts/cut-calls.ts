@@ -1,6 +1,7 @@
 /** The steps of a cut at a shard's leader, here or at a peer (docs/formats/peer-calls.md). */
 
-import { flag, join, list, optional, struct, varint } from "../../model/layout.js";
+import { flag, join, list, optional, struct, trailing, varint } from "../../model/layout.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { EMPTY_BODY, peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
@@ -30,8 +31,8 @@ export const MARK = peerCall(45, "markShard", "plain", MARK_CALL, MARK_ANSWER);
 
 const PARTS = list(struct({ shard: varint, ticket: varint }), 2);
 const RELEASE_CALL = struct({ shard: varint, id: varint, revision: varint, parts: PARTS });
-const VERDICTS = list(optional(VERDICT), 1);
-export const RELEASE = peerCall(46, "releaseShard", "plain", RELEASE_CALL, VERDICTS);
+const RELEASED = struct({ verdicts: list(optional(VERDICT), 1), delayMs: trailing(varint) });
+export const RELEASE = peerCall(46, "releaseShard", "plain", RELEASE_CALL, RELEASED);
 
 const ABANDON_CALL = struct({ shard: varint, id: varint });
 export const ABANDON = peerCall(47, "abandonCut", "plain", ABANDON_CALL, EMPTY_BODY);
@@ -52,15 +53,19 @@ export function probeShard(
 }
 
 export function serveSteps(peers: Pick<PeerCalls, "serve">, deps: CutDeps): void {
-  peers.serve(PROBE, ({ shard, generation }, limits, from) => {
+  // An older coordinator would refuse the last field of these two answers.
+  const isPaced = (): boolean => featureLevelOf(deps.view.map) >= FEATURE_LEVELS.pacedCuts;
+  peers.serve(PROBE, async ({ shard, generation }, limits, from) => {
     // A probe is short, so making a signal for a peer would cost more than it saves.
     const scope = from === deps.view.nodeNumber ? limits : { timeoutMs: limits.timeoutMs };
-    return cutsOf(deps, shard).probe(generation, scope);
+    const probed = await cutsOf(deps, shard).probe(generation, scope);
+    return { ...probed, atMark: isPaced() ? probed.atMark : undefined };
   });
   peers.serve(MARK, (call, { timeoutMs }) => cutsOf(deps, call.shard).mark(call, { timeoutMs }));
-  peers.serve(RELEASE, (call, { timeoutMs }) =>
-    cutsOf(deps, call.shard).release(call, { timeoutMs }),
-  );
+  peers.serve(RELEASE, async (call, { timeoutMs }) => {
+    const { verdicts, delayMs } = await cutsOf(deps, call.shard).release(call, { timeoutMs });
+    return { verdicts, delayMs: isPaced() ? delayMs : undefined };
+  });
   peers.serve(ABANDON, ({ shard, id }) => cutsOf(deps, shard).abandon(id));
 }
 

@@ -15,16 +15,18 @@ import type { CutStats } from "./cut-stats.js";
 export const COORDINATING_SHARD = 0;
 export const ID_DIGITS = 12;
 
-/** At most ten cuts begin in a second. */
-const SPACING_MS = 100;
-/** After a hold, writes run freely for this many times as long. */
-const REST_PER_HOLD = 3;
+/** Cuts begin further apart while many are open, so that slow readers share them and keep within their limit. */
+const SPACING = { perOpenCutMs: 10, maxMs: 100 };
+/** After a cut has delayed writes, they run freely for this many times as long. */
+const REST_PER_DELAY = 3;
 /**
- * Callers that never pause get a tenth of the time, so a cut is charged ten times its hold. They may
- * be `creditMs` ahead, and wait `maxPauseMs` at most for this.
+ * Callers that never pause may delay writes for a tenth of the time, so a cut is charged ten times its
+ * delay. They may be `creditMs` ahead, and wait `maxPauseMs` at most for this.
  */
-const SUSTAINED = { chargePerHold: 10, creditMs: 5_000, maxPauseMs: 1_000 };
-const MAX_BACKOFF_MS = 1_000;
+const SUSTAINED = { chargePerDelay: 10, creditMs: 5_000, maxPauseMs: 1_000 };
+const BACKOFF = { firstMs: 100, maxMs: 1_000 };
+/** A cut serves again for this long, which leaves its callers time to claim its views. */
+const REUSE_MS = 1_000;
 const MIN_HOLD_MS = 250;
 /** This and the time of a step grow to the election timeout, where that is longer. */
 const MAX_HOLD_MS = 2_000;
@@ -62,7 +64,8 @@ export class CutCoordinator {
   #paidUntilMs = -Infinity;
   #holdMs = MIN_HOLD_MS;
   #failures = 0;
-  #lastAtMs = 0;
+  #last: TakenCut | undefined;
+  #reuseUntilMs = -Infinity;
   #suspects: ReadonlySet<number> = new Set();
 
   constructor(deps: CutDeps, stats: CutStats) {
@@ -129,6 +132,7 @@ export class CutCoordinator {
     const { view, clock } = this.#deps;
     const electionMs = view.electionMs ?? 0;
     const { id, forBackup } = this.#begun as Begun;
+    const startedMs = clock.monotonicMs();
     const attempt = new CutAttempt(this.#deps, {
       id,
       forBackup,
@@ -136,32 +140,43 @@ export class CutCoordinator {
       holdMs: this.#holdMs,
       maxHoldMs: Math.max(MAX_HOLD_MS, electionMs),
       suspects: this.#suspects,
+      last: forBackup || startedMs >= this.#reuseUntilMs ? undefined : this.#last,
     });
-    const startedMs = clock.monotonicMs();
     const result = await attempt.run().catch((error: unknown) => error as Error);
-    const { heldMs, unmarked } = attempt;
+    const { heldMs, delayMs, unmarked } = attempt;
     const hasFailed = result instanceof Error;
     this.#failures = hasFailed ? this.#failures + 1 : 0;
+    const lastAtMs = this.#last?.atMs ?? 0;
+    if (!hasFailed && result.id !== id) {
+      this.#stats.outcomes.reused += 1;
+      return (this.#last = { ...result, atMs: Math.max(lastAtMs, result.atMs) });
+    }
     // The set goes on shrinking while the marks of an abandoned attempt are answered.
     if (heldMs !== undefined || !hasFailed) this.#suspects = unmarked;
     if (heldMs !== undefined) {
       const margin = hasFailed ? HOLD_MARGIN.afterFailure : HOLD_MARGIN.afterCut;
       this.#holdMs = Math.max(MIN_HOLD_MS, margin * heldMs);
     }
-    const spacingMs = Math.min(MAX_BACKOFF_MS, SPACING_MS * 2 ** Math.max(0, this.#failures - 1));
-    const restedMs = clock.monotonicMs() + REST_PER_HOLD * (heldMs ?? 0);
-    this.#nextStartMs = Math.max(startedMs + spacingMs, restedMs);
+    const restedMs = clock.monotonicMs() + REST_PER_DELAY * delayMs;
+    this.#nextStartMs = Math.max(startedMs + this.#spacingMs(), restedMs);
     this.#stats.record(hasFailed, heldMs);
     if (hasFailed) return result;
-    this.#charge(heldMs ?? 0);
-    this.#lastAtMs = Math.max(this.#lastAtMs + 1, result.atMs);
-    return { ...result, atMs: this.#lastAtMs };
+    this.#charge(delayMs);
+    this.#reuseUntilMs = startedMs + REUSE_MS;
+    return (this.#last = { ...result, atMs: Math.max(lastAtMs + 1, result.atMs) });
   }
 
-  #charge(heldMs: number): void {
-    const { chargePerHold, creditMs, maxPauseMs } = SUSTAINED;
+  #spacingMs(): number {
+    if (this.#failures > 0)
+      return Math.min(BACKOFF.maxMs, BACKOFF.firstMs * 2 ** (this.#failures - 1));
+    const open = 1 + (this.#deps.replica(COORDINATING_SHARD)?.cuts.claimed ?? 0);
+    return Math.min(SPACING.maxMs, SPACING.perOpenCutMs * open);
+  }
+
+  #charge(delayMs: number): void {
+    const { chargePerDelay, creditMs, maxPauseMs } = SUSTAINED;
     const nowMs = this.#deps.clock.monotonicMs();
-    const paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + chargePerHold * heldMs;
+    const paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + chargePerDelay * delayMs;
     this.#paidUntilMs = Math.min(paidUntilMs, nowMs + creditMs + maxPauseMs);
     this.#nextStartMs = Math.max(this.#nextStartMs, this.#paidUntilMs - creditMs);
   }

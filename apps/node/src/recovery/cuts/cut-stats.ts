@@ -1,8 +1,8 @@
 /** Counts the cuts that this node has coordinated, for metrics. */
 
 export class CutStats {
-  /** A refused attempt has held no writes, and an abandoned one has. */
-  readonly outcomes = { taken: 0, abandoned: 0, refused: 0 };
+  /** A reused cut and a refused attempt have held no writes, and an abandoned attempt has. */
+  readonly outcomes = { taken: 0, reused: 0, abandoned: 0, refused: 0 };
   /** Is told the duration of each hold. */
   onHold: ((heldMs: number) => void) | undefined;
 

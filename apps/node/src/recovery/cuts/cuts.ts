@@ -73,7 +73,7 @@ export class Cuts {
 
   /**
    * Takes a cut with every write that was acknowledged before the call. Its views must be claimed
-   * within five seconds.
+   * within a second.
    * @throws KvError `CLUSTER_STATE` below feature level 7, or why the last attempt failed
    */
   async take(limits: RequestScope, forBackup = false): Promise<Cut> {

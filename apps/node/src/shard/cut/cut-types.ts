@@ -1,7 +1,7 @@
 /** What the shards and the coordinator of a cut tell each other (docs/internals/snapshots.md). */
 
 import { KvError } from "../../model/kv/kv-error.js";
-import { flag, list, struct, type ValueOf, varint } from "../../model/layout.js";
+import { flag, list, struct, trailing, type ValueOf, varint } from "../../model/layout.js";
 
 /** A shard's state at a `mark` command. */
 export const MARKED = struct({
@@ -35,6 +35,8 @@ export const PROBED = struct({
   lastMark: varint,
   /** The cluster's time when the probe arrived. */
   atMs: varint,
+  /** The shard's revision, if its last command was a mark whose view this replica has. */
+  atMark: trailing(varint),
 });
 export type Probed = ValueOf<typeof PROBED>;
 

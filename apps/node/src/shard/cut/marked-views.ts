@@ -10,8 +10,8 @@ import { viewLost } from "./cut-types.js";
 
 /** How long a view waits for its first claim. */
 const CLAIM_WITHIN_MS = 5_000;
-/** More than the marks of that time. Only a replica that catches up reaches it. */
-const MAX_RECENT = 64;
+/** Even at the highest rate of cuts, a view stays for more than a second. */
+const MAX_RECENT = 128;
 /** Commands and scans need most of the store's 4,096 snapshots. */
 const MAX_CLAIMED = 1024;
 
@@ -42,6 +42,14 @@ export class MarkedViews {
 
   get size(): number {
     return this.#pinned.size;
+  }
+
+  get claimed(): number {
+    return this.#claimed;
+  }
+
+  has(revision: number): boolean {
+    return this.#pinned.get(revision)?.view.isOpen === true;
   }
 
   /** If the store refuses, this replica has no view. That must not fail the command. */
@@ -103,9 +111,8 @@ export class MarkedViews {
   }
 
   #require(revision: number): Pinned {
-    const pinned = this.#pinned.get(revision);
-    if (pinned?.view.isOpen !== true) throw viewLost();
-    return pinned;
+    if (!this.has(revision)) throw viewLost();
+    return this.#pinned.get(revision) as Pinned;
   }
 
   #expire(revision: number): void {

@@ -64,6 +64,11 @@ export class ReplicaCuts {
     return this.#deps.machine.marks.size;
   }
 
+  /** The number of cuts that snapshots and backups keep open. */
+  get claimed(): number {
+    return this.#deps.machine.marks.claimed;
+  }
+
   /** Confirms that this replica leads a majority and is not sealed. It holds and writes nothing. */
   async probe(generation: number, limits: RequestScope): Promise<Probed> {
     const { group, machine, barrier, shardClock, time, ports } = this.#deps;
@@ -81,7 +86,8 @@ export class ReplicaCuts {
     const hasDueKeys = machine.state.hasDueKeys || machine.earliestExpiryMs <= shardClock.nowMs();
     const { term, revision: lastMark } = machine.state.transactions.lastMark;
     const isNewTerm = term !== group.term;
-    return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, lastMark, atMs };
+    const atMark = machine.marks.has(machine.revision) ? machine.revision : undefined;
+    return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, lastMark, atMs, atMark };
   }
 
   /** Proposes a mark, and holds all later commands. @returns also the cluster's time after it */
@@ -109,24 +115,25 @@ export class ReplicaCuts {
 
   /**
    * Ends a hold, and proves that the shard had committed nothing after its mark when this was called.
-   * @returns the parts' verdicts at the mark; undefined for an undecided one
+   * @returns the parts' verdicts at the mark (undefined if undecided), and the longest wait of a write
    * @throws KvError `TIMED_OUT` if the hold has ended before, `NOT_LEADER`
    */
   async release(
     { id, revision, parts }: ReleaseRequest,
     limits: RequestScope,
-  ): Promise<(Verdict | undefined)[]> {
+  ): Promise<{ verdicts: (Verdict | undefined)[]; delayMs: number }> {
     const { group, machine, barrier, proposer } = this.#deps;
-    const term = proposer.hold.release(id);
+    const hold = proposer.hold.release(id);
     this.#assertLeader();
-    if (term === undefined) {
+    if (hold === undefined) {
       const message = "the shard resumed its writes before all shards were marked";
       throw new KvError({ code: "TIMED_OUT", message });
     }
     // A newer leader may have taken writes that this one has not heard of.
     await barrier.pass(LINEARIZABLE, limits);
-    if (group.term !== term) throw notLeader(group.leader);
-    return this.#readStore(() => verdictsIn(machine.marks.find(revision).view, parts));
+    if (group.term !== hold.term) throw notLeader(group.leader);
+    const verdicts = this.#readStore(() => verdictsIn(machine.marks.find(revision).view, parts));
+    return { verdicts, delayMs: hold.delayMs };
   }
 
   /** Ends a hold, if it still exists. */

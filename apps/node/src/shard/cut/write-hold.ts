@@ -16,6 +16,8 @@ interface Hold {
   /** The held commands, in order of arrival. The node's admission limits bound them. */
   readonly waiters: Set<() => void>;
   readonly cancels: readonly (() => void)[];
+  /** When the first command was held. */
+  firstWaitMs?: number;
 }
 
 export class WriteHold {
@@ -42,12 +44,13 @@ export class WriteHold {
     };
   }
 
-  /** @returns the term in which the hold began; undefined if it has ended before */
-  release(id: number): number | undefined {
+  /** @returns the hold's term and the longest wait of a command; undefined if it has ended before */
+  release(id: number): { readonly term: number; readonly delayMs: number } | undefined {
     if (this.#hold?.id !== id) return undefined;
-    const { term } = this.#hold;
+    const nowMs = this.#clock.monotonicMs();
+    const { term, firstWaitMs = nowMs } = this.#hold;
     this.#end();
-    return term;
+    return { term, delayMs: Math.ceil(nowMs - firstWaitMs) };
   }
 
   holds(command: Uint8Array): boolean {
@@ -63,7 +66,9 @@ export class WriteHold {
     send: (limits: RequestScope) => Promise<Result>,
   ): Promise<Result> {
     const clock = this.#clock;
-    const { waiters, endMs } = this.#hold as Hold;
+    const hold = this.#hold as Hold;
+    const { waiters, endMs } = hold;
+    hold.firstWaitMs ??= clock.monotonicMs();
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     return new Promise((resolve, reject) => {
       const giveUp = (): void => {
