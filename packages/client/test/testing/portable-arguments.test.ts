@@ -32,6 +32,7 @@ test("getMany takes any iterable but a string, as the stores do", async () => {
 test("a scan accepts consistent: false, as the stores do, and promises nothing more", async () => {
   const client = newClient();
   await client.put("a", "1");
-  expect((await client.keys({ consistent: false }).next()).value).toBe("a");
+  for (const consistent of [false, null as never] as const)
+    expect((await client.keys({ consistent }).next()).value).toBe("a");
   await expect(client.keys({ consistent: true as never }).next()).rejects.toThrow(/snapshot/);
 });

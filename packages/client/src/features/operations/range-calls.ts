@@ -102,7 +102,7 @@ async function* pagesOf<Row>(
   quorum?: ScanRequest["quorum"],
 ): AsyncGenerator<Page<KeyValue, Row>, void> {
   const { reverse = false, limit, keysOnly = false, pageSize } = options;
-  if (![undefined, false].includes(options.consistent))
+  if (![undefined, null, false].includes(options.consistent))
     throw new TypeError("consistent can only be false; to read one instant, scan a snapshot()");
   const request = {
     range: toKeyRange(options),
