@@ -2,7 +2,7 @@
  * Run in a package's folder: writes the declarations of the entry points that `exports` lists, as CommonJS,
  * which the ES modules re-export. The native compiler declares each file, which takes a tenth of what
  * tsup's own way through the JavaScript compiler does; tsup then only joins them
- * (docs/internals/decisions/0017-short-check.md).
+ * (docs/internals/releasing.md#toolchain).
  */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

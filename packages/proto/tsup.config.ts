@@ -9,7 +9,7 @@ export default defineConfig({
   clean: true,
   // Deno resolves built-in modules only with their prefix.
   removeNodeProtocol: false,
-  // protobufjs is bundled: docs/internals/decisions/0002-proto-codec.md.
+  // protobufjs is bundled: docs/internals/design.md#codec.
   inject: [SHIM],
   esbuildPlugins: [sharedCommonJs],
   esbuildOptions(options) {

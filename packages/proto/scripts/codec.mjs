@@ -1,6 +1,6 @@
 /**
  * Writes the codec of every message in a package, over src/wire-reader.ts and src/wire-writer.ts, for the types
- * that ts-proto generates. Why: docs/internals/decisions/0002-proto-codec.md.
+ * that ts-proto generates. Why: docs/internals/design.md#codec.
  * It knows what the contract uses and fails on the rest, rather than generate something wrong.
  */
 

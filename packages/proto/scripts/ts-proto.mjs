@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buf, PROTO, REFLECTION, withScratch } from "./tools.mjs";
 
-/** What each option is for: docs/internals/decisions/0002-proto-codec.md. */
+/** Plain objects with safe numbers, and unions and literals that can be checked strictly. */
 const OPTIONS = [
   "forceLong=number",
   "oneof=unions-value",

@@ -1,5 +1,6 @@
 /**
- * Sends the calls of one turn of the event loop in one frame of a shared stream (decision 19).
+ * Sends the calls of one turn of the event loop in one frame of a shared stream
+ * (docs/internals/design.md#pipelined-calls).
  *
  * The first call opens the stream. It ends when it is idle, since it would keep the process alive,
  * or before a proxy might cut it off. This side then ends its requests, and the server answers what

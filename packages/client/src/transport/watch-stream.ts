@@ -1,5 +1,5 @@
 /**
- * Carries the watches of one connection over one stream (decision 19). The stream is always read,
+ * Carries the watches of one connection over one stream. The stream is always read,
  * and each watch queues its own frames. The server sends a watch only as much as it has credit for,
  * so a slow reader holds up nobody else and its queue stays bounded.
  */

@@ -3,26 +3,26 @@
  * bundled for a run; the source itself has no switch for it.
  */
 
-/** The mistakes that the library guards against, as docs/raft/conformance.md numbers them. */
+/** Errors that have occurred in Raft libraries. Each has tests and planted bugs. */
 export const PITFALLS = {
-  1: "a vote or term is spoken of before it is durable, or is cleared within its term",
-  2: "state and entries are written out of order, or a late report is believed",
-  3: "entries of earlier terms are committed by counting, or a term begins without an entry",
-  4: "a follower cuts its log without a conflict, or commits beyond what it was sent",
-  5: "logs are not compared by term first and index second",
-  6: "a read is served without its own confirmation, or by a leader that has committed nothing yet",
-  7: "a lease outlives what it rests on",
-  8: "members change before a commit of the term, or two at a time without a joint configuration",
-  9: "a change meets another that is not applied yet",
-  10: "learners and removed members count, or those who should do not",
-  11: "snapshots, configuration changes and applying get in each other's way",
-  12: "something is acknowledged, committed or applied before it is durable",
-  13: "a failed or forgotten sync is taken for a sync",
-  14: "a sick disk or a process that stood still keeps leadership",
-  15: "quorums and flow control are too clever",
-  16: "sleeping groups do not wake",
-  17: "a member forgets who it is, or what it has promised",
-  18: "a retried request is applied twice, or its outcome is misreported",
+  1: "sending a vote or term before it is durable, or clearing a vote within its term",
+  2: "writing state and entries out of order, or trusting a stale write completion",
+  3: "committing earlier terms by counting replicas, or omitting a term's first entry",
+  4: "truncating without a conflict, or committing beyond the matched index",
+  5: "not comparing logs by term, then index",
+  6: "serving reads without confirmation or before a commit in the term",
+  7: "using an invalid lease",
+  8: "changing membership before a commit in the term, or changing two voters without joint consensus",
+  9: "overlapping changes, or campaigning with an unapplied change",
+  10: "mishandling learners and removed members",
+  11: "races between snapshots, membership changes and apply",
+  12: "acknowledging, committing or applying before durability",
+  13: "omitting a sync or ignoring its failure",
+  14: "mishandling disk and process stalls",
+  15: "incorrect quorum or flow control optimizations",
+  16: "never waking from quiescence",
+  17: "reusing an identity after state loss",
+  18: "applying retries twice, or misreporting outcomes",
 } as const;
 
 export type Pitfall = keyof typeof PITFALLS;
