@@ -14,6 +14,8 @@ export interface ClusterView {
   readonly concurrentRequests?: number;
   readonly map: ClusterMap;
   isMapForked?(): boolean;
+  /** Whether this node has a replica of a shard, open or not, and that or its map has forked. */
+  holdsFork?(shard: number): boolean;
   /** Whether this node is still starting, and will create the keyspace if it is missing. */
   isKeyspacePending?(name: string): boolean;
   /** The replica of a shard on this node, if it has one that runs. */

@@ -12,6 +12,7 @@ import type { PeerServices } from "../cluster/open/setup.js";
 import { type FrontendSetup, type Frontends, openFrontends } from "../frontends/open-frontends.js";
 import { KvError, started } from "../model/kv/kv-error.js";
 import { loggerOf } from "../model/logger.js";
+import { groupOfShard } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { memoryPlanOf } from "../model/settings/memory-settings.js";
 import { sharedController } from "../model/waiting.js";
@@ -98,6 +99,9 @@ export class ClientSide {
         return parts.map.current;
       },
       isMapForked: () => parts.map.isForked === true,
+      holdsFork: (shard: number) =>
+        parts.replicas.holds(shard) &&
+        (parts.map.isForked === true || parts.forks.has(groupOfShard(shard))),
       replica: (shard: number) => parts.replicas.replica(shard),
       peers: parts.calls,
       isKeyspacePending: (name: string) => name === this.#deps.extension?.pendingKeyspace,

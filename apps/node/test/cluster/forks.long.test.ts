@@ -20,7 +20,7 @@ function copy(from: string, to: string): void {
 }
 
 /** Leaves n3 stopped, with a write that the running majority has lost. */
-async function rollBack(keyspace: string) {
+async function rollBack(keyspace: string, meanwhile?: (cluster: TestCluster) => Promise<void>) {
   const root = mkdtempSync(join(tmpdir(), "titan-forks-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const cluster = await TestCluster.start({
@@ -46,6 +46,7 @@ async function rollBack(keyspace: string) {
   if (keyspace === "quorum") await client.admin.createKeyspace(keyspace, { quorum: { w: 3 } });
   else if (keyspace !== "default") await client.admin.createKeyspace(keyspace);
   await client.keyspace(keyspace).put("lost", "v");
+  await meanwhile?.(cluster);
   await cluster.caughtUp();
   await stopAll();
   save("right");
@@ -103,6 +104,43 @@ test("a stale backup reads a quorum keyspace whose number the cluster has reused
   const { map } = partsOf(cluster.node("n3")).cluster;
   await cluster.until("the fork is found", () => map.isForked === true);
   expect(await keysThrough(cluster.endpoint("n3"))).toEqual(["lost"]);
+});
+
+test("a stale backup does not take the cluster's shard for a forked one that is not open", async () => {
+  const { cluster } = await rollBack("other");
+  await cluster.client("n1").put("new", "v");
+  await cluster.start("n3");
+  const { map, replicas } = partsOf(cluster.node("n3")).cluster;
+  await cluster.until("the fork is found", () => map.isForked === true && replicas.isSettled);
+  const opening = vi.spyOn(replicas, "replica").mockReturnValue(undefined);
+  await expect(keysThrough(cluster.endpoint("n3"))).rejects.toMatchObject({
+    code: "BACKUP_SHARD_UNAVAILABLE",
+  });
+  opening.mockRestore();
+  const { clock } = partsOf(cluster.node("n3")).cluster;
+  const open = replicas.replica.bind(replicas);
+  const opensAtMs = clock.monotonicMs() + 1_000;
+  vi.spyOn(replicas, "replica").mockImplementation((shard) =>
+    clock.monotonicMs() < opensAtMs ? undefined : open(shard),
+  );
+  expect(await keysThrough(cluster.endpoint("n3"))).toEqual(["lost"]);
+});
+
+test("a stale backup reads both halves of a shard that split in the lost history", async () => {
+  const keys = Array.from({ length: 20 }, (_, at) => `split/${at}`);
+  const { cluster } = await rollBack("default", async (before) => {
+    const client = before.client("n3");
+    await vi.waitFor(() => client.alter.growShards(2), { timeout: 90_000, interval: 200 });
+    const { map } = partsOf(before.node("n3")).cluster;
+    await before.until("the shard has split", () => map.current.shards.length === 2);
+    await client.putMany(keys.map((key) => [key, "v"] as const));
+  });
+  await cluster.client("n1").put("new", "v");
+  await cluster.start("n3");
+  const { map } = partsOf(cluster.node("n3")).cluster;
+  await cluster.until("the fork is found", () => map.isForked === true);
+  const rescued = await keysThrough(cluster.endpoint("n3"));
+  expect(rescued.toSorted()).toEqual(["lost", ...keys].toSorted());
 });
 
 test("a forked node serves again once the right disks are back and its marker is deleted", async () => {

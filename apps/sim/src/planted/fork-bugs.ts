@@ -59,7 +59,7 @@ export const FORK_BUGS: readonly PlantedBug[] = inPart("forks", [
   {
     name: "rescue-prefers-the-longer-history",
     file: `${NODE}/recovery/backup/cluster-pins.ts`,
-    before: "if (hasOwnMap || this.#deps.local.isForked(shard))",
+    before: "if (view.holdsFork?.(shard) === true)",
     after: "if (false)",
     suits: (scenario) => forks(scenario) && (scenario.rollback?.newKeys ?? 0) > 30,
   },

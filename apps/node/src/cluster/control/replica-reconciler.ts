@@ -85,6 +85,11 @@ export class ReplicaReconciler {
     return this.#slots.get(shard)?.replica;
   }
 
+  /** Whether this node has a replica of a shard, which may not be open yet. */
+  holds(shard: number): boolean {
+    return this.#slots.has(shard) || this.#leftOver.has(shard);
+  }
+
   replicas(): readonly OpenShardReplica[] {
     return [...this.#slots.values()].flatMap(({ replica }) => replica ?? []);
   }

@@ -17,6 +17,7 @@ import type { ShardOptions } from "../../shard/shard-options.js";
 import type { Cluster } from "../admin/cluster.js";
 import type { StoreFailure } from "../control/store-failure.js";
 import type { TransactionReporter } from "../control/transaction-report.js";
+import type { Forks } from "../integrity/forks.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
 import type { Membership, NodeDirectory } from "../join/node-identity.js";
 import type { ReservedPort } from "../join/reserved-port.js";
@@ -62,4 +63,4 @@ export interface ClusterSetup {
 
 /** What is there before the host starts. */
 export type PeerServices = Pick<Cluster, "calls" | "replicas" | "map" | "self" | "clock"> &
-  OpenQuorum;
+  OpenQuorum & { readonly forks: Pick<Forks, "has"> };

@@ -29,7 +29,7 @@ import { presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { formatToken, layoutAt, layoutOf } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
-import type { Timers } from "../../model/waiting.js";
+import { type Timers, waitFor } from "../../model/waiting.js";
 import { peerCall, protobuf } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
@@ -64,6 +64,8 @@ interface ClusterPinsDeps {
 const CLAIM_MS = 5_000;
 /** A node that hangs holds up a renewal no longer than this. */
 const RENEW_MS = 5_000;
+/** How often a stale backup checks whether a forked replica has opened. */
+const OPEN_POLL_MS = 50;
 /** Failures which mean that a replica is gone, and not just busy. */
 const GONE: ReadonlySet<KvErrorCode> = new Set([
   "PEER_UNREACHABLE",
@@ -189,7 +191,7 @@ export class ClusterPins {
     const pins = shards.map((shard) => {
       const isSplit = layout.generationOf(shard) > 0;
       const endToken = isSplit ? formatToken(layout.rangeOf(shard).end) : undefined;
-      return this.#pinNewest({ shard, shardCount: count, endToken }, request, deadline.leftMs);
+      return this.#pinNewest({ shard, shardCount: count, endToken }, request, deadline);
     });
     return (await Promise.all(pins)).filter((pin) => pin !== undefined);
   }
@@ -214,15 +216,14 @@ export class ClusterPins {
     return known;
   }
 
-  async #pinNewest(wanted: ShardToPin, request: PinShardsRequest, timeoutMs: number) {
+  async #pinNewest(wanted: ShardToPin, request: PinShardsRequest, deadline: Deadline) {
     const { view } = this.#deps;
     const { shard, shardCount = 0 } = wanted;
+    const timeoutMs = deadline.leftMs;
     const limits = { timeoutMs: timeoutMs / 2 };
     // A forked replica is read only through its own node, and then whatever its revision.
     // Under a forked map, other nodes may give its keyspace numbers another meaning.
-    const hasOwnMap = view.isMapForked?.() === true && view.replica(shard) !== undefined;
-    if (hasOwnMap || this.#deps.local.isForked(shard))
-      return pinOn(view, view.nodeNumber, wanted, request, limits);
+    if (view.holdsFork?.(shard) === true) return this.#pinFork(wanted, request, deadline);
     const asked = rankHolders(view, shard, request.avoidNode).map((node) =>
       pinOn(view, node, wanted, request, limits).catch(async (error: unknown) => {
         if (!isSnapshotLost(error)) return void goneOrThrow(error);
@@ -242,6 +243,17 @@ export class ClusterPins {
     // No peer may read the quorum records of a node whose map has forked.
     const own = pins.find(({ node }) => node === view.nodeNumber && view.isMapForked?.());
     return own ?? pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
+  }
+
+  /** If the replica does not open in time, the shard is missing: no other has the forked writes. */
+  async #pinFork(wanted: ShardToPin, request: PinShardsRequest, deadline: Deadline) {
+    const { view, clock } = this.#deps;
+    const halfMs = deadline.leftMs / 2;
+    while (view.replica(wanted.shard) === undefined) {
+      if (deadline.leftMs <= halfMs || deadline.callerSignal?.aborted === true) return undefined;
+      await waitFor(clock, OPEN_POLL_MS);
+    }
+    return pinOn(view, view.nodeNumber, wanted, request, { timeoutMs: deadline.leftMs / 2 });
   }
 }
 
