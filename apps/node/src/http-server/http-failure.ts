@@ -65,6 +65,17 @@ const HTTP_NAMES: ReadonlyMap<string, string> = new Map([
   ["write_id.sequence", "the number in Idempotency-Key"],
 ]);
 
+/**
+ * The request may be a retry, and the record of its first attempt is gone. Over gRPC the outcome is
+ * that of the attempt: the SDK knows about its earlier ones, and relies on this to renew its session.
+ */
+const ENDED_SESSION = {
+  outcome: "unknown",
+  message:
+    "the session has ended: open another. This request had no effect, but if you have sent " +
+    "its Idempotency-Key before, that attempt may have been applied",
+} as const;
+
 export class HttpError extends Error {
   override readonly name: string = "HttpError";
   readonly failure: HttpFailure;
@@ -114,5 +125,6 @@ export function errorBodyOf({ status, reason, message, metadata, retryMs }: Http
     (field) => HTTP_NAMES.get(field) ?? field,
   );
   const error = { status, reason, message: shown, outcome: outcome as Outcome };
+  if (reason === "SESSION_EXPIRED") Object.assign(error, ENDED_SESSION);
   return { error: { ...error, metadata: details, retryAfterMs: retryMs } };
 }

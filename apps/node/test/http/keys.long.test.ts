@@ -208,6 +208,8 @@ describe("preconditions", () => {
     [{ "if-match": '"0"' }, 412, 412, 412],
     [{ "if-match": "*" }, 200, 200, 412],
     [{ "if-none-match": "*" }, 304, 412, 200],
+    [{ "if-none-match": '"*"' }, 200, 412, 200],
+    [{ "if-match": '"*"' }, 412, 412, 412],
     [{ "if-none-match": '"1N", W/"N"' }, 304, 412, 200],
     [{ "if-none-match": '"1N", "x"' }, 200, 200, 200],
     [{ "if-match": "*", "if-none-match": '"1N"' }, 200, 200, 412],
@@ -281,6 +283,10 @@ describe("preconditions", () => {
     expect((await create(1)).brief).toBe("409 ALREADY_ANSWERED");
     expect((await api.send(`DELETE /v1/sessions/${session}`)).status).toBe(204);
     expect((await create(258)).brief).toBe("409 SESSION_EXPIRED");
+    expect((await create(1)).json.error).toMatchObject({
+      reason: "SESSION_EXPIRED",
+      outcome: "unknown",
+    });
   });
 
   test("refuse an Idempotency-Key that was used for another request", async () => {
@@ -382,6 +388,8 @@ describe("JSON requests", () => {
   test.each<[object | string, string]>([
     ["{", "body"],
     [{ else: [] }, "body"],
+    ['{"then": [{"type": "delete", "key": "a"}], "then": []}', "then"],
+    ['{"then": [{"type": "delete", "key": "a", "key": "b"}]}', "body"],
     [{ then: [{ type: "put", key: "k" }] }, "then[0]"],
     [{ then: [{ ...put("k", ""), ttl: 5 }] }, "then[0]"],
     [{ then: [{ ...put("k", ""), keyBase64: "aw==" }] }, "then[0]"],

@@ -39,6 +39,8 @@ test("an event has no character that a line reader could take for a line break",
   const { apiAddress } = cluster.node(cluster.nodes[0] ?? "");
   using watch = new RawConnection(apiAddress, head("GET /v1/watch?key=lines"));
   await watch.sees(/progress/);
+  // As Latin-1, many characters would have the line break U+0085 among their bytes.
+  expect(watch.received).toContain("content-type: text/event-stream; charset=utf-8");
   await cluster.client().put("lines", "\u0085\u2028\u2029");
   await watch.sees(/"shard"/);
   expect(watch.received).toContain(String.raw`"value":"\u0085\u2028\u2029"`);

@@ -61,6 +61,8 @@ export abstract class Exchange implements UnaryContext {
   /** Whether the response is complete or the connection has closed. */
   isGone = false;
   corsHeaders: HeaderList | undefined;
+  /** A probable mistake in a request that is served nevertheless. It has no double quotes. */
+  warning: string | undefined;
   body: RequestBody | undefined;
   pausedBodies: Set<RequestBody> | undefined;
   readonly #deps: ExchangeDeps;
@@ -75,6 +77,8 @@ export abstract class Exchange implements UnaryContext {
 
   /** Whether the request has arrived whole. */
   abstract get isReceived(): boolean;
+  /** Whether a request without `Content-Length` has a body. */
+  abstract get hasStreamedBody(): boolean;
   /** Sends `100 Continue`. */
   abstract invite(): void;
   /** Cuts the response off, in a way that the client cannot take for its end. */
@@ -135,7 +139,9 @@ export abstract class Exchange implements UnaryContext {
 
   /** Sends the status and headers. */
   begin(status: number, headers: HeaderList): void {
-    this.writeHead(status, headers.concat(SAFETY_HEADERS, this.corsHeaders ?? []));
+    const all = headers.concat(SAFETY_HEADERS, this.corsHeaders ?? []);
+    if (this.warning !== undefined) all.push("warning", `299 - "${this.warning}"`);
+    this.writeHead(status, all);
   }
 
   /** HTTP/2 ends the body at once for HEAD, and after a reset. @returns false if it must drain */

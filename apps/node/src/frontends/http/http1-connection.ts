@@ -170,6 +170,10 @@ class Http1Exchange extends Exchange {
     return this.input.complete;
   }
 
+  get hasStreamedBody(): boolean {
+    return this.request.headers["transfer-encoding"] !== undefined;
+  }
+
   override get expectation(): string | undefined {
     return this.input.httpVersion === "1.0" ? undefined : super.expectation;
   }

@@ -211,6 +211,10 @@ class Http2Exchange extends Exchange {
     return this.input.endAfterHeaders || this.input.readableEnded;
   }
 
+  get hasStreamedBody(): boolean {
+    return !this.input.endAfterHeaders;
+  }
+
   /** @param sentBytes of the whole connection, since Node does not count them for a stream */
   check(sentBytes: number): void {
     const phase = this.#currentPhase();

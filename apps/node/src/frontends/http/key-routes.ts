@@ -130,6 +130,9 @@ export const PUT_KEY = route({
     const { key, keyspace, writeId, quorum, conditions } = writeOf(exchange, query, rest);
     const ttlMs = query.ttl ?? 0;
     checkPlainBody(exchange);
+    if (exchange.request.headers["content-type"]?.startsWith("multipart/form-data") === true) {
+      exchange.warning = "the value is the whole form: to store a file, send it as the body";
+    }
     const value = await exchange.readBody(valueLimit(settings.maxValueBytes));
     const put = { key, value, ttlMs, keyspace, writeId, quorum };
     const result = await (conditions === undefined
@@ -184,7 +187,10 @@ function headersOf({ revision, ttlMs, versions }: GetResponse): string[] {
 
 /** All of a write but its body, so that a mistake is refused before that is sent. */
 function writeOf(exchange: Exchange, query: QueryOf<typeof OF_WRITE>, rest: string) {
-  const conditions = preconditionsOf(exchange.request.headers);
+  const { headers } = exchange.request;
+  // No value has the tag "*", so taking it for one would make a create-only write unconditional.
+  const isQuoted = headers["if-none-match"] === '"*"';
+  const conditions = preconditionsOf(isQuoted ? { ...headers, "if-none-match": "*" } : headers);
   const quorum = toQuorumOptions(query);
   if (conditions !== undefined && quorum !== undefined) {
     const message =

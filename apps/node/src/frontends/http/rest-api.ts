@@ -13,6 +13,7 @@ import { openApiDocument } from "./openapi.js";
 import { answerIfNotModified, refusePreconditions } from "./preconditions.js";
 import { json, parseQuery, type Route, type RouteContext, route } from "./route.js";
 import { OPEN_SNAPSHOT, RELEASE_SNAPSHOT, RENEW_SNAPSHOT } from "./snapshot-routes.js";
+import { checkStrayBody, hasStrayBody } from "./stray-body.js";
 import { CLOSE_SESSION, OPEN_SESSION, RUN_TXN, WRITE_BATCH } from "./transaction-routes.js";
 import { WATCH_KEYS } from "./watch-route.js";
 
@@ -107,6 +108,10 @@ export class RestApi implements ApiProtocol {
     if (!isConditional) refusePreconditions(exchange.request.headers, chosen.method === "POST");
     const query = parseQuery(chosen.query, search);
     exchange.timeLeftMs = query["timeout"] as number | undefined;
-    return chosen.serve(exchange, query, percentDecode("path", path.slice(restAt)), this.#context);
+    const rest = percentDecode("path", path.slice(restAt));
+    if (!hasStrayBody(exchange, chosen)) return chosen.serve(exchange, query, rest, this.#context);
+    return checkStrayBody(exchange, chosen, query).then(() =>
+      chosen.serve(exchange, query, rest, this.#context),
+    );
   }
 }

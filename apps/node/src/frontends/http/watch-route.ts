@@ -26,7 +26,8 @@ const QUERY = {
 };
 
 const STREAM_HEADERS = [
-  ...["content-type", "text/event-stream"],
+  // Without a charset, Python's requests decodes any text as Latin-1.
+  ...["content-type", "text/event-stream; charset=utf-8"],
   // nginx would otherwise hold events back.
   ...["x-accel-buffering", "no"],
 ];

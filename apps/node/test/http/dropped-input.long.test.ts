@@ -1,0 +1,73 @@
+import type { TitanClient } from "@titan/client";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { TlsRig } from "../tls/rig.js";
+import { ApiClient } from "./api-client.js";
+
+const CHUNKED = { "transfer-encoding": "chunked" };
+const rig = new TlsRig();
+let client: TitanClient;
+let api: ApiClient;
+
+beforeAll(async () => {
+  const node = await rig.node({ apiAddr: "127.0.0.1:0", shards: 1, requestTimeout: "60s" });
+  client = rig.client({ endpoints: [node.address] });
+  api = new ApiClient(node.apiAddress);
+  await client.admin.createKeyspace("other");
+});
+afterAll(() => rig.close());
+
+function send(line: string, body: string) {
+  return api.send(line, body, { "content-length": `${body.length}` });
+}
+
+test.each([
+  ["DELETE /v1/kv/kept", "keyspace=other", "keyspace"],
+  ["DELETE /v1/kv/kept", '{"revision": 1}', "revision"],
+  ["GET /v1/kv", "x=1&prefix=a", "prefix"],
+])("%s with the body %s is refused because of %s", async (line, body, field) => {
+  await client.put("kept", "v");
+  for (const { status, json } of [await send(line, body), await api.send(line, body, CHUNKED)]) {
+    expect([status, json.error?.metadata.field]).toEqual([400, field]);
+  }
+  expect(await client.get("kept")).toBe("v");
+});
+
+test.each([
+  ["POST /v1/sessions", '{"idleTimeout": "24h"}', "idleTimeout"],
+  ["GET /v1/kv", '{"limit": 5, "prefix": "", "cursor": null}', "limit"],
+  ["DELETE /v1/kv/none", "timeout=5s&keyspace=default", "timeout"],
+  ["DELETE /v1/kv/none", "{}", undefined],
+  ["DELETE /v1/kv/none", '{"note": {"keyspace": "other", "revision": 1}}', undefined],
+  ["DELETE /v1/kv/none?keyspace=other", "keyspace=other", undefined],
+])("%s with the body %s is served, and warns of %s", async (line, body, field) => {
+  const { status, headers } = await send(line, body);
+  expect([status, /^299 - "(\w+) /.exec(headers.warning ?? "")?.[1]]).toEqual([200, field]);
+});
+
+test("a form is stored whole, with a warning", async () => {
+  const type = { "content-type": "multipart/form-data; boundary=b" };
+  const { headers } = await api.send("PUT /v1/kv/form", "--b--", type);
+  expect(headers.warning).toContain("the whole form");
+  expect(await client.get("form")).toBe("--b--");
+});
+
+test("a long body is ignored", async () => {
+  const [line, body] = ["DELETE /v1/kv/none", "x".repeat(100_000)];
+  expect((await send(line, body)).brief).toBe("200");
+  expect((await api.send(line, body, CHUNKED)).brief).toBe("200");
+});
+
+test("a list may be repeated if no operation is lost", async () => {
+  const list = JSON.stringify([{ type: "delete", key: "twice" }]);
+  for (const first of ["[]", list]) {
+    const body = `{"operations": ${first}, "operations": ${list}}`;
+    const headers = { "content-type": "application/json" };
+    expect((await api.send("POST /v1/batch", body, headers)).brief).toBe("200");
+  }
+});
+
+test("keys and values may look like fields", async () => {
+  const pairs = { key: '{"key": 1, "key": 2}', ",": "key", '{"key":': "\\" };
+  const operations = Object.entries(pairs).map(([key, value]) => ({ type: "put", key, value }));
+  expect((await api.send("POST /v1/batch", { operations })).brief).toBe("200");
+});
