@@ -30,6 +30,8 @@ const TRUST_MS = 1_000;
 const QUORUM_TRUST_MS = 250;
 /** A try waits for the probes of at most this many nodes. */
 const MAX_CHECKS = 4;
+/** How many parallel tries through a load balancer may themselves be repeated without a longer wait. */
+const PROMPT_COPIES = 3;
 
 /** What all calls of a client share. */
 export interface CallContext {
@@ -257,6 +259,12 @@ export class Attempts {
     const silent = this.#lastEndpoint === undefined ? besides : [...besides, this.#lastEndpoint];
     const destination = { ...this.#destination, besides: silent };
     return new Attempts(this.#context, scope, this.#nature, destination);
+  }
+
+  /** False for the first parallel tries through a load balancer, which may pick the silent node again. */
+  get backsOff(): boolean {
+    const earlierCopies = this.#destination.besides?.length ?? 0;
+    return this.#inFlight?.link.isBalanced !== true || earlierCopies >= PROMPT_COPIES;
   }
 
   /** Whether only a parallel try keeps the outcome unknown. */

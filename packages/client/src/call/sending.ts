@@ -82,7 +82,7 @@ export class Sending<M extends Method> {
       target = attempts.takeHedge();
       if (target === undefined) return;
     } else if (!(attempts.isQuorum ? attempts.leaveSlowReplica() : attempts.leaveSilent())) return;
-    const companion = scope.openCompanion();
+    const companion = scope.openCompanion(attempts.backsOff);
     try {
       const beside = new Sending(method, request, companion, attempts.beside(companion, target));
       scope.answer(await beside.send());

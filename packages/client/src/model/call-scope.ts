@@ -148,10 +148,10 @@ export class CallScope extends Deadline {
     return new CallScope(this.clock, wholeMs(this.remainingMs()), this.signal, this.#open);
   }
 
-  /** Opens the scope of a parallel attempt. */
-  openCompanion(): CallScope {
+  /** Opens the scope of a parallel attempt. @param backsOff whether its first check comes later */
+  openCompanion(backsOff: boolean): CallScope {
     this.#companion = this.inner();
-    this.#companion.arm(this.#checkMs);
+    this.#companion.arm(backsOff ? this.#checkMs : Math.min(this.#checkMs, FIRST_CHECK_MS));
     return this.#companion;
   }
 

@@ -20,7 +20,9 @@ async function afterIdling(dead: number, death: string) {
   const pool = { dead: 0, requests: 0 };
   const fetch = async (to: string): Promise<Response> => {
     pool.requests += 1;
-    if (pool.dead-- > 0) {
+    // A frozen node behind a balancer leaves others to answer the probes.
+    const isSpared = death === "frozen" && to.endsWith("/GetClusterMap");
+    if (!isSpared && pool.dead-- > 0) {
       if (death === "reset") throw new TypeError("fetch failed");
       await new Promise(() => {});
     }
@@ -67,6 +69,11 @@ describe.each<[string, (client: TitanClient) => Promise<unknown>]>([
     const calls = Array.from({ length }, () => call(client));
     expect(await settle(calls)).toEqual(calls.map(() => "ok"));
   });
+});
+
+test("a write survives a balancer that picks a frozen node four times", async () => {
+  const { client } = await afterIdling(4, "frozen");
+  expect(await settle([client.put("k", "v")])).toEqual(["ok"]);
 });
 
 test("a healthy pool is probed only before the first write without an id", async () => {
