@@ -52,6 +52,26 @@ describe.runIf(process.platform === "linux")("writing through", () => {
     await expect(db.close()).rejects.toMatchObject(failure);
   });
 
+  test("puts from separate events are synced in the thread pool, and those of a loop block", async () => {
+    const db = await Bitcask.open(directory, { ports: { clock: new ManualClock() } });
+    /** The blocking calls of the last ten of twenty steps. */
+    const blockingCalls = async (step: () => Promise<void>): Promise<string[]> => {
+      for (let round = 0; round < 20; round++) {
+        if (round === 10) disk.calls.length = 0;
+        await step();
+      }
+      return disk.calls.filter((call) => call !== "write");
+    };
+    const request = async (): Promise<void> => {
+      await new Promise((resolve) => setImmediate(resolve));
+      await db.put("a", "1");
+      await db.put("b", "1");
+    };
+    expect(await blockingCalls(request)).toEqual([]);
+    expect(await blockingCalls(() => db.put("a", "2"))).toHaveLength(10);
+    await db.close();
+  });
+
   test("a full disk refuses the write, and the store goes on once there is space", async () => {
     const db = await Bitcask.open(directory, { ports: { clock: new ManualClock() } });
     await db.put("a", "1");

@@ -41,7 +41,7 @@ export class GroupCommitter {
   readonly #log: ActiveLog;
   readonly #applier: WriteApplier;
   readonly #health: Health;
-  readonly #pace: WritePace;
+  readonly pace: WritePace;
   gate: WriteGate | undefined;
   /** Range deletions in progress that have found the disk full. */
   spaceClaims = 0;
@@ -63,7 +63,7 @@ export class GroupCommitter {
     this.#log = log;
     this.#applier = applier;
     this.#health = health;
-    this.#pace = new WritePace(options.clock, options.blockingSyncs);
+    this.pace = new WritePace(options.clock, options.blockingSyncs);
   }
 
   /**
@@ -81,11 +81,11 @@ export class GroupCommitter {
     if (this.#log.isTooFullFor(next.bytes) || this.#log.hasMuchGarbage()) {
       return this.#commitAfterRotation(segment, next.bytes);
     }
-    if (this.#pace.isTurnDue(this.isMerging()))
-      return turnOfEventLoop().then(() => this.#pace.yielded());
+    if (this.pace.isTurnDue(this.isMerging()))
+      return turnOfEventLoop().then(() => this.pace.yielded());
     const group = this.#take(segment);
     const mustWait = group.mustSync && this.#log.isSyncing;
-    if (mustWait || !this.#pace.mayBlock(group.calls, group.to - group.from)) {
+    if (mustWait || !this.pace.mayBlock(group.calls, group.to - group.from, group.mustSync)) {
       return this.#commitPooled(this.#halfOf(group));
     }
     const preparing = this.#prepare(group);
@@ -96,10 +96,10 @@ export class GroupCommitter {
       );
     }
     try {
-      const startedAt = this.#pace.started();
+      const startedAt = this.pace.started();
       this.#writeSync(group, "blocking");
       if (group.mustSync) this.#log.syncSync(group.position);
-      this.#pace.ended(startedAt);
+      this.pace.ended(startedAt);
     } catch (error) {
       return this.#fail(group, error);
     }
@@ -159,7 +159,7 @@ export class GroupCommitter {
         await this.#fail(group, error);
         return;
       } finally {
-        this.#pace.yielded();
+        this.pace.yielded();
       }
       const next = this.#takeBeside(group);
       if (next !== undefined) stored = this.#store(next);
@@ -184,9 +184,9 @@ export class GroupCommitter {
     else this.#writeSync(group, "pooled");
     this.#assertStillSound();
     if (!isSynced) return;
-    const startedAt = this.#pace.started();
+    const startedAt = this.pace.started();
     await this.#log.sync(group.position);
-    this.#pace.synced(startedAt);
+    this.pace.synced(startedAt);
     this.#assertStillSound();
   }
 
@@ -223,19 +223,19 @@ export class GroupCommitter {
   /** Takes the first half of a group, if the second should be written while that is synced. */
   #halfOf(group: Group): Group {
     const { segment, cohorts, calls } = group;
-    if (!group.mustSync || !this.#pace.mayOverlap(calls)) return group;
+    if (!group.mustSync || !this.pace.mayOverlap(calls)) return group;
     let end = 0;
     let half = 0;
     while (half * 2 < calls) half += (cohorts[end++] as WriteCohort).calls;
     // The second half would be too small to be worth a sync of its own.
-    if (!this.#pace.mayOverlap(2 * (calls - half))) return group;
+    if (!this.pace.mayOverlap(2 * (calls - half))) return group;
     segment.taken -= cohorts.length - end;
     return groupOf(segment, cohorts.slice(0, end));
   }
 
   /** The group to write and sync while `ahead` is answered, if that pays. */
   #takeBeside(ahead: Group): Group | undefined {
-    if (!ahead.mustSync || !this.#pace.mayOverlap(2 * ahead.calls)) return undefined;
+    if (!ahead.mustSync || !this.pace.mayOverlap(2 * ahead.calls)) return undefined;
     if (this.#isSpaceClaimed) return undefined;
     const segment = this.nextSegment?.();
     const cohort = segment?.cohorts[segment.taken];
@@ -243,7 +243,7 @@ export class GroupCommitter {
     if (this.#log.isTooFullFor(cohort.bytes) || this.gate?.isFull() === true) return undefined;
     const isOpen = segment.taken === 0;
     const next = this.#take(segment);
-    if (!isOpen || this.#pace.mayOverlap(2 * next.calls)) return next;
+    if (!isOpen || this.pace.mayOverlap(2 * next.calls)) return next;
     // The group is small, so it waits for the next writes of the callers about to be answered.
     segment.taken -= next.cohorts.length;
     return undefined;
@@ -282,6 +282,7 @@ export class GroupCommitter {
 
   #answer({ cohorts }: Group): void {
     let hasTimed = false;
+    this.pace.noteAnswer();
     for (const cohort of cohorts) {
       hasTimed ||= cohort.sync === "interval";
       this.onAnswered?.(cohort);

@@ -1,9 +1,10 @@
 /**
  * Decides whether the next group may block the event loop, and whether many calls are committed in
  * two halves, one synced while the other is answered. Blocking saves the 40–60 µs of the thread
- * pool, a third of a durable write, but holds up everything else.
+ * pool, a third of a durable write, but holds up everything else. So syncs stop blocking once
+ * writes keep coming from timers or requests, and not from callers that were just answered.
  */
-import type { Clock } from "@titan/platform";
+import { type Clock, nextTick } from "@titan/platform";
 
 /** Larger groups lose little by waiting for the thread pool. */
 const MAX_BLOCKING_WRITES = 512;
@@ -16,6 +17,10 @@ const MAX_BLOCKED_WHILE_MERGING_MS = 2.5;
 /** After a slower group, the next GROUPS_AFTER_SLOW groups go through the thread pool. */
 const SLOW_GROUP_MS = 3;
 const GROUPS_AFTER_SLOW = 64;
+/** A request may make a few writes in a row. So many groups are taken for a loop. */
+const GROUPS_OF_LOOP = 4;
+/** After so many independent calls with no loop between them, syncs use the thread pool. */
+const ARRIVALS_OF_SERVER = 4;
 /** A lower bound of the processor time per call, including the caller's own work. */
 const CALL_MS = 0.001;
 /** Fewer calls are answered before the thread pool has even begun a sync. */
@@ -26,6 +31,12 @@ export class WritePace {
   #blockedMs = 0;
   #blockedGroups = 0;
   #groupsToWait = 0;
+  /** Calls that did not follow from an answer, one for each group at most. */
+  #arrivals = 0;
+  /** Groups answered since the last such call. */
+  #chainedGroups = 0;
+  /** True from an answer until the microtasks that it set off have ended. */
+  #isAnswering = false;
   /** How long the last sync in the thread pool took, or the work beside it if that took longer. */
   #syncMs = Number.POSITIVE_INFINITY;
 
@@ -34,11 +45,35 @@ export class WritePace {
     this.#clock = clock;
   }
 
-  mayBlock(writes: number, bytes: number): boolean {
+  /** Also for a shared store's owner, whose followers would all wait for its thread pool. */
+  noteLoop(): void {
+    this.#arrivals = 0;
+  }
+
+  /** Notes that a call was queued. */
+  noteCall(): void {
+    if (this.#isAnswering || this.#chainedGroups === 0) return;
+    this.#chainedGroups = 0;
+    this.#arrivals += 1;
+  }
+
+  /** It must be called in a microtask, for the next tick to come after all the others. */
+  noteAnswer(): void {
+    if (++this.#chainedGroups >= GROUPS_OF_LOOP) this.noteLoop();
+    if (!this.#isAnswering) nextTick(this.#onAnswered);
+    this.#isAnswering = true;
+  }
+
+  readonly #onAnswered = (): void => {
+    this.#isAnswering = false;
+  };
+
+  mayBlock(writes: number, bytes: number, isSynced = false): boolean {
     if (this.#groupsToWait > 0) {
       this.#groupsToWait -= 1;
       return false;
     }
+    if (isSynced && this.#arrivals >= ARRIVALS_OF_SERVER) return false;
     return writes <= MAX_BLOCKING_WRITES && bytes <= MAX_BLOCKING_BYTES;
   }
 

@@ -219,7 +219,8 @@ export class WriteQueue {
   }
 
   /** Delays the next group by a turn of the event loop, for writes that are about to follow. */
-  gather(): void {
+  gather(hasFollowers = false): void {
+    if (hasFollowers) this.#committer.pace.noteLoop();
     if (this.#isPumping) return;
     this.#isPumping = true;
     void turnOfEventLoop().then(this.#begin);
@@ -380,6 +381,7 @@ export class WriteQueue {
   }
 
   resume(): void {
+    this.#committer.pace.noteCall();
     if (this.#isPumping || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
     this.#isPumping = true;
     // The pump starts a microtask later, so that all writes of this turn share a group. It avoids
