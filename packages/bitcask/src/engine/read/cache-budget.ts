@@ -16,7 +16,7 @@ const MIN_SEGMENTS = 16;
 const WANTED_SEGMENTS = 128;
 /** Free segments beyond this number are left to the garbage collector. */
 const MAX_VACANT_SEGMENTS = 16;
-/** A shared budget takes any value at its first read until it has this many segments. */
+/** A cache on a shared budget takes any value at its first read until it has this many segments. */
 const FIRST_READ_SEGMENTS = 4;
 /** It takes small values for longer, since the system call is most of the time of their gets. */
 const MAX_SMALL_BYTES = 512;
@@ -68,9 +68,9 @@ export class CacheBudget {
     return this.#mayGrow !== undefined;
   }
 
-  /** Whether a value of this size is cached although it may never be read again. */
-  takesFirstRead(bytes: number): boolean {
-    if (!this.isShared || this.#used < FIRST_READ_SEGMENTS) return true;
+  /** Whether a cache of so many segments takes a value although it may never be read again. */
+  takesFirstRead(segments: number, bytes: number): boolean {
+    if (!this.isShared || segments < FIRST_READ_SEGMENTS) return true;
     return bytes <= MAX_SMALL_BYTES && this.#used < this.#maxSegments * SMALL_FIRST_READ_SHARE;
   }
 

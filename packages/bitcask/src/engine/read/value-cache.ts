@@ -185,7 +185,8 @@ export class ValueCache implements BudgetMember {
 
   /** As {@link ValueCache.add}, for a get. A shared cache takes most values at their second read. */
   offer(probe: KeyProbe, version: CachedVersion): void {
-    if (this.#budget.takesFirstRead(version.value.length)) this.add(probe, version);
+    if (this.#budget.takesFirstRead(this.#segmentCount, version.value.length))
+      this.add(probe, version);
     else this.addIfRepeated(probe, version);
   }
 
