@@ -12,6 +12,7 @@ interface ClassInfo {
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const MAX_PLAIN_DEPTH = 32;
+const SHORT_ARRAY = 8;
 /** Kinds of objects whose contents are not in their fields, even if they have some. */
 const BUILT_INS: readonly ((value: object) => boolean)[] = [
   types.isMap,
@@ -47,29 +48,45 @@ export function jsonText(bytes: Uint8Array): string | undefined {
  * As in `JSON.stringify`, `toJSON` is applied and fields that are `undefined` are omitted.
  * @throws TypeError with the path of the first part that would not read back
  */
-export function encodeJson(value: unknown): Uint8Array {
-  if (isPlain(value, 0)) return Buffer.from(JSON.stringify(value), "utf8");
+export function stringifyJson(value: unknown): string {
+  if (isScalar(value) || isPlain(value, 0)) return JSON.stringify(value);
   const check = new JsonCheck();
   check.visit(value, "", false);
   const text = JSON.stringify(value);
-  return Buffer.from(check.hasNegativeZero ? withNegativeZeros(value, text) : text, "utf8");
+  return check.hasNegativeZero ? withNegativeZeros(value, text) : text;
 }
 
-/** The fast path: whether `value` is plain JSON data. Anything else needs a {@link JsonCheck}. */
-function isPlain(value: unknown, depth: number): boolean {
-  if (typeof value === "string" || typeof value === "boolean" || value === null) return true;
+export function encodeJson(value: unknown): Uint8Array {
+  return Buffer.from(stringifyJson(value), "utf8");
+}
+
+function isScalar(value: unknown): boolean {
   if (typeof value === "number") return Number.isFinite(value) && !Object.is(value, -0);
-  if (typeof value !== "object" || depth > MAX_PLAIN_DEPTH || "toJSON" in value) return false;
+  return typeof value === "string" || typeof value === "boolean" || value === null;
+}
+
+/** The fast path: whether `value` is a plain object or array. Anything else needs a {@link JsonCheck}. */
+function isPlain(value: unknown, depth: number): boolean {
+  if (typeof value !== "object" || depth > MAX_PLAIN_DEPTH) return false;
+  if ((value as { toJSON?: unknown }).toJSON !== undefined) return false;
   if (Array.isArray(value)) {
-    for (const item of value) if (!isPlain(item, depth + 1)) return false;
-    return arrayProblem(value) === "";
+    for (let index = 0; index < value.length; index++) {
+      const item: unknown = value[index];
+      if (!isScalar(item) && !isPlain(item, depth + 1)) return false;
+    }
+    return fieldCount(value) <= value.length;
   }
   if (Object.getPrototypeOf(value) !== Object.prototype) return false;
   for (const field in value) {
     const part = (value as Record<string, unknown>)[field];
-    if (part !== undefined && !isPlain(part, depth + 1)) return false;
+    if (!isScalar(part) && part !== undefined && !isPlain(part, depth + 1)) return false;
   }
   return true;
+}
+
+/** Counts items and named fields. Listing the keys is faster only while there are few to convert. */
+function fieldCount(array: readonly unknown[]): number {
+  return (array.length <= SHORT_ARRAY ? Object.keys(array) : Object.values(array)).length;
 }
 
 /** A separate pass, because a replacer would take `JSON.stringify` off its fast path. */
@@ -123,7 +140,7 @@ function applyToJson(value: unknown, name: string | number): unknown {
 }
 
 function arrayProblem(array: readonly unknown[]): string {
-  if (Object.values(array).length <= array.length) return "";
+  if (fieldCount(array) <= array.length) return "";
   const named = Object.entries(array).slice(array.length);
   const lost = named.find(([, value]) => value !== undefined);
   return lost === undefined ? "" : `the field ${JSON.stringify(lost[0])} of an array`;

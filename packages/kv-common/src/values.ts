@@ -1,7 +1,7 @@
 /** How values are turned into bytes and back. */
 import { isDeepStrictEqual, TextDecoder } from "node:util";
 import { isBytes } from "@titan/platform";
-import { decodeJson, encodeJson } from "./json-values.js";
+import { decodeJson, encodeJson, stringifyJson } from "./json-values.js";
 import { decodeWithSchema, encodeWithSchema } from "./schema-values.js";
 import { isStandardSchema, type StandardSchema } from "./standard-schema.js";
 
@@ -105,14 +105,18 @@ export interface ResolvedCodec<V> extends ValueCodec<V> {
   readonly kind: "bytes" | "json" | "schema" | "custom";
   /** As `decode`, for bytes that are already decoded from UTF-8. Only text codecs have it. */
   readonly decodeText?: (text: string) => V;
+  /** As `encode`, but leaves the conversion to UTF-8 to the caller. The text is well-formed. */
+  readonly encodeText?: (value: unknown) => string;
 }
 
 /** The codec that `option` names. */
 export function resolveValues(option: ValuesOption): ResolvedCodec<unknown> {
   if (option === "string") return { ...stringValues, kind: "bytes", decodeText: (text) => text };
   if (option === "bytes") return { ...bytesValues, kind: "bytes" };
-  if (option === "json")
-    return { ...jsonValues(), kind: "json", decodeText: (text) => JSON.parse(text) };
+  if (option === "json") {
+    const decodeText = (text: string): unknown => JSON.parse(text);
+    return { ...jsonValues(), kind: "json", decodeText, encodeText: stringifyJson };
+  }
   // Schemas are tested before codecs, because zod's have `encode` and `decode` too.
   if (isStandardSchema(option)) {
     return {

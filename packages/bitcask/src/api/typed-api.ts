@@ -83,7 +83,7 @@ export abstract class TypedApi<
   /** Stores `value` under `key`; see {@link Bitcask.put}. */
   put(key: Key, value: W, options?: PutOptions): Promise<void> {
     try {
-      return this.#bytes.put(key, this.#coding.encode(value), options);
+      return this.#bytes.put(key, this.#coding.encodeForQueue(value), options);
     } catch (error) {
       return rejection(error);
     }
@@ -97,7 +97,7 @@ export abstract class TypedApi<
   /** Applies all operations in order, or none; see {@link Bitcask.batch}. */
   async batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void> {
     const encoded = operations.map((one) =>
-      one.type === "put" ? { ...one, value: this.#coding.encode(one.value) } : one,
+      one.type === "put" ? { ...one, value: this.#coding.encodeForQueue(one.value) } : one,
     );
     await this.#bytes.batch(encoded, options);
   }

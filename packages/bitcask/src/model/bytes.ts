@@ -57,15 +57,19 @@ export function checkValue(value: Uint8Array | string, maxValueBytes: number): v
 /** The bytes of a key, or of a bound of a scan, whatever its length. */
 export function toBytes(input: Uint8Array | string, what: string): Uint8Array {
   if (typeof input === "string") {
-    if (!isWellFormed(input)) {
-      const message = `the ${what} is a string with a lone surrogate, which UTF-8 cannot encode`;
-      throw notApplied("BITCASK_INVALID_STRING", message);
-    }
+    checkText(input, what);
     return Buffer.from(input, "utf8");
   }
   if (isBytes(input)) return input;
   const kind = input === null ? "null" : typeof input;
   throw new TypeError(`a ${what} must be a Uint8Array or a string, not ${kind}`);
+}
+
+/** @throws BitcaskError `BITCASK_INVALID_STRING` */
+export function checkText(text: string, what: string): void {
+  if (isWellFormed(text)) return;
+  const message = `the ${what} is a string with a lone surrogate, which UTF-8 cannot encode`;
+  throw notApplied("BITCASK_INVALID_STRING", message);
 }
 
 /** A `Buffer` over the same memory. */

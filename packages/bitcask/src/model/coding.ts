@@ -30,6 +30,8 @@ export interface Coding<V, K extends Key, W> {
   readonly options: ViewOptions;
   readonly codec: ResolvedCodec<unknown>;
   encode(value: W): Uint8Array;
+  /** As `encode`, for a plain write. Text is converted to UTF-8 right in the write queue. */
+  encodeForQueue(value: W): Uint8Array | string;
   /** @param stored text only if the codec has `decodeText` */
   value(stored: Uint8Array | string, key: Key, write?: WriteDetails): V;
   key(bytes: Uint8Array, write?: WriteDetails): K;
@@ -40,6 +42,7 @@ export const RAW_CODING: Coding<Uint8Array, Uint8Array, Uint8Array | string> = {
   options: {},
   codec: resolveValues("bytes"),
   encode: (value) => toBytes(value, "value"),
+  encodeForQueue: (value) => value,
   value: (stored) => stored as Uint8Array,
   key: (bytes) => bytes,
 };
@@ -51,17 +54,22 @@ export function createCoding(options: ViewOptions): Coding<unknown, Key, unknown
     throw new TypeError(`keys must be "string" or "bytes": ${String(keys)}`);
   }
   const codec = resolveValues(values);
-  return {
-    options: { values, keys },
-    codec,
-    encode(value) {
+  const checked =
+    <T>(convert: (value: unknown) => T) =>
+    (value: unknown): T => {
       try {
-        return toBytes(codec.encode(value), "value");
+        return convert(value);
       } catch (cause) {
         const message = `the value cannot be stored as ${codec.name}: ${reasonOf(cause)}`;
         throw new TypeError(message, { cause });
       }
-    },
+    };
+  const encode = checked((value) => toBytes(codec.encode(value), "value"));
+  return {
+    options: { values, keys },
+    codec,
+    encode,
+    encodeForQueue: codec.encodeText === undefined ? encode : checked(codec.encodeText),
     value(stored, key, write) {
       try {
         return typeof stored === "string" ? codec.decodeText?.(stored) : codec.decode(stored);

@@ -21,7 +21,7 @@ import {
   TAG_BYTES,
   TOMBSTONE,
 } from "../../files/format/record-format.js";
-import { toBytes } from "../../model/bytes.js";
+import { checkText, toBytes } from "../../model/bytes.js";
 import type { ValuePacker } from "../../model/compression/value-packer.js";
 import type { RecordEncoding } from "../../model/options.js";
 import type { QueuedRecord } from "./write-backlog.js";
@@ -67,8 +67,10 @@ export class RecordBuffer {
     expiresAt: number,
     given: number,
   ): void {
-    const packed = value === undefined ? undefined : this.#packer?.pack(toBytes(value, "value"));
-    const stored = packed ?? value;
+    const packer = value === undefined ? undefined : this.#packer;
+    const bytes = packer && toBytes(value as Uint8Array | string, "value");
+    const packed = bytes && packer?.pack(bytes);
+    const stored = packed ?? bytes ?? value;
     this.#reserve(
       RECORD_HEADER_BYTES + EXPIRY_BYTES + SEAL_BYTES + mostBytes(key) + mostBytes(stored),
     );
@@ -188,9 +190,8 @@ export class RecordBuffer {
       }
       if (seen < 0x80) return at + input.length;
     }
-    const encoded = toBytes(input, what);
-    bytes.set(encoded, at);
-    return at + encoded.length;
+    checkText(input, what);
+    return at + bytes.write(input, at, mostBytes(input), "utf8");
   }
 
   #reserve(bytes: number): void {
