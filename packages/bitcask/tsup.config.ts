@@ -4,6 +4,11 @@ import { builtIns } from "./built-ins.config.js";
 
 const entry = ["", "level/", "keyv/", "shared/", "testing/"].map((name) => `src/${name}index.ts`);
 
+/** Jest has no `import()` in CommonJS, so the chunks that are loaded on demand are required. */
+function withoutImport(code: string): string {
+  return code.replaceAll(/\bimport\(\s*("[^"]+")\s*\)/g, "Promise.resolve().then(()=>require($1))");
+}
+
 // The two builds run at once; each leaves the other's files alone when it cleans.
 export default defineConfig([
   { entry: [...entry, "src/cli/main.ts"], format: "esm", clean: ["!**/*.cjs"], ...builtIns("esm") },
@@ -15,6 +20,7 @@ export default defineConfig([
     splitting: true,
     treeshake: "safest",
     clean: ["!**/*.js"],
+    plugins: [{ name: "require-chunks", renderChunk: (code) => ({ code: withoutImport(code) }) }],
     ...builtIns("cjs", compact),
   },
 ]);

@@ -60,16 +60,12 @@ export { Bitcask } from "./api/bitcask.js";
 export type { CheckpointOptions, CheckpointReport } from "./api/maintenance/checkpoint.js";
 export type { Damage, DamageKind, LostRecord } from "./api/maintenance/damage.js";
 export type { KeyInDoubt } from "./api/maintenance/keys-in-doubt.js";
-export { type RepairOptions, type RepairReport, repair } from "./api/maintenance/repair.js";
+export { repair, verify } from "./api/maintenance/on-demand.js";
+export type { RepairOptions, RepairReport } from "./api/maintenance/repair.js";
 export type { ByteSource } from "./api/maintenance/restore.js";
 export { type RestoreOptions, type RestoreReport, restore } from "./api/maintenance/restore.js";
 export type { CareProgress, IndexVerdict } from "./api/maintenance/store-examination.js";
-export {
-  type VerifiedFile,
-  type VerifyOptions,
-  type VerifyReport,
-  verify,
-} from "./api/maintenance/verify.js";
+export type { VerifiedFile, VerifyOptions, VerifyReport } from "./api/maintenance/verify.js";
 export type { TypedBitcask, TypedSnapshot } from "./api/typed-bitcask.js";
 export type {
   KeyWatchEvent,

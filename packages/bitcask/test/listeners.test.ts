@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { verify } from "../src/api/maintenance/verify.js";
+import { verify } from "../src/api/maintenance/on-demand.js";
 import { Bitcask } from "../src/index.js";
 
 function throwing(): never {

@@ -112,7 +112,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    * moment of the opening, for as long as it is open; open again to see more. That may include the
    * latest writes before their writer was answered. Takes no lock and writes nothing; needs a file
    * descriptor per data file, and keeps the space of files that merges remove meanwhile.
-   * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_CORRUPT`, `BITCASK_TOO_MANY_FILES`, …
+   * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_CORRUPT`, `BITCASK_TOO_MANY_FILES` and others
    */
   static openReadOnly = ((directory: string, options?: BitcaskOptions) =>
     Bitcask.open(directory, { ...options, readOnly: true })) as OpenBitcask;
@@ -343,7 +343,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    * milliseconds at any size; without them (exFAT, another file system) files are copied. The copy
    * has every write that resolved before the call, and is durable when the promise resolves. A copy
    * that a crash interrupted is refused when opened.
-   * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`, `BITCASK_DISK_FULL`, …
+   * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`, `BITCASK_DISK_FULL` and others
    */
   async checkpoint(directory: string, options: CheckpointOptions = {}): Promise<CheckpointReport> {
     checkDirectory(directory);
@@ -361,7 +361,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    * The whole store as of the first `next()`, as a stream of bytes for {@link restore}: every
    * record is checked, reads and writes go on. Chunks are of about 1 MiB and the caller may keep
    * them. End the loop, or call `return()`, to let merges remove the files again.
-   * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record, …
+   * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record and others
    */
   backup(): AsyncIterableIterator<Uint8Array>;
   backup(options?: CallOptions): AsyncIterableIterator<Uint8Array>;

@@ -8,9 +8,8 @@ import {
 } from "@titan/kv-common/import";
 import { reasonOf, SystemClock } from "@titan/platform";
 import { Bitcask } from "../api/bitcask.js";
-import { repair } from "../api/maintenance/repair.js";
+import { repair, verify } from "../api/maintenance/on-demand.js";
 import { restore } from "../api/maintenance/restore.js";
-import { verify } from "../api/maintenance/verify.js";
 import { isHeldByOther, withoutWaysOut } from "../engine/open/lock-file.js";
 import { MAX_KEY_BYTES } from "../index/keys/key-probe.js";
 import { BitcaskError, isBitcaskError } from "../model/errors.js";

@@ -84,7 +84,7 @@ export class FileSet {
 
   /**
    * An open descriptor of `file`; valid until the store opens another file, unless a read is begun.
-   * @throws BitcaskError `BITCASK_CLOSED`, `BITCASK_CORRUPT`, `BITCASK_READ_FAILED`, …
+   * @throws BitcaskError `BITCASK_CLOSED`, `BITCASK_CORRUPT`, `BITCASK_READ_FAILED` and others
    */
   handleOf(file: DataFile): FileHandle {
     file.lastUsed = ++this.descriptors.tick;

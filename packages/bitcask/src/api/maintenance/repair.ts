@@ -10,7 +10,7 @@
 
 import { type FileSystem, syncNames } from "@titan/platform";
 import { MergeOutput } from "../../engine/merge/merge-output.js";
-import { absolutePath, type DirectoryContext, dataFileId } from "../../engine/open/directory.js";
+import { type DirectoryContext, dataFileId } from "../../engine/open/directory.js";
 import { lockStore } from "../../engine/open/lock-file.js";
 import { type DataFile, hintFileName } from "../../files/data-file.js";
 import { KeyRing } from "../../files/encryption/key-ring.js";
@@ -27,7 +27,7 @@ import {
 import { withoutBadBlocks } from "../../files/unreadable-blocks.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { Health } from "../../model/health.js";
-import { type ResolvedOptions, resolveOptions } from "../../model/options.js";
+import type { ResolvedOptions } from "../../model/options.js";
 import { linkOrCopy } from "../../model/system/file-system-limits.js";
 import { readFailure } from "../../model/system/io-errors.js";
 import { buildIndex } from "./build-index.js";
@@ -58,22 +58,12 @@ export interface RepairReport extends Partial<Doubts> {
   readonly warnings: readonly string[];
 }
 
-/**
- * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing:
- * what it replaces is moved to a folder `damaged-<n>` in the directory. A key whose newest record
- * is lost has its next older one again, if there is one; `keysInDoubt` names every key for which
- * that is possible. A disk index is not kept but rebuilt.
- *
- * Without a manifest all data files count, those too that a merge had replaced and not yet removed:
- * a deleted key may then come back. The report warns of it.
- * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_LOCKED`, `BITCASK_NEWER_FORMAT` (nothing is
- *   salvaged from a store that is not fully understood), `BITCASK_DISK_FULL`,
- *   `BITCASK_READ_FAILED`, …
- */
-export async function repair(path: string, options: RepairOptions = {}): Promise<RepairReport> {
-  const { onProgress, ...ofStore } = options;
-  const resolved = resolveOptions(ofStore);
-  const directory = absolutePath(resolved.fileSystem, path);
+/** The work of `repair`. @param directory absolute */
+export async function repairStore(
+  directory: string,
+  resolved: ResolvedOptions,
+  options: RepairOptions,
+): Promise<RepairReport> {
   try {
     // This comes before the lock, so that a directory without a store is left untouched.
     await surveyStore({ fileSystem: resolved.fileSystem, directory });
@@ -84,7 +74,7 @@ export async function repair(path: string, options: RepairOptions = {}): Promise
     try {
       const { clock, random } = resolved;
       const context = { fileSystem: lock.fileSystem, directory, clock, random };
-      const examination = await examineStore(context, keys, onProgress);
+      const examination = await examineStore(context, keys, options.onProgress);
       losses = await Losses.of(context.fileSystem, examination);
       report = await mend(context, resolved, examination, keys);
     } finally {

@@ -12,7 +12,8 @@ import type { ByteRange } from "../../files/record-scanner.js";
 import { openIfPresent } from "../../files/unreadable-blocks.js";
 import {
   type CheckContext,
-  IndexCheck,
+  type IndexCheck,
+  importDiskIndex,
   type RecordObserver,
 } from "../../index/create-key-index.js";
 import { isBitcaskError } from "../../model/errors.js";
@@ -61,6 +62,7 @@ export async function examineStore(
 ): Promise<StoreExamination> {
   for (let attempt = 1; ; attempt += 1) {
     const survey = await surveyStore(context);
+    const { IndexCheck } = await importDiskIndex();
     const check = await IndexCheck.open(context, survey.manifest, keys);
     try {
       const isOutdated =

@@ -1,10 +1,10 @@
 /** Reads all files of a store and reports damage. It changes nothing. */
-import { checkOptions, readSmallFile } from "@titan/platform";
-import { absolutePath, type DirectoryContext } from "../../engine/open/directory.js";
+import { readSmallFile } from "@titan/platform";
+import { type DirectoryContext } from "../../engine/open/directory.js";
 import { KeyRing } from "../../files/encryption/key-ring.js";
 import { decodeManifest, MANIFEST_NAME, type ManifestFile } from "../../files/format/manifest.js";
 import type { EncryptionOptions } from "../../model/encryption-options.js";
-import { type OptionalPorts, resolveOptions, STORE_OPTIONS } from "../../model/options.js";
+import { type OptionalPorts, type ResolvedOptions } from "../../model/options.js";
 import type { TornTail } from "../../model/stats.js";
 import { readFailure } from "../../model/system/io-errors.js";
 import type { Damage } from "./damage.js";
@@ -23,9 +23,6 @@ export interface VerifyOptions {
   /** Called about once per megabyte read. */
   readonly onProgress?: ((progress: CareProgress) => void) | undefined;
 }
-
-/** Programs pass the options that they open the store with; most are ignored here. */
-const KNOWN_OPTIONS = { onProgress: true, ...STORE_OPTIONS, values: true, keys: true };
 
 export interface VerifiedFile {
   readonly file: string;
@@ -55,24 +52,15 @@ export interface VerifyReport {
   readonly tornTail: TornTail | undefined;
 }
 
-/**
- * Reads the whole store: every checksum, batches, hints and the disk index against data, the
- * manifest against the directory. Takes no lock, changes no byte and uses bounded memory.
- *
- * Beside a live writer the report covers the files that made up the store at the beginning; what
- * the writer appends meanwhile is not looked at.
- * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED`,
- *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
- */
-export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
-  // A port may be named beside `ports` too, but only there does it take effect.
-  checkOptions(options, { ...KNOWN_OPTIONS, ...options.ports }, "verify()");
-  const { ports, encryption } = options;
-  const { fileSystem, clock, random } = resolveOptions({ ports, encryption });
-  const directory = absolutePath(fileSystem, path);
+/** The work of `verify`. @param directory absolute */
+export async function verifyStore(
+  directory: string,
+  { fileSystem, clock, random }: ResolvedOptions,
+  options: VerifyOptions,
+): Promise<VerifyReport> {
   const context = { fileSystem, directory, clock, random };
   try {
-    const keys = await KeyRing.open(encryption, random);
+    const keys = await KeyRing.open(options.encryption, random);
     const examination = await examineStore(context, keys, options.onProgress);
     return toReport(examination, await stillThere(context, examination));
   } catch (error) {

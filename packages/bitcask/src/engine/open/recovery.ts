@@ -18,8 +18,8 @@ import type { Manifest, ManifestFile } from "../../files/format/manifest.js";
 import { endOfContent } from "../../files/record-scanner.js";
 import {
   createKeyIndex,
+  importDiskIndex,
   type LoadedDiskIndex,
-  loadDiskIndex,
 } from "../../index/create-key-index.js";
 import type { KeyIndex } from "../../index/key-index.js";
 import {
@@ -120,13 +120,14 @@ export class Recovery {
   }
 
   /** A read-only store cannot write runs, so it uses a disk index only if there is one. */
-  #loadDiskIndex(): Promise<LoadedDiskIndex> | undefined {
+  async #loadDiskIndex(): Promise<LoadedDiskIndex | undefined> {
     const options = this.#options;
     const { index, indexState } = this.#manifest;
     const isOnDisk = options.readOnly
       ? indexState !== undefined && options.index !== "memory"
       : (options.index ?? index) === "disk";
-    return isOnDisk ? loadDiskIndex(this.#target, this.#manifest) : undefined;
+    if (!isOnDisk) return undefined;
+    return (await importDiskIndex()).loadDiskIndex(this.#target, this.#manifest);
   }
 
   /** Opens a data file, and checks its size and header against the manifest. */

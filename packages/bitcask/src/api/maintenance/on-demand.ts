@@ -1,0 +1,48 @@
+/**
+ * `verify` and `repair`, whose code is loaded by the first call. They resolve their path before
+ * that, since the working directory may change meanwhile.
+ */
+import { checkOptions } from "@titan/platform";
+import { absolutePath } from "../../engine/open/directory.js";
+import { resolveOptions, STORE_OPTIONS } from "../../model/options.js";
+import type { RepairOptions, RepairReport } from "./repair.js";
+import type { VerifyOptions, VerifyReport } from "./verify.js";
+
+/** Programs pass the options that they open the store with; most are ignored here. */
+const KNOWN_OPTIONS = { onProgress: true, ...STORE_OPTIONS, values: true, keys: true };
+
+/**
+ * Reads the whole store: every checksum, batches, hints and the disk index against data, the
+ * manifest against the directory. Takes no lock, changes no byte and uses bounded memory.
+ *
+ * Beside a live writer the report covers the files that made up the store at the beginning; what
+ * the writer appends meanwhile is not looked at.
+ * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED`,
+ *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
+ */
+export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
+  // A port may be named beside `ports` too, but only there does it take effect.
+  checkOptions(options, { ...KNOWN_OPTIONS, ...options.ports }, "verify()");
+  const resolved = resolveOptions({ ports: options.ports, encryption: options.encryption });
+  const directory = absolutePath(resolved.fileSystem, path);
+  return (await import("./tools.js")).verifyStore(directory, resolved, options);
+}
+
+/**
+ * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing:
+ * what it replaces is moved to a folder `damaged-<n>` in the directory. A key whose newest record
+ * is lost has its next older one again, if there is one; `keysInDoubt` names every key for which
+ * that is possible. A disk index is not kept but rebuilt.
+ *
+ * Without a manifest all data files count, those too that a merge had replaced and not yet removed:
+ * a deleted key may then come back. The report warns of it.
+ * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_LOCKED`, `BITCASK_NEWER_FORMAT` (nothing is
+ *   salvaged from a store that is not fully understood), `BITCASK_DISK_FULL`,
+ *   `BITCASK_READ_FAILED`, …
+ */
+export async function repair(path: string, options: RepairOptions = {}): Promise<RepairReport> {
+  const { onProgress: _, ...ofStore } = options;
+  const resolved = resolveOptions(ofStore);
+  const directory = absolutePath(resolved.fileSystem, path);
+  return (await import("./tools.js")).repairStore(directory, resolved, options);
+}
