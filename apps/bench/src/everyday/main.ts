@@ -1,16 +1,17 @@
 /** `bench:everyday`: the embedded store with JSON values and its defaults, beside its peers. */
-import { mkdirSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describeEnvironment, PEERS_DIRECTORY, ROOT, toCheckout } from "../checkout.js";
-import { createDataDirectory, positive, readFlags } from "../command.js";
+import { chosen, createDataDirectory, positive, readFlags } from "../command.js";
 import { preparePeers } from "../embedded/peers.js";
 import { fixed, formatRate, median, table } from "../figures.js";
 import { runJob } from "../processes.js";
 import type { Job } from "./worker.js";
 
 const USAGE = `npm run bench:everyday -- [options]
+  --values kind    "small" for 100 bytes, or "documents" for 2 KiB [small]
   --before dir     also measure another built checkout
   --rounds n       number of interleaved rounds; medians are reported [3]
   --seconds s      duration of one measurement [1]
@@ -20,11 +21,13 @@ const PROCESS = "A process that opens, gets and closes";
 const PROCESSES_PER_ROUND = 5;
 
 const options = readFlags(USAGE, {
+  values: (given = "small") => chosen("values", ["small", "documents"], given),
   before: (given) => given && toCheckout(given),
   rounds: (given = "3") => positive("rounds", given, "integer"),
   seconds: (given = "1") => positive("seconds", given),
   directory: (given = tmpdir()) => given,
 });
+const hasDocuments = options.values.includes("documents");
 const ms = options.seconds * 1_000;
 const root = createDataDirectory(options.directory);
 
@@ -36,6 +39,10 @@ function subjectOf(name: string, store: Job["store"], checkout = ROOT) {
   return {
     name,
     samples,
+    clear(): void {
+      rmSync(directory, { recursive: true });
+      mkdirSync(directory);
+    },
     add: (row: string, rate: number) => samples.set(row, [...(samples.get(row) ?? []), rate]),
     async run(step: Job["step"]): Promise<Record<string, number>> {
       const job: Job = { store, step, directory, library, peers: PEERS_DIRECTORY, ms };
@@ -47,18 +54,26 @@ function subjectOf(name: string, store: Job["store"], checkout = ROOT) {
   };
 }
 
-const versions = preparePeers(PEERS);
+const wanted = PEERS.filter((peer) => !hasDocuments || peer !== "node:sqlite");
+const versions = preparePeers(wanted);
 console.log([describeEnvironment(), ...[...versions].map((peer) => peer.join(" "))].join(", "));
 const titan = subjectOf("Titan", "titan");
 const before = options.before ? [subjectOf("Titan-before", "titan", options.before)] : [];
 const peers = PEERS.filter((peer) => versions.has(peer)).map((peer) => subjectOf(peer, peer));
 const subjects = [titan, ...before, ...peers];
-for (const subject of subjects) await subject.run("load");
+async function measure(subject: typeof titan, step: Job["step"]): Promise<void> {
+  for (const [row, figure] of Object.entries(await subject.run(step))) subject.add(row, figure);
+}
+
+if (!hasDocuments) for (const subject of subjects) await subject.run("load");
 for (let round = 0; round < options.rounds; round += 1) {
   const order = round % 2 === 0 ? subjects : subjects.toReversed();
   for (const subject of order) {
-    for (const [row, rate] of Object.entries(await subject.run("rates"))) subject.add(row, rate);
+    if (hasDocuments) await measure(subject, "load-documents");
+    await measure(subject, hasDocuments ? "use-documents" : "rates");
+    if (hasDocuments) subject.clear();
   }
+  if (hasDocuments) continue;
   for (let turn = 0; turn < PROCESSES_PER_ROUND; turn += 1) {
     for (const subject of order) {
       const startedAt = performance.now();
@@ -68,9 +83,13 @@ for (let round = 0; round < options.rounds; round += 1) {
   }
 }
 const rows = [...titan.samples.keys()].map((row) => {
-  const rateOf = ({ samples }: typeof titan): number => median(samples.get(row) ?? []);
-  const best = Math.max(...peers.map(rateOf).filter(Number.isFinite));
-  return [row, ...subjects.map(rateOf).map(formatRate), fixed(rateOf(titan) / best, 2)];
+  const figureOf = ({ samples }: typeof titan): number => median(samples.get(row) ?? []);
+  const theirs = peers.map(figureOf).filter(Number.isFinite);
+  const ours = figureOf(titan);
+  const ratio = hasDocuments ? Math.min(...theirs) / ours : ours / Math.max(...theirs);
+  const format = hasDocuments ? (cost: number) => fixed(cost, cost < 100 ? 1 : 0) : formatRate;
+  return [row, ...subjects.map(figureOf).map(format), fixed(ratio, 2)];
 });
-const head = ["Workload", ...subjects.map(({ name }) => name), "Titan ÷ best peer"];
+const ratioName = hasDocuments ? "Best peer ÷ Titan" : "Titan ÷ best peer";
+const head = ["Workload", ...subjects.map(({ name }) => name), ratioName];
 console.log(`\n${table(head, rows)}`);

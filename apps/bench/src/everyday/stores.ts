@@ -22,6 +22,8 @@ export interface Store {
   readonly update?: (key: string, change: (user: User) => User) => unknown;
   /** Decodes the entries with a prefix that ends in a colon, and returns their number. */
   list(prefix: string): number | Promise<number>;
+  /** As `list` for all keys, where that would hold all values in memory. */
+  readonly scan?: () => Promise<number>;
   close(): unknown;
 }
 
@@ -46,7 +48,7 @@ interface Level {
   put(key: string, value: User, options: object): Promise<void>;
   batch(operations: object[], options: object): Promise<void>;
   getSync(key: string): User;
-  iterator(range: object): { all(): Promise<unknown[]> };
+  iterator(range: object): AsyncIterable<unknown> & { all(): Promise<unknown[]> };
   close(): unknown;
 }
 
@@ -113,6 +115,11 @@ async function openLevel(location: Location): Promise<Store> {
     put: (key, value) => db.put(key, value, { sync: true }),
     get: (key) => db.getSync(key),
     list: async (gte) => (await db.iterator({ gte, lt: endOf(gte) }).all()).length,
+    async scan() {
+      let rows = 0;
+      for await (const _ of db.iterator({})) rows += 1;
+      return rows;
+    },
     close: () => db.close(),
   };
 }
