@@ -11,6 +11,7 @@ import { client } from "./parts/client.js";
 import { collections } from "./parts/collections.js";
 import { command } from "./parts/command.js";
 import { cost } from "./parts/cost.js";
+import { documents } from "./parts/documents.js";
 import { failover } from "./parts/failover.js";
 import { floor } from "./parts/floor.js";
 import { follow } from "./parts/follow.js";
@@ -22,6 +23,7 @@ import { openLoop } from "./parts/open-loop.js";
 import { plainGrpc, plainHttp } from "./parts/plain-grpc.js";
 import { quorum } from "./parts/quorum.js";
 import { raft } from "./parts/raft.js";
+import { readOnly } from "./parts/read-only.js";
 import { restart } from "./parts/restart.js";
 import { scaleOut } from "./parts/scale-out.js";
 import { security } from "./parts/security.js";
@@ -42,6 +44,8 @@ const PARTS = new Map<string, Part>([
   ["plain-http", plainHttp],
   ["transactions", transactions],
   ["collections", collections],
+  ["read-only", readOnly],
+  ["documents", documents],
   ["cost", cost],
   ["floor", floor],
   ["open-loop", openLoop],

@@ -27,6 +27,9 @@ interface Clients {
       options: object,
     ) => EtcdCalls & {
       stm(options: object): { transact(work: (tx: EtcdCalls) => unknown): Promise<unknown> };
+      if(...condition: [string, "Create", "==", number]): {
+        then(...puts: unknown[]): { commit(): Promise<unknown> };
+      };
       getAll(): {
         prefix(prefix: string): { limit(count: number): { buffers(): Promise<object> } };
       };
@@ -62,6 +65,7 @@ function load<Name extends keyof Clients>(name: Name): Clients[Name] {
 
 interface EtcdClient extends Store {
   readonly transfer: Transfer;
+  putMany(entries: readonly { key: Buffer; value: Buffer }[]): Promise<unknown>;
   readonly list: (prefix: string, limit?: number) => Promise<number>;
   watch(prefix: string, onPut: () => void): Promise<void>;
 }
@@ -83,6 +87,12 @@ export function connectEtcd3(stage: Stage, addresses: readonly string[]): EtcdCl
       watcher.on("error", () => {});
     },
     put: (key, value) => client.put(key).value(value).exec(),
+    // A transaction is etcd's only call for several puts. Its condition always holds.
+    putMany: (entries) =>
+      client
+        .if("absent", "Create", "==", 0)
+        .then(...entries.map(({ key, value }) => client.put(key).value(value)))
+        .commit(),
     get: (key) => client.get(key).buffer(),
     transfer: (from, to) =>
       client.stm(STM_OPTIONS).transact(async (tx) => {
