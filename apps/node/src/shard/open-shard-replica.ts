@@ -5,7 +5,7 @@ import { ShardMachine } from "./shard-machine.js";
 import { resolveShardOptions } from "./shard-options.js";
 
 /** A checkpoint costs a sync of the store, and bounds the entries replayed at startup. */
-const CHECKPOINTS = { checkpointEntries: 2048 } as const;
+const CHECKPOINTS = { checkpointEntries: 2048, checkpointBytes: 8 * 1024 * 1024 } as const;
 
 /** @throws what `RaftHost.openGroup` and the store throw */
 export async function openShardReplica(

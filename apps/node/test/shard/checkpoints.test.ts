@@ -35,6 +35,19 @@ test("a clean stop cuts the log and leaves nothing to replay, and watches can re
   expect(await world.settled(again.changes(0, 0, LIMITS))).toHaveProperty("changes.length", 6);
 });
 
+test("large commands bring checkpoints forward, and leave few bytes in the log", async () => {
+  const world = newWorld({
+    compaction: { checkpointEntries: 1000, keepEntries: 1000, checkpointBytes: 4_000 },
+  });
+  await world.found(1);
+  for (let at = 0; at < 40; at += 1) await world.put(`k${at}`, "v".repeat(1_000));
+  await world.run(30);
+  const log = logOf(world.node(1));
+  const checkpoint = log.snapshot()?.meta.index ?? 0;
+  expect(log.lastIndex() - checkpoint).toBeLessThanOrEqual(4);
+  expect(checkpoint - log.firstIndex() + 1).toBe(4);
+});
+
 test("after a crash the log is not cut before the history has been rebuilt from it", async () => {
   const world = newWorld({ compaction: { ...compaction, keepEntries: 300 } });
   await world.found(1);

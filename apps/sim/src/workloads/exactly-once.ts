@@ -21,7 +21,7 @@ export function checkOutcomes(
   }
 }
 
-/** Each increment has a key of its own, and each `update` adds its name to one list. */
+/** Each increment and each entry of `putMany` has a key of its own, and each `update` adds its name to one list. */
 export const ledger: Workload = ({ clients }) => {
   const increments: Outcomes = new Map();
   const updates: Outcomes = new Map();
@@ -43,6 +43,15 @@ export const ledger: Workload = ({ clients }) => {
           sdk.update("list", (list = "") => `${list} ${key}`, options),
         );
         updates.set(key, outcome);
+      } else if (client.dice.chance(0.2)) {
+        const keys = Array.from({ length: 6 }, (_, at) => `${key}/${at}`);
+        const { outcome } = await client.call(`putMany ${key}`, (sdk, options) =>
+          sdk.putMany(
+            keys.map((one) => [one, "1"] as const),
+            options,
+          ),
+        );
+        for (const one of keys) increments.set(one, outcome);
       } else {
         const { outcome } = await client.call(`increment ${key}`, (sdk, options) =>
           sdk.increment(key, 1, options),

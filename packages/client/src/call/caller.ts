@@ -128,6 +128,10 @@ export class Caller {
     ).run();
   }
 
+  isKnownAsRaft({ keyspace, quorum }: KeyspaceRequest): boolean {
+    return quorum === undefined && (keyspace === "" || this.#kinds.isKnownAsRaft(keyspace));
+  }
+
   #dispatch<M extends Method>(
     method: M,
     request: UnaryCalls[M][0],
@@ -171,7 +175,8 @@ export class Caller {
     // A commit has a write id even without `exactlyOnce`, unless it only validates reads.
     const wantsId = method === "commit" ? nature !== READ : this.options.exactlyOnce;
     const isOnce = wantsId && call.hasWriteId && !isQuorum;
-    const key = !isQuorum && isForAnyNode(request) ? undefined : keyOf(call, request);
+    const isRouted = isQuorum || nature?.isOnOneShard === true || !isForAnyNode(request);
+    const key = isRouted ? keyOf(call, request) : undefined;
     const destination = { target, key, isQuorum };
     const safely = isOnce ? RECOGNISED_WRITE : (nature ?? natureOf(call));
     const attempts = new Attempts(this.context, scope, safely, destination);

@@ -17,12 +17,14 @@ export async function forMany<Item, Result, Options extends CallOptions>(
   items: readonly Item[],
   call: (item: Item, options: Options) => Promise<Result>,
   options: Options,
+  maxAtOnce = Infinity,
 ): Promise<Result[]> {
   if (!Array.isArray(items)) throw new TypeError("expected an array");
   // Calls report a fired signal themselves, so that interceptors see it.
   caller.checkCallable(items.length === 0 ? options : { timeoutMs: options.timeoutMs });
   const { clock } = caller.context;
-  const { timeoutMs, maxConcurrentCalls: width } = caller.options;
+  const { timeoutMs, maxConcurrentCalls } = caller.options;
+  const width = Math.min(maxAtOnce, maxConcurrentCalls);
   const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? timeoutMs);
   const results: Result[] = [];
   const failures: unknown[] = [];
@@ -45,31 +47,8 @@ export async function forMany<Item, Result, Options extends CallOptions>(
   return results;
 }
 
-/**
- * As {@link forMany}, for writes. All items are prepared first, so that an invalid one is refused
- * before anything is written. A failure is `"not-applied"` only if that is true of every item.
- */
-export async function writeMany<Item, Prepared, Options extends CallOptions>(
-  caller: Caller,
-  items: readonly Item[],
-  steps: {
-    readonly prepare: (item: Item) => Prepared;
-    readonly write: (prepared: Prepared, options: Options) => Promise<unknown>;
-  },
-  options: Options,
-): Promise<void> {
-  if (!Array.isArray(items)) throw new TypeError("expected an array");
-  const all = Array.from(items, (item: Item) => steps.prepare(item));
-  const writes = new Writes();
-  try {
-    await forMany(caller, all, (item, one) => writes.track(steps.write(item, one)), options);
-  } catch (error) {
-    throw writes.failure(error);
-  }
-}
-
 /** Records whether any write of an operation may have been applied. */
-class Writes {
+export class Writes {
   #mayHaveApplied = false;
 
   async track<Result>(write: Promise<Result>): Promise<Result> {

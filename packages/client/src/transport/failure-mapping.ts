@@ -83,6 +83,8 @@ export interface CallNature {
   readonly mayOverlap?: boolean;
   /** Names a feature that the call belongs to, and that cannot work in a quorum keyspace. */
   readonly needsRaftFor?: string;
+  /** Sends even a non-atomic batch to the leader of its first key. */
+  readonly isOnOneShard?: boolean;
 }
 
 export interface Verdict {

@@ -92,6 +92,11 @@ export interface CompactionOptions {
    * lag by more than `keepEntries`. @default Infinity
    */
   readonly checkpointEntries?: number;
+  /**
+   * With `checkpointEntries`: bytes of commands after which a checkpoint is made early. It leaves about
+   * as many bytes in the log, if those are fewer than `keepEntries` entries. @default Infinity
+   */
+  readonly checkpointBytes?: number;
 }
 
 export interface GroupOptions {
@@ -196,6 +201,7 @@ export const COMPACTION_DEFAULTS: Required<CompactionOptions> = {
   everyEntries: 100_000,
   keepEntries: 5_000,
   checkpointEntries: Infinity,
+  checkpointBytes: Infinity,
 };
 
 export type ResolvedHostOptions = Required<RaftHostOptions>;
@@ -251,8 +257,8 @@ function resolveCompaction(options: CompactionOptions = {}): Required<Compaction
   const merged = { ...COMPACTION_DEFAULTS, ...withoutUndefined(options) };
   requireInteger("everyBytes", merged.everyBytes, 1);
   requireInteger("everyEntries", merged.everyEntries, 1);
-  if (merged.checkpointEntries !== Infinity) {
-    requireInteger("checkpointEntries", merged.checkpointEntries, 1);
+  for (const name of ["checkpointEntries", "checkpointBytes"] as const) {
+    if (merged[name] !== Infinity) requireInteger(name, merged[name], 1);
   }
   requireInteger("keepEntries", merged.keepEntries, 0);
   return merged;

@@ -41,7 +41,13 @@ async function openCompaction() {
       wake: () => undefined,
     },
   };
-  const options = { everyBytes: 1, everyEntries: 1, keepEntries: 0, checkpointEntries: Infinity };
+  const options = {
+    everyBytes: 1,
+    everyEntries: 1,
+    keepEntries: 0,
+    checkpointEntries: Infinity,
+    checkpointBytes: Infinity,
+  };
   const compaction = new Compaction(group as unknown as HostedGroup, new MemoryStorage(), options);
   const consider = async (config: ConfigState): Promise<void> => {
     group.config = config;

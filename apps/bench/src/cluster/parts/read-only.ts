@@ -15,7 +15,9 @@ export const readOnly: Part = async (stage) => {
   const db = await titan.connect();
   const records = Array.from({ length: RECORDS }, (_, at) => `record:${at}`);
   await db.putMany(records.map((key) => [key, VALUE] as const));
-  await db.putMany(records.map((key, at) => [`by:${at % GROUPS}:${at}`, Buffer.from(key)] as const));
+  await db.putMany(
+    records.map((key, at) => [`by:${at % GROUPS}:${at}`, Buffer.from(key)] as const),
+  );
   const query =
     (isReadOnly: boolean): Call =>
     (at) =>

@@ -55,7 +55,11 @@ export function toMapResponse(cluster: ClusterParts): GetClusterMapResponse {
 }
 
 /** As {@link toMapResponse}, with the nodes' health and without a map that the client has already. */
-export function toProbeResponse(cluster: ClusterParts, knownEpoch: number): GetClusterMapResponse {
+export function toProbeResponse(
+  cluster: ClusterParts,
+  knownEpoch: number,
+  limitsClients: boolean,
+): GetClusterMapResponse {
   const map = cluster.map.current;
   const { clusterId, epoch } = map;
   const nodes = presentNodes(map);
@@ -63,7 +67,8 @@ export function toProbeResponse(cluster: ClusterParts, knownEpoch: number): GetC
     .filter(({ number }) => cluster.detector.statusOf(number)?.health !== "alive")
     .map(({ grpcAddr }) => grpcAddr);
   const health = { failed, cutOff: 2 * failed.length >= nodes.length };
-  const probed = { health, pipelinesScans: true };
+  const limitsRates = limitsClients || map.keyspaces.some(({ quota }) => Boolean(quota?.maxRate));
+  const probed = { health, pipelinesScans: true, combinesPuts: !limitsRates };
   if (knownEpoch === 0 || epoch > knownEpoch) return { ...toMapResponse(cluster), ...probed };
   return { clusterId, epoch, nodes: [], shards: [], keyspaces: [], ...probed };
 }

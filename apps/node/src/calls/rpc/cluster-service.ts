@@ -44,12 +44,13 @@ export interface ClusterServiceDeps {
   /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */
   readonly cluster: () => ClusterParts & { readonly router: Router };
   readonly dialer: ClusterDialer;
+  readonly settings: { readonly maxClientRate: number };
   /** Ends the calls that wait for a newer map. */
   readonly stopping: AbortSignal;
 }
 
 export function createClusterService(
-  { status, hello, cluster, dialer, stopping }: ClusterServiceDeps,
+  { status, hello, cluster, dialer, settings, stopping }: ClusterServiceDeps,
   calls: Calls,
 ): ServiceHandlers<"alter"> & ServiceHandlers<"cluster"> & ServiceHandlers<"quorum"> {
   const change = async (command: MapCommand) => {
@@ -84,7 +85,8 @@ export function createClusterService(
       const { map, clock } = cluster();
       if (waitMs > 0)
         await map.reach(knownEpoch + 1, clock, Math.min(waitMs, MAX_WAIT_MS), stopping);
-      return probe === true ? toProbeResponse(cluster(), knownEpoch) : toMapResponse(cluster());
+      if (probe !== true) return toMapResponse(cluster());
+      return toProbeResponse(cluster(), knownEpoch, settings.maxClientRate > 0);
     }),
     leave: calls.write(ADMIN_CALL, async ({ nodeId, cancel, force }) => ({
       replicas: await leave(cluster(), nodeId, cancel, force),

@@ -55,6 +55,8 @@ const HAS_FINGERPRINT = 4;
 export const COMMAND_HEADER_BYTES = 11;
 const REFUSED = 0;
 const REFUSAL = struct({ code: text, message: text, outcome: OUTCOME, metadata: METADATA });
+/** The tag, lengths and time to live of a step, at most. */
+const STEP_BYTES = 16;
 const TWO_TO_32 = 0x1_0000_0000;
 
 const BY_KIND: (Definition | undefined)[] = [];
@@ -185,7 +187,12 @@ export function readBody(reader: ByteReader, kind: number): CommandBody {
 
 function sizeHint(body: CommandBody): number {
   if (body.type === "put") return body.key.length + body.value.length;
-  return body.type === "delete" ? body.key.length : 192;
+  if (body.type !== "batch") return body.type === "delete" ? body.key.length : 192;
+  let bytes = 0;
+  for (const step of body.operations) {
+    bytes += STEP_BYTES + step.key.length + (step.type === "put" ? step.value.length : 0);
+  }
+  return bytes;
 }
 
 /** A put's result is the most frequent one, so it is encoded without a writer. */

@@ -113,8 +113,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   ): Promise<(V | undefined)[]>;
 
   /**
-   * Stores entries, `[key, value]` pairs or a `Map`: each value separately, in any order and on any
-   * shards, within one deadline. After a failure some may have been written;
+   * Stores entries, `[key, value]` pairs or a `Map`, in any order and on any shards, within one
+   * deadline. Keys of one shard may share a revision. After a failure some may have been written;
    * {@link TitanClient.batch} writes all or nothing.
    * @example await client.putMany(Object.entries({ a: "1", b: "2" }));
    */

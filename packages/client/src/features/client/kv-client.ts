@@ -10,7 +10,8 @@ import {
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
-import { forMany, writeMany } from "../../call/many.js";
+import { putAll } from "../../call/bulk-puts.js";
+import { forMany } from "../../call/many.js";
 import { READ, REPEATABLE_WRITE } from "../../call/natures.js";
 import type { CallScope } from "../../model/call-scope.js";
 import { parseEndpoint } from "../../model/endpoint-address.js";
@@ -186,22 +187,15 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   ): Promise<void> {
     options ??= {};
     checkOptions(options, PUT_OPTIONS, "putMany()");
-    const { caller } = this.shared;
-    const nature = options.retryUnknown === true ? REPEATABLE_WRITE : undefined;
     const quorum = writeQuorum(options);
     const prepare = (entry: api.PutEntry<V>): PutRequest => {
       checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
       const { key, value, ttlMs = options.ttlMs } = entry;
       return this.codec.put(key, value, ttlMs, quorum);
     };
-    const write = (request: PutRequest, one: api.PutOptions) =>
-      caller.call("put", request, one, nature);
-    await writeMany(
-      caller,
-      listEntries<api.PutEntry<V>, Key, V>(entries),
-      { prepare, write },
-      options,
-    );
+    // An invalid entry is refused before anything is written.
+    const puts = Array.from(listEntries<api.PutEntry<V>, Key, V>(entries), prepare);
+    await putAll(this.shared.caller, puts, options);
   }
 
   async getEntry(key: Key, options?: api.GetOptions): Promise<api.Entry<V, K> | undefined> {

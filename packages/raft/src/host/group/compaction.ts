@@ -39,6 +39,9 @@ export class Compaction {
   #isCheckpoint = false;
   /** The applied index at the last attempt. */
   #triedAt = 0;
+  #bytesSinceTry = 0;
+  /** How many entries before the snapshot in progress stay in the log. */
+  #keepEntries: number;
   /** Resolves when the snapshot file that is being written is complete. Never rejects. */
   #storing: Promise<void> | undefined;
   /** The newest snapshot that is in the log, or on its way there. */
@@ -50,6 +53,7 @@ export class Compaction {
     this.#group = group;
     this.#storage = storage;
     this.#options = options;
+    this.#keepEntries = options.keepEntries;
     const snapshot = this.#storage.snapshot();
     const index = snapshot?.meta.index ?? INDEX_ZERO;
     this.#snapshot = { index, file: snapshotFile(snapshot) };
@@ -66,6 +70,7 @@ export class Compaction {
   /** Counts an applied entry towards the next compaction. */
   count(entry: Entry): void {
     this.#bytes += entry.data.length;
+    this.#bytesSinceTry += entry.data.length;
     this.#entries += 1;
   }
 
@@ -150,8 +155,9 @@ export class Compaction {
     if (group.applied.index <= this.#snapshot.index) return;
     if (!knowsItsConfig(group)) return;
     const sinceLast = group.applied.index - Math.max(this.#triedAt, this.#snapshot.index);
-    const isDue =
-      this.#mustCut || (this.#hasCheckpoints && sinceLast >= this.#options.checkpointEntries);
+    const { checkpointEntries, checkpointBytes, keepEntries } = this.#options;
+    const isFar = sinceLast >= checkpointEntries || this.#bytesSinceTry >= checkpointBytes;
+    const isDue = this.#mustCut || (this.#hasCheckpoints && isFar);
     if (!isDue || this.#isBusy || this.#isStopped) return;
     this.#isBusy = true;
     const { machine, sessions } = group;
@@ -160,8 +166,12 @@ export class Compaction {
         this.#isBusy = false;
         return undefined;
       }
-      this.#triedAt = group.applied.index;
       this.#isCheckpoint = !this.#mustCut;
+      // The entries since the last attempt stand for the sizes of those before them.
+      const fitting = Math.ceil((sinceLast * checkpointBytes) / this.#bytesSinceTry);
+      this.#keepEntries = this.#isCheckpoint && fitting < keepEntries ? fitting : keepEntries;
+      this.#triedAt = group.applied.index;
+      this.#bytesSinceTry = 0;
       this.#isWanted = false;
       if (!this.#isCheckpoint) this.#countAnew();
       if (machine.kind === "on-disk") return this.#cutBehind(machine);
@@ -198,7 +208,7 @@ export class Compaction {
     const { config, core, host } = this.#group;
     const all = [...config.voters, ...config.votersOutgoing, ...config.learners];
     if (!all.every((member) => member === host.nodeId || host.upPeers.has(member))) return true;
-    return core.status().members.some(({ match }) => match < index - this.#options.keepEntries);
+    return core.status().members.some(({ match }) => match < index - this.#keepEntries);
   }
 
   /** Asks the state machine to make all that it holds durable, and cuts the log behind that. */
@@ -292,7 +302,7 @@ export class Compaction {
     const options = this.#options;
     const retention = this.#retention;
     this.#retention = "default";
-    const keepEntries = retention === "default" ? options.keepEntries : 0;
+    const keepEntries = retention === "default" ? this.#keepEntries : 0;
     const cut = shiftIndex(index, -Math.min(index, keepEntries));
     const unneeded = unneededThrough(this.#group);
     if (unneeded !== undefined && unneeded < cut && retention !== "none") {

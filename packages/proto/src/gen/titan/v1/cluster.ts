@@ -548,7 +548,14 @@ export interface GetClusterMapResponse {
     | ClusterHealth
     | undefined;
   /** Set in the response to a `probe` by a node that serves PipelineCall.first_page. */
-  pipelinesScans?: boolean | undefined;
+  pipelinesScans?:
+    | boolean
+    | undefined;
+  /**
+   * Set in the response to a `probe` if a client may combine independent puts into batches. It is false
+   * while the node or a keyspace has a rate limit, which counts a batch as one call.
+   */
+  combinesPuts?: boolean | undefined;
 }
 
 /** Takes a node out of the cluster. */

@@ -2823,6 +2823,7 @@ function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<clus
   }
   if ($m.health != null) { $w.open(50); writeClusterHealth($w, $m.health); $w.close(); }
   if ($m.pipelinesScans != null) { $w.bool(56, $m.pipelinesScans); }
+  if ($m.combinesPuts != null) { $w.bool(64, $m.combinesPuts); }
 }
 
 function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClusterMapResponse {
@@ -2833,6 +2834,7 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
   let keyspaces: cluster.GetClusterMapResponse["keyspaces"] = [];
   let health: cluster.GetClusterMapResponse["health"] = undefined;
   let pipelinesScans: cluster.GetClusterMapResponse["pipelinesScans"] = undefined;
+  let combinesPuts: cluster.GetClusterMapResponse["combinesPuts"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2857,12 +2859,15 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
       case 56:
         pipelinesScans = $r.bool();
         break;
+      case 64:
+        combinesPuts = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodes, shards, keyspaces, health, pipelinesScans };
+  return { clusterId, epoch, nodes, shards, keyspaces, health, pipelinesScans, combinesPuts };
 }
 
 function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetClusterMapResponse>): cluster.GetClusterMapResponse {
@@ -2874,6 +2879,7 @@ function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetCluste
     keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
     health: $m.health == null ? undefined : completeClusterHealth($m.health),
     pipelinesScans: $m.pipelinesScans ?? undefined,
+    combinesPuts: $m.combinesPuts ?? undefined,
   };
 }
 
