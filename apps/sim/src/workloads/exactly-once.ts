@@ -43,7 +43,7 @@ export const ledger: Workload = ({ clients }) => {
           sdk.update("list", (list = "") => `${list} ${key}`, options),
         );
         updates.set(key, outcome);
-      } else if (client.dice.chance(0.2)) {
+      } else if (client.dice.chance(0.25)) {
         const keys = Array.from({ length: 6 }, (_, at) => `${key}/${at}`);
         const { outcome } = await client.call(`putMany ${key}`, (sdk, options) =>
           sdk.putMany(

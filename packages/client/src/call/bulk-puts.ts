@@ -29,7 +29,7 @@ const REFUSALS: ReadonlySet<string> = new Set([
 export async function putAll(
   caller: Caller,
   puts: Group,
-  { retryUnknown = false, ...options }: CallOptions & { retryUnknown?: boolean | undefined },
+  { retryUnknown, ...options }: CallOptions & { retryUnknown?: boolean | undefined },
 ): Promise<void> {
   const { clock } = caller.context;
   const { timeoutMs, maxConcurrentCalls } = caller.options;
