@@ -7,6 +7,7 @@ import { EventEmitter } from "node:events";
 import { continuingScan, type RawEntry } from "@titan/kv-common";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { reasonOf } from "@titan/platform";
+import { pinDirectory } from "../api/adapter-directory.js";
 import type { Bitcask } from "../api/bitcask.js";
 import { Clears, deleteKeys } from "../api/delete-keys.js";
 import { partlyDeleted } from "../engine/write/range-deletion.js";
@@ -60,6 +61,7 @@ export class KeyvBitcask extends EventEmitter {
   declare legacyKeys?: boolean | undefined;
   readonly #namespaces = new KeyvNamespaces(this);
   readonly #options: KeyvBitcaskOptions | undefined;
+  readonly #directory: () => string;
   #release: (() => Promise<void>) | undefined;
   #released: Promise<void> | undefined;
   #store: AdaptedStore | undefined;
@@ -95,6 +97,7 @@ export class KeyvBitcask extends EventEmitter {
     if (typeof store !== "string")
       this.#store = new AdaptedStore(Promise.resolve(store), "isRaw" in store);
     this.opts = { url: typeof store === "string" ? store : store.directory, dialect: "sqlite" };
+    this.#directory = pinDirectory(this.opts.url, options);
   }
 
   /**
@@ -283,11 +286,11 @@ export class KeyvBitcask extends EventEmitter {
     try {
       const { shared, ...options } = this.#options ?? {};
       if (shared === true) {
-        const store = await openShared(this.opts.url, options);
+        const store = await openShared(this.#directory(), options);
         this.#release = () => store.close();
         return store;
       }
-      const acquired = acquireStore(this.opts.url, options);
+      const acquired = acquireStore(this.#directory(), options);
       const store = await acquired.store;
       this.#release = () => releaseStore(acquired);
       return store;

@@ -1,4 +1,5 @@
 import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
+import { pinDirectory } from "../api/adapter-directory.js";
 import { Bitcask } from "../api/bitcask.js";
 import { Clears, deleteKeys } from "../api/delete-keys.js";
 import type { MergeResult } from "../engine/merge/merge.js";
@@ -89,6 +90,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   VDefault
 > {
   readonly #location: string;
+  readonly #directory: () => string;
   readonly #isShared: boolean;
   #store: LevelStore | undefined;
   readonly #clears = new Clears();
@@ -108,6 +110,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     super(shared ? SHARED_MANIFEST : MANIFEST, "shared" in Object(options) ? others : options);
     this.#isShared = shared;
     this.#location = location;
+    this.#directory = pinDirectory(location, options);
   }
 
   /** The directory, as given to the constructor. */
@@ -172,9 +175,9 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     this.#options = toStoreOptions(options);
     const open: Open = this.#isShared ? openShared : Bitcask.open;
     try {
-      if (options["errorIfExists"] === true)
-        await assertMissing(open, this.#location, this.#options);
-      this.#store = await open(this.#location, this.#options);
+      const directory = this.#directory();
+      if (options["errorIfExists"] === true) await assertMissing(open, directory, this.#options);
+      this.#store = await open(directory, this.#options);
     } catch (error) {
       if (!isBitcaskError(error) || error.code !== "BITCASK_NOT_FOUND") throw toLevelError(error);
       const message = `the database does not exist: ${this.#location}`;
