@@ -80,7 +80,7 @@ export type BitcaskErrorCode =
   | "BITCASK_TRANSACTION_TOO_LARGE"
   /** A transaction was nested, a read was not awaited, or `tx` was used after its callback. */
   | "BITCASK_TRANSACTION_MISUSED"
-  /** A watch exceeded `maxBufferedBytes`, or was given `from`. Watch again with `initial`. */
+  /** A watch exceeded `maxBufferedBytes`, was given `from`, or may have missed a change of a shared store. Watch again with `initial`. */
   | "BITCASK_COMPACTED"
   /** The index of keys needs more memory than `maxKeydirBytes`. A refused write did not happen. */
   | "BITCASK_INDEX_FULL"

@@ -1,5 +1,5 @@
 /** An owner is killed at a chosen append, and the writes that were sent to it get their results. */
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, test } from "vitest";
@@ -242,6 +242,32 @@ test("confirmed receipts do not pile up, and a handover leaves none", async () =
   expect(readFileSync(join(directory, files()[0] ?? "")).length).toBeLessThan(1_500_000);
   await owner.close();
   expect(files()).toEqual([]);
+});
+
+test("a running owner removes taken values from current and sealed receipts", async () => {
+  let aheadMs = 0;
+  const clock = {
+    monotonicMs: () => performance.now(),
+    wallMs: () => Date.now() + aheadMs,
+    schedule(delayMs: number, run: () => void) {
+      const timer = setTimeout(run, delayMs === 60_000 ? 20 : delayMs);
+      return () => clearTimeout(timer);
+    },
+  };
+  const directory = newDirectory();
+  const owner = await open(directory, { ports: { clock } });
+  const follower = await open(directory, { timeoutMs: 4000 });
+  writeFileSync(join(directory, "receipts.0123456789abcdef.1.read"), "secret");
+  await owner.put("job", "secret");
+  await follower.take({ prefix: "job" });
+  await owner.merge({ all: true });
+  const filesWithValue = () =>
+    readdirSync(directory).filter((name) => readFileSync(join(directory, name)).includes("secret"));
+  await expect
+    .poll(filesWithValue, { timeout: 60_000 })
+    .toEqual([expect.stringMatching(/^receipts/)]);
+  aheadMs = 3_700_000;
+  await expect.poll(filesWithValue, { timeout: 60_000 }).toEqual([]);
 });
 
 test("no expiry is reported twice if the owner ends during a sweep", async () => {

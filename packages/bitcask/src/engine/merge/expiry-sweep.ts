@@ -51,6 +51,11 @@ export class ExpirySweep {
     this.#onSwept = onSwept;
   }
 
+  /** No key in the keydir expires before this time. 0 if that is unknown. */
+  get nextExpiry(): number {
+    return this.#running === undefined ? this.#earliest : 0;
+  }
+
   /** Notes the expiry of a record that was written. */
   expect(expiresAt: number): void {
     if (expiresAt >= this.#earliest) return;

@@ -34,6 +34,7 @@ const MAX_UNWRITTEN_RECEIPTS = 4096;
 /** Bounds the sealed files, and the ledgers of followers that this owner has disconnected. */
 const MAX_KEPT = 64;
 const KEPT_MS = 3_600_000;
+const TIDY_EVERY_MS = 60_000;
 
 export interface Ledger {
   readonly ticket: Ticket;
@@ -53,6 +54,9 @@ export class Receipts {
   /** The size at which the file is replaced; 0 if it is missing or outdated. */
   #rewriteAt = 0;
   #isClosed = false;
+  #cancelTidying: () => void;
+  /** Whether receipts were confirmed, or their follower has left, since the last tidying. */
+  hasUnneeded = false;
 
   /** Also restores the holds that earlier owners have granted, and removes their oldest files. */
   static async open(
@@ -61,16 +65,12 @@ export class Receipts {
     id: string,
     holds: HoldLog,
   ): Promise<Receipts> {
-    const files = sealedFiles(directory).sort((a, b) => b.end - a.end);
-    for (const [index, { path, ownerId, end, isRead }] of files.entries()) {
+    for (const { path, ownerId, end, isRead } of removeOld(store, directory)) {
+      if (isRead) continue;
       try {
-        const ageMs = store.options.clock.wallMs() - statSync(path).ctimeMs;
-        if (index >= MAX_KEPT || ageMs > KEPT_MS) rmSync(path);
-        else if (!isRead) {
-          for (const [, , at, result, , untilMs] of await read(store, path, ownerId, end))
-            if (untilMs !== undefined) holds.restore(result as ByteEntry[], untilMs, at - 1);
-          renameSync(path, `${path}.read`);
-        }
+        for (const [, , at, result, , untilMs] of await read(store, path, ownerId, end))
+          if (untilMs !== undefined) holds.restore(result as ByteEntry[], untilMs, at - 1);
+        renameSync(path, `${path}.read`);
       } catch {
         // As with the file of holds, a loss only ends holds early.
       }
@@ -87,7 +87,17 @@ export class Receipts {
       store.health.assertSound();
     };
     store.queue.backlog.onDrained = () => this.#dropRefused();
+    this.#cancelTidying = store.options.clock.schedule(TIDY_EVERY_MS, this.#tidy);
   }
+
+  /** Receipts contain the values of deleted keys, so none stays longer than it is needed. */
+  readonly #tidy = (): void => {
+    removeOld(this.#store, dirname(this.#file.path));
+    if (this.hasUnneeded) this.#rewriteAt = 0;
+    this.hasUnneeded = false;
+    this.flush();
+    this.#cancelTidying = this.#store.options.clock.schedule(TIDY_EVERY_MS, this.#tidy);
+  };
 
   openLedger(): Ledger {
     const number = ++this.#lastLedger;
@@ -101,6 +111,7 @@ export class Receipts {
 
   /** Called when a connection and its writes have ended. */
   closeLedger(ledger: Ledger, isUnread: boolean): void {
+    this.hasUnneeded = true;
     if (!isUnread) this.#ledgers.delete(ledger);
     else if (this.#unread.push(ledger) > MAX_KEPT)
       this.#ledgers.delete(this.#unread.shift() as Ledger);
@@ -163,6 +174,7 @@ export class Receipts {
 
   /** Called while the store is still locked. The file stays until all ledgers are closed. */
   close(): void {
+    this.#cancelTidying();
     this.flush();
     this.#isClosed = true;
     this.#file.close();
@@ -204,6 +216,21 @@ export class Receipts {
 }
 
 type SealedFile = Readonly<{ path: string; ownerId: string; end: number; isRead: boolean }>;
+
+/** @returns the sealed files that remain, the latest first */
+function removeOld({ options }: Store, directory: string): SealedFile[] {
+  const files = sealedFiles(directory).sort((a, b) => b.end - a.end);
+  return files.filter(({ path }, index) => {
+    try {
+      if (index < MAX_KEPT && options.clock.wallMs() - statSync(path).ctimeMs <= KEPT_MS)
+        return true;
+      rmSync(path);
+    } catch {
+      // The next tidying tries again.
+    }
+    return false;
+  });
+}
 
 function sealedFiles(directory: string): SealedFile[] {
   try {
