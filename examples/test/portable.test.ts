@@ -76,6 +76,11 @@ test(`${CALLS} random calls agree (TITAN_SEED=${SEED})`, async () => {
   expect(kinds).not.toContain("other");
 });
 
+test("a watch takes null for no signal", async () => {
+  const call: Call = { values: "string", method: "watch", args: [{ key: "none", signal: null }] };
+  expect(await agreed("watch", (view) => perform(view, call))).toEqual([]);
+});
+
 test("watches report the same changes", async () => {
   const events = await agreed("watch", async (view) => {
     const db = view("json");

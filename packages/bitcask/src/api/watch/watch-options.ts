@@ -34,14 +34,16 @@ export interface WatchSettings extends Interest, Pick<WatchOptions, "signal" | "
 }
 
 export function toWatchSettings(options: WatchOptions, maxKeyBytes: number): WatchSettings {
-  const { initial = false, keysOnly = false, signal, onError } = options;
+  const { initial = false, keysOnly = false, timeoutMs, onError } = options;
+  // The watches of released clients accept `null` for no signal, and portable code must not differ.
+  const signal = options.signal || undefined;
   const { progressIntervalMs = DEFAULT_PROGRESS_MS, maxBufferedBytes = DEFAULT_BUFFER_BYTES } =
     options;
   if (typeof initial !== "boolean") throw new TypeError("initial must be true or false");
   if (typeof keysOnly !== "boolean") throw new TypeError("keysOnly must be true or false");
   if (onError !== undefined && typeof onError !== "function")
     throw new TypeError("onError must be a function");
-  checkLimits(options);
+  checkLimits({ timeoutMs, signal });
   checkDuration(maxBufferedBytes, "maxBufferedBytes");
   checkDuration(progressIntervalMs, "progressIntervalMs");
   if (progressIntervalMs < MIN_PROGRESS_MS) {
