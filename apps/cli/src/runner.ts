@@ -4,7 +4,7 @@ import { setMaxListeners } from "node:events";
 import { InputError } from "@titan/kv-common/import";
 import { Interrupted, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
-import { failureOf } from "./failure.js";
+import { failureOf, isClientError } from "./failure.js";
 import { OutputClosed } from "./output/output.js";
 import { Printer } from "./output/printer.js";
 import { Streams } from "./output/streams.js";
@@ -21,7 +21,7 @@ export class Runner {
   constructor(ports: CliPorts, audience: Audience) {
     this.#ports = ports;
     this.#isShell = audience === "shell";
-    this.#streams = new Streams(ports, () => this.#interruption.abort());
+    this.#streams = new Streams(ports, (failure) => this.#interruption.abort(failure));
   }
 
   get canPrint(): boolean {
@@ -58,7 +58,9 @@ export class Runner {
         ports: this.#isShell ? { ...ports, stdin: undefined } : ports,
         print: this.#printer(settings),
       });
-      await this.#streams.finish();
+      await this.#streams.finish().catch((error: unknown) => {
+        if (!(error instanceof OutputClosed)) throw error;
+      });
       return await this.end(exitCode ?? EXIT.ok, settings);
     } catch (error) {
       const isUsage = error instanceof UsageError || error instanceof InputError;
@@ -89,13 +91,17 @@ export class Runner {
     }
   }
 
-  /** Prints why something failed, and returns the exit code for it. */
+  /**
+   * Prints why something failed, and returns the exit code for it. A command that ended only because
+   * its reader went away has succeeded. Any other failure counts, whatever became of the output.
+   */
   async fail(reason: unknown, settings: Settings, place = "", command = ""): Promise<ExitCode> {
-    await this.#streams.out.flush().catch(() => {});
     const broken = this.#streams.out.failure;
     const needsAll = reason instanceof StoppedMidway && reason.soFar.needsWholeOutput === true;
-    if (broken instanceof OutputClosed && !needsAll) return this.end(EXIT.ok, settings);
-    const error = broken === undefined ? reason : new OutputFailed(broken);
+    const isDueToOutput = broken !== undefined && (needsAll || followsFrom(reason, broken));
+    if (isDueToOutput && broken instanceof OutputClosed && !needsAll)
+      return this.end(EXIT.ok, settings);
+    const error = isDueToOutput ? new OutputFailed(broken) : reason;
     const failure = failureOf(error, settings.endpoints, command);
     await this.#printer(settings).failure({ ...failure, message: `${place}${failure.message}` });
     return failure.exitCode;
@@ -108,4 +114,11 @@ export class Runner {
   #printer(settings: Settings): Printer {
     return new Printer(this.#streams, settings, this.#isShell);
   }
+}
+
+/** A broken output is thrown by the next write, and aborts the calls that are in flight. */
+function followsFrom(reason: unknown, broken: Error): boolean {
+  if (reason instanceof StoppedMidway) return followsFrom(reason.cause, broken);
+  if (isClientError(reason)) return reason.code === "CLIENT_ABORTED";
+  return reason === broken || (reason instanceof Error && reason.name === "AbortError");
 }

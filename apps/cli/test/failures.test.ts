@@ -224,6 +224,30 @@ describe("output that cannot be written", () => {
     expect([code, stderr]).toEqual([0, ""]);
   });
 
+  test.each([
+    ["backup verify /no/such/backup", 1, "cannot read"],
+    ["backup verify /no/such/backup --timeout 5s", 1, "cannot read"],
+    ["get missing --json", 3, ""],
+  ])("%s keeps its exit code if the reader went away", async (line, exitCode, message) => {
+    const { code, stderr } = await titan(line.split(" "), { ports: { stdout: broken("EPIPE") } });
+    expect([code, stderr]).toEqual([exitCode, expect.stringContaining(message)]);
+  });
+
+  test("a scan that fails after its first line is a failure, although nobody reads that", async () => {
+    const client = testClient();
+    await client.seed("k", "v");
+    const scan = client.scan.bind(client);
+    const failing = Object.assign(client, {
+      async *scan(options: Parameters<typeof scan>[0]) {
+        yield* scan(options);
+        throw new Error("no second page");
+      },
+    }) as unknown as TestClient;
+    const ports = { stdout: broken("EPIPE") };
+    const { code, stderr } = await titan(["scan"], { client: failing, ports });
+    expect([code, stderr]).toEqual([1, expect.stringContaining("no second page")]);
+  });
+
   test("a full disk is a failure with a message", async () => {
     const ports = { stdout: broken("ENOSPC") };
     const { code, stderr } = await titan(["scan"], { client: await manyKeys(), ports });

@@ -23,13 +23,14 @@ export class Output {
   #pending: Uint8Array[] = [];
   #bytes = 0;
   #isFlushScheduled = false;
+  #lastWrite: Promise<void> = Promise.resolve();
   /** Why nothing can be written any more. */
   failure: Error | undefined;
-  readonly #onFailure: () => void;
+  readonly #onFailure: (failure: Error) => void;
   readonly #listener = (error: Error): void => this.#fail(error);
 
   /** @param onFailure called once, as soon as the stream is found to be broken */
-  constructor(stream: Writable, onFailure: () => void = () => {}) {
+  constructor(stream: Writable, onFailure: (failure: Error) => void = () => {}) {
     this.#stream = stream;
     this.#onFailure = onFailure;
     stream.on("error", this.#listener);
@@ -61,14 +62,16 @@ export class Output {
     const batch = Buffer.concat(this.#pending);
     this.#pending = [];
     this.#bytes = 0;
-    if (this.failure === undefined) {
-      await new Promise<void>((resolve) => {
+    // Even an empty write fails on a closed socket, which would end a command that has printed nothing.
+    if (this.failure === undefined && batch.length > 0) {
+      this.#lastWrite = new Promise<void>((resolve) => {
         this.#stream.write(batch, (error) => {
           if (error) this.#fail(error);
           resolve();
         });
       });
     }
+    if (this.failure === undefined) await this.#lastWrite;
     if (this.failure !== undefined) throw this.failure;
   }
 
@@ -81,6 +84,6 @@ export class Output {
     if (this.failure !== undefined) return;
     const isClosed = CLOSED_CODES.includes((error as NodeJS.ErrnoException).code);
     this.failure = isClosed ? new OutputClosed("the output was closed") : error;
-    this.#onFailure();
+    this.#onFailure(this.failure);
   }
 }

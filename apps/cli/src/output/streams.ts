@@ -16,7 +16,7 @@ export class Streams {
   readonly #status: StatusLine;
 
   /** @param onBrokenOutput is called once when standard output cannot be written any more */
-  constructor({ stdout, stderr, env }: CliPorts, onBrokenOutput: () => void) {
+  constructor({ stdout, stderr, env }: CliPorts, onBrokenOutput: (failure: Error) => void) {
     this.out = new Output(stdout, onBrokenOutput);
     this.env = env;
     this.isTerminal = stdout.isTTY === true;
