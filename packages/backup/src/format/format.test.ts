@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { type BackupPlan, parseManifest } from "../model/manifest.js";
-import { HEADER_BYTES } from "./frames.js";
+import { Frames, HEADER_BYTES } from "./frames.js";
 import { BackupWriter } from "./records.js";
 import { readBackup, verifyBackup } from "./verify.js";
 
@@ -130,3 +130,17 @@ test("a backup that was written in version 1 stays readable", async () => {
   }
   expect(found).toEqual(["greeting", "hello"]);
 });
+
+test.each([
+  [KEY, Buffer.from(`${KEY}\n`)],
+  [`${KEY}\n`, KEY],
+  [`${KEY}\r\n`, KEY],
+])(
+  "a backup with the key %j opens with another line end",
+  async (created, given) => {
+    const { header } = await Frames.create(created);
+    expect((await Frames.open(header, given, "it")).isEncrypted).toBe(true);
+    await expect(Frames.open(header, `${KEY}s`, "it")).rejects.toThrow("another key");
+  },
+  60_000,
+);

@@ -3,6 +3,7 @@
  * and chained to the previous one by its checksum. See docs/formats/cluster-backup.md.
  */
 
+import { isUtf8 } from "node:buffer";
 import { createHash, randomBytes, scrypt } from "node:crypto";
 import { promisify } from "node:util";
 import {
@@ -88,8 +89,10 @@ export class Frames {
       return new Frames(header, undefined);
     }
     if (secret === undefined) throw refusal("is encrypted: provide its encryption key");
-    const { key, check } = await deriveKey(secret, header);
-    if (check.equals(header.subarray(AT.keyCheck, AT.checksum))) return new Frames(header, key);
+    for (const form of formsOf(secret)) {
+      const { key, check } = await deriveKey(form, header);
+      if (check.equals(header.subarray(AT.keyCheck, AT.checksum))) return new Frames(header, key);
+    }
     throw refusal("was encrypted with another key: provide the key that it was created with");
   }
 
@@ -188,6 +191,16 @@ function checkHeader(header: Buffer, name: string, { oldest, current }: Versions
   if (!sha256(header.subarray(0, AT.checksum)).equals(header.subarray(AT.checksum))) {
     throw corrupt(name, "wrong checksum in the header");
   }
+}
+
+/** The CLI trims a key file, and a program that reads the same file usually does not. */
+function* formsOf(secret: string | Uint8Array): Generator<string | Uint8Array> {
+  yield secret;
+  if (typeof secret !== "string" && !isUtf8(secret)) return;
+  const given = typeof secret === "string" ? secret : Buffer.from(secret).toString();
+  const text = given.replaceAll("\r\n", "\n").trim();
+  for (const form of [text, `${text}\n`, `${text}\n`.replaceAll("\n", "\r\n")])
+    if (form !== given && Buffer.byteLength(form) >= MIN_SECRET_BYTES) yield form;
 }
 
 async function deriveKey(secret: string | Uint8Array, header: Buffer) {
