@@ -140,7 +140,8 @@ export class Follower {
       failures = failure === undefined ? 0 : failures + 1;
       if (this.#bases.fatal !== undefined) throw this.#bases.fatal;
       await this.#judge(failure ?? this.#spool.failure, startedMs);
-      if (failure === undefined) this.#rounds += 1;
+      // Only retention can make room in a full target.
+      if (failure === undefined || isFull(failure.error)) this.#rounds += 1;
       if (!isStopping()) this.#startTasks();
       await this.#options.onProgress?.(this.#progress());
       // The spool empties only if cuts are taken more slowly than they are uploaded.
@@ -166,7 +167,9 @@ export class Follower {
     this.#outage ??= { sinceMs: startedMs, hasWarned: false };
     const sinceMs = Math.max(this.#outage.sinceMs, this.#spool.uploadedMs, this.#cuts.savedMs);
     const stalledMs = this.#calls.clock.monotonicMs() - sinceMs;
-    const isAtStart = failure !== undefined && this.#rounds === 0 && !this.#spool.isInherited;
+    const hasWorked =
+      this.#spool.isInherited || (isFull(error) && this.#bases.newest !== undefined);
+    const isAtStart = failure !== undefined && this.#rounds === 0 && !hasWorked;
     if (isAtStart || stalledMs >= this.#timing.retryForMs || isFatal(error)) throw error;
     if (this.#outage.hasWarned || (failure === undefined && stalledMs < WARN_AFTER_MS)) return;
     this.#outage.hasWarned = true;
@@ -340,6 +343,10 @@ export class Follower {
   async #warn(message: string): Promise<unknown> {
     return this.#options.onWarning?.(message);
   }
+}
+
+function isFull(error: unknown): boolean {
+  return isBackupError(error) && error.code === "BACKUP_DISK_FULL";
 }
 
 function isFatal(error: unknown): boolean {

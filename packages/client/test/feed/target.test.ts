@@ -91,3 +91,22 @@ test("a directory that only contains backups leads to them", async () => {
     await expect(verify(series)).rejects.toThrow(`the newest is ${series.at(`${newer}`).location}`);
   }
 });
+
+test.each([0, 1_000_000])(
+  "a follower with a lower keep frees a full target (spool of %i bytes)",
+  async (spoolBytes) => {
+    const { rig, follower, data } = await started({ fullIntervalMs: 2_000 });
+    await rig.busy(8);
+    await follower.stop();
+    const full = new BackupError("BACKUP_DISK_FULL", "no space");
+    rig.onStorage = async (operation, _, run) =>
+      ["create", "write"].includes(operation) && rig.objects.has(data)
+        ? Promise.reject(full)
+        : run();
+    const next = rig.follow({ keep: 1, baseIntervalMs: 2_000, spoolBytes });
+    await rig.busy(20);
+    await next.stop();
+    expect([next.error, rig.objects.has(data)]).toEqual([undefined, false]);
+    expect(await rig.restored("latest")).toEqual(rig.state());
+  },
+);
