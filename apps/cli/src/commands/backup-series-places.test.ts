@@ -1,8 +1,17 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  utimesSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { addToSeries } from "./backup-series.js";
+import { directoryPlace } from "./backup-series-places.js";
 
 test("a series whose first backup is refused removes only the directories that it made", async () => {
   const root = mkdtempSync(join(tmpdir(), "titan-series-"));
@@ -11,5 +20,24 @@ test("a series whose first backup is refused removes only the directories that i
   const steps = { create: refuse, inspect: refuse, warn: refuse };
   for (const directory of [root, join(root, "new", "series")])
     await expect(addToSeries(directory, 2, steps)).rejects.toThrow("refused");
+  expect(readdirSync(root)).toEqual([]);
+});
+
+test("a run removes an abandoned backup, but not that of a long run which it overlaps", async () => {
+  const root = mkdtempSync(join(tmpdir(), "titan-series-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const running = await directoryPlace(root);
+  const abandoned = join(root, `titan-${"0".repeat(36)}.partial`);
+  for (const path of [running.partial, abandoned]) {
+    mkdirSync(path);
+    utimesSync(path, 0, 0);
+  }
+  vi.advanceTimersByTime(5_000);
+  await vi.waitUntil(() => statSync(running.partial).mtimeMs > 0, { timeout: 20_000 });
+  await directoryPlace(root);
+  expect([running.partial, abandoned].map(existsSync)).toEqual([true, false]);
+  await running.abandon?.();
   expect(readdirSync(root)).toEqual([]);
 });

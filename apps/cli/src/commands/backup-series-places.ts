@@ -1,10 +1,10 @@
 /** How dated backups appear in a series and leave it, without ever being there by half. */
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
+import { mkdir, readdir, rename, rm, rmdir, stat, utimes } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import type { BackupManifest } from "@titan/client/backup";
-import { NodeFileSystem, reasonOf, syncNames } from "@titan/platform";
+import { NodeFileSystem, posixCode, reasonOf, syncNames } from "@titan/platform";
 import { UsageError } from "../errors.js";
 import { child, namesIn, storageAt } from "./backup-locations.js";
 
@@ -12,6 +12,9 @@ export const COMPLETE = /^titan-\d{8}T\d{9}Z$/;
 const PARTIAL = /^titan-[\da-f-]{36}\.partial$/;
 const MARK = ".partial";
 const TREE = { recursive: true, force: true };
+/** A run keeps touching its unfinished backup, so that an overlapping run leaves it alone. */
+const TOUCH_MS = 5_000;
+const ABANDONED_MS = 60_000;
 
 export interface SeriesPlace {
   /** The paths of what was there at the start, without unfinished backups. */
@@ -21,7 +24,7 @@ export interface SeriesPlace {
   /** Adds the new backup, once it is verified. @returns its path */
   publish(manifest: BackupManifest): Promise<string>;
   remove(path: string): Promise<void>;
-  /** Removes the directories that were made for the series, if they are empty. It never fails. */
+  /** Removes the new backup, and the empty directories that were made for it. It never fails. */
   abandon?(): Promise<void>;
 }
 
@@ -35,27 +38,38 @@ export async function directoryPlace(directory: string): Promise<SeriesPlace> {
   };
   const first = await mkdir(resolve(directory), { recursive: true, mode: 0o700 }).catch(refuse);
   const names = await readdir(directory).catch(refuse);
-  const abandon = async (): Promise<void> => {
-    if (first === undefined) return;
-    for (let at = resolve(directory); at.length >= first.length; at = dirname(at))
-      await rmdir(at).catch(() => {});
-  };
   const newPartial = (): string => join(directory, `titan-${randomUUID()}.partial`);
   // Renaming first means that no crash or concurrent run leaves half a backup under a dated name.
   const remove = async (old: string): Promise<void> => {
     const doomed = newPartial();
-    await rename(old, doomed);
+    await rename(old, doomed).catch((error: unknown) => {
+      // An overlapping run was faster.
+      if (posixCode(error) !== "ENOENT") throw error;
+    });
     await rm(doomed, TREE);
   };
-  for (const name of names) if (PARTIAL.test(name)) await remove(join(directory, name));
+  for (const name of names.filter((one) => PARTIAL.test(one))) {
+    const { mtimeMs = 0 } = (await stat(join(directory, name)).catch(() => undefined)) ?? {};
+    if (Math.abs(Date.now() - mtimeMs) > ABANDONED_MS) await remove(join(directory, name));
+  }
   const partial = newPartial();
+  const touch = (): void => void utimes(partial, new Date(), new Date()).catch(() => {});
+  const touching = setInterval(touch, TOUCH_MS).unref();
+  const abandon = async (): Promise<void> => {
+    clearInterval(touching);
+    await rm(partial, TREE).catch(() => {});
+    if (first === undefined) return;
+    for (let at = resolve(directory); at.length >= first.length; at = dirname(at))
+      await rmdir(at).catch(() => {});
+  };
   const publish = async ({ startedAt }: BackupManifest): Promise<string> => {
     const path = join(directory, datedName(startedAt));
+    clearInterval(touching);
     await rename(partial, path);
     await syncNames(new NodeFileSystem(), directory);
     return path;
   };
-  const earlier = names.map((name) => join(directory, name));
+  const earlier = names.filter((name) => !PARTIAL.test(name)).map((name) => join(directory, name));
   return { earlier, partial, publish, remove, abandon };
 }
 

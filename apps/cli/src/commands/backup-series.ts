@@ -43,11 +43,13 @@ export async function addToSeries(
   const place = await (isUrl(directory)
     ? bucketPlace(directory, nowMs, signal)
     : directoryPlace(directory));
-  await steps.create(place.partial).catch(async (error: unknown) => {
-    await place.abandon?.();
-    throw error;
-  });
-  const newest = await steps.inspect(place.partial);
+  const newest = await steps
+    .create(place.partial)
+    .then(() => steps.inspect(place.partial))
+    .catch(async (error: unknown) => {
+      await place.abandon?.();
+      throw error;
+    });
   const { manifest } = newest;
   const path = await place.publish(manifest);
   const others: Dated[] = [];
