@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -79,6 +80,29 @@ test("a follower whose output is closed does not exit with 0", async () => {
   onTestFinished(() => void child.kill("SIGKILL"));
   child.stdout.destroy();
   expect(await once(child, "exit")).toEqual([1, null]);
+});
+
+test("SIGTERM interrupts a backup and a restore as Ctrl-C does", async () => {
+  const silent = createServer((socket) => void socket.on("error", () => {}).resume()).listen(
+    0,
+    "127.0.0.1",
+  );
+  await once(silent, "listening");
+  onTestFinished(() => void silent.close());
+  const env = environment(`127.0.0.1:${(silent.address() as AddressInfo).port}`);
+  const [whole, cut] = [join(directory, "whole"), join(directory, "cut")];
+  await titan("backup", whole);
+  for (const words of [
+    ["backup", cut],
+    ["backup", cut, "--keep", "1"],
+    ["restore", whole],
+  ]) {
+    const child = spawn(process.execPath, [BINARY, ...words], { env, stdio: "ignore" });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    await once(silent, "connection");
+    child.kill("SIGTERM");
+    expect(await once(child, "exit")).toEqual([130, null]);
+  }
 });
 
 test("a backup during an unfinished restore warns, and replaces no other", async () => {

@@ -2,7 +2,7 @@
 
 import type { FeedSummary, FollowProgress } from "@titan/client/backup";
 import { counted, formatDuration } from "@titan/platform";
-import { Interrupted, UsageError } from "../errors.js";
+import { UsageError } from "../errors.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
 import { parseSize } from "../quantities.js";
@@ -10,6 +10,7 @@ import {
   asService,
   readKey,
   type TransferFlags,
+  terminable,
   transferOptions,
   withProgress,
 } from "./backup-shared.js";
@@ -66,41 +67,34 @@ export function planFollow(command: CliCommand, path: string): Work | undefined 
   if (path === "-") throw new UsageError("--follow needs a directory");
   if (/^$|^s3:|:\/\//i.test(flags.spoolDir ?? "."))
     throw new UsageError("--spool-dir takes a local directory");
-  return (context) => asService(context, () => runFollow(context, path, flags));
+  return terminable((context) => asService(() => runFollow(context, path, flags)));
 }
 
 async function runFollow(context: CommandContext, path: string, flags: FollowFlags): Ending {
-  const { client, call, ports, print } = context;
+  const { client, print } = context;
   const { BackupError, followBackup } = await import("@titan/client/backup");
   const { resume: _, ...shared } = await transferOptions(flags, context);
-  const terminated = new AbortController();
-  const stopListening = ports.onSignal(() => terminated.abort(new Interrupted()), "SIGTERM");
-  try {
-    const last = await followBackup(client, path, {
-      ...shared,
-      keep: flags.keep,
-      intervalMs: flags.interval,
-      baseIntervalMs: flags.baseInterval,
-      fullIntervalMs: flags.fullInterval,
-      retryForMs: flags.retryFor,
-      spool: flags.spoolDir,
-      spoolBytes: flags.spoolSize,
-      signal: AbortSignal.any([call.signal, terminated.signal]),
-      onProgress: progressReporter(context),
-      onWarning: async (message) => {
-        await print.warn(message);
-        await print.flushWarnings(true);
-      },
-    });
-    const text = last.isRestorable
-      ? `the backup ends at ${isoOf(last.throughMs)}`
-      : "its base backup is unfinished, and continues at the next run";
-    await print.done(`Stopped; ${text}`, toEvent("stopped", last));
-    if (!last.isRestorable)
-      throw new BackupError("BACKUP_INCOMPLETE", "nothing can be restored from the backup yet");
-  } finally {
-    stopListening();
-  }
+  const last = await followBackup(client, path, {
+    ...shared,
+    keep: flags.keep,
+    intervalMs: flags.interval,
+    baseIntervalMs: flags.baseInterval,
+    fullIntervalMs: flags.fullInterval,
+    retryForMs: flags.retryFor,
+    spool: flags.spoolDir,
+    spoolBytes: flags.spoolSize,
+    onProgress: progressReporter(context),
+    onWarning: async (message) => {
+      await print.warn(message);
+      await print.flushWarnings(true);
+    },
+  });
+  const text = last.isRestorable
+    ? `the backup ends at ${isoOf(last.throughMs)}`
+    : "its base backup is unfinished, and continues at the next run";
+  await print.done(`Stopped; ${text}`, toEvent("stopped", last));
+  if (!last.isRestorable)
+    throw new BackupError("BACKUP_INCOMPLETE", "nothing can be restored from the backup yet");
 }
 
 /** Prints a line when the follower's state changes, and keeps the status line current. */
@@ -175,6 +169,8 @@ function linesOf(summary: FeedSummary): string[] {
     const before = intervals[at - 1];
     if (before !== undefined) lines.push(`GAP        ${period(before.to, from)}`);
     lines.push(`restorable ${period(from, to)}`);
+    for (const pause of summary.pauses?.filter((one) => from <= one.from && one.to <= to) ?? [])
+      lines.push(`  no cuts  ${period(pause.from, pause.to)}, restores as its start`);
   }
   const reason = damage.length > 0 ? "" : " yet: no base backup is finished";
   if (intervals.length === 0) lines.push(`restorable nothing${reason}`);

@@ -1,6 +1,7 @@
 /** What the commands that write or read backups share: flags, progress and descriptions. */
 
 import { Buffer } from "node:buffer";
+import { setMaxListeners } from "node:events";
 import type {
   BackupManifest,
   BackupOptions,
@@ -8,12 +9,13 @@ import type {
   BackupRescue,
   BackupSource,
 } from "@titan/client/backup";
-import { StoppedMidway, UsageError } from "../errors.js";
+import { Interrupted, StoppedMidway, UsageError } from "../errors.js";
 import { readChunks, readValue } from "../input/read.js";
 import { formatCount } from "../output/format.js";
+import { OutputClosed } from "../output/output.js";
 import { PROGRESS_INTERVAL_MS, progressText } from "../output/progress.js";
 import { toRange } from "../parse/arguments.js";
-import type { CommandContext, Ending } from "../parse/command.js";
+import type { CommandContext, Ending, Work } from "../parse/command.js";
 
 /** These include the global options, which are absent unless they were given. */
 export interface TransferFlags {
@@ -114,13 +116,28 @@ export async function withProgress<Result>(
   }
 }
 
+/** Makes SIGTERM interrupt the work as Ctrl-C does, since that is how schedulers end a job. */
+export function terminable(work: Work): Work {
+  return async (context) => {
+    const terminated = new AbortController();
+    const { call, ports } = context;
+    const stopListening = ports.onSignal(() => terminated.abort(new Interrupted()), "SIGTERM");
+    const signal = AbortSignal.any([call.signal, terminated.signal]);
+    setMaxListeners(0, signal);
+    try {
+      return await work({ ...context, call: { ...call, signal } });
+    } finally {
+      stopListening();
+    }
+  };
+}
+
 /** Other commands exit with 0 when their reader goes away, but that would pass for a clean stop here. */
-export async function asService({ print }: CommandContext, run: () => Ending): Ending {
+export async function asService(run: () => Ending): Ending {
   try {
     return await run();
   } catch (error) {
-    await print.streams.out.flush().catch(() => {});
-    if (print.streams.out.failure === undefined) throw error;
+    if (!(error instanceof OutputClosed)) throw error;
     const soFar = { text: "it has stopped following", counts: {}, needsWholeOutput: true };
     throw new StoppedMidway(error, { ...soFar, outcome: "unknown" });
   }

@@ -14,6 +14,7 @@ import {
   describe,
   readKey,
   type TransferFlags,
+  terminable,
   toSources,
   transferOptions,
   withProgress,
@@ -66,12 +67,12 @@ export function registerBackup(program: CliCommand): void {
       throw new UsageError("--manifest takes a path that ends in .json");
     }
     const { keep } = flags;
-    if (keep === undefined) return (context) => runBackup(context, first, flags);
+    if (keep === undefined) return terminable((context) => runBackup(context, first, flags));
     if (first === "-") throw new UsageError("--keep needs a directory");
     if (flags.base !== undefined || flags.resume || flags.stale) {
       throw new UsageError("--keep cannot be used with --base, --resume or --stale");
     }
-    return (context) => runSeries(context, first, keep, flags);
+    return terminable((context) => runSeries(context, first, keep, flags));
   });
 }
 

@@ -10,6 +10,7 @@ import {
   describe,
   parseToken,
   type TransferFlags,
+  terminable,
   toSources,
   transferOptions,
   withProgress,
@@ -67,7 +68,10 @@ export function registerRestore(program: CliCommand): void {
     if ((flags.replace || flags.onlyMissing) && flags.prefix === "") {
       throw new UsageError("--prefix is empty: omit it if you mean all keys");
     }
-    return planFollowRestore(command, paths) ?? ((context) => runRestore(context, paths, flags));
+    return (
+      planFollowRestore(command, paths) ??
+      terminable((context) => runRestore(context, paths, flags))
+    );
   });
 }
 

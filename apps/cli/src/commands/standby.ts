@@ -4,7 +4,13 @@ import type { FollowRestoreProgress, PromoteResult } from "@titan/client/backup"
 import { StoppedMidway, UsageError } from "../errors.js";
 import { formatDuration } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
-import { asService, clusterOptions, parseToken, type TransferFlags } from "./backup-shared.js";
+import {
+  asService,
+  clusterOptions,
+  parseToken,
+  type TransferFlags,
+  terminable,
+} from "./backup-shared.js";
 
 interface PromoteFlags extends TransferFlags {
   readonly force?: true;
@@ -23,14 +29,12 @@ export function planFollowRestore(command: CliCommand, paths: readonly string[])
   const [path] = paths;
   if (path === undefined || path === "-" || paths.length > 1)
     throw new UsageError("--follow takes the directory or URL of one continuous backup");
-  return (context) => asService(context, () => runFollow(context, path, flags));
+  return terminable((context) => asService(() => runFollow(context, path, flags)));
 }
 
 async function runFollow(context: CommandContext, path: string, flags: TransferFlags): Ending {
-  const { client, call, ports, print } = context;
+  const { client, print } = context;
   const { followRestore } = await import("@titan/client/backup");
-  const terminated = new AbortController();
-  const stopListening = ports.onSignal(() => terminated.abort(), "SIGTERM");
   let last: FollowRestoreProgress | undefined;
   const onProgress = async (progress: FollowRestoreProgress): Promise<void> => {
     const { phase, moment = null, lagMs = 0 } = progress;
@@ -45,21 +49,16 @@ async function runFollow(context: CommandContext, path: string, flags: TransferF
       moment === null ? phase : `${phase}${reached}, lag ${formatDuration(lagMs)}`,
     );
   };
-  try {
-    const event = await followRestore(client, path, {
-      ...(await clusterOptions(flags, context)),
-      signal: AbortSignal.any([call.signal, terminated.signal]),
-      onProgress,
-      onWarning: async (message) => {
-        await print.warn(message);
-        await print.flushWarnings(true);
-      },
-    });
-    const text = event === "promoted" ? "The cluster has been promoted" : "Stopped";
-    await print.done(text, { event, moment: last?.moment ?? null });
-  } finally {
-    stopListening();
-  }
+  const event = await followRestore(client, path, {
+    ...(await clusterOptions(flags, context)),
+    onProgress,
+    onWarning: async (message) => {
+      await print.warn(message);
+      await print.flushWarnings(true);
+    },
+  });
+  const text = event === "promoted" ? "The cluster has been promoted" : "Stopped";
+  await print.done(text, { event, moment: last?.moment ?? null });
 }
 
 const PHASES = {
@@ -74,7 +73,7 @@ export function registerPromote(program: CliCommand): void {
     .description(
       "Applies the rest of a continuous backup to a standby, and makes it an ordinary cluster, for good.",
     )
-    .argument("[path]", "the continuous backup; omit it only if the backup is lost")
+    .argument("[path]", "the continuous backup (default: the one last followed, if it can be read)")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--force", "promote even if the backup shows that the primary is running")
     .option("--accept-partial", "promote even if keys are missing or transactions are partial")

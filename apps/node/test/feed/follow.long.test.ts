@@ -123,8 +123,8 @@ test("every kind of write is restored, across a split, a crash and a pause of th
   await backup.stop();
 
   expect(backup.progress?.gaps).toBe(0);
-  // On a slow machine the pauses split the intervals, but one base still leads to all of them.
-  expect((await verifyFeed(backup.storage)).bases).toHaveLength(1);
+  const { bases, intervals } = await verifyFeed(backup.storage);
+  expect([bases.length, intervals.length]).toEqual([1, 1]);
   for (const [at, [time, expected]] of moments.entries()) {
     const copy = await backup.restored(time);
     expect(await contents(copy)).toEqual(expected);

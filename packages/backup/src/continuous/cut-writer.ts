@@ -379,7 +379,9 @@ export class CutWriter {
       ({ name }) => selection.keyspaces?.includes(name) ?? !PROGRESS_KEYSPACE.test(name),
     );
     const settings = await readSettings(this.#calls, { keyspaces }, access);
-    const catalog = { keyspaces, settings, endpoints: await endpointsOf(this.#calls) };
+    const isRestoring = all.some(({ name }) => PROGRESS_KEYSPACE.test(name));
+    const endpoints = await endpointsOf(this.#calls);
+    const catalog = { keyspaces, settings, endpoints, ...(isRestoring && { isRestoring }) };
     const isSame = known !== undefined && JSON.stringify(known.catalog) === JSON.stringify(catalog);
     return isSame ? known.catalog : catalog;
   }

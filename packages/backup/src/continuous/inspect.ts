@@ -90,12 +90,13 @@ async function summarize(store: FeedStore, planner: Planner) {
     kind: isFull ? ("full" as const) : ("incremental" as const),
     time: isoOf(readyMs),
   }));
-  const { intervals, damage } = await planner.survey();
+  const { intervals, pauses, damage } = await planner.survey();
   const last = intervals.at(-1);
   const plan = last && (await unlessDamaged(planner.plan(Date.parse(last.to))));
   const hasQuorum = plan?.catalog.keyspaces.some(({ quorum }) => quorum !== undefined);
   const summary: FeedSummary = {
     ...{ id, clusterId, encrypted: store.isEncrypted, selection, intervals, bases },
+    ...(pauses.length > 0 && { pauses }),
     ...(damage.length > 0 && { damage: damage.map(({ message }) => message) }),
     ...(plan && hasQuorum && { quorumCopiedAt: isoOf(quorumThroughMs(plan)) }),
   };

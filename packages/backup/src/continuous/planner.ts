@@ -21,7 +21,7 @@ import type { FeedInterval } from "../model/feed-options.js";
 import type { VerifyOptions } from "../model/options.js";
 import { type Findings, toDamage } from "./damage.js";
 import { type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
-import { endsPause, notCovered, withLastMoment, withoutPauses } from "./timeline.js";
+import { endsPause, isoOf, notCovered, pausesIn, withLastMoment } from "./timeline.js";
 import type { Delta, FeedBase, FeedPlan } from "./types.js";
 
 /** Both methods check every byte. */
@@ -75,9 +75,12 @@ export class Planner {
     this.#head = seen.head;
   }
 
-  /** The periods that can be restored, oldest first, and the damage that is known. */
-  async survey(): Promise<{ intervals: FeedInterval[]; damage: BackupError[] }> {
+  /** The periods that can be restored, oldest first, their pauses, and the damage that is known. */
+  async survey(): Promise<
+    Record<"intervals" | "pauses", FeedInterval[]> & { damage: BackupError[] }
+  > {
     const intervals: FeedInterval[] = [];
+    const pauses: FeedInterval[] = [];
     const damage = new Map<string, BackupError>();
     let covered = 0;
     for (const entry of this.entries) {
@@ -89,7 +92,8 @@ export class Planner {
         }
         if (entry.run === 0 || entry.ready <= covered) continue;
         const span = await this.#span(entry);
-        intervals.push(...(await withoutPauses(this.#store, span)));
+        pauses.push(...(await pausesIn(this.#store, span)));
+        intervals.push({ from: isoOf(span.first.cut.timeMs), to: isoOf(span.toMs) });
         covered = span.last.cut.sequence;
         if (span.damage !== undefined) throw span.damage;
         await this.#store.cutRecord(entry.from);
@@ -98,7 +102,7 @@ export class Planner {
         damage.set(found.message, found);
       }
     }
-    return { intervals, damage: [...damage.values()] };
+    return { intervals, pauses, damage: [...damage.values()] };
   }
 
   /** The last moment that can be restored, even if damage follows it. */

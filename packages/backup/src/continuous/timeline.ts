@@ -7,6 +7,9 @@ import type { CutRecord, FeedStore } from "./feed-store.js";
 /** A cut may be this much later than its interval without counting as a pause. */
 export const MAX_LAG_MS = 5_000;
 
+export const HALF_RESTORED =
+  "a restore into the original cluster was unfinished at this moment, so it may have only a part of the keys";
+
 export function isoOf(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
@@ -23,24 +26,21 @@ export function lastResumption(record: CutRecord): number {
   return Math.min(record.cut.sequence, record.resumedAt ?? record.writer.since);
 }
 
-/** Splits the time from `first` to `toMs` at its pauses. It reads two records for each. */
-export async function withoutPauses(
+/** The pauses between two cuts of one run, oldest first. It reads two records for each. */
+export async function pausesIn(
   store: FeedStore,
-  { first, last, toMs }: { first: CutRecord; last: CutRecord; toMs: number },
+  { first, last }: { first: CutRecord; last: CutRecord },
 ): Promise<FeedInterval[]> {
-  const intervals: FeedInterval[] = [];
-  let to = isoOf(toMs);
+  const pauses: FeedInterval[] = [];
   let record: CutRecord | undefined = last;
   while (record !== undefined && lastResumption(record) > first.cut.sequence) {
     const sequence = lastResumption(record);
     const resumed = await store.readableCut(sequence);
-    if (resumed?.previous !== undefined && endsPause(resumed)) {
-      intervals.unshift({ from: isoOf(resumed.cut.timeMs), to });
-      to = isoOf(resumed.previous.throughMs);
-    }
+    if (resumed?.previous !== undefined && endsPause(resumed))
+      pauses.unshift({ from: isoOf(resumed.previous.throughMs), to: isoOf(resumed.cut.timeMs) });
     record = await store.readableCut(sequence - 1);
   }
-  return [{ from: isoOf(first.cut.timeMs), to }, ...intervals];
+  return pauses;
 }
 
 /** Adds the last time that works to an error about damage. */

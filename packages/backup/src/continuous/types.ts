@@ -41,6 +41,8 @@ export interface FeedCatalog {
   readonly settings: ClusterSettings;
   /** Some addresses of the cluster, at which a promotion checks that it has stopped. */
   readonly endpoints?: readonly string[];
+  /** Set while a restore into empty keyspaces of the cluster is unfinished. */
+  readonly isRestoring?: true;
 }
 
 /**

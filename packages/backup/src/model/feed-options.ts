@@ -59,7 +59,7 @@ export interface FollowProgress {
   readonly error: string | undefined;
 }
 
-/** A period of which every moment can be restored. Times are in ISO 8601. */
+/** A period of a continuous backup. Times are in ISO 8601. */
 export interface FeedInterval {
   readonly from: string;
   readonly to: string;
@@ -70,8 +70,13 @@ export interface FeedSummary {
   readonly clusterId: string;
   readonly encrypted: boolean;
   readonly selection: BackupPlan["selection"];
-  /** Oldest first. Gaps lie between them. */
+  /** The periods of which every time can be restored, oldest first. Gaps lie between them. */
   readonly intervals: readonly FeedInterval[];
+  /**
+   * The periods inside the intervals in which keys changed but no cut was taken, oldest first. A time
+   * in one restores the state at its `from`. Its changes are restored from its `to` on.
+   */
+  readonly pauses?: readonly FeedInterval[];
   /** Files that are known to be missing or damaged. No listed moment needs them. */
   readonly damage?: readonly string[];
   /** When the quorum keyspaces of the latest moment were copied. Absent if there are none. */

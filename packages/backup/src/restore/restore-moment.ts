@@ -7,7 +7,7 @@ import { sleep, throwIfAborted } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
 import type { Planner } from "../continuous/planner.js";
-import { isoOf, MAX_LAG_MS } from "../continuous/timeline.js";
+import { HALF_RESTORED, isoOf, MAX_LAG_MS } from "../continuous/timeline.js";
 import type { DeltaPage, FeedPlan } from "../continuous/types.js";
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import type { Page } from "../format/verify.js";
@@ -98,7 +98,13 @@ async function momentSource(
     keyspaces: catalog.keyspaces,
     settings: catalog.settings,
     revision: Math.max(0, ...cut.revisions),
-    warnings: [...fallbacks, ...lags, ...clockWarnings(plan, atMs ?? Infinity), ...copies],
+    warnings: [
+      ...fallbacks,
+      ...(catalog.isRestoring ? [HALF_RESTORED] : []),
+      ...lags,
+      ...clockWarnings(plan, atMs ?? Infinity),
+      ...copies,
+    ],
     outdated: [...lags, ...(isCopyOld ? copies : [])],
     moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: isoOf(quorumMs) }) },
     uncopied,

@@ -60,6 +60,8 @@ const IDLE = { polls: 10, factor: 5, maxMs: 1_000 };
 /** After so many looks without news, it opens the backup again. */
 const STALLED_POLLS = 15;
 const APPEAR_MS = 3_000;
+/** At the start, an outage looks like a wrong address, so it is waited out only this long. */
+const START_MS = 60_000;
 const CHECK_MS = 1_000;
 const REPEAT_WARNING_MS = 60_000;
 const MAX_REMEMBERED_WARNINGS = 64;
@@ -129,9 +131,12 @@ class Restorer {
 
   async run(): Promise<"promoted"> {
     const calls = this.#calls;
-    let state = await readStandby(calls);
+    const endMs = calls.clock.monotonicMs() + START_MS;
+    const isEarly = (error: unknown): boolean =>
+      isOutage(error) && calls.clock.monotonicMs() < endMs;
+    let state = await this.#persist(() => readStandby(calls), isEarly);
     if (state.promotion !== undefined) return "promoted";
-    const feed = await this.#awaitFeed();
+    const feed = await this.#persist(() => this.#awaitFeed(), isEarly);
     checkPrimary(state.progress, feed.identity);
     for (let mayTakeOver = true; state.promotion === undefined; ) {
       this.#momentMs = state.progress?.momentMs ?? 0;
@@ -158,6 +163,7 @@ class Restorer {
     try {
       const claim = StandbyTerm.claimer(this.#calls, seen, false);
       loader = new StandbyLoader(await this.#persist(claim), feed, {
+        location: this.#location,
         access: this.#options.access,
         warn: (message) => this.#warn(message),
         onLoading: () => this.#report("loading"),
@@ -224,12 +230,15 @@ class Restorer {
   }
 
   /** Repeats `work` while it fails for a reason that may pass. */
-  async #persist<Result>(work: (failures: number) => Promise<Result>): Promise<Result> {
+  async #persist<Result>(
+    work: (failures: number) => Promise<Result>,
+    mayPass = isTransient,
+  ): Promise<Result> {
     for (let failures = 0; ; failures += 1) {
       try {
         return await work(failures);
       } catch (error) {
-        if (!isTransient(error) || this.#options.signal?.aborted === true) throw error;
+        if (!mayPass(error) || this.#options.signal?.aborted === true) throw error;
         await this.#warn(`trying again after a failure: ${reasonOf(error)}`);
         await this.#report("waiting");
       }
@@ -284,11 +293,13 @@ class Restorer {
   }
 }
 
+function isOutage(error: unknown): boolean {
+  if (isClientError(error)) return TRANSIENT.includes(error.code);
+  return isBackupError(error) && error.code === "BACKUP_IO" && !isPermanent(error);
+}
+
 /** A backup that has vanished may be on a volume that is not mounted. */
 function isTransient(error: unknown): boolean {
-  if (isPermanent(error)) return false;
-  if (isClientError(error)) return TRANSIENT.includes(error.code);
-  return (
-    isDamage(error) || (isBackupError(error) && ["BACKUP_IO", "BACKUP_FORMAT"].includes(error.code))
-  );
+  const hasVanished = isBackupError(error) && error.code === "BACKUP_FORMAT";
+  return isOutage(error) || (!isPermanent(error) && (isDamage(error) || hasVanished));
 }

@@ -1,8 +1,9 @@
 /** Turns a standby into an ordinary cluster. Every step may be repeated after a crash. */
 
-import { checkOptions } from "@titan/platform";
+import { checkOptions, onTimeoutOrAbort, reasonOf, unlessAborted } from "@titan/platform";
 import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/proto";
-import { Feed, openStore } from "../continuous/feed.js";
+import { Feed, openFeed, openStore } from "../continuous/feed.js";
+import { HALF_RESTORED } from "../continuous/timeline.js";
 import type { FeedCut } from "../continuous/types.js";
 import { needsQuorumBase } from "../format/quorum-state.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
@@ -13,7 +14,7 @@ import { latestNodeTime, MAX_MIN_TOKEN, revisionFloorOf } from "../restore/resto
 import { isSuperseded } from "../restore/stepped-writer.js";
 import { pause, STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
 import { checkSilent, checkStopped } from "./primary-liveness.js";
-import { positionOf, StandbyLoader } from "./standby-loader.js";
+import { positionOf, StandbyLoader, toRecorded } from "./standby-loader.js";
 import { checkPrimary, readStandby, StandbyTerm, selectionWarning } from "./standby-term.js";
 
 export interface PromoteOptions extends StandbyOptions {
@@ -36,12 +37,21 @@ export interface PromoteResult {
   readonly warnings: readonly string[];
 }
 
+interface Source {
+  readonly feed: Feed;
+  readonly location: string | BackupStorage;
+}
+
 interface Job {
   readonly calls: ClusterCalls;
   readonly options: PromoteOptions;
   readonly warn: (message: string) => Promise<void>;
   /** The cut with which the follower stopped cleanly. A planned switch must reach it. */
   readonly lastCut?: FeedCut | undefined;
+  /** The backup that the caller named. */
+  readonly given?: Source | undefined;
+  /** The backup that the standby has followed, if it is another one and can be read. */
+  readonly recorded?: Source | undefined;
 }
 
 const OPTIONS = { ...STANDBY_OPTIONS, force: true, acceptPartial: true, minToken: true } as const;
@@ -50,6 +60,8 @@ const STALE_MS = 60_000;
 /** How long a running restorer gets to finish its delta, when there is no backup to finish it from. */
 const FINISH = { withinMs: 2_000, pollMs: 50 };
 const CLAIMS = 3;
+/** A backup that was lost with its site may never answer. */
+const RECORDED_WITHIN_MS = 10_000;
 
 /** Documented where `@titan/client/backup` exports it. */
 export async function promote(
@@ -96,15 +108,16 @@ async function run(
   } = location === undefined ? {} : await inspect(job, location, first).catch(withAdvice);
   const clusterId = feed?.identity.clusterId ?? first.progress?.primaryClusterId ?? "";
   if (options.force !== true) await job.warn(await checkSilent(calls, { clusterId, endpoints }));
+  const given = feed && location !== undefined ? { feed, location } : undefined;
+  const recorded = await openRecorded(job, first.progress, given);
+  const hasBackup = (given ?? recorded) !== undefined;
   for (let attempt = 1; ; attempt += 1) {
-    const state = feed === undefined ? await betweenDeltas(calls) : await readStandby(calls);
+    const state = hasBackup ? await readStandby(calls) : await betweenDeltas(calls);
     if (state.promotion !== undefined) return state.promotion;
-    if (feed === undefined) checkWhole(state.progress, options);
+    if (!hasBackup) checkWhole(state.progress, options);
     try {
-      return await promoteIn(await StandbyTerm.claimer(calls, state, true)(), feed, {
-        ...job,
-        lastCut,
-      });
+      const term = await StandbyTerm.claimer(calls, state, true)();
+      return await promoteIn(term, { ...job, lastCut, given, recorded });
     } catch (error) {
       // A restorer has started at the same time, or another promotion is running.
       if (!isSuperseded(error) || attempt === CLAIMS) throw error;
@@ -112,11 +125,62 @@ async function run(
   }
 }
 
-async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): Promise<Promotion> {
-  const { calls, options, warn } = job;
+/** An operator in a hurry may omit the backup, or name one that the standby has left. */
+async function openRecorded(
+  { calls, options, warn }: Job,
+  progress: StandbyProgress | undefined,
+  given: Source | undefined,
+): Promise<Source | undefined> {
+  const { location, feedId } = positionOf(progress) ?? {};
+  if (location === undefined || given?.feed.identity.id === feedId) return undefined;
+  // The backup there has been started anew.
+  if (given !== undefined && toRecorded(given.location) === location) return undefined;
+  const skip = async (reason: string): Promise<undefined> => {
+    await warn(`the standby has followed ${location}, which ${reason}`);
+  };
+  if (options.force === true) return skip("is not read because of --force");
+  const late = new AbortController();
+  const end = (): void => late.abort(new Error("it does not answer"));
+  const cancel = onTimeoutOrAbort(calls.clock, RECORDED_WITHIN_MS, undefined, end);
+  const signal = AbortSignal.any([late.signal, ...(options.signal ? [options.signal] : [])]);
+  try {
+    const opening = openFeed(location, { encryptionKey: options.encryptionKey, signal });
+    const feed = await unlessAborted(opening, signal);
+    checkPrimary(progress, feed.identity);
+    return { feed, location };
+  } catch (error) {
+    options.signal?.throwIfAborted();
+    return await skip(`cannot be read: ${reasonOf(error)}`);
+  } finally {
+    cancel();
+  }
+}
+
+async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
+  const { calls, options, warn, given, recorded } = job;
+  let isDrained = given !== undefined;
   let progress = term.inherited;
   try {
-    if (feed !== undefined) progress = await drain(term, feed, job).catch(withAdvice);
+    if (recorded !== undefined) {
+      const loader = loaderOf(term, recorded, job);
+      await warn(
+        `the rest of ${recorded.feed.location} is applied, because the standby has followed it`,
+      );
+      try {
+        await drain(loader, recorded.feed, job);
+        isDrained = true;
+      } catch (error) {
+        // The caller may have omitted it because it is damaged.
+        if (!isBackupError(error)) throw error;
+        await warn(`${recorded.feed.location} was not applied to its end: ${error.message}`);
+      }
+      progress = loader.progress;
+    }
+    if (given !== undefined) {
+      const loader = loaderOf(term, given, job, progress);
+      await drain(loader, given.feed, job).catch(withAdvice);
+      progress = loader.progress;
+    }
     checkWhole(progress, options);
     if (progress?.partial === false && job.lastCut)
       await checkReached(calls, progress, job.lastCut);
@@ -125,9 +189,10 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
     if (!isSuperseded(error)) await term.release().catch(() => {});
     throw error;
   }
-  const { revision = 0, copy, applied } = positionOf(progress) ?? {};
+  const { revision = 0, copy, applied, isRestoring } = positionOf(progress) ?? {};
+  if (isRestoring) await warn(HALF_RESTORED);
   const { momentMs = 0 } = progress ?? {};
-  if (feed === undefined && momentMs > 0)
+  if (!isDrained && momentMs > 0)
     await warn(
       `no backup was given, so any changes in it after ${toIso(momentMs)} are not applied`,
     );
@@ -175,20 +240,27 @@ async function inspect(job: Job, location: string | BackupStorage, state: GetSta
   return { feed, endpoints: stopped?.endpoints, lastCut: stopped?.lastCut };
 }
 
+function loaderOf(
+  term: StandbyTerm,
+  { feed, location }: Source,
+  { options, warn }: Job,
+  saved = term.inherited,
+): StandbyLoader {
+  return new StandbyLoader(term, feed, { location, access: options.access, warn }, saved);
+}
+
 /** Applies all closed deltas and the newest copy of the quorum keyspaces. */
-async function drain(term: StandbyTerm, feed: Feed, { options, warn }: Job) {
-  const loader = new StandbyLoader(term, feed, { access: options.access, warn });
+async function drain(loader: StandbyLoader, feed: Feed, { warn }: Job): Promise<void> {
   // With `force`, the backup may grow as fast as it is applied.
   const lastMs = (await feed.lastMs()) ?? Number.NaN;
   let result = await loader.advance();
   while (result === "behind" && !((loader.progress?.momentMs ?? 0) > lastMs))
     result = await loader.advance();
-  if (result === "blocked" && loader.progress !== undefined)
+  if (result === "blocked" && positionOf(loader.progress)?.feedId === feed.identity.id)
     await warn("the backup has later changes after a gap, but no base to apply them to");
   const omission = selectionWarning(feed.identity);
   if (omission !== undefined) await warn(omission);
   await loader.finishQuorumKeyspaces();
-  return loader.progress;
 }
 
 async function betweenDeltas(calls: ClusterCalls): Promise<GetStandbyResponse> {

@@ -7,6 +7,7 @@
  * and cut 20, records `ready: 20`, writes them and records `applied: 20`. See docs/internals/standby.md.
  */
 
+import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { StandbyProgress } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
@@ -15,7 +16,9 @@ import type { Delta, FeedCatalog, FeedCut, FeedPlan, FeedStep } from "../continu
 import type { Chain } from "../format/verify.js";
 import { isBackupError } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
+import type { BackupStorage } from "../model/storage.js";
 import { deltaChanges } from "../restore/restore-changes.js";
+import { isUrl } from "../storage/open-storage.js";
 import { copyOf, type QuorumCopy, updateQuorumCopy } from "./quorum-copies.js";
 import { type Changes, withStaged } from "./staged-changes.js";
 import { checkProtection, followAccessMode, toStandbyCatalog } from "./standby-access.js";
@@ -40,12 +43,17 @@ export interface Position {
   readonly copy?: QuorumCopy | undefined;
   /** The primary's addresses, for a promotion without the backup. */
   readonly endpoints?: FeedCatalog["endpoints"];
+  readonly isRestoring?: FeedCatalog["isRestoring"];
+  /** The backup's absolute path or URL, for a promotion that is not given it. */
+  readonly location?: string | undefined;
 }
 
 /** `blocked`: no delta leads on, and the backup has no newer base yet. */
 type Advance = "behind" | "current" | "blocked";
 
 interface LoaderOptions {
+  /** The backup's location, as the caller gave it. */
+  readonly location: string | BackupStorage | undefined;
   readonly access: boolean | undefined;
   readonly warn: (message: string) => unknown;
   readonly onLoading?: () => unknown;
@@ -54,6 +62,8 @@ interface LoaderOptions {
 /** Deltas that are applied together. Consistent reads wait meanwhile. */
 const BATCH = { deltas: 32, changes: 2048, bytes: 8 * 1024 * 1024 };
 const USUAL_QUORUM_LAG_MS = 10_000;
+/** A position has at most 4 KiB. */
+const MAX_LOCATION_BYTES = 1_024;
 
 export function positionOf(progress: StandbyProgress | undefined): Position | undefined {
   return progress && (JSON.parse(progress.position) as Position);
@@ -77,15 +87,21 @@ export class StandbyLoader {
   #catalog: (FeedCatalog & { readonly at: number }) | undefined;
   #copying: { readonly done: Promise<void>; readonly cancel: AbortController } | undefined;
 
-  constructor(term: StandbyTerm, feed: Feed, options: LoaderOptions) {
+  /** @param saved what the standby has recorded */
+  constructor(
+    term: StandbyTerm,
+    feed: Feed,
+    options: LoaderOptions,
+    saved: StandbyProgress | undefined = term.inherited,
+  ) {
     this.#term = term;
     this.#feed = feed;
     this.#options = options;
     this.#limits = new StandbyLimits(term.calls);
-    this.#saved = term.inherited;
-    this.#position = positionOf(term.inherited);
+    this.#saved = saved;
+    this.#position = positionOf(saved);
     this.#copy = this.#position?.copy;
-    this.#momentMs = term.inherited?.momentMs ?? 0;
+    this.#momentMs = saved?.momentMs ?? 0;
     this.use(feed);
   }
 
@@ -319,7 +335,13 @@ export class StandbyLoader {
       momentMs: this.#momentMs,
       quorumMs: this.#lateQuorumMs(position, catalog),
       partial: isPartial(position),
-      position: JSON.stringify({ ...position, copy: this.#copy, endpoints: catalog.endpoints }),
+      position: JSON.stringify({
+        ...position,
+        copy: this.#copy,
+        endpoints: catalog.endpoints,
+        isRestoring: catalog.isRestoring,
+        location: toRecorded(this.#options.location),
+      }),
     };
     if (!isNew && isDeepStrictEqual(progress, this.#saved)) return;
     if (isNew) {
@@ -343,6 +365,13 @@ export class StandbyLoader {
 const RELOADING =
   "the backup has no changes that lead on from the standby's moment, because of a gap, damage or " +
   "retention: the standby compares its keys with a newer base, and writes the differences";
+
+/** A caller's own storage cannot be opened again by its name. */
+export function toRecorded(location: LoaderOptions["location"]): string | undefined {
+  if (typeof location !== "string") return undefined;
+  const absolute = isUrl(location) ? location : resolve(location);
+  return Buffer.byteLength(JSON.stringify(absolute)) <= MAX_LOCATION_BYTES ? absolute : undefined;
+}
 
 function isPartial({ applied = -1, ready }: Position): boolean {
   return applied < ready;

@@ -101,8 +101,8 @@ export async function followBackup(
 
 /**
  * Loads a continuous backup into a standby cluster and applies its changes as they arrive. It continues
- * where any earlier call has stopped, and takes over from one that is still running. Once it has begun,
- * it waits out failures of the cluster and the storage, and reports them to `onWarning`.
+ * where any earlier call has stopped, and takes over from one that is still running. It waits out failures
+ * of the cluster and the storage, at its start for a minute, and reports them to `onWarning`.
  * @param location a directory, an `s3://` URL or a storage
  * @returns "stopped" when `signal` aborts, or "promoted" once the cluster is no longer a standby
  * @throws BackupError, also `BACKUP_MISMATCH` when another restorer takes over; ClientError
@@ -118,7 +118,8 @@ export async function followRestore(
 /**
  * Applies what is left of the continuous backup, stops all restorers, raises the revisions above the
  * primary's, and lets the cluster accept writes. Stop the primary first. After a failure, call it again.
- * @param location undefined if the backup is lost: the cluster keeps what it has
+ * @param location undefined if the backup is lost. Unless `force` is set, the path or URL that the
+ *   standby has followed is tried then. If that fails too, the cluster keeps what it has.
  * @throws BackupError `BACKUP_MISMATCH` if the primary seems alive or the standby is incomplete, and
  *   others for an unreadable backup; ClientError
  */

@@ -198,18 +198,24 @@ test.each(["base", "delta"])("a lost %s counts as lag until it is replaced", asy
   expect(rig.reports.at(-1)?.needsBase).toBeUndefined();
 });
 
-test("periods without cuts are not listed", async () => {
+test("periods without cuts are listed as pauses, and restore the state at their start", async () => {
   const { rig } = await started();
   const ends: string[] = [];
+  const states: object[] = [];
   for (let outage = 0; outage < 2; outage += 1) {
     ends.push((await inspectFeed(rig.storage)).intervals.at(-1)?.to ?? "");
+    states.push(await rig.restored("latest"));
     rig.onCall = () => Promise.reject(new Error("no node"));
     await rig.busy(10);
     rig.onCall = undefined;
     await rig.busy(5);
   }
-  const { intervals } = await verifyFeed(rig.storage);
-  expect(intervals.slice(0, -1).map(({ to }) => to)).toEqual(ends);
+  const { intervals, pauses = [] } = await verifyFeed(rig.storage);
+  expect([intervals.length, pauses.map(({ from }) => from)]).toEqual([1, ends]);
+  for (const [at, { to }] of pauses.entries()) {
+    expect(await rig.restored(Date.parse(to) - 1)).toEqual(states[at]);
+    expect(await rig.restored(Date.parse(to))).not.toEqual(states[at]);
+  }
 });
 
 test("a follower needs no deletes, and ends if it may not write a base", async () => {
