@@ -15,7 +15,8 @@ test("the stores of a node share one cache of --cache-bytes", async () => {
   const keys = Array.from({ length: 200 }, (_, at) => `${at}`);
   for (const db of [one, two]) {
     await db.batch(keys.map((key) => ({ type: "put", key, value: Buffer.alloc(500) })));
-    for (const key of keys) db.getSync(key);
+    // A shared cache takes most values at their second read.
+    for (const key of keys.flatMap((one) => [one, one])) db.getSync(key);
   }
   const cached = one.stats().cache.bytes + two.stats().cache.bytes;
   expect(cached).toBeGreaterThan(40_000);
@@ -32,7 +33,8 @@ test("the shared cache shrinks, and grows back to no more than --cache-bytes", a
   const cached = [8, 4, 100].map((mebibytes) => {
     resizeCacheGroup(shard.store?.cacheGroup ?? {}, mebibytes * 2 ** 20);
     expect(db.stats().cache.bytes).toBeLessThan(mebibytes * 2 ** 20);
-    for (const key of keys) db.getSync(key);
+    // A shared cache takes most values at their second read.
+    for (const key of keys.flatMap((one) => [one, one])) db.getSync(key);
     return Math.ceil(db.stats().cache.bytes / 2 ** 20);
   });
   expect(cached).toEqual([8, 4, 8]);
