@@ -1,7 +1,39 @@
 /**
- * Carries out the splits of the shards that this node leads (docs/internals/shard-splits.md). Each
- * step follows from the map and the replica's state alone, so a new leader goes on where another
- * stopped. The map decides how a split ends: it accepts either its finish or its cancellation.
+ * Splits the shards that this node leads (docs/internals/shard-splits.md). Each step follows from
+ * the cluster map and the replica's state alone, so a new leader continues where another stopped.
+ *
+ * Terms:
+ * - The **parent** keeps its number and the lower half of its tokens. The **child** gets the next
+ *   free number and the upper half, on the same nodes.
+ * - The **intent** is the map's record that a split has begun. The map's epoch identifies it.
+ * - A **gate** makes the parent refuse new prepares, so that its transactions can drain.
+ * - The **seal** is a log command after which the parent refuses every command but the **unseal**.
+ * - A **clone** is a replica's copy of its sealed store, made with hard links where possible. It
+ *   becomes that node's replica of the child.
+ * - To **publish** the child is to add it to the map, with `finish-split`.
+ * - A shard's **generation** is the number of its newest child, or 0. A routed call carries the
+ *   generation that its router knows, and a replica with another one answers `WRONG_SHARD`.
+ *
+ * Invariants:
+ * 1. A token never has two writable owners. The parent takes no write from the seal on, the child
+ *    exists only once it is published, and the unseal narrows the parent if it was published.
+ * 2. The map accepts either `finish-split` or `cancel-split` for an intent, never both. The
+ *    unseal waits for that decision, and after a cancellation leaves the parent's range as it was.
+ * 3. A shard is sealed only while it has no prepared transaction, so the child inherits no locks.
+ * 4. The child is published only when a majority of the replicas have a durable clone.
+ *
+ * Example: a cluster has shards 0 to 3, and the balancer records the intent to split shard 1.
+ * 1. The leader of shard 1 closes the gate, waits for the prepared parts to finish, and seals the
+ *    shard at revision 500. Writes to shard 1 now wait.
+ * 2. Each of the three replicas clones its store. When two have done so, the leader publishes
+ *    shard 4, whose revisions continue from 500.
+ * 3. The leader proposes the unseal. Shard 1 gives up its upper half and now has generation 4.
+ * 4. A put that was routed by the old map carries generation 0 and is refused. Its router fetches
+ *    the new map, and sends the put to the half that has the key.
+ * 5. Later, each half **trims** the other half's keys from its store (`split-commands.ts`).
+ *
+ * If the leader dies after step 1, its successor finds the seal and the intent, and does step 2.
+ * If no majority can clone, the leader cancels the intent and unseals shard 1 with its full range.
  */
 
 import { reasonOf } from "@titan/platform";

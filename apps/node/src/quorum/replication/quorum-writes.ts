@@ -1,4 +1,38 @@
-/** Runs a write on a holder: assigns its dot, then syncs it here and on the others in parallel. */
+/**
+ * Runs a write to a quorum keyspace, which has no leader and no log (docs/internals/quorum.md).
+ *
+ * Terms:
+ * - The **holders** of a key are the replicas of its shard. The holder that runs this code is the
+ *   write's **coordinator**. A write waits for **W** nodes, and a read for **R**.
+ * - A **dot** identifies one written value, by an **actor** (`actors.ts`) and that actor's counter.
+ * - A **context** has the highest known counter of each actor, and **covers** the dots up to it.
+ * - A **record** is a key's context and its **siblings**: the values that no write has replaced.
+ *   Merging two records drops each value that one of them covers and no longer has.
+ * - A **hint** is a copy of a record for a holder that missed the write, to be delivered later.
+ *   In a sloppy keyspace, a **fallback** is a node outside the holders that stores the hint.
+ * - The map's **fence** is the oldest map epoch under which nodes still accept operations.
+ *
+ * Invariants:
+ * 1. A write replaces exactly the values that its context covers, and no clock decides that.
+ *    Without a client's context, the coordinator first reads the holders' (`readVersions`).
+ * 2. A write succeeds only when W distinct nodes have synced it. A fallback's hint counts toward
+ *    W, and a hint that the coordinator keeps does not.
+ * 3. Until the dot is assigned, a failure means that the write was not applied. After that its
+ *    outcome is unknown, because a single stored copy can still spread to all holders.
+ * 4. The coordinator assigns a write's dot once. If a peer refuses the epoch, it sends the stored
+ *    record again under the new map, since a second dot could outlive a delete of the first.
+ *
+ * Example: nodes A, B and C hold a key, and W is 2. The record has the value "x" with dot A:1.
+ * Two clients read it, and each gets the context {A:1}.
+ * 1. One writes "y" through A, which drops "x" and assigns A:2. A syncs the record while it sends
+ *    it to B and C, and responds when any two of the three have synced it.
+ * 2. Meanwhile the other writes "z" through B, which drops "x" and assigns B:1.
+ * 3. Neither context covers the other's dot, so each holder merges the two records into the
+ *    siblings "y" and "z", with the context {A:2, B:1}.
+ * 4. A read returns both values and that context. A write with that context replaces both.
+ *
+ * If C is down, A and B each keep a hint for it, and deliver it when C returns.
+ */
 
 import {
   EMPTY,

@@ -1,9 +1,39 @@
 /**
- * One attempt at a cut: probe all shards, mark and hold them, and release them.
+ * One attempt at a **cut**: the state of all shards at one instant, from which snapshots and
+ * backups read (docs/internals/snapshots.md). Shards have no common revision, so the attempt
+ * briefly stops writes on all of them. `cut-coordinator.ts` paces and repeats the attempts.
  *
- * Invariant: every mark is applied before the first release is sent, and each release proves that its
- * shard had committed nothing since. So the views are the state of all shards at that instant.
- * If the probes find every shard still at the marks of the last cut, that cut is the state at their start.
+ * Terms:
+ * - A **probe** confirms that a shard's leader has a majority. It writes and stops nothing, so a
+ *   shard that is down fails the attempt before any write is delayed.
+ * - A **mark** is a log command. Each replica that applies it pins a **view** of its store, which
+ *   is named by the mark's revision. A reader **claims** the view to keep it.
+ * - A **write hold** keeps a leader from proposing anything after the mark. It ends with the
+ *   **release**, and otherwise at its time limit, a change of leader or the next hold.
+ * - The **overlay** is the writes of the transaction parts that are still prepared in a view,
+ *   although their home's view has committed them. Readers see it on top of the view.
+ *
+ * Invariants:
+ * 1. Every mark is applied before the first release is sent.
+ * 2. A release succeeds only if its hold still exists and a read barrier then passes in the same
+ *    term. That proves that the shard had committed nothing after its mark.
+ * 3. By 1 and 2, the views are the state of all shards when the first release was sent. If one
+ *    write was acknowledged before another began, a cut never has only the later one.
+ * 4. A transaction is in the cut entirely if its home had committed it at the mark, and otherwise
+ *    not at all.
+ *
+ * Example: a transaction has prepared ticket 41 on shard 0, and shard 1, its home, has committed
+ * it. Its `finish` is still on the way to shard 0.
+ * 1. Both leaders answer the probe.
+ * 2. Shard 0 applies its mark at revision 42 and reports ticket 41 as prepared. Shard 1 applies
+ *    its mark at revision 97. The `finish` arrives now, and waits in the hold.
+ * 3. Both are released. Shard 1 reads the verdict for ticket 41 from its view and returns it.
+ * 4. The cut is revision 42 of shard 0 with the overlay of ticket 41, and revision 97 of shard 1.
+ *
+ * Had a hold run out before step 3, its release would have failed, and with it the attempt.
+ *
+ * Two cases need no hold. A single shard is cut by its mark alone. And if the probes find every
+ * shard still at its mark of the last cut, with no key due to expire, that cut is used again.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";

@@ -1,4 +1,4 @@
-/** Consistent cuts of all shards, for callers on any node (docs/internals/snapshots.md). */
+/** Consistent cuts of all shards, for callers on any node. `cut-attempt.ts` explains the protocol. */
 
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { flag, struct, text, trailing, union, type ValueOf, varint } from "../../model/layout.js";

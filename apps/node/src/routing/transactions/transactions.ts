@@ -1,4 +1,4 @@
-/** The calls that may span the shards of a Raft keyspace atomically. */
+/** Atomic calls across shards. `two-phase-commit.ts` explains the protocol. */
 
 import type { Commit, ConsistentRead } from "../../model/kv/commit.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";

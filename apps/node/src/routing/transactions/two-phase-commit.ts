@@ -1,6 +1,38 @@
 /**
- * Coordinates one transaction (docs/internals/transactions.md). It keeps no durable state: the
- * home's log decides, so the coordinator may die between any two steps.
+ * Commits one transaction across shards by two-phase commit (docs/internals/transactions.md).
+ *
+ * Terms:
+ * - The **coordinator** is this class, on the node that received the call. It stores nothing, so
+ *   it may die between any two steps.
+ * - A **part** is the conditions and operations that concern one shard (`plan.ts`).
+ * - The **home** is the involved shard with the highest tokens. Its log decides the transaction.
+ * - To **prepare** a part is to lock its keys, evaluate its conditions and store its writes
+ *   without applying them. The shard returns a **vote**, which has the results, and a **ticket**,
+ *   the revision of the prepare, which identifies the part from then on.
+ * - A **verdict** is the home's answer for one ticket: apply the branch `then`, apply the branch
+ *   `otherwise`, or abort. To **finish** a part is to carry out its verdict and release its locks.
+ * - An **attempt** is one round of prepares and a decision. One that meets a lock or is aborted
+ *   releases its locks, and the next starts again with new tickets.
+ *
+ * Invariants:
+ * 1. The home's `decide` command is the commit point. It evaluates and applies the home's own
+ *    part, and records the verdict for every ticket, in one log entry.
+ * 2. The home gives each ticket one verdict (`shard/commands/transaction-steps.ts`). The
+ *    coordinator aborts a part by itself only if no `decide` that names it can be applied.
+ * 3. Prepares wait for locks only when they run one by one in token order, and the home is last
+ *    in that order, so no deadlock can form. Parallel prepares never wait.
+ * 4. A call succeeds only after every part with writes has finished, so the caller's next write
+ *    follows the transaction on every shard.
+ *
+ * Example: a transfer changes key `a` on shard 0 and key `b` on shard 1, which is the home.
+ * 1. Shard 0 applies `prepare` at revision 41. It locks `a`, and returns its vote and ticket 41.
+ * 2. Shard 1 applies `decide`. All conditions hold, so it writes `b` and records the verdict
+ *    `then` for ticket 41 of shard 0. The transaction has now committed.
+ * 3. Shard 0 applies `finish`, which writes `a` and unlocks it. The coordinator responds.
+ *
+ * If the coordinator dies, the leader of shard 0 finds the part overdue and sends `resolve` to
+ * the home (`recovery.ts`). After step 2, the home answers `then`, and that leader performs step
+ * 3. Before step 2, the home records an abort, so a `decide` that arrives late commits nothing.
  */
 
 import { equalJitterMs, randomBytes } from "@titan/platform";

@@ -1,12 +1,37 @@
 /**
- * Sessions make a write that is proposed again apply once, and repeat its first answer.
+ * One shard's sessions, which make a write that is sent several times apply at most once. The
+ * table is replicated state, so it survives elections and restarts, and both halves of a split
+ * inherit it. docs/formats/shard.md has the records.
  *
- * A write takes slot `sequence % MAX_UNCONFIRMED` of its session, over an answer that must be
- * acknowledged by then. So nothing has to be removed, and a session's size is bounded. Beyond the
- * bounds on all sessions, the least recently used go. The bounds are constants, since all replicas
- * must judge alike. docs/formats/shard.md has the records.
+ * Terms:
+ * - A **session** is a client's series of numbered writes. Each shard has its own copy, which
+ *   `routing/sessions.ts` opens and `routing/session-upkeep.ts` renews.
+ * - A **write ID** has the session's ID, the write's **sequence** number, and
+ *   **acknowledgedBelow**: the client will not send any write with a lower number again.
+ * - An **answer** is the encoded result of a write, which may be a refusal. It is stored in
+ *   **slot** `sequence % MAX_UNCONFIRMED` of its session.
+ * - A **fingerprint** is a hash of the request. It exposes an ID that is reused for another one.
  *
- * The answer to a take is kept whatever its size, since it may be the only copy of its entries.
+ * Invariants:
+ * 1. An answer is stored together with the effects of its write.
+ * 2. A write is accepted only if its sequence is less than `MAX_UNCONFIRMED` ahead of
+ *    `acknowledgedBelow`. So the answer that it overwrites has been acknowledged, and a session's
+ *    size is bounded without any cleanup.
+ * 3. A write whose answer may be gone is refused instead of applied: with `ALREADY_ANSWERED` if it
+ *    is below `acknowledgedBelow`, and with `SESSION_EXPIRED` if its session has ended. Stamps
+ *    keep an ended session from being opened again (`session-id.ts`).
+ * 4. All replicas judge alike. Idle time is measured by the times in the log, and the limits are
+ *    constants. Beyond the limits on all sessions, the least recently used ones are ended.
+ *
+ * Example: a client sends an increment with sequence 7 and `acknowledgedBelow` 7.
+ * 1. The shard raises the counter to 10 and stores that answer in slot 7. The response is lost.
+ * 2. The client sends the same ID again, perhaps to a new leader. Slot 7 has sequence 7, so the
+ *    shard returns 10 and leaves the counter alone.
+ * 3. The client's next write has sequence 8 and `acknowledgedBelow` 8. A delayed copy of write 7
+ *    now gets `ALREADY_ANSWERED`, and write 263 may reuse slot 7.
+ *
+ * Of an answer above `MAX_ANSWER_BYTES`, only the fact that the write ran is kept. The answer to a
+ * take is kept whatever its size, since it may be the only copy of its entries.
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
