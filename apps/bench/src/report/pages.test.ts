@@ -21,6 +21,15 @@ test("the README repeats the figures of the benchmark page", () => {
   expect(read("README.md")).toContain(headlinesOf(read("docs/benchmarks.md")));
 });
 
+test("a shorter duration is a higher relative speed", () => {
+  const page = readFileSync(join(ROOT, "docs/benchmarks.md"), "utf8");
+  const changed = page.replace(
+    /^\| Scan of all, ms \|.*$/m,
+    "| Scan of all, ms | 100 | 400 | 1 | 1 |",
+  );
+  expect(headlinesOf(changed)).toContain("| 100 | lmdb: 400 | 4.00 |");
+});
+
 test("a missing figure is an error", () => {
-  expect(() => headlinesOf("")).toThrow('no figure of titan for "Embedded get, JSON"');
+  expect(() => headlinesOf("")).toThrow('no figure of titan for "Embedded get"');
 });

@@ -4,31 +4,22 @@ import { fixed, table } from "../figures.js";
 /** A block's comment names its command, or its content. */
 const BLOCK = /(<!-- bench: (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
 
-/** A row of the README: its title, then the block, row and peer's column that it is taken from. */
+/**
+ * A row of the README: its title, then the block, row and peer's column that it is taken from.
+ * A title that ends in ", ms" marks a duration, for which the lower figure wins.
+ */
 type Headline = readonly [title: string, block: string, row: string, peer: string];
 
 const HEADLINES: readonly Headline[] = [
-  ["Embedded get, JSON", "everyday", "Get", "lmdb"],
-  ["Embedded list of 10 keys, JSON", "everyday", "List 10", "lmdb"],
+  ["Embedded get", "everyday", "Get", "lmdb"],
+  ["Embedded list of 10 keys", "everyday", "List 10", "lmdb"],
   ["Embedded durable put, 64 callers", "everyday", "Put, 64", "lmdb"],
-  ["A process that opens, gets and closes", "everyday", "A process", "node:sqlite"],
-  ["Embedded get, not cached", "embedded", "get uniform, values not cached", "lmdb"],
-  [
-    "Embedded transfers on 10 accounts",
-    "embedded",
-    "durable transfer, 64 callers, 10 accounts",
-    "lmdb",
-  ],
-  ["Disk index get", "disk-index", "Gets/s, warm", "classic-level"],
-  ["Three nodes, put, 1 caller", "client", "put | 1 |", "etcd, unary"],
+  ["Embedded load of 50,000 documents of 2 KiB, ms", "documents", "Load", "classic-level"],
+  ["Embedded scan of those documents, ms", "documents", "Scan of all", "lmdb"],
   ["Three nodes, put, 64 callers", "client", "put | 64 |", "etcd, Go"],
   ["Three nodes, get, 64 callers", "client", "get | 64 |", "etcd, Go"],
-  ["Three nodes against one Redis server, get", "client", "get | 64 |", "Redis"],
-  ["Three nodes, list 10 keys, 16 callers", "listings", "List 10", "etcd"],
-  ["Three nodes, one put seen by 100 watches", "watch-delivery", "One put", "etcd"],
-  ["Three nodes, plain gRPC get", "plain-grpc", "Plain gRPC get", "etcd"],
-  ["Three nodes, HTTP get against etcd's gRPC", "plain-http", "HTTP get", "etcd"],
-  ["Three nodes, transfers, 64 callers", "transactions", "low | 64 |", "etcd"],
+  ["The same get, against one Redis server", "client", "get | 64 |", "Redis"],
+  ["Three nodes, transaction on two keys, 1 caller", "transactions", "low | 1 |", "etcd"],
 ];
 
 export function blocksOf(page: string): string[] {
@@ -73,10 +64,11 @@ export function headlinesOf(page: string): string {
       }
       return rate;
     }) as [string, string];
-    const ratio = fixed(parseRate(ours) / parseRate(theirs), 2);
-    return [title, ours, `${peer.split(",")[0]}: ${theirs}`, ratio];
+    const ratio = parseRate(ours) / parseRate(theirs);
+    const speed = fixed(title.endsWith(", ms") ? 1 / ratio : ratio, 2);
+    return [title, ours, `${peer.split(",")[0]}: ${theirs}`, speed];
   });
-  return table(["Operations per second", "Titan", "Peer", "Ratio"], rows);
+  return table(["Workload", "Titan", "Peer", "Relative speed"], rows);
 }
 
 function cellsOf(line = ""): string[] {
