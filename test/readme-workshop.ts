@@ -61,6 +61,8 @@ export class Workshop {
     mkdirSync(join(modules, "@types"), { recursive: true });
     mkdirSync(join(modules, "@titan"));
     symlinkSync(join(ROOT, "node_modules", "@types", "node"), join(modules, "@types", "node"));
+    // The guides use it for schemas.
+    symlinkSync(join(ROOT, "examples", "node_modules", "zod"), join(modules, "zod"));
     for (const folder of ["packages", "apps"]) {
       for (const name of readdirSync(join(ROOT, folder))) {
         const source = join(ROOT, folder, name);
