@@ -3,7 +3,7 @@ import type { Bitcask, TypedBitcask } from "@titan/bitcask";
 import type { SharedBitcask } from "@titan/bitcask/shared";
 import type { TitanClient } from "@titan/client";
 import type { TitanClient as FetchClient } from "@titan/client/fetch";
-import { openCollection, unchecked } from "@titan/collections";
+import { type Collection, openCollection, unchecked } from "@titan/collections";
 import { z } from "zod";
 
 const City = z.object({
@@ -41,6 +41,34 @@ export async function accepted(
     indexes: { at: { fields: ["at"] } },
   });
   ((await events.by.at.list({ gt: new Date() })).items[0]?.at ?? "") satisfies string;
+}
+
+type Json = string | number | boolean | null | Json[] | { [name: string]: Json };
+type Relations = { [Name in `to${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8}`]?: Person };
+interface Person extends Relations {
+  id: string;
+  notes: Json;
+  place: [number, Date];
+  "home.city": string;
+}
+
+export async function recursive(db: Bitcask): Promise<Collection<{ id: string }>> {
+  const schema = unchecked<Person>();
+  const people = await openCollection(db, "a", {
+    schema,
+    key: "id",
+    indexes: { far: { fields: ["to1.to2.to3.id", "notes.a"] } },
+  });
+  (await people.by.far.list({ prefix: ["a", 1] })).items[0]!.place satisfies [number, string];
+  // @ts-expect-error a path cannot name a field with a dot
+  await openCollection(db, "a", { schema, key: "id", indexes: { a: { fields: ["home.city"] } } });
+  await openCollection(db, "a", {
+    schema,
+    key: "id",
+    // @ts-expect-error there is no such option
+    indexes: { a: { fields: ["id"], uniqe: true } },
+  });
+  return openCollection(db, "b", { schema: unchecked<{ id: string }>(), key: "id" });
 }
 
 export async function refused(db: TitanClient, zurich: z.input<typeof City>): Promise<void> {

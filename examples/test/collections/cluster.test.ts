@@ -49,6 +49,17 @@ test("a default TTL that is set later stops the writes of an open collection", a
   expect(await users.verify()).toMatchObject({ records: 1, problems: [] });
 });
 
+test("a default TTL stops changes of indexes at once, but no reader", async () => {
+  await client.admin.createKeyspace("indexed");
+  const db = client.view({ keyspace: "indexed" });
+  const options = { key: "id", indexes: { id: { fields: ["id"] } } } as const;
+  const users = await openCollection(db, "users", options);
+  await client.alter.keyspace("indexed", { defaultTtlMs: 600_000 });
+  await expect(users.dropIndex("id")).rejects.toMatchObject(unsupported("default TTL"));
+  expect(await (await openCollection(db, "users", options)).by.id.count()).toBe(0);
+  expect(await users.verify()).toMatchObject({ problems: [] });
+});
+
 test("putMany splits records that exceed one transaction", async () => {
   const files = await openCollection(client, "files", { key: "id" });
   await files.putMany(Array.from({ length: 30 }, (_, id) => ({ id, text: "x".repeat(100_000) })));

@@ -1,22 +1,25 @@
 /** Assembles the methods of an open collection. */
 import type { CallOptions } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
-import type { DeclaredIndex, StoredDefinition } from "./format/definition.js";
 import { indexFields } from "./format/layout.js";
-import { buildIndex, deleteDropped, dropIndex } from "./maintenance/index-changes.js";
+import {
+  buildIndex,
+  deleteDropped,
+  dropIndex,
+  registerIndexes,
+} from "./maintenance/index-changes.js";
 import { verify } from "./maintenance/verify.js";
 import type { Collection, Records } from "./model/api.js";
 import type { Context } from "./records/context.js";
-import { indexMethods } from "./records/index-methods.js";
-import { CALL_OPTIONS, checkCall, recordMethods } from "./records/record-methods.js";
+import { queryMethods } from "./records/queries.js";
+import { recordMethods } from "./records/record-methods.js";
 import { type Scope, storeScope, transactionScope } from "./records/scopes.js";
 import { watchRecords } from "./records/watch-records.js";
 
-type AnyRecords = Records<unknown, unknown, string, unknown>;
-type AnyCollection = Collection<unknown, unknown, string, unknown>;
+const OPTIONS = { timeoutMs: true, signal: true };
 
-export function createCollection(context: Context, declared: readonly DeclaredIndex[]): unknown {
-  const { store, layout, definitions } = context;
+export function createCollection(context: Context): Collection<unknown> {
+  const { store, layout, declared, definitions } = context;
   const { name } = layout;
   const primary = { label: name, fields: [layout.keyField] };
   const targets = declared.map((index) => ({
@@ -24,20 +27,18 @@ export function createCollection(context: Context, declared: readonly DeclaredIn
     label: `index "${index.name}" of ${name}`,
     fields: indexFields(name, index),
   }));
-  const records = (scope: Scope): AnyRecords => ({
-    ...indexMethods(context, scope, primary),
+  const records = (scope: Scope): Records<unknown> => ({
+    ...queryMethods(context, scope, primary),
     ...recordMethods(context, scope),
     by: Object.fromEntries(
-      targets.map((one) => [one.index.name, indexMethods(context, scope, one, one.index)]),
+      targets.map((one) => [one.index.name, queryMethods(context, scope, one)]),
     ),
   });
-  const stored = async (options: CallOptions): Promise<StoredDefinition> =>
-    definitions.parse(await store.get(layout.definitionKey, options)).stored;
   const checked = (options: CallOptions | undefined, call: string): CallOptions => {
-    checkCall(options, call);
+    checkOptions(options, OPTIONS, call);
     return options ?? {};
   };
-  const collection: AnyCollection = {
+  return {
     ...records(storeScope(store)),
     name,
     in(tx) {
@@ -46,9 +47,10 @@ export function createCollection(context: Context, declared: readonly DeclaredIn
       }
       return records(transactionScope(tx, tx.view({ values: "string" })));
     },
-    watch: (options) => watchRecords(context, options) as ReturnType<AnyCollection["watch"]>,
+    watch: (options) => watchRecords(context, options),
     async indexes(options) {
-      const { indexes } = await stored(checked(options, "indexes()"));
+      const text = await store.get(layout.definitionKey, checked(options, "indexes()"));
+      const { indexes } = definitions.parse(text).stored;
       return indexes.map(({ name, fields, unique, state }) => ({
         name,
         fields: [...fields],
@@ -57,17 +59,16 @@ export function createCollection(context: Context, declared: readonly DeclaredIn
       }));
     },
     async build(options) {
-      checkOptions(options, { ...CALL_OPTIONS, onProgress: true }, "build()");
+      checkOptions(options, { ...OPTIONS, onProgress: true }, "build()");
       const { onProgress, ...call } = options ?? {};
-      const definition = await stored(call);
-      await deleteDropped(context, definition, call);
-      for (const index of definition.indexes) {
+      const stored = await registerIndexes(context, call);
+      await deleteDropped(context, stored, call);
+      for (const index of stored.indexes) {
         if (index.state === "building") await buildIndex(context, index, { ...call, onProgress });
       }
     },
     dropIndex: async (index, options) => dropIndex(context, index, checked(options, "dropIndex()")),
-    verify: async (options) => verify(context, false, checked(options, "verify()")),
-    rebuild: async (options) => verify(context, true, checked(options, "rebuild()")),
+    verify: async (options) => verify(context, "verify", checked(options, "verify()")),
+    rebuild: async (options) => verify(context, "rebuild", checked(options, "rebuild()")),
   };
-  return collection;
 }

@@ -13,6 +13,7 @@ export type {
   Page,
   Problem,
   Query,
+  RecordOptions,
   Records,
   UniqueIndex,
 } from "./model/api.js";

@@ -1,30 +1,21 @@
-import {
-  type CallOptions,
-  classifyError,
-  isStandardSchema,
-  type Key,
-  type KeyValueStore,
-} from "@titan/kv-common";
+import { classifyError, isStandardSchema, type Key, type KeyValueStore } from "@titan/kv-common";
 import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
 import { createCollection } from "./collection.js";
-import {
-  type DeclaredIndex,
-  DefinitionParser,
-  type StoredDefinition,
-} from "./format/definition.js";
+import { type DeclaredIndex, DefinitionParser } from "./format/definition.js";
 import { isArrayPath, isFieldPath } from "./format/field-paths.js";
 import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { buildIndex, deleteDropped, registerIndexes } from "./maintenance/index-changes.js";
-import type { Collection, CollectionOptions, IndexOptions } from "./model/api.js";
-import { CollectionError, show } from "./model/errors.js";
-import type { FieldPath, KeyPath } from "./model/field-types.js";
+import type { CheckedIndexes, Collection, CollectionOptions, IndexOptions } from "./model/api.js";
+import { CollectionError, messageOf, show } from "./model/errors.js";
 import type { Context } from "./records/context.js";
 import { DefaultTtlCheck } from "./records/default-ttl-check.js";
-import { messageOf, RecordCodec } from "./records/record-codec.js";
+import { RecordCodec } from "./records/record-codec.js";
 
 type NoIndexes = { readonly [Name in never]: never };
-type AnyOptions = CollectionOptions<unknown, unknown, unknown, unknown>;
+type AnyOptions = {
+  readonly [Name in keyof CollectionOptions<unknown, unknown, string, unknown>]?: unknown;
+};
 
 const OPTIONS: OptionNames<AnyOptions> = {
   schema: true,
@@ -55,8 +46,8 @@ const MAX_FIELDS = 8;
 export async function openCollection<
   T = Record<string, unknown>,
   W = object,
-  const K extends KeyPath<T> = KeyPath<T>,
-  const I extends Readonly<Record<string, IndexOptions<FieldPath<T>>>> = NoIndexes,
+  const K extends string = string,
+  const I extends CheckedIndexes<T, I> = NoIndexes,
 >(
   db: Pick<KeyValueStore<unknown, Key, never>, "view">,
   name: string,
@@ -79,47 +70,35 @@ export async function openCollection<
   const context: Context = {
     store,
     layout,
+    declared,
     definitions: new DefinitionParser(layout),
     codec: new RecordCodec(layout, schema),
     defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
   };
   const call = { timeoutMs, signal };
-  const stored = await register(context, declared, call);
+  context.defaultTtl.observe(await store.getEntry(layout.definitionKey, call));
+  const stored = await registerIndexes(context, call).catch((cause: unknown) => {
+    if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
+      throw cause;
+    const message = `the collection ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${messageOf(cause)}`;
+    throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
+  });
   if (build) {
-    // A program that may only read cannot finish a drop, and does not depend on it.
+    // Nothing depends on these entries being gone, and the next open tries again.
     await deleteDropped(context, stored, call).catch(() => undefined);
     for (const index of stored.indexes) {
-      const isNeeded =
-        index.state === "building" && declared.some((one) => one.name === index.name);
-      if (isNeeded) await buildIndex(context, index, { ...call, onProgress });
+      if (index.state === "ready" || !declared.some((one) => one.name === index.name)) continue;
+      await buildIndex(context, index, { ...call, onProgress }).catch(unlessReadOnly);
     }
   }
   // The implementation handles any record. The signature above narrows it to the declared types.
-  return createCollection(context, declared) as Collection<T, W, K, I>;
+  return createCollection(context) as unknown as Collection<T, W, K, I>;
 }
 
-async function register(
-  context: Context,
-  declared: readonly DeclaredIndex[],
-  options: CallOptions,
-): Promise<StoredDefinition> {
-  const { store, layout, defaultTtl } = context;
-  try {
-    const found = await store.getEntry(layout.definitionKey, options);
-    // Only the entries of a cluster have revisions, and only a cluster has default TTLs.
-    if (found !== undefined && !("revision" in found)) defaultTtl.disable();
-    const refusal = await defaultTtl.start(options);
-    if (refusal !== undefined) throw refusal;
-    const stored = await store.transaction((tx) => registerIndexes(context, tx, declared), options);
-    const entry = found ?? (await store.getEntry(layout.definitionKey, options));
-    if (entry !== undefined && !("revision" in entry)) defaultTtl.disable();
-    return stored;
-  } catch (cause) {
-    if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
-      throw cause;
-    const message = `the collection ${layout.name} needs transactions, which quorum keyspaces and old clusters lack: ${messageOf(cause)}`;
-    throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
-  }
+/** A program that may not write, or that reads a standby, leaves a build to the writers. */
+function unlessReadOnly(error: unknown): void {
+  const { metadata } = Object(error) as { metadata?: { standby?: string } };
+  if (classifyError(error).kind !== "denied" && metadata?.standby !== "write") throw error;
 }
 
 function checkDeclaration(options: AnyOptions): DeclaredIndex[] {

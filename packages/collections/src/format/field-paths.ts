@@ -29,7 +29,7 @@ export class Field {
   /** The value of a field that is not within an array; `undefined` if it is missing or null. */
   valueIn(data: unknown): unknown {
     let value = data;
-    for (const step of this.#steps) value = childOf(value, step);
+    for (const step of this.#steps) value = this.#childOf(value, step);
     return value ?? undefined;
   }
 
@@ -38,7 +38,9 @@ export class Field {
     let values = [data];
     for (const step of this.#steps) {
       values = values
-        .flatMap((value) => (step === EACH ? this.#elementsOf(value) : [childOf(value, step)]))
+        .flatMap((value) =>
+          step === EACH ? this.#elementsOf(value) : [this.#childOf(value, step)],
+        )
         .filter((value) => value !== undefined && value !== null);
     }
     const parts = new Set(values.map((value) => encodePart(value, this.subject)));
@@ -50,8 +52,10 @@ export class Field {
     if (Array.isArray(value)) return value;
     throw notIndexable(this.subject, `requires an array, not ${kindOf(value)}`);
   }
-}
 
-function childOf(value: unknown, name: string): unknown {
-  return isRecord(value) && Object.hasOwn(value, name) ? value[name] : undefined;
+  #childOf(value: unknown, name: string): unknown {
+    if (isRecord(value)) return Object.hasOwn(value, name) ? value[name] : undefined;
+    if (!Array.isArray(value)) return undefined;
+    throw notIndexable(this.subject, 'is within an array; add "[]" after the name of the array');
+  }
 }

@@ -82,13 +82,13 @@ export class IndexLayout {
   readonly stored: StoredIndex;
   readonly prefix: string;
   readonly fields: readonly Field[];
-  readonly #collection: string;
+  readonly #layout: Layout;
 
   constructor(layout: Layout, stored: StoredIndex) {
     this.stored = stored;
     this.prefix = layout.indexPrefix(stored.id);
     this.fields = indexFields(layout.name, stored);
-    this.#collection = layout.name;
+    this.#layout = layout;
   }
 
   /** @throws CollectionError `COLLECTION_NOT_INDEXABLE` */
@@ -119,12 +119,12 @@ export class IndexLayout {
     }
   }
 
-  /** The error for a second record with the unique `entry`, which belongs to `ownerId`. */
-  duplicate(entry: string, ownerId: string): CollectionError {
+  /** The error for the record `id`, whose unique `entry` belongs to `ownerId`. */
+  duplicate(entry: string, id: string, ownerId: string): CollectionError {
     const values = decodeParts(entry.slice(this.prefix.length));
     const value = values.length === 1 ? (values[0] as Scalar) : values;
     const [index, key] = [this.stored.name, keyOf(ownerId)];
-    const message = `record ${show(key)} of ${this.#collection} already has the value ${show(value)} in the unique index "${index}"`;
+    const message = `${this.#layout.describe(id)} is a duplicate: record ${show(key)} already has the value ${show(value)} in the unique index "${index}"`;
     return new CollectionError("COLLECTION_DUPLICATE", message, { index, value, key });
   }
 }

@@ -4,107 +4,94 @@
  */
 import type { Definition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
-import { dataOf, type IndexLayout } from "../format/layout.js";
+import { dataOf, type IndexLayout, keyOf } from "../format/layout.js";
 import type { Problem } from "../model/api.js";
-import { show } from "../model/errors.js";
+import { messageOf, show } from "../model/errors.js";
 import { type Context, readLeniently, type TextTransaction } from "../records/context.js";
-import { messageOf } from "../records/record-codec.js";
+import { toJsonData } from "../records/json-data.js";
+import { type Entry, readOwners, staleEntries, without } from "../records/writes.js";
 
 export interface Check {
   readonly context: Context;
   readonly tx: TextTransaction;
-  /** Whether to write missing entries and delete stale ones. They are reported either way. */
-  readonly repairs: boolean;
+  /** `verify` only reports. `build` does not report records that merely do not fit the schema. */
+  readonly mode: "build" | "verify" | "rebuild";
 }
 
-interface Expected {
-  readonly key: string;
-  readonly id: string;
-  readonly index: IndexLayout;
-}
-
-/** @param checkText throws for a record that is invalid in other ways than for its indexes */
 export async function checkRecords(
-  check: Check,
+  { context, tx, mode }: Check,
   indexes: readonly IndexLayout[],
   keys: readonly string[],
-  checkText?: (text: string, id: string) => void,
 ): Promise<Problem[]> {
-  const { context, tx } = check;
-  const { layout } = context;
+  const { layout, codec, declared } = context;
   const problems: Problem[] = [];
-  const expected: Expected[] = [];
-  const texts = await readLeniently(tx, keys);
-  for (const [at, storedKey] of keys.entries()) {
-    const text = texts[at];
+  const expected: Entry[] = [];
+  for (const [at, text] of (await readLeniently(tx, keys)).entries()) {
     if (text === undefined) continue;
+    const storedKey = keys[at] as string;
     const [id, data] = [storedKey.slice(layout.recordPrefix.length), dataOf(text)];
-    const reportingErrors = (work: () => void): void => {
-      try {
-        work();
-      } catch (error) {
-        const message = `${layout.describe(id)}: ${messageOf((error as Error).cause ?? error)}`;
-        problems.push({ type: "invalid-record", storedKey, message });
-      }
+    const report = (error: unknown): void => {
+      const message = `${layout.describe(id)}: ${messageOf((error as Error).cause ?? error)}`;
+      problems.push({ type: "invalid-record", storedKey, message });
     };
-    reportingErrors(() => checkText?.(text, id));
+    let asRead: unknown;
+    try {
+      asRead = toJsonData(codec.decode(text, id));
+      const actual = layout.idIn(data);
+      if (actual !== id) throw new Error(`it contains the primary key ${show(keyOf(actual))}`);
+    } catch (error) {
+      if (mode !== "build") report(error);
+    }
     for (const index of indexes) {
-      reportingErrors(() => {
-        for (const key of index.entriesOf(data, id)) expected.push({ key, id, index });
-      });
+      try {
+        const entries = index.entriesOf(data, id);
+        for (const key of entries) expected.push({ key, id, index });
+        const { name } = index.stored;
+        if (!declared.some((one) => one.name === name)) continue;
+        if (without(index.entriesOfStored(asRead, id), entries).length === 0) continue;
+        report(
+          `the schema gives it a value for index "${name}" that is not stored, such as a new default; store it with update(key, (record) => record)`,
+        );
+      } catch (error) {
+        report(error);
+      }
     }
   }
-  return problems.concat(await checkExpected(check, expected));
-}
-
-async function checkExpected(check: Check, expected: readonly Expected[]): Promise<Problem[]> {
-  const { context, tx, repairs } = check;
-  const { layout } = context;
-  const problems: Problem[] = [];
-  const stored = await readLeniently(
-    tx,
-    expected.map(({ key }) => key),
-  );
-  const written = new Map<string, string>();
-  for (const [at, { key, id, index }] of expected.entries()) {
-    const owner = written.get(key) ?? stored[at];
-    if (owner === id) continue;
-    const [ownerText] = owner ? await readLeniently(tx, [layout.recordPrefix + owner]) : [];
-    if (owner && index.entriesOfStored(dataOf(ownerText), owner).includes(key)) {
-      const error = index.duplicate(key, owner);
-      const message = `${layout.describe(id)} is a duplicate: ${error.message}`;
+  const owners = await readOwners(context, tx, expected);
+  for (const { key, id, index } of expected) {
+    const owner = owners.get(key);
+    if (owner === undefined) {
+      if (mode !== "verify") tx.put(key, id);
+      owners.set(key, id);
+      const message = `${layout.describe(id)} is missing from index "${index.stored.name}"`;
+      if (mode !== "build") problems.push({ type: "missing-entry", storedKey: key, message });
+    } else if (owner !== id) {
+      const { message } = index.duplicate(key, id, owner);
       problems.push({ type: "duplicate", storedKey: layout.recordPrefix + id, message });
-      continue;
     }
-    if (repairs) tx.put(key, id);
-    written.set(key, id);
-    const message = `${layout.describe(id)} is missing from index "${index.stored.name}"`;
-    problems.push({ type: "missing-entry", storedKey: key, message });
   }
   return problems;
 }
 
 export async function checkEntries(
-  { context: { layout }, tx, repairs }: Check,
-  definition: Definition,
+  { context, tx, mode }: Check,
+  { stored, indexes }: Definition,
   keys: readonly string[],
 ): Promise<Problem[]> {
-  const ids = await readLeniently(tx, keys);
-  const texts = await readLeniently(
-    tx,
-    // An entry that was overwritten can hold text that is too long for a key.
-    ids.map((id = "") => layout.recordPrefix + id.slice(0, 4096)),
-  );
-  const problems: Problem[] = [];
-  for (const [at, key] of keys.entries()) {
-    const id = ids[at];
+  const entries: Entry[] = [];
+  const stale: string[] = [];
+  for (const [at, id] of (await readLeniently(tx, keys)).entries()) {
+    const key = keys[at] as string;
     const indexId = key.split(SEPARATOR)[2] ?? "";
-    if (id === undefined || definition.stored.dropped.includes(indexId)) continue;
-    const index = definition.indexes.find(({ stored }) => stored.id === indexId);
-    if (index?.entriesOfStored(dataOf(texts[at]), id).includes(key) === true) continue;
-    if (repairs) tx.delete(key);
-    const message = `the index entry ${show(key)} matches no record`;
-    problems.push({ type: "stale-entry", storedKey: key, message });
+    if (id === undefined || stored.dropped.includes(indexId)) continue;
+    const index = indexes.find((one) => one.stored.id === indexId);
+    if (index === undefined) stale.push(key);
+    else entries.push({ key, id, index });
   }
-  return problems;
+  for (const { key } of await staleEntries(context, tx, entries)) stale.push(key);
+  return stale.map((storedKey) => {
+    if (mode === "rebuild") tx.delete(storedKey);
+    const message = `the index entry ${show(storedKey)} matches no record`;
+    return { type: "stale-entry", storedKey, message };
+  });
 }

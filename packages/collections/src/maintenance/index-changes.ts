@@ -11,14 +11,14 @@
  * share a checkpoint with the last record that is done.
  */
 import type { CallOptions } from "@titan/kv-common";
-import { type DeclaredIndex, FORMAT_VERSION, type StoredDefinition } from "../format/definition.js";
+import { type Definition, FORMAT_VERSION, type StoredDefinition } from "../format/definition.js";
 import { compareKeys, SEPARATOR } from "../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js";
 import type { BuildOptions, Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
 import { checkRecords } from "./checks.js";
-import { lastKey, retrying, type Sweep, scanInPages, sweep } from "./sweep.js";
+import { countKeys, retrying, type Sweep, sweep } from "./sweep.js";
 
 const MAX_INDEXES = 64;
 const MAX_EXAMPLES = 10;
@@ -29,11 +29,30 @@ interface Checkpoint {
 }
 
 /** Creates the definition, or adds the declared indexes that it lacks. Writes only if it has to. */
-export async function registerIndexes(
-  { layout, definitions }: Context,
-  tx: TextTransaction,
-  declared: readonly DeclaredIndex[],
-): Promise<StoredDefinition> {
+export function registerIndexes(context: Context, options: CallOptions): Promise<StoredDefinition> {
+  const { layout, declared, definitions } = context;
+  const edit = async (old: Definition, tx: TextTransaction): Promise<StoredDefinition> => {
+    const added = declared.filter((index) => definitions.find(old, index) === undefined);
+    if (added.length === 0) return old.stored;
+    const [indexes, dropped] = [[...old.stored.indexes], [...old.stored.dropped]];
+    if (indexes.length + added.length > MAX_INDEXES) {
+      throw new RangeError(`${layout.name} would have more than ${MAX_INDEXES} indexes`);
+    }
+    // An earlier collection of this name, which was not deleted completely, may have used an ID.
+    const isUsed = async (id: string): Promise<boolean> => {
+      const range = { prefix: layout.indexPrefix(id) + SEPARATOR, limit: 1 };
+      for await (const _ of tx.view({ values: "bytes" }).entries(range)) return true;
+      return false;
+    };
+    let { lastIndex } = old.stored;
+    for (const index of added) {
+      let id: string;
+      while (await isUsed((id = `${index.name}.${++lastIndex}`))) dropped.push(id);
+      tx.delete(layout.buildKey(id));
+      indexes.push({ id, ...index, state: "building" });
+    }
+    return { ...old.stored, indexes, lastIndex, dropped };
+  };
   const empty = {
     format: FORMAT_VERSION,
     key: layout.keyPath,
@@ -41,22 +60,7 @@ export async function registerIndexes(
     lastIndex: 0,
     dropped: [],
   };
-  const text = await tx.get(layout.definitionKey);
-  const definition = definitions.parse(text ?? JSON.stringify(empty));
-  let { lastIndex } = definition.stored;
-  const added = declared
-    .filter((index) => definitions.find(definition, index) === undefined)
-    .map(
-      (index): StoredIndex => ({ id: `${index.name}.${++lastIndex}`, ...index, state: "building" }),
-    );
-  if (text !== undefined && added.length === 0) return definition.stored;
-  const indexes = [...definition.stored.indexes, ...added];
-  if (indexes.length > MAX_INDEXES) {
-    throw new RangeError(`${layout.name} would have more than ${MAX_INDEXES} indexes`);
-  }
-  const next = { ...definition.stored, indexes, lastIndex };
-  tx.put(layout.definitionKey, JSON.stringify(next));
-  return next;
+  return editDefinition(context, options, edit, JSON.stringify(empty));
 }
 
 /** @throws CollectionError with examples if records do not fit the index, which is then dropped */
@@ -65,45 +69,26 @@ export async function buildIndex(
   { id, name }: StoredIndex,
   { onProgress, ...options }: BuildOptions,
 ): Promise<void> {
-  const { store, layout } = context;
-  const prefix = layout.recordPrefix + SEPARATOR;
-  const saved = toCheckpoint(await retrying(() => store.get(layout.buildKey(id), options)));
-  const last = await lastKey(context, prefix, options);
-  const problems: Problem[] = [];
-  if (last !== undefined) {
-    const job: Sweep<Problem[] | undefined> = {
-      prefix,
-      after: saved?.after,
-      last,
-      readOnly: false,
-      options,
-      async step(tx, keys) {
-        const index = await buildingIndex(context, tx, id);
-        return index && checkRecords({ context, tx, repairs: true }, [index], keys);
-      },
-    };
-    let done = saved?.done ?? 0;
-    const total = done + (onProgress === undefined ? 0 : await countKeys(context, job));
-    for await (const { count, result } of sweep(context, job)) {
-      if (result === undefined) break;
-      problems.push(...result.filter(({ type }) => type !== "missing-entry"));
-      if (problems.length >= MAX_EXAMPLES) break;
-      done += count;
-      // After a problem the sweep only collects examples, and must not let others skip it.
-      if (problems.length > 0) continue;
-      const reached = { after: job.after as string, done };
-      ({ after: job.after, done } = await saveCheckpoint(context, id, reached, options));
-      onProgress?.({ index: name, done, total: Math.max(done, total) });
-    }
-  }
-  const failure = problems.length === 0 ? undefined : failureOf(context, id, name, problems);
+  const { layout } = context;
+  const problems = await fillIndex(
+    context,
+    id,
+    options,
+    onProgress && ((done, total) => onProgress({ index: name, done, total })),
+  );
+  const examples = problems.slice(0, MAX_EXAMPLES).map(({ message }) => `\n- ${message}`);
+  const failure: StoredDefinition["failure"] = problems[0] && {
+    id,
+    code: problems[0].type === "duplicate" ? "COLLECTION_DUPLICATE" : "COLLECTION_NOT_INDEXABLE",
+    message: `index "${name}" was not added to ${layout.name}. Open the collection without it, and correct records such as these:${examples.join("")}`,
+  };
   const stored = await editDefinition(context, options, (old, tx) => {
-    if (!old.indexes.some((index) => index.id === id && index.state === "building")) return old;
+    if (buildingIndex(old, id) === undefined) return old.stored;
     tx.delete(layout.buildKey(id));
-    if (failure !== undefined) return { ...withoutIndex(old, id), failure };
+    if (failure !== undefined) return { ...withoutIndex(old.stored, id), failure };
     const ready = (index: StoredIndex): StoredIndex =>
       index.id === id ? { ...index, state: "ready" } : index;
-    return { ...old, indexes: old.indexes.map(ready) };
+    return { ...old.stored, indexes: old.stored.indexes.map(ready) };
   });
   if (stored.indexes.some((index) => index.id === id)) return;
   // If this fails, the next open deletes the entries. The reason for the drop matters more.
@@ -115,6 +100,51 @@ export async function buildIndex(
   throw new CollectionError(code, message, { index: name });
 }
 
+/** Adds the entries of the existing records, and returns examples of those that do not fit. */
+async function fillIndex(
+  context: Context,
+  id: string,
+  options: CallOptions,
+  report: ((done: number, total: number) => void) | undefined,
+): Promise<Problem[]> {
+  const { store, layout } = context;
+  const key = layout.buildKey(id);
+  const saved = toCheckpoint(await retrying(() => store.get(key, options)));
+  const job: Sweep = {
+    prefix: layout.recordPrefix + SEPARATOR,
+    after: saved?.after,
+    readOnly: false,
+    options,
+    async step(tx, keys) {
+      const index = buildingIndex(await readDefinition(context, tx), id);
+      return index && checkRecords({ context, tx, mode: "build" }, [index], keys);
+    },
+  };
+  /** Returns the furthest checkpoint, which may be that of another process. */
+  const save = async (tx: TextTransaction, reached: Checkpoint): Promise<Checkpoint> => {
+    const [definition, text] = await Promise.all([readDefinition(context, tx), tx.get(key)]);
+    const other = toCheckpoint(text);
+    if (other !== undefined && compareKeys(other.after, reached.after) >= 0) return other;
+    if (buildingIndex(definition, id) !== undefined) tx.put(key, JSON.stringify(reached));
+    return reached;
+  };
+  let done = saved?.done ?? 0;
+  const total = done + (report === undefined ? 0 : await countKeys(context, job));
+  let examples: Problem[] = [];
+  for await (const { keys, problems } of sweep(context, job)) {
+    examples = examples.concat(problems);
+    if (examples.length >= MAX_EXAMPLES) break;
+    // After a problem the sweep only collects examples, and must not let others skip it.
+    if (examples.length > 0) continue;
+    const reached = { after: job.after as string, done: done + keys.length };
+    ({ after: job.after, done } = await retrying(() =>
+      store.transaction((tx) => save(tx, reached), options),
+    ));
+    report?.(done, Math.max(done, total));
+  }
+  return examples;
+}
+
 export async function dropIndex(
   context: Context,
   name: string,
@@ -123,7 +153,7 @@ export async function dropIndex(
   // Found first, so that a repeated step cannot drop an index that has been added since.
   const text = await context.store.get(context.layout.definitionKey, options);
   const found = context.definitions.parse(text).stored.indexes.find((index) => index.name === name);
-  const stored = await editDefinition(context, options, (old, tx) => {
+  const stored = await editDefinition(context, options, ({ stored: old }, tx) => {
     if (found === undefined || !old.indexes.some(({ id }) => id === found.id)) return old;
     tx.delete(context.layout.buildKey(found.id));
     return withoutIndex(old, found.id);
@@ -141,7 +171,7 @@ export async function deleteDropped(
   for (const id of dropped) {
     const prefix = context.layout.indexPrefix(id) + SEPARATOR;
     await retrying(() => context.store.deleteRange({ ...options, prefix }));
-    await editDefinition(context, options, (old) =>
+    await editDefinition(context, options, ({ stored: old }) =>
       old.dropped.includes(id) ? { ...old, dropped: old.dropped.filter((one) => one !== id) } : old,
     );
   }
@@ -152,71 +182,33 @@ function withoutIndex(old: StoredDefinition, id: string): StoredDefinition {
   return { ...old, indexes, dropped: [...old.dropped, id] };
 }
 
-/** @param edit must be safe to repeat */
+/**
+ * @param edit must be safe to repeat
+ * @param initial the text of the definition to create if there is none
+ */
 function editDefinition(
-  context: Context,
+  { store, layout, definitions, defaultTtl }: Context,
   options: CallOptions,
-  edit: (old: StoredDefinition, tx: TextTransaction) => StoredDefinition,
+  edit: (old: Definition, tx: TextTransaction) => StoredDefinition | Promise<StoredDefinition>,
+  initial?: string,
 ): Promise<StoredDefinition> {
   const work = async (tx: TextTransaction): Promise<StoredDefinition> => {
-    const { stored } = await readDefinition(context, tx);
-    const next = edit(stored, tx);
-    if (next !== stored) tx.put(context.layout.definitionKey, JSON.stringify(next));
+    const text = await tx.get(layout.definitionKey);
+    const old = definitions.parse(text ?? initial);
+    const next = await edit(old, tx);
+    if (next === old.stored && text !== undefined) return next;
+    await defaultTtl.enforce(options);
+    tx.put(layout.definitionKey, JSON.stringify(next));
     return next;
   };
-  return retrying(() => context.store.transaction(work, options));
+  return retrying(() => store.transaction(work, options));
 }
 
-async function buildingIndex(
-  context: Context,
-  tx: TextTransaction,
-  id: string,
-): Promise<IndexLayout | undefined> {
-  const { indexes } = await readDefinition(context, tx);
+function buildingIndex({ indexes }: Definition, id: string): IndexLayout | undefined {
   return indexes.find(({ stored }) => stored.id === id && stored.state === "building");
-}
-
-/** Returns the furthest checkpoint, which may be that of another process. */
-function saveCheckpoint(
-  context: Context,
-  id: string,
-  reached: Checkpoint,
-  options: CallOptions,
-): Promise<Checkpoint> {
-  const key = context.layout.buildKey(id);
-  const work = async (tx: TextTransaction): Promise<Checkpoint> => {
-    const [index, text] = await Promise.all([buildingIndex(context, tx, id), tx.get(key)]);
-    const saved = toCheckpoint(text);
-    if (saved !== undefined && compareKeys(saved.after, reached.after) >= 0) return saved;
-    if (index !== undefined) tx.put(key, JSON.stringify(reached));
-    return reached;
-  };
-  return retrying(() => context.store.transaction(work, options));
 }
 
 function toCheckpoint(text: string | undefined): Checkpoint | undefined {
   const { after, done } = dataOf(text) ?? {};
   return typeof after === "string" && typeof done === "number" ? { after, done } : undefined;
-}
-
-async function countKeys({ store }: Context, job: Sweep<unknown>): Promise<number> {
-  const range = { ...job.options, prefix: job.prefix, lte: job.last };
-  let count = 0;
-  for await (const _ of scanInPages((page) => store.keys({ ...range, ...page }), job.after))
-    count += 1;
-  return count;
-}
-
-function failureOf(
-  { layout }: Context,
-  id: string,
-  name: string,
-  problems: readonly Problem[],
-): NonNullable<StoredDefinition["failure"]> {
-  const examples = problems.slice(0, MAX_EXAMPLES).map(({ message }) => `\n- ${message}`);
-  return {
-    id,
-    code: problems[0]?.type === "duplicate" ? "COLLECTION_DUPLICATE" : "COLLECTION_NOT_INDEXABLE",
-    message: `index "${name}" was not added to ${layout.name}. Open the collection without it, and correct records such as these:${examples.join("")}`,
-  };
 }

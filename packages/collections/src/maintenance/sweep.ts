@@ -3,60 +3,87 @@
  * outside its transaction, so inserts cause no conflicts. That misses no work: whoever inserts a key
  * after the listing maintains the indexes itself.
  */
-import { type CallOptions, classifyError, type ErrorKind } from "@titan/kv-common";
+import {
+  type CallOptions,
+  classifyError,
+  type ErrorKind,
+  type ScanOptions,
+} from "@titan/kv-common";
+import type { Problem } from "../model/api.js";
+import { messageOf, show } from "../model/errors.js";
 import { type Context, nextTurn, type TextTransaction } from "../records/context.js";
 
 const LARGEST_STEP = 500;
 const ATTEMPTS_PER_STEP = 3;
 const MAX_FAILURES = 5;
 const TRANSIENT: readonly ErrorKind[] = ["timeout", "unavailable", "compacted", "overloaded"];
-const TOO_LARGE: readonly ErrorKind[] = ["too-large", "conflict"];
 
-export interface Sweep<R> {
+export interface Sweep {
   readonly prefix: string;
   /** The last key that is done. The consumer may move it forward. */
   after: string | undefined;
-  /** The last key to visit. Without it, the sweep could follow inserts forever. */
-  readonly last: string;
   readonly readOnly: boolean;
   readonly options: CallOptions;
-  /** Must be safe to repeat. */
-  step(tx: TextTransaction, keys: readonly string[]): Promise<R>;
+  /** Must be safe to repeat. It ends the sweep by returning nothing. */
+  step(tx: TextTransaction, keys: readonly string[]): Promise<Problem[] | undefined>;
 }
 
-/** Yields each step after its commit. A step that conflicts or is too large is halved. */
-export async function* sweep<R>(
-  { store }: Context,
-  job: Sweep<R>,
-): AsyncGenerator<{ readonly count: number; readonly result: R }> {
-  const { prefix, last, readOnly, options } = job;
-  let size = LARGEST_STEP;
-  let failures = 0;
-  for (;;) {
-    const keys: string[] = [];
-    let result: R;
+/** Yields each step after its commit. A step that fails is halved. */
+export async function* sweep(
+  context: Context,
+  job: Sweep,
+): AsyncGenerator<{ readonly keys: readonly string[]; readonly problems: Problem[] }> {
+  const { prefix, readOnly, options } = job;
+  const last = await lastKey(context, prefix, options);
+  if (last === undefined) return;
+  for (let [size, failures] = [LARGEST_STEP, 0]; ; ) {
+    const keys = await listKeys(context, {
+      ...options,
+      prefix,
+      gt: job.after,
+      lte: last,
+      limit: size,
+    });
+    const [storedKey] = keys;
+    if (storedKey === undefined) return;
+    let problems: Problem[] | undefined;
     try {
-      const range = { ...options, prefix, gt: job.after, lte: last, limit: size };
-      for await (const key of store.keys(range)) keys.push(key);
-      if (keys.length === 0) return;
+      if (!readOnly) await context.defaultTtl.enforce(options);
       const maxAttempts = keys.length > 1 ? ATTEMPTS_PER_STEP : undefined;
-      result = await store.transaction((tx) => job.step(tx, keys), {
-        ...options,
-        readOnly,
-        maxAttempts,
-      });
+      const limits = { ...options, readOnly, maxAttempts };
+      problems = await context.store.transaction((tx) => job.step(tx, keys), limits);
     } catch (error) {
-      const { kind } = classifyError(error);
-      const canShrink = keys.length > 1 && TOO_LARGE.includes(kind);
-      if (!canShrink && !(TRANSIENT.includes(kind) && ++failures < MAX_FAILURES)) throw error;
-      size = Math.ceil((keys.length || size) / 2);
-      continue;
+      if (keys.length > 1 || !exceedsLimit(error)) {
+        const needsSmallerStep = exceedsLimit(error) || classifyError(error).kind === "conflict";
+        if (!needsSmallerStep && (!isTransient(error) || ++failures === MAX_FAILURES)) throw error;
+        size = Math.ceil(keys.length / 2);
+        continue;
+      }
+      const message = `the index entries of ${show(storedKey)} are too large: ${messageOf(error)}`;
+      problems = [{ type: "invalid-record", storedKey, message }];
     }
+    if (problems === undefined) return;
     failures = 0;
     size = Math.min(size + (size >> 2) + 1, LARGEST_STEP);
     job.after = keys.at(-1);
-    yield { count: keys.length, result };
-    if (keys.length === LARGEST_STEP) await nextTurn();
+    yield { keys, problems };
+  }
+}
+
+/** How many keys the sweep has left to visit. */
+export async function countKeys(context: Context, job: Sweep): Promise<number> {
+  const { prefix, options } = job;
+  const range = {
+    ...options,
+    prefix,
+    lte: await lastKey(context, prefix, options),
+    limit: LARGEST_STEP,
+  };
+  for (let [count, gt] = [0, job.after]; ; ) {
+    const keys = await listKeys(context, { ...range, gt });
+    count += keys.length;
+    if (keys.length < LARGEST_STEP) return count;
+    gt = keys.at(-1);
   }
 }
 
@@ -66,37 +93,35 @@ export async function retrying<R>(work: () => Promise<R>): Promise<R> {
     try {
       return await work();
     } catch (error) {
-      if (failures === MAX_FAILURES || !TRANSIENT.includes(classifyError(error).kind)) throw error;
+      if (failures === MAX_FAILURES || !isTransient(error)) throw error;
     }
   }
 }
 
-export function lastKey(
-  { store }: Context,
+function isTransient(error: unknown): boolean {
+  return TRANSIENT.includes(classifyError(error).kind);
+}
+
+function exceedsLimit(error: unknown): boolean {
+  const { code, reason } = Object(error) as { code?: string; reason?: string };
+  const isLongKey = code === "BITCASK_KEY_TOO_LARGE" || reason === "KEY_TOO_LARGE";
+  return isLongKey || classifyError(error).kind === "too-large";
+}
+
+/** Where a sweep ends. Without it, the sweep could follow inserts forever. */
+async function lastKey(
+  context: Context,
   prefix: string,
   options: CallOptions,
 ): Promise<string | undefined> {
-  return retrying(async () => {
-    for await (const key of store.keys({ ...options, prefix, reverse: true, limit: 1 })) return key;
-    return undefined;
-  });
+  return (await listKeys(context, { ...options, prefix, reverse: true, limit: 1 }))[0];
 }
 
-/** Scans in bounded pages, so that no snapshot stays open for long, and resumes after a failure. */
-export async function* scanInPages<Item extends string | { readonly key: string }>(
-  scan: (page: { gt: string | undefined; limit: number }) => AsyncIterable<Item>,
-  after?: string,
-): AsyncGenerator<Item> {
-  for (let gt = after; ; ) {
-    const page = await retrying(async () => {
-      const items: Item[] = [];
-      for await (const item of scan({ gt, limit: LARGEST_STEP })) items.push(item);
-      return items;
-    });
-    yield* page;
-    const last = page[LARGEST_STEP - 1];
-    if (last === undefined) return;
-    gt = typeof last === "string" ? last : last.key;
-    await nextTurn();
-  }
+function listKeys({ store }: Context, range: ScanOptions): Promise<string[]> {
+  return retrying(async () => {
+    const keys: string[] = [];
+    for await (const key of store.keys(range)) keys.push(key);
+    if (keys.length === LARGEST_STEP) await nextTurn();
+    return keys;
+  });
 }

@@ -8,11 +8,12 @@ import type {
   Key,
   StandardSchema,
   Transaction,
+  TransactionOptions,
   Watch,
   WatchOptions,
   WatchPosition,
 } from "@titan/kv-common";
-import type { FieldValue, KeyValue } from "./field-types.js";
+import type { FieldPath, FieldValue, KeyPath, KeyValue } from "./field-types.js";
 
 export interface IndexOptions<Path = string> {
   /**
@@ -23,6 +24,16 @@ export interface IndexOptions<Path = string> {
   /** Refuses a second record with the same values. @default false */
   readonly unique?: boolean | undefined;
 }
+
+/** What the declared indexes `I` must be: with fields of `T`, and without unknown options. */
+export type CheckedIndexes<T, I> = {
+  readonly [Name in keyof I]: IndexOptions<
+    FieldPath<T, I[Name] extends { readonly fields: readonly (infer Path)[] } ? Path : string>
+  > & { readonly [Unknown in Exclude<keyof I[Name], keyof IndexOptions>]: never };
+};
+
+/** `independent` allows a call within the function of an `update` or transaction, but outside it. */
+export type RecordOptions = Pick<TransactionOptions, "timeoutMs" | "signal" | "independent">;
 
 export interface BuildProgress {
   readonly index: string;
@@ -42,7 +53,7 @@ export interface CollectionOptions<T, W, K, I> extends BuildOptions {
   /** A synchronous Standard Schema that checks each write and read, or `unchecked<T>()`. */
   readonly schema?: StandardSchema<W, T> | undefined;
   /** The field with the primary key, which is a string or a number. */
-  readonly key: K;
+  readonly key: KeyPath<T, K>;
   readonly indexes?: I | undefined;
   /** With `false`, new indexes are only registered, and `build()` completes them. @default true */
   readonly build?: boolean | undefined;
@@ -67,7 +78,7 @@ type Selection<Values, Given extends unknown[] = []> =
 
 /** Selects records by the values of an index's fields. Ties are in the order of the primary key. */
 export type Query<Values> = Selection<Values> &
-  CallOptions & {
+  RecordOptions & {
     /** Descending order. @default false */
     readonly reverse?: boolean | undefined;
     /** The most records. @default 100 for `list`, and otherwise all */
@@ -89,7 +100,7 @@ export interface Index<T, Values> {
    */
   list(query?: Query<Values>): Promise<Page<T>>;
   /**
-   * Reads page after page, each at its own instant. `timeoutMs` bounds each page.
+   * Reads page after page, each at its own instant and within `timeoutMs`. No record comes twice.
    * @example for await (const city of cities.by.size.iterate({ prefix: ["CH"] })) console.log(city);
    */
   iterate(query?: Query<Values>): AsyncIterableIterator<T>;
@@ -107,7 +118,7 @@ export interface UniqueIndex<T, Values> extends Index<T, Values> {
    */
   get(
     value: Values extends readonly [infer Only] ? Only : Readonly<Values>,
-    options?: CallOptions,
+    options?: RecordOptions,
   ): Promise<T | undefined>;
 }
 
@@ -125,32 +136,32 @@ type Indexes<T, W, I> = {
  * Reads and writes records. `list`, `iterate` and `count` go by primary key. Within a transaction,
  * its `timeoutMs` and `signal` apply instead of those of the call.
  */
-export interface Records<T, W, K, I> extends Index<T, [KeyValue<T, K>]> {
+export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [KeyValue<T, K>]> {
   /** The indexes that this program declared. */
   readonly by: Indexes<T, W, I>;
   /** @example const city = await cities.get(7); */
-  get(key: KeyValue<T, K>, options?: CallOptions): Promise<T | undefined>;
+  get(key: KeyValue<T, K>, options?: RecordOptions): Promise<T | undefined>;
   /**
    * The records in the order of `keys`. To read them at one instant, use a transaction.
    * @example const [a, b] = await cities.getMany([7, 8]);
    */
-  getMany(keys: readonly KeyValue<T, K>[], options?: CallOptions): Promise<(T | undefined)[]>;
+  getMany(keys: readonly KeyValue<T, K>[], options?: RecordOptions): Promise<(T | undefined)[]>;
   /**
    * As `put`, but fails with `COLLECTION_DUPLICATE` if the primary key exists.
    * @example await cities.insert(zurich);
    */
-  insert(record: W | T, options?: CallOptions): Promise<T>;
+  insert(record: W | T, options?: RecordOptions): Promise<T>;
   /**
    * Adds or replaces a record, and returns it with the schema's defaults.
    * @example await cities.put(zurich);
    */
-  put(record: W | T, options?: CallOptions): Promise<T>;
+  put(record: W | T, options?: RecordOptions): Promise<T>;
   /**
    * Stores up to 500 records atomically. More, or more than fit a transaction, are stored in order
    * in several transactions, and can fail with `COLLECTION_PARTLY_WRITTEN`.
    * @example await cities.putMany([zurich]);
    */
-  putMany(records: Iterable<W | T>, options?: CallOptions): Promise<void>;
+  putMany(records: Iterable<W | T>, options?: RecordOptions): Promise<void>;
   /**
    * Atomically replaces a record by what `change` returns, and returns the record afterwards.
    * `undefined` leaves it as it is, and the store's `REMOVE` deletes it. `change` may run more than
@@ -160,13 +171,13 @@ export interface Records<T, W, K, I> extends Index<T, [KeyValue<T, K>]> {
   update(
     key: KeyValue<T, K>,
     change: Change<T, W | T>,
-    options?: CallOptions,
+    options?: RecordOptions,
   ): Promise<T | undefined>;
   /**
    * Removes a record, and returns whether it existed.
    * @example await cities.delete(7);
    */
-  delete(key: KeyValue<T, K>, options?: CallOptions): Promise<boolean>;
+  delete(key: KeyValue<T, K>, options?: RecordOptions): Promise<boolean>;
 }
 
 export interface CollectionWatchOptions<Id>
@@ -211,7 +222,7 @@ export interface CheckReport {
 }
 
 /** A collection holds no resources. It can be used as long as its store or client is open. */
-export interface Collection<T, W, K, I> extends Records<T, W, K, I> {
+export interface Collection<T, W = T, K = string, I = unknown> extends Records<T, W, K, I> {
   readonly name: string;
   /**
    * The collection within a transaction of its store or client. Await every call, including writes.
@@ -231,7 +242,7 @@ export interface Collection<T, W, K, I> extends Records<T, W, K, I> {
    */
   indexes(options?: CallOptions): Promise<IndexStatus[]>;
   /**
-   * Completes the indexes that are being built. If records do not fit one, it is dropped.
+   * Adds missing declared indexes, and completes all. If records do not fit one, it is dropped.
    * @example await cities.build({ onProgress: ({ done, total }) => console.log(done, total) });
    */
   build(options?: BuildOptions): Promise<void>;

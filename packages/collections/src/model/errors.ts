@@ -3,7 +3,7 @@ import type { Scalar } from "./field-types.js";
 export type CollectionErrorCode =
   /** Another record has this primary key, or this value in the unique `index`. */
   | "COLLECTION_DUPLICATE"
-  /** A primary key or an indexed field has an unsupported type, or is too long. */
+  /** A primary key or an indexed field has an unsupported type, is too long, or is stored without its default. */
   | "COLLECTION_NOT_INDEXABLE"
   /** The function of `update` returned a record with another primary key. */
   | "COLLECTION_KEY_CHANGED"
@@ -15,9 +15,9 @@ export type CollectionErrorCode =
   | "COLLECTION_INDEX_NOT_READY"
   /** A stored record is not JSON, or does not fit the schema. */
   | "COLLECTION_DECODE_FAILED"
-  /** A write that bypassed the collection has damaged an index or the definition. */
+  /** A write or restore that bypassed the collection has damaged an index or the definition. */
   | "COLLECTION_INCONSISTENT"
-  /** The keyspace has no transactions or has a default TTL, or a newer release wrote the collection. */
+  /** The store has no transactions, no key order or a default TTL, or a newer release wrote the collection. */
   | "COLLECTION_UNSUPPORTED"
   /** A large `putMany` failed with `cause`, after it had stored the first `written` records. */
   | "COLLECTION_PARTLY_WRITTEN";
@@ -57,6 +57,10 @@ export function isCollectionError(
 ): error is CollectionError {
   const { name, code: actual } = Object(error) as Partial<CollectionError>;
   return name === "CollectionError" && (code === undefined || actual === code);
+}
+
+export function messageOf(error: unknown): string {
+  return String((error as Partial<Error> | undefined)?.message ?? error);
 }
 
 /** A user's value for a message: quoted, so that it stays text, and shortened. */

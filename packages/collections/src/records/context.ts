@@ -1,5 +1,5 @@
 import { classifyError, type Key, type KeyValueStore, type Transaction } from "@titan/kv-common";
-import type { Definition, DefinitionParser } from "../format/definition.js";
+import type { DeclaredIndex, Definition, DefinitionParser } from "../format/definition.js";
 import type { Layout } from "../format/layout.js";
 import type { DefaultTtlCheck } from "./default-ttl-check.js";
 import type { RecordCodec } from "./record-codec.js";
@@ -11,40 +11,30 @@ export type TextTransaction = Transaction<string, Key>;
 export interface Context {
   readonly store: KeyValueStore<string>;
   readonly layout: Layout;
+  readonly declared: readonly DeclaredIndex[];
   readonly definitions: DefinitionParser;
   readonly codec: RecordCodec;
   readonly defaultTtl: DefaultTtlCheck;
-}
-
-const decoder = new TextDecoder();
-
-export function keyText(key: Key): string {
-  return typeof key === "string" ? key : decoder.decode(key);
 }
 
 export async function readDefinition(context: Context, tx: TextTransaction): Promise<Definition> {
   return context.definitions.parse(await tx.get(context.layout.definitionKey));
 }
 
-/** As `tx.getMany`, but also reads bytes that are not UTF-8, so that they can be replaced. */
+/** As `tx.getMany`, but reads bytes that are not UTF-8 as "", so that they can be replaced. */
 export async function readLeniently(
   tx: TextTransaction,
   keys: readonly string[],
 ): Promise<(string | undefined)[]> {
+  const orEmpty = (error: unknown): string => {
+    if (classifyError(error).kind === "decode-failed") return "";
+    throw error;
+  };
   try {
     return await tx.getMany(keys);
   } catch (error) {
-    if (classifyError(error).kind !== "decode-failed") throw error;
-    const values = await tx.view({ values: "bytes" }).getMany(keys);
-    return values.map((bytes) => bytes && readableText(bytes));
-  }
-}
-
-function readableText(bytes: Uint8Array): string {
-  try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return "";
+    orEmpty(error);
+    return Promise.all(keys.map((key) => tx.get(key).catch(orEmpty)));
   }
 }
 

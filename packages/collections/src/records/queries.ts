@@ -1,133 +1,171 @@
-/** Reads records by primary key or through an index, within one transaction. */
+/** The query methods of an index, or of the records by primary key. */
 import type { TransactionRange } from "@titan/kv-common";
-import type { DeclaredIndex } from "../format/definition.js";
 import { compareKeys } from "../format/key-values.js";
 import { dataOf, type IndexLayout } from "../format/layout.js";
+import type { Index, RecordOptions } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
-import {
-  type Context,
-  keyText,
-  nextTurn,
-  readDefinition,
-  type TextTransaction,
-} from "./context.js";
-import { isInRange, type QueryPlan } from "./query-plan.js";
+import { type Context, nextTurn, readDefinition, type TextTransaction } from "./context.js";
+import { cursorAt, isInRange, planQuery, type QueryPlan, type QueryTarget } from "./query-plan.js";
+import { checkCall, type Scope } from "./scopes.js";
 
-/** Bounds the memory of a count, and how long it keeps the event loop. */
-const RECORDS_PER_READ = 500;
+const DEFAULT_LIMIT = 100;
+/** The pages of an iteration grow, because many loops end after a few records. */
+const FIRST_PAGE = 50;
+/** Bounds the memory of a long read, and how long it keeps the event loop. */
+const LARGEST_PAGE = 800;
+const MAX_REMEMBERED = 1_000_000;
 
-export interface Row {
+const decoder = new TextDecoder();
+
+interface Row {
+  readonly position: string;
   readonly id: string;
   readonly text: string;
   /** The parsed text, if the query needed it. */
   readonly data?: unknown;
 }
 
-export interface Rows {
-  readonly rows: Row[];
-  /** The position of the last row, if more may follow. */
-  readonly last: string | undefined;
-}
+/** `last` is the position of the last row, if more follow. */
+type Rows = { readonly rows: Row[]; readonly last: string | undefined };
 
-/** One query within one transaction. Without `declared`, it goes by primary key. */
-export interface QueryCall {
+/** One query within one transaction. Without `index`, it goes by primary key. */
+interface Reading {
   readonly context: Context;
   readonly tx: TextTransaction;
-  readonly declared: DeclaredIndex | undefined;
   readonly plan: QueryPlan;
+  readonly index: IndexLayout | undefined;
+  /** What the keys have before their positions. */
+  readonly start: string;
 }
 
-interface Found {
-  readonly key: string;
-  readonly value: string;
+export function queryMethods(
+  context: Context,
+  scope: Scope,
+  target: QueryTarget,
+): Index<unknown, []> & { get(value: unknown, options?: RecordOptions): Promise<unknown> } {
+  const decode = ({ text, id, data }: Row): unknown => context.codec.decode(text, id, data);
+  const read = <R>(plan: QueryPlan, work: (reading: Reading) => Promise<R>): Promise<R> =>
+    scope.snapshot(async (tx) => work(await begin(context, tx, target, plan)), plan.options);
+  return {
+    async list(query) {
+      const plan = planQuery(target, query, "list()");
+      const { after, limit = DEFAULT_LIMIT } = plan;
+      const { rows, last } = await read(plan, (reading) => readRows(reading, after, limit));
+      return { items: rows.map(decode), cursor: last && cursorAt(target, plan, last) };
+    },
+
+    async *iterate(query) {
+      const plan = planQuery(target, query, "iterate()");
+      let { after, limit: left = Number.POSITIVE_INFINITY } = plan;
+      // A loop that changes the indexed value of a record would otherwise meet it again.
+      const yielded = target.index && new Set<string>();
+      for (let size = FIRST_PAGE; left > 0; size = Math.min(4 * size, LARGEST_PAGE)) {
+        const [from, limit] = [after, Math.min(size, left)];
+        const { rows, last } = await read(plan, (reading) => readRows(reading, from, limit));
+        for (const row of rows) {
+          if (yielded?.has(row.id) === true) continue;
+          if (yielded !== undefined && yielded.size < MAX_REMEMBERED) yielded.add(row.id);
+          left -= 1;
+          yield decode(row);
+        }
+        if (last === undefined) return;
+        after = last;
+        if (size === LARGEST_PAGE) await nextTurn();
+      }
+    },
+
+    count: async (query) => read(planQuery(target, query, "count()"), countRows),
+
+    async get(value, options) {
+      checkCall(options, "get()");
+      if (target.index?.unique !== true) {
+        throw new TypeError(`${target.label} is not unique; use list({ prefix: [value] })`);
+      }
+      const { length } = target.fields;
+      const prefix = length === 1 ? [value] : value;
+      if (!Array.isArray(prefix) || prefix.length !== length) {
+        throw new TypeError(`${target.label} has ${length} fields; give an array of their values`);
+      }
+      const plan = planQuery(target, { prefix }, "get()");
+      const work = async (tx: TextTransaction): Promise<Row[]> => {
+        const reading = await begin(context, tx, target, plan);
+        const id = await tx.get(reading.start + plan.prefix);
+        return id === undefined ? [] : rowsOf(reading, [[plan.prefix, id]]);
+      };
+      const [row] = await scope.transaction((tx) => scope.exclusively(() => work(tx)), options);
+      return row && decode(row);
+    },
+  };
 }
 
-export async function readRows(
-  call: QueryCall,
-  after: string | undefined,
-  limit: number,
-): Promise<Rows> {
-  const index = call.declared && (await readyIndex(call.context, call.tx, call.declared));
-  const start = index?.prefix ?? call.context.layout.recordPrefix;
-  const rows: Row[] = [];
-  let last = after;
-  do {
-    const wanted = limit - rows.length;
-    const found: Found[] = [];
-    // One more than wanted tells whether this is the last page.
-    const range = storedRange(start, call.plan, last, wanted + 1);
-    for await (const { key, value } of call.tx.entries(range)) {
-      found.push({ key: keyText(key), value });
-    }
-    const hasMore = found.length > wanted;
-    if (hasMore) found.pop();
-    last = hasMore ? found.at(-1)?.key.slice(start.length) : undefined;
-    if (index !== undefined) await addRecords(call, index, found, rows);
-    else
-      for (const { key, value } of found) rows.push({ id: key.slice(start.length), text: value });
-  } while (last !== undefined && rows.length < limit);
-  return { rows, last };
-}
-
-export async function countRows(call: QueryCall): Promise<number> {
-  const { context, tx, declared, plan } = call;
-  const { limit = Number.POSITIVE_INFINITY } = plan;
-  let { after } = plan;
-  let count = 0;
-  if (plan.mayRepeat) {
-    do {
-      const { rows, last } = await readRows(call, after, Math.min(RECORDS_PER_READ, limit - count));
-      count += rows.length;
-      after = last;
-      if (after !== undefined) await nextTurn();
-    } while (after !== undefined && count < limit);
-    return count;
-  }
-  const index = declared && (await readyIndex(context, tx, declared));
-  const range = storedRange(index?.prefix ?? context.layout.recordPrefix, plan, after, limit);
-  for await (const _ of tx.view({ values: "bytes" }).entries(range)) {
-    if (++count % RECORDS_PER_READ === 0) await nextTurn();
-  }
-  return count;
-}
-
-/** The record of the unique entry that the plan's `prefix` gives. */
-export async function readUnique(
-  call: QueryCall,
-  declared: DeclaredIndex,
-): Promise<Row | undefined> {
-  const index = await readyIndex(call.context, call.tx, declared);
-  const key = index.prefix + call.plan.prefix;
-  const value = await call.tx.get(key);
-  const rows: Row[] = [];
-  if (value !== undefined) await addRecords(call, index, [{ key, value }], rows);
-  return rows[0];
-}
-
-async function readyIndex(
+async function begin(
   context: Context,
   tx: TextTransaction,
-  declared: DeclaredIndex,
-): Promise<IndexLayout> {
-  const index = context.definitions.find(await readDefinition(context, tx), declared);
-  if (index?.stored.state === "ready") return index;
-  const reason =
-    index === undefined
-      ? "has been dropped, or its build has failed"
-      : "is not built yet; call build() to complete it";
-  const message = `index "${declared.name}" of ${context.layout.name} ${reason}`;
+  { index: declared, label }: QueryTarget,
+  plan: QueryPlan,
+): Promise<Reading> {
+  const index = declared && context.definitions.find(await readDefinition(context, tx), declared);
+  if (declared === undefined || index?.stored.state === "ready") {
+    return { context, tx, plan, index, start: index?.prefix ?? context.layout.recordPrefix };
+  }
+  const reason = index ? "is not built yet" : "has been dropped, or its build has failed";
+  const message = `${label} ${reason}; build() completes it`;
   throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, { index: declared.name });
 }
 
+async function readRows(reading: Reading, from: string | undefined, limit: number): Promise<Rows> {
+  const { tx, plan, start } = reading;
+  let rows: Row[] = [];
+  // One more than wanted tells whether this is the last page.
+  for (let [after, size] = [from, limit + 1]; ; size = Math.min(4 * size, LARGEST_PAGE)) {
+    const found: [position: string, value: string][] = [];
+    for await (const { key, value } of tx.entries(storedRange(reading, after, size))) {
+      found.push([
+        (typeof key === "string" ? key : decoder.decode(key)).slice(start.length),
+        value,
+      ]);
+    }
+    const isFull = found.length === size;
+    if (isFull && !plan.mayRepeat) found.pop();
+    rows = rows.concat(await rowsOf(reading, found));
+    if (rows.length > limit || (isFull && !plan.mayRepeat)) {
+      return { rows: rows.slice(0, limit), last: rows[limit - 1]?.position };
+    }
+    if (!isFull) return { rows, last: undefined };
+    after = found.at(-1)?.[0];
+    if (size >= LARGEST_PAGE) await nextTurn();
+  }
+}
+
+async function countRows(reading: Reading): Promise<number> {
+  const { tx, plan } = reading;
+  const { limit = Number.POSITIVE_INFINITY } = plan;
+  let { after } = plan;
+  let count = 0;
+  if (!plan.mayRepeat) {
+    const range = storedRange(reading, after, limit);
+    for await (const _ of tx.view({ values: "bytes" }).entries(range)) {
+      if (++count % LARGEST_PAGE === 0) await nextTurn();
+    }
+    return count;
+  }
+  for (; ; await nextTurn()) {
+    const { rows, last } = await readRows(reading, after, Math.min(LARGEST_PAGE, limit - count));
+    count += rows.length;
+    if (last === undefined || count === limit) return count;
+    after = last;
+  }
+}
+
 function storedRange(
-  start: string,
-  { prefix, from, to, reverse }: QueryPlan,
+  { start, plan: { prefix, from, to, reverse } }: Reading,
   after: string | undefined,
   count: number,
 ): TransactionRange {
   const resumed = after === undefined ? undefined : start + after;
   return {
-    prefix: prefix === from ? undefined : start + prefix,
+    // Only `startsWith` selects fewer keys than the bounds do.
+    prefix: from.startsWith(prefix) && to.startsWith(prefix) ? undefined : start + prefix,
     gte: start + from,
     gt: reverse ? undefined : resumed,
     lt: (reverse ? resumed : undefined) ?? start + to,
@@ -136,27 +174,35 @@ function storedRange(
   };
 }
 
-/** Adds the records of index entries to `rows`, and checks that each record has its entry. */
-async function addRecords(
-  { context, tx, plan }: QueryCall,
-  index: IndexLayout,
-  entries: readonly Found[],
-  rows: Row[],
-): Promise<void> {
-  const { recordPrefix, name } = context.layout;
-  const texts = await tx.getMany(entries.map(({ value }) => recordPrefix + value));
-  for (const [at, { key, value: id }] of entries.entries()) {
-    const text = texts[at];
+/** Reads the records of index entries, and checks that each record has its entry. */
+async function rowsOf(
+  { context: { layout }, tx, plan, index, start }: Reading,
+  found: readonly (readonly [position: string, value: string])[],
+): Promise<Row[]> {
+  if (index === undefined) return found.map(([id, text]) => ({ position: id, id, text }));
+  // A record that matches through several elements appears only at the first of them.
+  const entries = plan.mayRepeat ? firstOfEachRecord(found) : found;
+  const texts = await tx.getMany(entries.map(([, id]) => layout.recordPrefix + id));
+  const rows: Row[] = [];
+  for (const [at, [position, id]] of entries.entries()) {
+    const [key, text] = [start + position, texts[at]];
     const data = dataOf(text);
     const keys = index.entriesOfStored(data, id);
     if (text === undefined || !keys.includes(key)) {
-      const message = `the index entry ${show(key)} does not match its record, because a write has bypassed the collection ${name}; call rebuild()`;
+      const message = `the index entry ${show(key)} does not match its record, because a write or restore has bypassed the collection ${layout.name}; call rebuild()`;
       throw new CollectionError("COLLECTION_INCONSISTENT", message, { index: index.stored.name });
     }
     const isEarlier = (other: string): boolean =>
       compareKeys(other, key) * (plan.reverse ? -1 : 1) < 0 &&
-      isInRange(plan, other.slice(index.prefix.length));
-    // A record that matches through several elements appears only at the first of them.
-    if (!plan.mayRepeat || !keys.some(isEarlier)) rows.push({ id, text, data });
+      isInRange(plan, other.slice(start.length));
+    if (!plan.mayRepeat || !keys.some(isEarlier)) rows.push({ position, id, text, data });
   }
+  return rows;
+}
+
+function firstOfEachRecord<Found extends readonly [string, string]>(
+  found: readonly Found[],
+): Found[] {
+  const ids = new Set<string>();
+  return found.filter(([, id]) => !ids.has(id) && ids.add(id));
 }

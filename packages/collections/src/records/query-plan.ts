@@ -2,29 +2,40 @@
  * Checks a query, and turns it into a range of *positions*. A position is a key without the prefix of
  * its index, or of the records. A cursor holds the last position and a hash of its query.
  */
-import type { CallOptions } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
+import type { DeclaredIndex } from "../format/definition.js";
 import type { Field } from "../format/field-paths.js";
 import { AFTER_PARTS, compareKeys, encodePart, kindOf } from "../format/key-values.js";
+import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
+import { CALL_OPTIONS } from "./scopes.js";
 
 const NOT_ASCII = /[^ -~]/;
 const BOUNDS = ["gt", "gte", "lt", "lte", "startsWith"] as const;
-const OPTIONS = Object.fromEntries(
-  ["prefix", ...BOUNDS, "reverse", "limit", "cursor", "timeoutMs", "signal"].map((name) => [
-    name,
-    true,
-  ]),
-);
-
-export type AnyQuery = CallOptions & {
-  readonly [Name in "prefix" | "reverse" | "limit" | "cursor" | (typeof BOUNDS)[number]]?: unknown;
+const OPTIONS = {
+  ...CALL_OPTIONS,
+  prefix: true,
+  gt: true,
+  gte: true,
+  lt: true,
+  lte: true,
+  startsWith: true,
+  reverse: true,
+  limit: true,
+  cursor: true,
 };
+/** No record has these numbers, but a bound may. Their parts sort around those of all others. */
+const INFINITE = new Map<unknown, string>([
+  [Number.NEGATIVE_INFINITY, "#n:"],
+  [Number.POSITIVE_INFINITY, "#n:~"],
+]);
+
+type AnyQuery = { readonly [Name in keyof typeof OPTIONS]?: unknown };
 
 /** What a query reads: an index, or the records by primary key. */
 export interface QueryTarget {
-  /** Identifies it in cursors. */
   readonly label: string;
+  readonly index?: DeclaredIndex;
   readonly fields: readonly Field[];
 }
 
@@ -39,7 +50,7 @@ export interface QueryPlan {
   readonly limit: number | undefined;
   /** The position after which the query continues. */
   readonly after: string | undefined;
-  readonly options: CallOptions;
+  readonly options: RecordOptions;
 }
 
 export function planQuery(
@@ -50,7 +61,15 @@ export function planQuery(
   checkOptions(given, OPTIONS, call);
   if (Array.isArray(given)) throw new TypeError(`${call} takes an object, such as { prefix: [] }`);
   const query = given ?? {};
-  const { prefix: values = [], reverse = false, limit, cursor, timeoutMs, signal } = query;
+  const {
+    prefix: values = [],
+    reverse = false,
+    limit,
+    cursor,
+    timeoutMs,
+    signal,
+    independent,
+  } = query;
   const { fields } = target;
   if (!Array.isArray(values) || values.length > fields.length) {
     const advice = "to match the beginning of a string, use startsWith";
@@ -65,17 +84,13 @@ export function planQuery(
   }
   let base = "";
   for (const [at, value] of values.entries()) base += encodePart(value, fields[at]?.subject ?? "");
-  const { prefix, from, to } = rangeOf(base, fields[values.length], query);
-  const range = { prefix, from, to, reverse };
+  const range = { ...rangeOf(base, fields[values.length], query), reverse };
   return {
-    prefix,
-    from,
-    to,
-    reverse,
+    ...range,
     mayRepeat: fields.findIndex((field) => field.isArray) >= values.length,
     limit: limit as number | undefined,
     after: cursor === undefined ? undefined : positionOf(target, range, cursor),
-    options: { timeoutMs, signal },
+    options: { timeoutMs, signal, independent } as RecordOptions,
   };
 }
 
@@ -90,7 +105,7 @@ function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Range
     if (field === undefined) {
       throw new TypeError(`${name} bounds the field after prefix, but prefix gives all fields`);
     }
-    const at = base + encodePart(value, field.subject);
+    const at = base + (INFINITE.get(value) ?? encodePart(value, field.subject));
     const bound = name === "gt" || name === "lte" ? at + AFTER_PARTS : at;
     if (name === "startsWith") {
       if (typeof value !== "string") throw new TypeError("startsWith must be a string");
@@ -132,8 +147,8 @@ function positionOf(target: QueryTarget, range: OrderedRange, cursor: unknown): 
 }
 
 /** FNV-1a, as eight hexadecimal digits. */
-function checksum({ label }: QueryTarget, range: OrderedRange, position: string): string {
-  const text = `${label} ${range.prefix} ${range.from} ${range.to} ${range.reverse} ${position}`;
+function checksum({ label, index }: QueryTarget, range: OrderedRange, position: string): string {
+  const text = `${label} ${index?.fields.join()} ${index?.unique} ${range.prefix} ${range.from} ${range.to} ${range.reverse} ${position}`;
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
   return (hash >>> 0).toString(16).padStart(8, "0");

@@ -3,7 +3,7 @@ import { conform, restoreHidden, type StandardSchema } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
 import { kindOf } from "../format/key-values.js";
 import { keyOf, type Layout } from "../format/layout.js";
-import { CollectionError } from "../model/errors.js";
+import { CollectionError, messageOf } from "../model/errors.js";
 import type { AsJson } from "../model/field-types.js";
 import { toJsonData } from "./json-data.js";
 
@@ -46,12 +46,10 @@ export class RecordCodec {
     const id = this.#layout.idIn(data);
     const visible = JSON.stringify(data);
     if (schema === undefined) return { id, text: visible, data, output: data };
-    if (replaced !== undefined) {
-      const seen = toJsonData(conform(schema, JSON.parse(replaced)));
-      restoreHidden(JSON.parse(replaced), seen, data, []);
-    }
-    const text = replaced === undefined ? visible : JSON.stringify(data);
-    return { id, text, data, output: readBack(schema, text, visible) };
+    const output = readBack(schema, visible);
+    if (replaced === undefined) return { id, text: visible, data, output };
+    const whole = withHiddenFields(schema, replaced, data, visible);
+    return { id, text: JSON.stringify(whole), data: whole, output };
   }
 
   /** @param data the parsed text, if the caller has it and does not use it afterwards */
@@ -65,10 +63,6 @@ export class RecordCodec {
       throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id), cause });
     }
   }
-}
-
-export function messageOf(error: unknown): string {
-  return String((error as Partial<Error> | undefined)?.message ?? error);
 }
 
 /** A write may be given an input of the schema, or an output that was read before. */
@@ -85,7 +79,7 @@ function conformEither(schema: StandardSchema, record: unknown): unknown {
 }
 
 /** Indexes see the stored JSON and queries give the schema's output, so the two must agree. */
-function readBack(schema: StandardSchema, text: string, expected: string): unknown {
+function readBack(schema: StandardSchema, text: string): unknown {
   let output: unknown;
   try {
     output = conform(schema, JSON.parse(text));
@@ -95,9 +89,41 @@ function readBack(schema: StandardSchema, text: string, expected: string): unkno
       cause,
     });
   }
-  const again = JSON.stringify(output);
-  if (again === expected || inFieldOrder(again) === inFieldOrder(expected)) return output;
+  if (hasJson(output, text)) return output;
   throw new TypeError("the schema would change the record again each time that it is read");
+}
+
+/** Adds to `data`, whose text is `visible`, the fields of `replaced` that the schema strips. */
+function withHiddenFields(
+  schema: StandardSchema,
+  replaced: string,
+  data: object,
+  visible: string,
+): object {
+  restoreHidden(JSON.parse(replaced), toJsonData(conform(schema, JSON.parse(replaced))), data, []);
+  if (JSON.stringify(data) === visible) return data;
+  const readsAlike = (other: object): boolean => {
+    try {
+      return hasJson(conform(schema, toJsonData(other)), visible);
+    } catch {
+      return false;
+    }
+  };
+  if (readsAlike(data)) return data;
+  // A value that affects what is read is not hidden: the schema takes it from an older field name.
+  const next = JSON.parse(visible) as object;
+  const fields = Object.entries(data).filter(
+    ([name, value]) => typeof value === "object" || readsAlike({ ...next, [name]: value }),
+  );
+  if (readsAlike(Object.fromEntries(fields))) return Object.fromEntries(fields);
+  throw new TypeError(
+    "update() cannot keep the stored fields that the schema strips, as they would change the new record; use put() to replace the whole record",
+  );
+}
+
+function hasJson(value: unknown, expected: string): boolean {
+  const text = JSON.stringify(value);
+  return text === expected || inFieldOrder(text) === inFieldOrder(expected);
 }
 
 function inFieldOrder(text: string): string {

@@ -1,39 +1,26 @@
 /** The methods that read and write records by primary key. */
-import { type CallOptions, type Change, classifyError } from "@titan/kv-common";
-import { checkOptions } from "@titan/platform";
+import { type Change, classifyError } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
-import { CollectionError, show } from "../model/errors.js";
+import type { Index, RecordOptions, Records } from "../model/api.js";
+import { CollectionError, messageOf, show } from "../model/errors.js";
 import type { Context, TextTransaction } from "./context.js";
-import { type EncodedRecord, messageOf } from "./record-codec.js";
-import type { Scope } from "./scopes.js";
-import { duplicateKey, type RecordChange, type Replaced, writeRecords } from "./writes.js";
+import type { EncodedRecord } from "./record-codec.js";
+import { checkCall, type Scope } from "./scopes.js";
+import { type RecordChange, type Replaced, writeRecords } from "./writes.js";
 
 /** The `REMOVE` of the store and the SDK. */
 const REMOVE = Symbol.for("titan.remove");
 const RECORDS_PER_TRANSACTION = 500;
 /** Ends an `update` whose function itself keeps writing the record in the same transaction. */
 const UPDATE_ATTEMPTS = 10_000;
-export const CALL_OPTIONS = { timeoutMs: true, signal: true };
 
-export function checkCall(options: unknown, call: string): void {
-  checkOptions(options, CALL_OPTIONS, call);
-}
-
-export interface RecordMethods {
-  get(key: unknown, options?: CallOptions): Promise<unknown>;
-  getMany(keys: readonly unknown[], options?: CallOptions): Promise<unknown[]>;
-  insert(record: unknown, options?: CallOptions): Promise<unknown>;
-  put(record: unknown, options?: CallOptions): Promise<unknown>;
-  putMany(records: Iterable<unknown>, options?: CallOptions): Promise<void>;
-  update(key: unknown, change: Change<unknown>, options?: CallOptions): Promise<unknown>;
-  delete(key: unknown, options?: CallOptions): Promise<boolean>;
-}
+type RecordMethods = Omit<Records<unknown>, "by" | keyof Index<unknown, []>>;
 
 export function recordMethods(context: Context, scope: Scope): RecordMethods {
   const { layout, codec } = context;
   const write = (
     changes: readonly RecordChange[],
-    options: CallOptions | undefined,
+    options: RecordOptions | undefined,
     isWanted?: (replaced: Replaced) => boolean,
   ): Promise<Replaced> =>
     scope.transaction(
@@ -44,7 +31,7 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
     async get(key, options) {
       checkCall(options, "get()");
       const id = layout.idOf(key);
-      const text = await scope.reader.get(layout.recordPrefix + id, options);
+      const text = await scope.get(layout.recordPrefix + id, options);
       return text === undefined ? undefined : codec.decode(text, id);
     },
 
@@ -53,7 +40,7 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
       if (!Array.isArray(keys)) throw new TypeError("getMany() requires an array of primary keys");
       const ids = Array.from(keys, (key) => layout.idOf(key));
       const storedKeys = ids.map((id) => layout.recordPrefix + id);
-      const texts = await scope.reader.getMany(storedKeys, options);
+      const texts = await scope.getMany(storedKeys, options);
       return ids.map((id, at) =>
         texts[at] === undefined ? undefined : codec.decode(texts[at], id),
       );
@@ -63,8 +50,10 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
       checkCall(options, "insert()");
       const encoded = codec.encode(record);
       const [existing] = await write([encoded], options, ([old]) => old === undefined);
-      if (existing !== undefined) throw duplicateKey(context, encoded.id);
-      return encoded.output;
+      if (existing === undefined) return encoded.output;
+      const key = keyOf(encoded.id);
+      const message = `${layout.describe(encoded.id)} already exists; use put() to replace it`;
+      throw new CollectionError("COLLECTION_DUPLICATE", message, { key, value: key });
     },
 
     async put(record, options) {
@@ -77,8 +66,8 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
     async putMany(records, options) {
       checkCall(options, "putMany()");
       const encoded = encodeAll(context, records);
-      if (scope.isShared) await write(encoded, options);
-      else await writeInSteps(encoded, (step) => write(step, options));
+      if (scope.isShared) await write(lastOfEach(encoded), options);
+      else await writeInSteps(encoded, (step) => write(lastOfEach(step), options));
     },
 
     async update(key, change, options) {
@@ -92,34 +81,30 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
 
     async delete(key, options) {
       checkCall(options, "delete()");
-      const [existing] = await write(
-        [{ id: layout.idOf(key) }],
-        options,
-        ([old]) => old !== undefined,
-      );
+      const id = layout.idOf(key);
+      const [existing] = await write([{ id }], options, ([old]) => old !== undefined);
       return existing !== undefined;
     },
   };
 }
 
 /** Of several records with one primary key, only the last is written. */
+function lastOfEach(records: readonly EncodedRecord[]): EncodedRecord[] {
+  return [...new Map(records.map((record) => [record.id, record])).values()];
+}
+
 function encodeAll({ codec }: Context, records: Iterable<unknown>): EncodedRecord[] {
   if (typeof records !== "object" || typeof records?.[Symbol.iterator] !== "function") {
     throw new TypeError("putMany() requires an array or another iterable of records");
   }
-  const byId = new Map<string, EncodedRecord>();
-  let at = 0;
-  for (const record of records) {
+  return Array.from(records, (record, at) => {
     try {
-      const encoded = codec.encode(record);
-      byId.set(encoded.id, encoded);
+      return codec.encode(record);
     } catch (error) {
       if (error instanceof Error) error.message = `records[${at}]: ${error.message}`;
       throw error;
     }
-    at += 1;
-  }
-  return [...byId.values()];
+  });
 }
 
 async function writeInSteps(
@@ -133,9 +118,12 @@ async function writeInSteps(
       await write(step);
       written += step.length;
     } catch (cause) {
+      const { kind, outcome } = classifyError(cause);
       size = step.length >> 1;
-      if (size > 0 && classifyError(cause).kind === "too-large") continue;
-      if (written === 0) throw cause;
+      if (size > 0 && kind === "too-large") continue;
+      // The outcome of a step may be passed on only if it is true of the whole call.
+      if (step.length === records.length || (written === 0 && outcome === "not-applied"))
+        throw cause;
       const message = `putMany() failed after it had stored ${written} of ${records.length} records: ${messageOf(cause)}`;
       throw new CollectionError("COLLECTION_PARTLY_WRITTEN", message, { written, cause });
     }

@@ -1,8 +1,20 @@
 /** Runs operations in transactions of their own, or in the caller's. */
-import { type CallOptions, classifyError, type KeyValueStore } from "@titan/kv-common";
+import { classifyError, type KeyValueStore } from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
+import type { RecordOptions } from "../model/api.js";
 import type { TextTransaction } from "./context.js";
 
 const SNAPSHOT_ATTEMPTS = 3;
+
+export const CALL_OPTIONS: OptionNames<RecordOptions> = {
+  timeoutMs: true,
+  signal: true,
+  independent: true,
+};
+
+export function checkCall(options: unknown, call: string): void {
+  checkOptions(options, CALL_OPTIONS, call);
+}
 
 type Work<R> = (tx: TextTransaction) => Promise<R>;
 
@@ -10,23 +22,27 @@ export interface Scope {
   /** Whether it is the caller's transaction, which cannot be split. */
   readonly isShared: boolean;
   /** For reads of known keys. */
-  readonly reader: Pick<KeyValueStore<string>, "get" | "getMany">;
+  get(key: string, options?: RecordOptions): Promise<string | undefined>;
+  getMany(keys: string[], options?: RecordOptions): Promise<(string | undefined)[]>;
   /** For reads of ranges, which have to finish while others write to them. */
-  snapshot<R>(work: Work<R>, options: CallOptions): Promise<R>;
+  snapshot<R>(work: Work<R>, options: RecordOptions): Promise<R>;
   /** For writes, and for reads of a few keys. It may run `work` again. */
-  transaction<R>(work: Work<R>, options: CallOptions | undefined): Promise<R>;
+  transaction<R>(work: Work<R>, options: RecordOptions | undefined): Promise<R>;
   /** Keeps other calls on the transaction from running between the reads and writes of `work`. */
   exclusively<R>(work: () => Promise<R>): Promise<R>;
 }
 
 export function storeScope(store: KeyValueStore<string>): Scope {
+  const plain = (options?: RecordOptions): RecordOptions | undefined =>
+    options && { timeoutMs: options.timeoutMs, signal: options.signal };
   return {
     isShared: false,
-    reader: store,
-    async snapshot(work, { timeoutMs, signal }) {
+    get: (key, options) => store.get(key, plain(options)),
+    getMany: (keys, options) => store.getMany(keys, plain(options)),
+    async snapshot(work, options) {
       for (let attempt = 1; ; attempt++) {
         try {
-          return await store.transaction(work, { timeoutMs, signal, readOnly: true });
+          return await store.transaction(work, { ...options, readOnly: true });
         } catch (error) {
           // A snapshot ends with the owner of a shared store, or with the replicas that have it.
           const isLost = classifyError(error).kind === "compacted";
@@ -56,10 +72,8 @@ export function transactionScope(given: object, tx: TextTransaction): Scope {
   };
   return {
     isShared: true,
-    reader: {
-      get: (key) => exclusively(() => tx.get(key)),
-      getMany: (keys) => exclusively(() => tx.getMany(keys)),
-    },
+    get: (key) => exclusively(() => tx.get(key)),
+    getMany: (keys) => exclusively(() => tx.getMany(keys)),
     snapshot: (work) => exclusively(() => work(tx)),
     transaction: (work) => work(tx),
     exclusively,

@@ -15,7 +15,7 @@ const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = {
   signal: true,
 };
 
-type Event = CollectionEvent<unknown, unknown>;
+type Event = CollectionEvent<unknown, string | number>;
 
 /** Not a generator, since `return()` has to end a watch that is waiting for its next event. */
 export function watchRecords(
@@ -33,8 +33,9 @@ export function watchRecords(
   const toEvent = (event: WatchEvent<string>): Event => {
     if (event.type === "progress") return event;
     const id = event.key.slice(recordPrefix.length);
-    if (event.type !== "put") return { type: "delete", key: keyOf(id) };
-    return { type: "put", key: keyOf(id), record: codec.decode(event.value, id) };
+    const key = keyOf(id) as string | number;
+    if (event.type !== "put") return { type: "delete", key };
+    return { type: "put", key, record: codec.decode(event.value, id) };
   };
   const close = async (): Promise<void> => void (await source.return?.());
   const watch: Watch<Event> = {

@@ -1,9 +1,8 @@
 /**
- * Changes records together with their index entries. All reads and checks come before the first
- * write, so a caller that catches an error can still commit its transaction.
+ * Changes records together with their index entries. A write that fails leaves its transaction as it
+ * was, so a caller that catches the error can still commit.
  */
-import { dataOf, type IndexLayout, keyOf } from "../format/layout.js";
-import { CollectionError } from "../model/errors.js";
+import { dataOf, type IndexLayout } from "../format/layout.js";
 import { type Context, readLeniently, type TextTransaction } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
 
@@ -13,11 +12,14 @@ export type RecordChange = EncodedRecord | { readonly id: string; readonly text?
 /** The stored text of each changed record. */
 export type Replaced = readonly (string | undefined)[];
 
-interface Entry {
+/** The entry `key` of the record `id`. */
+export interface Entry {
   readonly key: string;
   readonly id: string;
   readonly index: IndexLayout;
 }
+
+type Write = readonly [key: string, before: string | undefined, after: string | undefined];
 
 /**
  * @param changes with distinct IDs
@@ -36,41 +38,60 @@ export async function writeRecords(
   const { indexes } = context.definitions.parse(replaced.pop());
   if (isWanted?.(replaced) === false) return replaced;
 
-  let { removed, added } = changedEntries(indexes, changes, replaced);
-  const uniqueKeys = [...removed, ...added].filter(isUnique).map(({ key }) => key);
-  if (uniqueKeys.length > 0) {
-    const ids = await readLeniently(tx, uniqueKeys);
-    const owners = new Map(uniqueKeys.map((key, at) => [key, ids[at]]));
+  const writes = changes.map(({ text }, at): Write => [keys[at] as string, replaced[at], text]);
+  const { removed, added } = changedEntries(indexes, changes, replaced);
+  const unique = [...removed, ...added].filter(({ index }) => index.stored.unique);
+  const owners = unique.length > 0 ? await readOwners(context, tx, unique) : undefined;
+  for (const { key, id, index } of removed) {
     // A record that an index build has not reached can have a value that another record owns.
-    removed = removed.filter((entry) => !isUnique(entry) || owners.get(entry.key) === entry.id);
-    for (const { key } of removed) owners.delete(key);
-    for (const entry of added) if (isUnique(entry)) claim(owners, entry);
+    if (index.stored.unique && owners?.get(key) !== id) continue;
+    owners?.delete(key);
+    writes.push([key, id, undefined]);
+  }
+  for (const { key, id, index } of added) {
+    const owner = owners?.get(key) ?? id;
+    if (owner !== id) throw index.duplicate(key, id, owner);
+    owners?.set(key, id);
+    writes.push([key, undefined, id]);
   }
   if (probe !== undefined) {
     // The read keeps the transaction from ending meanwhile if the caller has not awaited this call.
     const [refusal] = await Promise.all([probe, tx.get(layout.definitionKey)]);
     if (refusal !== undefined && changes.some(({ text }) => text !== undefined)) throw refusal;
   }
-
-  let written = 0;
-  try {
-    for (const { text } of changes) {
-      write(tx, keys[written] as string, text);
-      written += 1;
-    }
-  } catch (error) {
-    // One record is too large for the store. Those before it must not stay without their entries.
-    while (--written >= 0) write(tx, keys[written] as string, replaced[written]);
-    throw error;
-  }
-  for (const { key } of removed) tx.delete(key);
-  for (const { key, id } of added) tx.put(key, id);
+  writeAllOrNone(tx, writes);
   return replaced;
 }
 
-export function duplicateKey({ layout }: Context, id: string): CollectionError {
-  const message = `${layout.describe(id)} already exists; use put() to replace it`;
-  return new CollectionError("COLLECTION_DUPLICATE", message, { key: keyOf(id), value: keyOf(id) });
+/** The IDs stored at the keys of `entries`, except those of other records that lack the entry. */
+export async function readOwners(
+  context: Context,
+  tx: TextTransaction,
+  entries: readonly Entry[],
+): Promise<Map<string, string | undefined>> {
+  const keys = entries.map(({ key }) => key);
+  const ids = await readLeniently(tx, keys);
+  const owners = new Map(keys.map((key, at) => [key, ids[at]]));
+  const contested = entries
+    .map((entry, at) => ({ ...entry, id: ids[at] ?? entry.id }))
+    .filter(({ id }, at) => id !== entries[at]?.id);
+  if (contested.length === 0) return owners;
+  for (const { key } of await staleEntries(context, tx, contested)) owners.delete(key);
+  return owners;
+}
+
+/** Those of `entries` whose record is missing, or has other values. */
+export async function staleEntries(
+  { layout }: Context,
+  tx: TextTransaction,
+  entries: readonly Entry[],
+): Promise<Entry[]> {
+  // An entry that was overwritten can hold text that is too long for a key.
+  const keys = entries.map(({ id }) => layout.recordPrefix + id.slice(0, 4096));
+  const texts = await readLeniently(tx, keys);
+  return entries.filter(
+    ({ key, id, index }, at) => !index.entriesOfStored(dataOf(texts[at]), id).includes(key),
+  );
 }
 
 function changedEntries(
@@ -94,23 +115,24 @@ function changedEntries(
   return { removed, added };
 }
 
-function without(keys: string[], others: string[]): string[] {
+export function without(keys: string[], others: string[]): string[] {
   if (keys.length === 0 || others.length === 0) return keys;
   const excluded = new Set(others);
   return keys.filter((key) => !excluded.has(key));
 }
 
-function isUnique({ index }: Entry): boolean {
-  return index.stored.unique;
-}
-
-function claim(owners: Map<string, string | undefined>, { key, id, index }: Entry): void {
-  const owner = owners.get(key);
-  if (owner !== undefined && owner !== id) throw index.duplicate(key, owner);
-  owners.set(key, id);
-}
-
-function write(tx: TextTransaction, key: string, text: string | undefined): void {
-  if (text === undefined) tx.delete(key);
-  else tx.put(key, text);
+/** The store can refuse a key or value as too large, after it has accepted the earlier ones. */
+function writeAllOrNone(tx: TextTransaction, writes: readonly Write[]): void {
+  const write = (key: string, text: string | undefined): void =>
+    text === undefined ? tx.delete(key) : tx.put(key, text);
+  let written = 0;
+  try {
+    for (const [key, , after] of writes) {
+      write(key, after);
+      written += 1;
+    }
+  } catch (error) {
+    for (const [key, before] of writes.slice(0, written).toReversed()) write(key, before);
+    throw error;
+  }
 }

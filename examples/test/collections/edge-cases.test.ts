@@ -1,0 +1,182 @@
+/** Unusual queries, changing schemas and mistakes, whose handling does not depend on the backend. */
+import { Bitcask, type BitcaskOptions } from "@titan/bitcask";
+import { MemoryFileSystem } from "@titan/bitcask/testing";
+import { openCollection } from "@titan/collections";
+import { expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const code = (name: string, text = "") => ({
+  code: `COLLECTION_${name}`,
+  message: expect.stringContaining(text),
+});
+const BARE = { key: "id" } as const;
+const BY_A = { key: "id", indexes: { a: { fields: ["a"] } } } as const;
+const UNIQUE_A = { key: "id", indexes: { a: { fields: ["a"], unique: true } } } as const;
+const EACH_A = { key: "id", indexes: { a: { fields: ["a[]"] } } } as const;
+
+async function openStore(options?: BitcaskOptions, fileSystem = new MemoryFileSystem()) {
+  const db = await Bitcask.open("/db", { ...options, ports: { fileSystem } });
+  onTestFinished(() => db.close());
+  return db;
+}
+
+test("startsWith holds beside an equal bound, and infinite bounds select all numbers", async () => {
+  const things = await openCollection(await openStore(), "things", BY_A);
+  await things.putMany([true, -1e300, 1e300, "Bern", "Chur"].map((a, id) => ({ id, a })));
+  expect(await things.by.a.count({ startsWith: "Ber", gte: "Ber" })).toBe(1);
+  expect(await things.by.a.count({ gt: -Infinity, lte: Infinity })).toBe(2);
+});
+
+test("pages of an array index take few scans, and the last one has no cursor", async () => {
+  const db = await openStore();
+  const things = await openCollection(db, "things", EACH_A);
+  await things.putMany(range(3).map((id) => ({ id, a: range(900).map((at) => id * 1000 + at) })));
+  let scans = 0;
+  const pages = await db.transaction(async (tx) => {
+    const view = tx.view({ values: "string" });
+    const entries: typeof view.entries = (bounds) => (scans++, view.entries(bounds));
+    const { a } = things.in({ ...tx, view: () => ({ ...view, entries }) } as typeof tx).by;
+    const first = await a.list({ limit: 1 });
+    return [first, await a.list({ limit: 2, cursor: first.cursor })];
+  });
+  expect(pages).toMatchObject([
+    { items: [{ id: 0 }] },
+    { items: [{ id: 1 }, { id: 2 }], cursor: undefined },
+  ]);
+  expect(scans).toBeLessThan(20);
+});
+
+test("a loop that raises the indexed value meets each record once", async () => {
+  const things = await openCollection(await openStore(), "things", BY_A);
+  await things.putMany(range(120).map((id) => ({ id, a: id })));
+  const met: unknown[] = [];
+  for await (const thing of things.by.a.iterate({ limit: 500 })) {
+    met.push(thing["id"]);
+    await things.put({ ...thing, a: 1000 + met.length });
+  }
+  expect(met).toEqual(range(120));
+});
+
+test("the cursor of a replaced index is refused", async () => {
+  const db = await openStore();
+  const old = await openCollection(db, "things", BY_A);
+  await old.putMany(range(2).map((id) => ({ id, a: id, b: id })));
+  const { cursor } = await old.by.a.list({ limit: 1 });
+  await old.dropIndex("a");
+  const things = await openCollection(db, "things", { ...BARE, indexes: { a: { fields: ["b"] } } });
+  await expect(things.by.a.list({ cursor })).rejects.toMatchObject(code("WRONG_CURSOR"));
+});
+
+test("a default that is not stored fails the build, and verify reports it", async () => {
+  const db = await openStore();
+  const schema = z.object({ id: z.number(), a: z.string().default("new") });
+  const old = await openCollection(db, "things", BARE);
+  await old.put({ id: 1 });
+  const things = await openCollection(db, "things", { ...BY_A, schema, build: false });
+  await expect(things.build()).rejects.toMatchObject(code("NOT_INDEXABLE", "record 1"));
+  await things.update(1, (thing) => thing);
+  await things.build();
+  expect(await things.by.a.count({ prefix: ["new"] })).toBe(1);
+  await old.put({ id: 2 });
+  expect((await things.verify()).problems).toMatchObject([{ storedKey: "things#r#n:a2" }]);
+});
+
+test("update drops a field that the schema has renamed, and keeps unknown ones", async () => {
+  const db = await openStore();
+  const old = await openCollection(db, "things", BARE);
+  await old.put({ id: 1, name: "old", unknown: 1 });
+  const schema = z.preprocess(
+    (thing: { name?: string }) => ({ ...thing, ...(thing.name && { title: thing.name }) }),
+    z.object({ id: z.number(), title: z.string() }),
+  );
+  const things = await openCollection(db, "things", { ...BARE, schema });
+  await things.update(1, (thing) => ({ ...thing!, title: "new" }));
+  expect(await old.get(1)).toEqual({ id: 1, title: "new", unknown: 1 });
+});
+
+test("a path through an array needs []", async () => {
+  const indexes = { name: { fields: ["a.name"] } } as const;
+  const things = await openCollection(await openStore(), "things", { ...BARE, indexes });
+  await expect(things.put({ id: 1, a: [{ name: "x" }] })).rejects.toMatchObject(
+    code("NOT_INDEXABLE", "[]"),
+  );
+});
+
+test("an entry beyond the store's key limit changes nothing, and fails a build", async () => {
+  const db = await openStore({ maxKeyBytes: 100 });
+  const things = await openCollection(db, "things", BY_A);
+  const long = { id: 1, a: "x".repeat(100) };
+  await things.put({ id: 1, a: "short" });
+  await db.transaction((tx) => expect(things.in(tx).put(long)).rejects.toThrow("100 bytes"));
+  expect((await things.by.a.list()).items).toEqual([{ id: 1, a: "short" }]);
+  await things.dropIndex("a");
+  await things.putMany([{ id: 0, a: "short" }, long]);
+  await expect(things.build()).rejects.toMatchObject(code("NOT_INDEXABLE", "things#r#n:a1"));
+  expect(await things.indexes()).toEqual([]);
+});
+
+test("build() fails if another program's build of the index has failed", async () => {
+  const db = await openStore();
+  await (await openCollection(db, "things", BARE)).putMany([1, 2].map((id) => ({ id, a: 1 })));
+  const open = () => openCollection(db, "things", { ...UNIQUE_A, build: false });
+  for (const things of [await open(), await open()]) {
+    await expect(things.build()).rejects.toMatchObject(code("DUPLICATE"));
+  }
+});
+
+test("a program that cannot write opens a collection during a build", async () => {
+  const fileSystem = new MemoryFileSystem();
+  const db = await openStore({}, fileSystem);
+  await (await openCollection(db, "things", { ...BY_A, build: false })).put({ id: 1, a: 1 });
+  await db.close();
+  const things = await openCollection(
+    await openStore({ readOnly: true }, fileSystem),
+    "things",
+    BY_A,
+  );
+  expect(await things.count()).toBe(1);
+  await expect(things.by.a.count()).rejects.toMatchObject(code("INDEX_NOT_READY"));
+});
+
+test("an independent call can run within the function of update", async () => {
+  const things = await openCollection(await openStore(), "things", BARE);
+  const options = { independent: true };
+  await things.put({ id: 1 });
+  const change = async () => ({
+    ...(await things.get(1, options)),
+    a: await things.count(options),
+  });
+  expect(await things.update(1, change)).toEqual({ id: 1, a: 1 });
+});
+
+test("the entry of a record that was deleted directly is no duplicate", async () => {
+  const db = await openStore();
+  const things = await openCollection(db, "things", UNIQUE_A);
+  await things.put({ id: 1, a: 1 });
+  await db.delete("things#r#n:a1");
+  await things.insert({ id: 2, a: 1 });
+  expect(await things.by.a.get(1)).toEqual({ id: 2, a: 1 });
+});
+
+test("a new index ignores what a half-deleted collection has left", async () => {
+  const db = await openStore();
+  await (await openCollection(db, "things", BY_A)).put({ id: 1, a: 1 });
+  await db.delete("things#definition");
+  await db.delete("things#r#n:a1");
+  const things = await openCollection(db, "things", BY_A);
+  expect(await things.by.a.count()).toBe(0);
+  expect(await things.verify()).toMatchObject({ entries: 0 });
+});
+
+test("putMany counts repeated keys among the records that it has written", async () => {
+  const things = await openCollection(await openStore(), "things", UNIQUE_A);
+  const records = [...range(500).map(() => ({ id: 1, a: 1 })), { id: 2, a: 1 }];
+  await expect(things.putMany(records)).rejects.toMatchObject({ written: 500 });
+});
+
+test("a store without key order is refused before anything is written", async () => {
+  const db = await openStore({ ordered: false });
+  await expect(openCollection(db, "things", BY_A)).rejects.toMatchObject(code("UNSUPPORTED"));
+  expect(db.has("things#definition")).toBe(false);
+});
