@@ -41,7 +41,7 @@ async function perform(view: ViewOf, { values, method, args }: Call): Promise<un
   }
 }
 
-/** The wrong arguments that docs/guide/portable.md lists as tolerated by some backends. */
+/** The wrong arguments that docs/reference/api.md lists as tolerated by some backends. */
 function isDocumentedDifference({ method, wrong }: Call): boolean {
   if (wrong === undefined) return false;
   const place = `${method} ${wrong.path}`;
