@@ -1,7 +1,7 @@
 /**
  * Ways to keep an order over the records of a hash table, side by side: the cost per fresh key, the
  * first scan of 100 rows after all of them, and the bytes per key of the order alone. Records, keys
- * and comparisons are the same for all. Figures: docs/internals/decisions/0007-keydir.md.
+ * and comparisons are the same for all. Figures: docs/internals/store.md#memory-index.
  *
  *   npx esbuild bench/keydir-order.bench.ts --bundle --platform=node --format=esm --outfile=<file>.mjs
  *   node <file>.mjs [keys, default 1000000]

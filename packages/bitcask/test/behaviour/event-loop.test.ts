@@ -3,7 +3,7 @@ import type { Bitcask, BitcaskOptions, SyncMode } from "../../src/index.js";
 import { MemoryFileSystem } from "../../src/testing/index.js";
 import { Bench } from "./bench-store.js";
 
-/** What `docs/internals/decisions/0009-write-path.md` grants to the disk between two turns. */
+/** What `docs/internals/store.md#writes` grants to the disk between two turns. */
 const MAX_BLOCKED_MS = 5;
 const MAX_BLOCKED_GROUPS = 256;
 const WRITE_MS = 1;
