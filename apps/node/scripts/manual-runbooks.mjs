@@ -155,7 +155,7 @@ async function noteTime(profile) {
   const nowMs = Date.now();
   let end;
   await until(async () => {
-    const summary = await inspectFeed(join(folder, "feed")).catch(() => undefined);
+    const summary = await inspectFeed(join(folder, "changes")).catch(() => undefined);
     end = summary?.intervals.at(-1)?.to;
     return Date.parse(end) > nowMs;
   });
