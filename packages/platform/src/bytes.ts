@@ -162,7 +162,7 @@ export class ByteWriter {
     this.#length = Math.min(this.#length, length);
   }
 
-  /** Returns what was written. The writer must not be used afterwards. */
+  /** Returns a view of what was written, which writing after {@link ByteWriter.cutTo} changes. */
   finish(): Uint8Array {
     return this.#buffer.subarray(0, this.#length);
   }

@@ -21,11 +21,15 @@ interface OpenFrame {
   readonly groups: Set<SendingGroup>;
 }
 
+const MAX_SPARES = 4;
+
 export class Outbox {
   readonly #transport: Transport;
   readonly #maxFrameBytes: number;
   readonly #meter: HostMeter;
   readonly #frames = new ChurnMap<NodeId, OpenFrame>();
+  /** Builders are used again, since growing a buffer for each frame makes much garbage. */
+  readonly #spares: FrameBuilder[] = [];
 
   constructor(transport: Transport, maxFrameBytes: number, meter: HostMeter) {
     this.#transport = transport;
@@ -64,7 +68,8 @@ export class Outbox {
   }
 
   #open(to: NodeId): OpenFrame {
-    const frame = { builder: new FrameBuilder(), groups: new Set<SendingGroup>() };
+    const builder = this.#spares.pop() ?? new FrameBuilder();
+    const frame = { builder, groups: new Set<SendingGroup>() };
     this.#frames.set(to, frame);
     return frame;
   }
@@ -76,6 +81,7 @@ export class Outbox {
 
   #send(to: NodeId, { builder, groups }: OpenFrame): void {
     const frame = builder.finish();
+    if (this.#spares.length < MAX_SPARES) this.#spares.push(builder);
     const isTaken = this.#transport.send(to, frame);
     this.#meter.onFrameSent?.(to, frame.length, isTaken);
     if (isTaken) return;

@@ -25,7 +25,7 @@ import {
   toChange,
   writeHead,
 } from "./history-record.js";
-import { revisionOf } from "./stored-record.js";
+import { encodeStoredRecord, revisionOf, STORED_RECORD_HEADER_BYTES } from "./stored-record.js";
 
 export interface HistoryLimits extends HistorySize {
   /** A further limit, shared with other histories. A history leaves it when it is reset. */
@@ -118,7 +118,17 @@ export class ChangeHistory {
   ): void {
     const head = { kind, revision, storeKey, storedBytes: stored.length };
     if (stored.length >= LARGE_BYTES) this.#addLarge(head, stored);
-    else this.#append(head, stored);
+    else this.#append(head, stored.length).stored.set(stored);
+  }
+
+  /** Adds a put. @returns its stored record, which the caller shares and must not change */
+  addPut(revision: number, storeKey: Uint8Array, value: Uint8Array, expiresAtMs: number): Buffer {
+    const storedBytes = STORED_RECORD_HEADER_BYTES + value.length;
+    const head = { kind: "put" as const, revision, storeKey, storedBytes };
+    const room = storedBytes < LARGE_BYTES ? this.#append(head, storedBytes).stored : undefined;
+    const stored = encodeStoredRecord(revision, expiresAtMs, value, room);
+    if (room === undefined) this.#addLarge(head, stored);
+    return stored;
   }
 
   /** Takes over the changes of a history that ends at `through`, unless that would leave a gap. */
@@ -252,18 +262,19 @@ export class ChangeHistory {
   #addLarge({ revision, storeKey, storedBytes }: RecordHead, stored: Uint8Array | undefined): void {
     const head = { kind: "put-apart" as const, revision, storeKey, storedBytes };
     const value: LargeValue = { stored, isReplaced: false };
-    const { segment, at } = this.#append(head, NOTHING);
+    const { segment, at } = this.#append(head, 0);
     segment.large.set(at, value);
     this.#largeOfLast.set(toMapKey(storeKey), value);
     if (stored !== undefined) this.#recent.add(value);
   }
 
-  #append(head: RecordHead, stored: Uint8Array): Place {
+  /** Appends a change with room for `storedBytes`, which the caller fills at once. */
+  #append(head: RecordHead, storedBytes: number): Place & { readonly stored: Buffer } {
     if (this.#largeOfLast.size > 0) this.#noteReplaced(head);
-    const size = RECORD_HEADER_BYTES + head.storeKey.length + stored.length;
+    const size = RECORD_HEADER_BYTES + head.storeKey.length + storedBytes;
     const segment = this.#segmentFor(size);
     const { bytes, length: at } = segment;
-    bytes.set(stored, writeHead(bytes, at, head));
+    const stored = bytes.subarray(writeHead(bytes, at, head), at + size);
     const { revision } = head;
     if (segment.changes % MARK_EVERY === 0) segment.marks.push({ at, revision });
     segment.length += size;
@@ -271,7 +282,7 @@ export class ChangeHistory {
     segment.lastRevision = revision;
     this.#count(1, size);
     this.#trim();
-    return { segment, at };
+    return { segment, at, stored };
   }
 
   #trim(): void {

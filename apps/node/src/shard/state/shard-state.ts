@@ -12,7 +12,7 @@ import { encodeLayout, type ReplicaLayout, readLayout } from "./layout-record.js
 import { PreparedTable } from "./prepared-table.js";
 import { RemovalJournal } from "./removal-journal.js";
 import { RestoreStepTable } from "./restore-steps.js";
-import { encodeStoredRecord, expiryOf, liveEntry } from "./stored-record.js";
+import { expiryOf, liveEntry } from "./stored-record.js";
 import { dueOf, EXPIRY_PREFIX, expiryKey, LAYOUT_KEY, type ShardHead } from "./system-keys.js";
 import { TransactionRecords } from "./transaction-records.js";
 
@@ -188,14 +188,12 @@ export class ShardState {
   put(storeKey: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
     if (this.#expiring > 0) this.#dropExpiry(storeKey);
     this.holds.release(storeKey);
-    const stored = encodeStoredRecord(this.revision, expiresAtMs, value);
-    this.putRecord(storeKey, stored);
+    this.putRecord(storeKey, this.#history.addPut(this.revision, storeKey, value, expiresAtMs));
     if (expiresAtMs > 0) {
       this.putRecord(expiryKey(expiresAtMs, storeKey), NOTHING);
       this.#expiring += 1;
       if (expiresAtMs < this.#earliestExpiryMs) this.#earliestExpiryMs = expiresAtMs;
     }
-    this.#history.add("put", this.revision, storeKey, stored);
   }
 
   remove(storeKey: Uint8Array, kind: "delete" | "expire"): void {

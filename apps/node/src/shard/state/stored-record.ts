@@ -15,13 +15,16 @@ const VERSION = 2;
 const EXPIRY_AT = 8;
 const TWO_TO_32 = 0x1_0000_0000;
 
-/** Copies `value` behind its header. `expiresAtMs` 0: never. */
+/**
+ * Copies `value` behind its header. `expiresAtMs` 0: never.
+ * @param bytes where to write the record; it has exactly the record's size
+ */
 export function encodeStoredRecord(
   revision: number,
   expiresAtMs: number,
   value: Uint8Array,
+  bytes: Buffer = Buffer.allocUnsafe(STORED_RECORD_HEADER_BYTES + value.length),
 ): Buffer {
-  const bytes = Buffer.allocUnsafe(STORED_RECORD_HEADER_BYTES + value.length);
   writeNumber(bytes, 0, revision);
   bytes[0] = VERSION;
   writeNumber(bytes, EXPIRY_AT, expiresAtMs);

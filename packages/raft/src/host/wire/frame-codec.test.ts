@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { Entry } from "../../core/entry.js";
 import { toLogIndex, toNodeId, toTerm } from "../../core/ids.js";
 import { foundingConfig } from "../../core/membership.js";
-import { decodeFrame, encodeFrame } from "./frame-codec.js";
+import { decodeFrame, encodeFrame, FrameBuilder } from "./frame-codec.js";
 import type { WireMessage } from "./host-message.js";
 
 const ENDS = { from: toNodeId(7), to: toNodeId(9) };
@@ -118,6 +118,24 @@ function plain(value: unknown): unknown {
 }
 
 describe("a frame", () => {
+  test("stays intact when its builder goes on to further frames", () => {
+    const previous = { index: toLogIndex(1), term: toTerm(1) };
+    const messages = [10, 5_000, 300_000, 20, 7].map((bytes, at) => {
+      const data = Buffer.alloc(bytes, at);
+      const entries = [{ ...previous, index: toLogIndex(2), type: "normal", data } as const];
+      const ends = { from: toNodeId(1), to: toNodeId(2) };
+      const rest = { term: previous.term, previous, entries, commit: previous.index };
+      return { group: 1, message: { type: "append-request", ...ends, ...rest } as const };
+    });
+    const builder = new FrameBuilder();
+    const frames = messages.map((message) => {
+      builder.add(message);
+      return builder.finish();
+    });
+    const hex = (frame: Uint8Array): string => Buffer.from(frame).toString("hex");
+    expect(frames.map(hex)).toEqual(messages.map((message) => hex(encodeFrame([message]))));
+  });
+
   test("holds any messages of any groups, and gives them back", () => {
     fc.assert(
       fc.property(frames, (messages) => {

@@ -33,15 +33,14 @@ export interface GroupMessage {
   readonly history?: StatedHistory | undefined;
 }
 
+/** A builder keeps its buffer for the next frame, unless a frame had more bytes than this. */
+const MAX_KEPT_BYTES = 256 * 1024;
+
 export class FrameBuilder {
-  readonly #writer = new ByteWriter(512);
+  #writer = emptyFrame();
   /** The history that was stated last, and of which group. */
   #history: StatedHistory | undefined;
   #group = 0;
-
-  constructor() {
-    this.#writer.u8(FRAME_VERSION);
-  }
 
   get length(): number {
     return this.#writer.length;
@@ -72,8 +71,13 @@ export class FrameBuilder {
     this.#history = undefined;
   }
 
+  /** Returns the frame, and begins the next one. */
   finish(): Uint8Array {
-    return this.#writer.finish();
+    const frame = this.#writer.finish();
+    const isKept = frame.length <= MAX_KEPT_BYTES;
+    if (!isKept) this.#writer = emptyFrame();
+    this.cutTo(1);
+    return isKept ? Buffer.from(frame) : frame;
   }
 
   #beginSection(code: number, group: number): number {
@@ -88,6 +92,12 @@ export class FrameBuilder {
   #endSection(start: number): void {
     this.#writer.patchU32(this.#writer.length - start - 4, start);
   }
+}
+
+function emptyFrame(): ByteWriter {
+  const writer = new ByteWriter(512);
+  writer.u8(FRAME_VERSION);
+  return writer;
 }
 
 export function encodeFrame(messages: readonly GroupMessage[]): Uint8Array {
