@@ -11,19 +11,19 @@ export interface ShardChecksum {
   readonly index: number;
 }
 
+type DigestClock = Pick<Clock, "schedule" | "monotonicMs">;
+
 const KEPT = 8;
-/** The pause between two slices, which limits reading to some 25 MB a second. */
-const PAUSE_MS = 10;
 
 export class ShardChecksums {
-  readonly #clock: Pick<Clock, "schedule">;
+  readonly #clock: DigestClock;
   readonly #byIndex = new Map<
     number,
     { readonly view: StoreView; readonly done: Promise<ShardChecksum | undefined> }
   >();
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(clock: Pick<Clock, "schedule">) {
+  constructor(clock: DigestClock) {
     this.#clock = clock;
   }
 
@@ -58,7 +58,7 @@ export class ShardChecksums {
   async #digest(index: number, view: StoreView): Promise<ShardChecksum | undefined> {
     try {
       if (!view.isOpen) return undefined;
-      return { index, sha256: await digestOf(view, () => sleep(this.#clock, PAUSE_MS)) };
+      return { index, sha256: await digestOf(view, this.#clock) };
     } catch (error) {
       // The view was released while it was read. Any other error is the disk's.
       if (!view.isOpen) return undefined;
@@ -70,25 +70,37 @@ export class ShardChecksums {
 }
 
 const HEADER_BYTES = 8;
-/** After hashing this many bytes, other work gets a turn. */
+/** The pause between two slices. */
+const PAUSE_MS = 10;
+/** A slice ends after this many bytes, which limits reading to some 25 MB a second. */
 const SLICE_BYTES = 256 * 1024;
+/**
+ * It also ends after this time, because each small record costs a read that blocks the event loop.
+ * The time grows with the age of the digest, so that a very large shard meets the audit's deadline.
+ */
+const SLICE_TIME = { firstMs: 1, growth: 1 / 20_000, mostMs: 25 };
 
 /** SHA-256 over all records in byte order, the shard's own included (docs/formats/shard.md). */
-async function digestOf(view: StoreView, pause: () => Promise<void>): Promise<string> {
+async function digestOf(view: StoreView, clock: DigestClock): Promise<string> {
   const hash = createHash("sha256");
   let slice: Uint8Array[] = [];
   let sliceBytes = 0;
+  const startMs = clock.monotonicMs();
+  const { firstMs, growth, mostMs } = SLICE_TIME;
+  let sliceEndMs = startMs + firstMs;
   for (const { key, value } of view.entriesSync({})) {
     const header = Buffer.allocUnsafe(HEADER_BYTES);
     header.writeUInt32LE(key.length, 0);
     header.writeUInt32LE(value.length, 4);
     slice.push(header, key, value);
     sliceBytes += HEADER_BYTES + key.length + value.length;
-    if (sliceBytes < SLICE_BYTES) continue;
+    if (sliceBytes < SLICE_BYTES && clock.monotonicMs() < sliceEndMs) continue;
     hash.update(Buffer.concat(slice, sliceBytes));
     slice = [];
     sliceBytes = 0;
-    await pause();
+    await sleep(clock, PAUSE_MS);
+    const nowMs = clock.monotonicMs();
+    sliceEndMs = nowMs + Math.min(mostMs, firstMs + growth * (nowMs - startMs));
   }
   hash.update(Buffer.concat(slice, sliceBytes));
   return hash.digest("hex");

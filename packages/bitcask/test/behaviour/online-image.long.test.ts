@@ -4,7 +4,7 @@ import { setImmediate as turnOfEventLoop } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { decodeManifest, encodeManifest } from "../../src/files/format/manifest.js";
 import { FrozenTables } from "../../src/index/tables/frozen-tables.js";
-import { type Bitcask, repair } from "../../src/index.js";
+import { Bitcask, repair } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { isChange, type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
 import { Bench, DIRECTORY, text } from "./bench-store.js";
@@ -59,6 +59,32 @@ test.each([
   expect(await scannedAfterKill(bench, db, options)).toBe(300);
 });
 
+test("stores with equal loads do not all save at once", async () => {
+  const savedAfter = new Set<number>();
+  for (let seed = 1; seed <= 6; seed++) {
+    const bench = new Bench();
+    const { fileSystem, clock, machine } = bench;
+    const ports = {
+      fileSystem,
+      clock,
+      random: new SeededRandom(seed),
+      processes: machine.start(100),
+    };
+    const db = await Bitcask.open(DIRECTORY, { ...OPTIONS, ports });
+    await putMany(db, 2000, "old");
+    await pass(bench);
+    const before = await bench.read(IMAGE);
+    let seconds = 0;
+    for (; seconds < 50 && before.equals(await bench.read(IMAGE)); seconds++) {
+      await putMany(db, 20, "new");
+      await pass(bench);
+    }
+    expect(seconds).toBeLessThan(50);
+    savedAfter.add(seconds);
+  }
+  expect(savedAfter.size).toBeGreaterThan(2);
+});
+
 test("a busy store saves in proportion to its writes, and an idle one only once", async () => {
   const { bench, db } = await saved(OPTIONS, 2000);
   let saves = 0;
@@ -69,9 +95,9 @@ test("a busy store saves in proportion to its writes, and an idle one only once"
     await putMany(db, 100, "new");
     await pass(bench);
   }
-  expect(saves).toBe(5);
+  expect(saves).toBe(4);
   await pass(bench, 60);
-  expect([saves, bench.clock.timerCount]).toEqual([6, 0]);
+  expect([saves, bench.clock.timerCount]).toEqual([5, 0]);
   expect(await scannedAfterKill(bench, db)).toBe(0);
 });
 

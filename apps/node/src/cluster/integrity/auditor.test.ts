@@ -83,3 +83,13 @@ test("a peer whose answer is lost, or that lags, is asked again within seconds",
   );
   expect(await changesFor([1, 2, 3], [1, 2, 3], failures)).toEqual([move(undefined)]);
 });
+
+test("nodes that start together audit at different times", () => {
+  const firstAuditsMs = [1, 2, 3, 4, 5].map((self) => {
+    const clock = new ManualClock();
+    const deps = { self, clock } as unknown as ConstructorParameters<typeof Auditor>[0];
+    new Auditor(deps, { everyMs: 60_000 }).start();
+    return clock.nextInMs;
+  });
+  expect(firstAuditsMs).toEqual([60_000, 97_080, 74_160, 111_240, 88_320]);
+});

@@ -29,6 +29,8 @@ const ASK_MS = 10_000;
 /** The peer is still reading its state, or catching up with the log. */
 const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
 const CHANGE: RequestScope = { timeoutMs: 5_000 };
+/** The fractional parts of its multiples are spread evenly, however many there are. */
+const GOLDEN_RATIO = 1.618;
 
 const NOT_A_QUESTION = "malformed shard state request";
 const askSchema = z.object({
@@ -77,8 +79,11 @@ export class Auditor {
     this.#loop = new BackgroundLoop(deps.clock, audit, () => this.#pauseMs);
   }
 
+  /** Nodes that start together begin at different times, or each would read several shards at once. */
   start(): void {
-    this.#loop.runIn(this.#pauseMs);
+    const pauseMs = this.#pauseMs;
+    const phase = ((this.#deps.self - 1) * GOLDEN_RATIO) % 1;
+    this.#loop.runIn(pauseMs && Math.round(pauseMs * (1 + phase)));
   }
 
   get #pauseMs(): number | undefined {

@@ -64,6 +64,11 @@ interface Capture {
   readonly synced: Promise<void>;
 }
 
+/** From 0.75 to 1.25, so that stores with equal loads, such as shards, do not all save at once. */
+function spreadOf({ storeId }: Manifest): number {
+  return 0.75 + Number.parseInt(storeId.slice(0, 2), 16) / 512;
+}
+
 export class ImageSaver {
   readonly #parts: SaverParts;
   readonly #queue: WriteQueue;
@@ -196,7 +201,8 @@ export class ImageSaver {
       return;
     }
     const bytes = keydir.image.savedBytes();
-    const dueTail = Math.max(options.imageTailRecords, bytes / INDEX_BYTES_PER_RECORD);
+    const spread = spreadOf(this.#parts.manifest.current);
+    const dueTail = Math.max(options.imageTailRecords, (spread * bytes) / INDEX_BYTES_PER_RECORD);
     this.#checks += 1;
     this.#idleChecks += 1;
     // The next write starts the timer again.
