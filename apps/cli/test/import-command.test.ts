@@ -155,6 +155,83 @@ describe("import", () => {
   });
 });
 
+describe("a long import", () => {
+  /** @param failing makes the third group fail, after all of its entries were stored */
+  function groupingClient(failing?: ClientError) {
+    const client = testClient();
+    const putMany = client.putMany.bind(client);
+    const sizes: number[] = [];
+    client.putMany = async (entries, options) => {
+      const count = sizes.push([...entries].length);
+      await putMany(entries, options);
+      if (count === 3 && failing !== undefined) throw failing;
+    };
+    return { client, sizes };
+  }
+
+  test("sends groups, and keeps times to live and the order of a key's lines", async () => {
+    const { client, sizes } = groupingClient();
+    const rest = ["1", "2", "3"].map((value) => `{"key":"k","value":"${value}","ttlMs":5000}\n`);
+    const { code } = await titan(["import"], { client, stdin: linesOf(3_000) + rest.join("") });
+    expect([code, (await client.stored()).size, Math.max(...sizes)]).toEqual([0, 3_001, 256]);
+    const entry = await client.other.getEntry("k");
+    expect([Buffer.from(entry?.value ?? []).toString(), entry?.ttlMs]).toEqual(["3", 5_000]);
+  });
+
+  test("does not hold back the lines of an input that pauses", async () => {
+    const { client } = groupingClient();
+    const stdin = new PassThrough();
+    const ended = titan(["import"], { client, ports: { stdin } });
+    stdin.write(linesOf(1_500));
+    while ((await client.stored()).size < 1_500) await turn();
+    stdin.end();
+    expect((await ended).code).toBe(0);
+  });
+
+  test("names the line that the server refuses in a group, and counts exactly", async () => {
+    const { client } = groupingClient();
+    const big = `${JSON.stringify({ key: "big", value: "x".repeat(2_000) })}\n`;
+    const [put, putMany] = [client.put.bind(client), client.putMany.bind(client)];
+    client.put = (key, value, options) =>
+      value.length > 1_000 ? Promise.reject(failure("not-applied")) : put(key, value, options);
+    client.putMany = async (entries, options) => {
+      const all = [...entries] as { key: Uint8Array; value: Uint8Array }[];
+      if (all.every(({ value }) => value.length < 1_000)) return putMany(all, options);
+      throw new ClientError({ code: "CLIENT_INVALID_ARGUMENT", outcome: "unknown", message: "?" });
+    };
+    const stdin = linesOf(2_000) + big + linesOf(4_000).slice(linesOf(2_000).length);
+    const { code, stderr } = await titan(["import", "--json"], { client, stdin });
+    const soFar = { applied: (await client.stored()).size, unknown: 0, wholeUpToLine: 2_000 };
+    expect([code, JSON.parse(stderr)]).toMatchObject([1, { error: { soFar } }]);
+    expect(stderr).toContain("line 2001: too large");
+  });
+
+  test("counts a group without an answer as unknown", async () => {
+    const { client, sizes } = groupingClient(failure("unknown"));
+    const { code, stderr } = await titan(["import", "--json"], { client, stdin: linesOf(5_000) });
+    const [first = 0, second = 0, unknown = 0] = sizes;
+    const { size } = await client.stored();
+    const wholeUpToLine = size - sizes.reduce((sum, one) => sum + one) + first + second;
+    const soFar = { applied: size - unknown, unknown, wholeUpToLine };
+    expect([code, JSON.parse(stderr)]).toMatchObject([5, { error: { soFar } }]);
+  });
+
+  test("does not claim that a refused group stored nothing, if the retries fail", async () => {
+    const refusal = { code: "CLIENT_PERMISSION_DENIED", outcome: "unknown", message: "?" } as const;
+    const { client, sizes } = groupingClient(new ClientError(refusal));
+    const put = client.put.bind(client);
+    const down = new ClientError({
+      code: "CLIENT_UNAVAILABLE",
+      outcome: "not-applied",
+      message: "",
+    });
+    client.put = (...args) => (sizes.length < 3 ? put(...args) : Promise.reject(down));
+    const { code, stderr } = await titan(["import", "--json"], { client, stdin: linesOf(5_000) });
+    const error = { outcome: "unknown", soFar: { unknown: sizes[2] } };
+    expect([code, JSON.parse(stderr)]).toMatchObject([5, { error }]);
+  });
+});
+
 describe("import --dry-run", () => {
   test("checks the lines and stores nothing", async () => {
     const { code, stdout, client } = await titan(["import", "--dry-run"], { stdin: linesOf(3) });
