@@ -97,6 +97,15 @@ export const EXCLUSIONS = {
       corrected: "A write failed with an unknown outcome because another process had exited.",
     },
     ...[
+      "a watch that has missed a change reports the gap",
+      "a frozen follower does not keep the owner from exiting",
+    ].map((test) => ({
+      file: "packages/bitcask/test/shared/processes.long.test.ts",
+      test,
+      corrected:
+        "A watch failed because another process had ended, although the log had its events.",
+    })),
+    ...[
       "and the quorum keyspace of its base",
       "two hours later, keys that have expired",
       "a standby needs the key",

@@ -63,7 +63,8 @@ function unpack({ folders, tools, standIns, files }, root) {
     for (const part of ["node_modules/@titan", "node_modules", "test/gen", "."])
       linkMissing(join(root, folder, part), join(ROOT, folder, part));
   }
-  for (const part of ["apps", "scripts", "."]) linkMissing(join(root, part), join(ROOT, part));
+  for (const part of ["apps", "docs", "scripts", "."])
+    linkMissing(join(root, part), join(ROOT, part));
 }
 
 /** Imports change when a source file moves, and the test stays the same. */

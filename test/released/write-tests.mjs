@@ -125,7 +125,8 @@ const isPacked = (path) => {
   if (needed.has(path) || ["tsconfig.base.json", "scripts/vitest-preset.ts"].includes(path))
     return true;
   if (isTest(path) || NOT_API.test(path)) return false;
-  if (isExample(path)) return true;
+  // Tests run the programs in the recipes.
+  if (isExample(path) || path === "docs/recipes.md") return true;
   if (TOOLS.some((tool) => path.startsWith(`${tool}/`))) return !path.includes("/test/");
   const folder = folderOf(path);
   return (
