@@ -26,7 +26,7 @@ export interface TitanClientConstructor {
     options?: ClientOptions<Values, Keys>,
     ports?: Partial<ClientPorts>,
   ): Api<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
-  /** JSON of a type that you vouch for: `new TitanClient<User>({ values: "json" })`. */
+  /** JSON with a type that is not checked: `new TitanClient<User>({ values: "json" })`. */
   new <V>(
     options: ClientOptions<"json", "string"> & { readonly values: "json" },
     ports?: Partial<ClientPorts>,

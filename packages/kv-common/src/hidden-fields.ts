@@ -50,7 +50,8 @@ function withoutRenamed(
 ): unknown {
   let probes = 0;
   const isIgnored = (path: JsonPath): boolean => {
-    if (++probes > MAX_PROBES) throw refusal([], "the schema renames some of very many");
+    if (++probes > MAX_PROBES)
+      throw refusal([], "there are too many to check which of them the schema renames");
     return [undefined, JUNK].every((value) => readsAlike(replaced(stored, path, value)));
   };
   const paths = distinct(missingPaths(stored, seen, []));

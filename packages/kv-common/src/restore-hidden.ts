@@ -65,7 +65,10 @@ function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], pat
   const { origins, doubtful } = matchItems(seen, next, storedAt);
   const unsure = doubtful.find(hasHidden);
   if (unsure !== undefined) {
-    throw refusal([...path, unsure], "the item has no id to tell a change from a replacement");
+    throw refusal(
+      [...path, unsure],
+      "the array item has no id, so a change cannot be told from a replacement",
+    );
   }
   for (const [at, index] of origins.entries()) {
     if (index === undefined || !hasHidden(index)) continue;

@@ -14,7 +14,7 @@ export type OpenMode =
   | "read"
   /** Existing file, reads and writes. */
   | "read-write"
-  /** New file, reads and writes; fails with `EEXIST` when the path is taken. */
+  /** New file, reads and writes; fails with `EEXIST` if the path exists. */
   | "create-exclusive";
 
 export interface BasicFileStat {
@@ -29,9 +29,9 @@ export interface FileStat extends BasicFileStat {
 }
 
 /**
- * An open file. Positions and sizes are bytes from the start of the file. Buffers stay the caller's:
- * an implementation must not keep a reference after the call has settled, and the caller must not
- * change a buffer while a call is under way.
+ * An open file. Positions and sizes are bytes from the start of the file. The caller keeps
+ * ownership of buffers: an implementation must not keep a reference after the call has settled, and
+ * the caller must not change a buffer while a call is under way.
  *
  * Failures are `Error`s that carry a POSIX `code` (`"EIO"`, `"ENOSPC"`, `"EMFILE"`, `"EACCES"`, …).
  */
@@ -107,20 +107,20 @@ export interface DirectoryHold {
  * `syncDirectory` of the directory that holds them.
  */
 export interface BasicFileSystem {
-  /** Joins path segments as this file system spells them. */
+  /** Joins path segments with this file system's separator. */
   join(...segments: readonly string[]): string;
   open(path: string, mode: OpenMode): Promise<BasicFileHandle>;
   /** The blocking form of `open`. */
   openSync(path: string, mode: OpenMode): BasicFileHandle;
   /** Names (not paths) in a directory, in no particular order. */
   list(directory: string): Promise<readonly string[]>;
-  /** `undefined` when nothing is there. */
+  /** `undefined` if the path does not exist. */
   stat(path: string): Promise<BasicFileStat | undefined>;
   /** Creates a directory and its missing parents; nothing happens when it exists. */
   makeDirectory(path: string): Promise<void>;
-  /** Moves a file over whatever `to` names, atomically for other readers. */
+  /** Renames a file, and atomically replaces any file at `to`. */
   rename(from: string, to: string): Promise<void>;
-  /** Gives the file `existing` a second name; fails with `EEXIST` when `created` is taken. */
+  /** Creates a hard link to the file `existing`; fails with `EEXIST` if `created` exists. */
   link(existing: string, created: string): Promise<void>;
   /** Removes a name. The file lives on while it has another name or an open handle. */
   unlink(path: string): Promise<void>;
@@ -215,7 +215,7 @@ export type Liveness = "alive" | "dead" | "unknown";
 
 /** A lock of the operating system on a directory. It ends with its owner, however that ends. */
 export interface DirectoryGuard {
-  /** Goes into the lock record, so that others can tell whether this guard still stands. */
+  /** Goes into the lock record, so that others can tell whether this guard is still held. */
   readonly mark: string;
   /** Whether every process on this machine notices this guard, whatever container it is in. */
   readonly isSeenByAll: boolean;
@@ -234,7 +234,7 @@ export interface ProcessTable {
   self(): ProcessIdentity;
   /**
    * Whether `holder` still runs. `"unknown"` when this machine cannot tell (another host); the lock
-   * then stays respected.
+   * is then treated as held.
    */
   isAlive(holder: ProcessIdentity): Liveness;
   /**

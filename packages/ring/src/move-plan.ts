@@ -14,7 +14,8 @@ export interface ReplicaMove {
 }
 
 /**
- * The moves that lead from one placement of shards to another, by shard. Who leads does not count.
+ * The moves that lead from one placement of shards to another, by shard. Changes of the preferred
+ * leader are ignored.
  * @throws RangeError when the two place different numbers of shards
  */
 export function planReplicaMoves(from: Placement, to: Placement): ReplicaMove[] {

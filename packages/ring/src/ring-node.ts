@@ -4,7 +4,10 @@ import { checkNumber, fromNumeric, isRecord, warnOnce, wrongType } from "./check
 
 /** A node that takes a share of the keys. */
 export interface RingNode {
-  /** Unique on the ring, not empty. Points are made from it: a renamed node is another node. */
+  /**
+   * Unique on the ring, not empty. The node's points derive from it, so renaming a node moves its
+   * keys.
+   */
   readonly id: string;
   /** Its share compared with others': a node of weight 2 gets twice as much. From 0.01 to 1,000.
    *  @default 1 */

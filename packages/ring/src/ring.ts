@@ -1,7 +1,7 @@
 /**
  * A hash ring (Karger et al., "Consistent hashing and random trees", 1997) with weights and zones.
- * It never changes: `withNode` and `withoutNode` make another. Which nodes a ring has is all that
- * counts, not how it came to be.
+ * It never changes: `withNode` and `withoutNode` make another. Placement depends only on the nodes,
+ * not on the order in which they were added.
  *
  * Each point owns the tokens after the previous point, up to and including itself.
  */
@@ -37,7 +37,7 @@ export class Ring {
   readonly #points: Points;
 
   /**
-   * @throws TypeError, RangeError for an option or a node that makes no sense, or an id given twice
+   * @throws TypeError, RangeError for an invalid option or node, or an id given twice
    */
   constructor(nodes: Iterable<RingNode> = [], options: RingOptions = {}) {
     if (typeof nodes !== "object" || typeof nodes?.[Symbol.iterator] !== "function") {
@@ -98,7 +98,7 @@ export class Ring {
 
   /**
    * Up to `count` different nodes for a key, the owner first, then in the order of their points
-   * behind it. As long as there is a zone without one, no zone gets a second; then none gets a
+   * after it. As long as there is a zone without one, no zone gets a second; then none gets a
    * third; and so on.
    * @returns ids; fewer than `count` only when the ring has fewer nodes
    * @throws RangeError when `count` is not a whole number from 0
@@ -112,7 +112,7 @@ export class Ring {
     return this.#preferred(split(token, hash), count);
   }
 
-  /** The ring's points in order, as (token, owner's id); for plans, tests and people. */
+  /** The ring's points in order, as (token, owner's id); for move plans, tests and debugging. */
   *points(): Generator<{ readonly token: Token; readonly owner: string }> {
     const { count, hi, lo, owner } = this.#points;
     for (let at = 0; at < count; at += 1) {

@@ -24,7 +24,7 @@ export function routingKeyEnd(key: Uint8Array, start: number, length: number): n
   return start === 0 ? length : indexOf(key, CLOSE, start, length);
 }
 
-/** The routing key itself, for people and for tests; a view of `key` when that is bytes. */
+/** The routing key itself, for debugging and tests; a view of `key` when that is bytes. */
 export function routingKey<Key extends string | Uint8Array>(key: Key): Key;
 export function routingKey(key: string | Uint8Array): string | Uint8Array {
   checkKey(key);

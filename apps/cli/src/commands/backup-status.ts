@@ -30,5 +30,7 @@ function findTarget({ backups }: ClusterStatus, given: string): string {
   const found = known.find((target) => spellings.includes(target));
   if (found !== undefined) return found;
   const choices = [...known, "all"].join(", ");
-  throw new UsageError(`no follower has reported that target; choose one of: ${choices}`);
+  throw new UsageError(
+    `no continuous backup has been reported for that target; choose one of: ${choices}`,
+  );
 }

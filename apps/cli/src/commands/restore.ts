@@ -135,7 +135,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
       counts: { unknown: 1 },
       outcome: "unknown",
       advice: /retention removed/.test(reasonOf(error))
-        ? "Drop its titan-restore-… keyspace, if any, and restore a moment that is left: into an empty cluster, or with --only-missing or --replace."
+        ? "Drop its titan-restore-… keyspace, if any, and restore a moment that the backup still has: into an empty cluster, or with --only-missing or --replace."
         : `To continue, repeat the command with --resume${at}${when}.`,
     });
   });

@@ -222,7 +222,7 @@ function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progr
   const isSplitting = last?.code === "WRONG_SHARD";
   const timedOut = deadline.timedOut(
     isSplitting
-      ? `the split of shard ${shard} did not end`
+      ? `the split of shard ${shard} did not finish`
       : `no leader of shard ${shard} was found`,
   );
   if (last === undefined) return timedOut;

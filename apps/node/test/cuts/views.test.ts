@@ -125,7 +125,7 @@ test("a part whose verdict is forgotten gives no cut", async () => {
   assert(prepared.status === "voted");
   const participants = [{ shard: 0, ticket: 99, finishedThrough: prepared.ticket }];
   await cluster.run(1, decide([], { participants }));
-  await expect(cluster.take(1, { timeoutMs: 90 })).rejects.toThrow("its verdict is forgotten");
+  await expect(cluster.take(1, { timeoutMs: 90 })).rejects.toThrow("no longer has the decision");
 });
 
 test("expiry is judged at the cut, but waits for an undecided part that has read the key", async () => {

@@ -151,7 +151,7 @@ export class Feed {
         const { record, delta } = (await ahead.shift()) ?? this.#store.missing(deltaName(sequence));
         if (!follows(record, previous)) {
           const location = locationOf(this.#store.storage, deltaName(sequence));
-          throw corrupt(location, "it does not follow the cut before it");
+          throw corrupt(location, "it does not continue from the previously saved changes");
         }
         previous = record;
         yield delta;

@@ -169,7 +169,7 @@ async function openOrCreate(
 async function checkEmpty(storage: BackupStorage): Promise<void> {
   const names = await listNames(storage, { shallow: true });
   if (names.includes(FEED_FILE) || names.every((name) => name === "lost+found/")) return;
-  const message = `${storage.location} is not empty, and is no continuous backup`;
+  const message = `${storage.location} is not empty, and does not contain a continuous backup`;
   throw new BackupError("BACKUP_NOT_EMPTY", `${message}: specify a new directory`);
 }
 

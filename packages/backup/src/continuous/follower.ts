@@ -248,7 +248,7 @@ export class Follower {
   async #storedCut(): Promise<CutRecord> {
     const { last, outcome } = this.#cuts;
     if (await unlessAborted(outcome, this.#background.signal)) return last as CutRecord;
-    throw new BackupError("BACKUP_IO", "a spooled cut was dropped");
+    throw new BackupError("BACKUP_IO", "changes that waited in the spool were dropped");
   }
 
   async #checkTarget(): Promise<void> {

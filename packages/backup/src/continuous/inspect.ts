@@ -31,8 +31,9 @@ export async function inspectFeed(
 }
 
 /**
- * Checks every byte of a continuous backup that a restore could need. A follower may be running.
- * Damage is recorded in the backup, so that the list and the follower take it into account.
+ * Checks every byte of a continuous backup that a restore could need. A backup follower may be
+ * running. Damage is recorded in the backup, so that listings and the backup follower take it into
+ * account.
  * @throws BackupError
  */
 export async function verifyFeed(

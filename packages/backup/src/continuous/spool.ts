@@ -128,7 +128,7 @@ export class Spool {
       return true;
     } catch (error) {
       this.#bytes -= bytes.length + FILE_BYTES;
-      const problem = `the spool ${local.location} takes no more cuts (${reasonOf(error)})`;
+      const problem = `the spool ${local.location} cannot store any more changes (${reasonOf(error)})`;
       if (maxBytes > 0 && !this.#hasWarned) await warn(`${problem}, so the backup may get a gap`);
       this.#hasWarned = true;
     }

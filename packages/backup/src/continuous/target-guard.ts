@@ -32,7 +32,9 @@ export function guardTarget(store: FeedStore, clock: ClusterCalls["clock"]): Gua
     if (isOwn === true) return;
     if (missingSinceMs === undefined) {
       const advice = "if it is damaged, put back a copy or use a new target";
-      throw permanent(mismatch(`${header} has changed since the follower started: ${advice}`));
+      throw permanent(
+        mismatch(`${header} has changed since this continuous backup was started: ${advice}`),
+      );
     }
     const problem = `${header} has disappeared`;
     if (isDirectory && clock.monotonicMs() < missingSinceMs + REMOUNT_MS)

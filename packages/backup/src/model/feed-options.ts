@@ -6,11 +6,14 @@ import type { BackupStorage } from "./storage.js";
 
 export interface FollowOptions extends Omit<TransferOptions, "resume" | "onProgress" | "signal"> {
   /**
-   * Stops the follower. It saves a last cut, and rejects if it cannot within 25 seconds.
+   * Stops the backup follower. It saves the latest changes, and rejects if it cannot within 25
+   * seconds.
    * @default it runs until it fails
    */
   readonly signal?: AbortSignal | undefined;
-  /** The time from one cut to the next. @default 1_000 */
+  /**
+   * The time between *cuts*: the moments that are saved, and that can be restored. @default 1_000
+   */
   readonly intervalMs?: number | undefined;
   /** The time from one base backup to the next. It bounds a restore's replay. @default one hour */
   readonly baseIntervalMs?: number | undefined;
@@ -31,7 +34,7 @@ export interface FollowOptions extends Omit<TransferOptions, "resume" | "onProgr
   readonly onProgress?: ((progress: FollowProgress) => unknown) | undefined;
 }
 
-/** Times are in milliseconds since the Unix epoch, by the follower's clock. */
+/** Times are in milliseconds since the Unix epoch, by the backup follower's clock. */
 export interface FollowProgress {
   /** Identifies the continuous backup. */
   readonly id: string;
@@ -81,7 +84,10 @@ export interface FeedSummary {
   readonly damage?: readonly string[];
   /** When the quorum keyspaces of the latest moment were copied. Absent if there are none. */
   readonly quorumCopiedAt?: string;
-  /** The base backups, oldest first. Each is an ordinary backup, in `path` below the feed. */
+  /**
+   * The base backups, oldest first. Each is an ordinary backup, in `path` below the continuous
+   * backup.
+   */
   readonly bases: readonly {
     readonly path: string;
     readonly kind: "full" | "incremental";
@@ -90,7 +96,7 @@ export interface FeedSummary {
 }
 
 export interface VerifiedFeed extends FeedSummary {
-  /** The number of deltas that were checked. */
+  /** The number of files with changes (deltas) that were checked. */
   readonly deltas: number;
   /** The manifest of the newest base backup. */
   readonly manifest: BackupManifest;

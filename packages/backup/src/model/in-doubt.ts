@@ -30,7 +30,7 @@ export interface InDoubtRange {
   readonly endToken: string;
   /** Whether the backup may lack such parts here, or have them. */
   readonly state: "applied" | "missing";
-  /** The log entries that the shard is known to lack, unless it has no survivor. */
+  /** The log entries that the shard is known to lack, unless it has no surviving replica. */
   readonly lostEntries?: number | undefined;
   readonly exact: false;
 }

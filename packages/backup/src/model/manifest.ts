@@ -69,9 +69,15 @@ export interface BackupRescue {
   readonly exact: boolean;
   /** Set if transactions outside the list and the ranges may be partial. */
   readonly reason?: string;
-  /** The prepared parts that are included because their transaction had committed. */
+  /**
+   * The parts of transactions that a shard had not applied yet, and that are included because the
+   * transaction had committed.
+   */
   readonly completedParts: number;
-  /** The entries of the survivors' logs that are left out because they may not be committed. */
+  /**
+   * The entries of the surviving replicas' logs that are left out because they may not be
+   * committed.
+   */
   readonly unconfirmedEntries: number;
 }
 

@@ -79,12 +79,19 @@ export interface RestoreOptions extends TransferOptions {
   readonly acceptInDoubt?: boolean | undefined;
   /**
    * The moment of a continuous backup, as a date or in milliseconds since the Unix epoch. The last
-   * cut up to it is restored. @default the latest, or with `resume` that of the interrupted run
+   * saved moment at or before it is restored. @default the latest, or with `resume` that of the
+   * interrupted run
    */
   readonly at?: Date | number | undefined;
-  /** In place of `at`, so long before now. `resume` keeps the interrupted run's moment. */
+  /**
+   * Instead of `at`: this many milliseconds before now. `resume` keeps the interrupted run's
+   * moment.
+   */
   readonly agoMs?: number | undefined;
-  /** Called before the first write with the chosen cut's time in ISO 8601, once for each plan. */
+  /**
+   * Called before the first write with the chosen moment in ISO 8601, and again if the restore is
+   * planned anew.
+   */
   readonly onMoment?: ((restoredAt: string) => unknown) | undefined;
   /**
    * Restores into a cluster that is in use. `"keep"` adds only the keys that are missing.
@@ -92,8 +99,9 @@ export interface RestoreOptions extends TransferOptions {
    */
   readonly existing?: "keep" | "replace" | undefined;
   /**
-   * With `"replace"`, goes on although the backup has no keys there, is incomplete, or is older than
-   * the moment that was asked for, or keys may be locks of an earlier SDK release. @default false
+   * With `"replace"`, continues although the backup has no keys there, is incomplete, or is older
+   * than the moment that was asked for, or keys may be locks of an earlier SDK release.
+   * @default false
    */
   readonly force?: boolean | undefined;
   /** Restores one keyspace under this name, into a cluster that may be in use. @default its own */
@@ -136,7 +144,7 @@ export interface RestoreResult {
   readonly accessMode?: string | undefined;
   /** What was not restored, or is less protected than in the original cluster. */
   readonly warnings?: readonly string[];
-  /** For a continuous backup, the time of the restored cut, in ISO 8601. */
+  /** For a continuous backup, the moment that was restored, in ISO 8601. */
   readonly restoredAt?: string;
   /** For a continuous backup with quorum keyspaces, when their copy began. */
   readonly quorumCopiedAt?: string;

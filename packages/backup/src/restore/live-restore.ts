@@ -128,7 +128,9 @@ function checkChoice(source: RestoreSource, chosen: Chosen, options: RestoreOpti
   }
   if (existing !== "replace") return;
   if (keyspaces === undefined && (names.length !== 1 || chosen.prefix.length === 0)) {
-    throw mismatch(`--replace deletes keys, so it needs to be told where: ${which}`);
+    throw mismatch(
+      `--replace deletes keys, so it must be limited to a keyspace or a prefix: ${which}`,
+    );
   }
   const uncopied = source.uncopied?.[0];
   if (uncopied !== undefined) {

@@ -56,7 +56,7 @@ export async function restoreMoment(
       if (oldest === undefined || oldest.from <= from) throw cause;
       const { outcome } = cause;
       if (outcome === "not-applied" && attempt < ATTEMPTS && isEarlier(oldest)) continue;
-      const message = `${OVERTAKEN}, and the backup now begins at ${isoOf(oldest.readyMs)}: raise the follower's --keep before you restore again`;
+      const message = `${OVERTAKEN}, and the backup now begins at ${isoOf(oldest.readyMs)}: raise --keep of titan backup --follow before you restore again`;
       throw new BackupError("BACKUP_INCOMPLETE", message, { cause, outcome });
     }
   }

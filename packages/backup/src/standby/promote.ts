@@ -277,7 +277,7 @@ function checkWhole(progress: StandbyProgress | undefined, options: PromoteOptio
   const moment = toIso(progress?.momentMs);
   const problem =
     progress === undefined
-      ? "the standby has nothing of its primary"
+      ? "the standby has no data from its primary yet"
       : moment === undefined
         ? "the standby has only a part of a base backup, so any key may be missing"
         : `the standby has only a part of the changes after ${moment}, so their transactions may be partial`;

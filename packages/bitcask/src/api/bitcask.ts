@@ -1,5 +1,5 @@
 /**
- * The public face of the store: it checks arguments, then hands over to `write-queue.ts`,
+ * The store's public API: it checks arguments, then hands over to `write-queue.ts`,
  * `record-reader.ts`, `scan.ts` and `merge.ts`, which `store.ts` wires together.
  */
 
@@ -109,8 +109,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
 
   /**
    * Opens the store for reading, also while another process writes to it. Shows it as it was at one
-   * moment of the opening, for as long as it is open; open again to see more. That may include the
-   * latest writes before their writer was answered. Takes no lock and writes nothing; needs a file
+   * moment of the opening, for as long as it is open; open it again to see later writes. It may
+   * show writes that were not yet acknowledged. Takes no lock and writes nothing; needs a file
    * descriptor per data file, and keeps the space of files that merges remove meanwhile.
    * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_CORRUPT`, `BITCASK_TOO_MANY_FILES` and others
    */
@@ -138,8 +138,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /**
-   * Stores `value` under `key`. An empty value is a value. Calls that are answered together may get
-   * the same promise.
+   * Stores `value` under `key`. An empty value is stored like any other. Writes that complete
+   * together may share one promise.
    * @throws BitcaskError `BITCASK_KEY_EMPTY`, `BITCASK_KEY_TOO_LARGE`, `BITCASK_VALUE_TOO_LARGE`,
    *   `BITCASK_INVALID_STRING`, `BITCASK_DISK_FULL`, `BITCASK_OVERLOADED`, `BITCASK_INDEX_FULL`,
    *   `BITCASK_TOO_MANY_FILES`, `BITCASK_READ_ONLY`, `BITCASK_CLOSED`, `BITCASK_WRITE_FAILED`,
@@ -160,7 +160,9 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     }
   }
 
-  /** Removes `key`. @returns whether it was there, at the delete's place in the order of writes */
+  /**
+   * Removes `key`. @returns whether it existed after the writes that were called before this one
+   */
   delete(key: Uint8Array | string, options?: WriteOptions): Promise<boolean> {
     try {
       const store = this.#writable();
@@ -228,9 +230,9 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /**
-   * The values of `keys`, in their order, all as of the call; `undefined` for those that are not
-   * there. Blocks for one read of the disk per small value. With `onDamage`, a damaged value does
-   * not fail the others.
+   * The values of `keys`, in their order, all as of the call; `undefined` for missing keys. Blocks
+   * for one read of the disk per small value. With `onDamage`, a damaged value does not fail the
+   * others.
    */
   getMany(
     keys: readonly (Uint8Array | string)[],
@@ -263,7 +265,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     return this.#closing === undefined ? this.#store.keydir.prefetch?.(keys) : undefined;
   }
 
-  /** Whether `key` is there. Reads no value, but a disk index may block and fail as in a get. */
+  /** Whether `key` exists. Reads no value, but a disk index may block and fail as in a get. */
   has(key: Uint8Array | string): boolean {
     return this.#readerFor(key).has(key);
   }
@@ -271,7 +273,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   /**
    * Entries in byte order of their keys, as of the first `next()`: later writes and merges do not
    * change them. The view ends with the last row, or when the loop is left. One that is abandoned
-   * without `return()` ends when the collector finds it, or when another scan needs its place.
+   * without `return()` ends when it is garbage-collected, or when the limit on open scans is
+   * reached.
    * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`, `BITCASK_TOO_MANY_SNAPSHOTS`
    *   and those of {@link Bitcask.getSync}
    */
@@ -300,8 +303,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /**
-   * A view of the store as it is now, for reads and scans that must fit together. It has to be
-   * released.
+   * A view of the store as it is now, for reads and scans that must be consistent with each other.
+   * It has to be released.
    * @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS`: 4,096 are open
    */
   snapshot(): Snapshot {
@@ -323,9 +326,9 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   /**
    * Reclaims space: rewrites the live records of files that have dead bytes or an old encryption
    * key, and removes those files. The active file is sealed first if it has dead bytes. Reads and
-   * writes go on. A call joins a merge under way, unless it asks for `all` and that one does not.
-   * With `all`, a memory index that has lost a quarter of its keys also shrinks, in one blocking step.
-   * `timeoutMs` and `signal` end the waiting, and the merge goes on.
+   * writes continue. A call joins a running merge, unless it asks for `all` and that one does not.
+   * With `all`, a memory index that has lost a quarter of its keys also shrinks, in one blocking
+   * step. `timeoutMs` and `signal` end only the wait, and the merge continues.
    * @throws BitcaskError `BITCASK_DISK_FULL` when there is no room; the store is unharmed
    */
   async merge(options: MergeOptions = {}): Promise<MergeResult> {
@@ -359,8 +362,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
 
   /**
    * The whole store as of the first `next()`, as a stream of bytes for {@link restore}: every
-   * record is checked, reads and writes go on. Chunks are of about 1 MiB and the caller may keep
-   * them. End the loop, or call `return()`, to let merges remove the files again.
+   * record is checked, and reads and writes continue. Chunks are of about 1 MiB and the caller may
+   * keep them. End the loop, or call `return()`, to let merges remove the files again.
    * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record and others
    */
   backup(): AsyncIterableIterator<Uint8Array>;
@@ -371,7 +374,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     return hasLimits(limits) ? this.#limitEach(limits, chunks) : chunks;
   }
 
-  /** The store's current figures; see {@link BitcaskStats}. */
+  /** The store's current statistics; see {@link BitcaskStats}. */
   stats(): BitcaskStats {
     return this.#readable().stats();
   }
@@ -380,7 +383,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    * Completes queued writes, syncs, records the clean end and releases the directory. Idempotent.
    * It waits for each `deleteRange`, and for each `update` and `transaction` up to its `timeoutMs`.
    * @throws BitcaskError the error that stopped the store, such as `BITCASK_WRITE_FAILED` or
-   *   `BITCASK_SYNC_FAILED`; everything is released all the same
+   *   `BITCASK_SYNC_FAILED`; everything is still released
    */
   close(): Promise<void> {
     this.#closing ??= this.#closeAfterCalls();

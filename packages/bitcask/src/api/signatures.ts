@@ -34,7 +34,9 @@ export interface OpenStore<Family extends StoreFamily, Options, Bytes> {
     directory: string,
     options: Options & { readonly values: O; readonly keys?: Keys | undefined },
   ): Promise<StoreOf<Family, ValueOf<O>, KeyOf<Keys>, InputOf<O>>>;
-  /** Opens a store of JSON whose type you vouch for: `open<User>(dir, { values: "json" })`. */
+  /**
+   * Opens a store of JSON with a type that is not checked: `open<User>(dir, { values: "json" })`.
+   */
   <V>(
     directory: string,
     options: Options & { readonly values: "json"; readonly keys?: "string" | undefined },
@@ -58,7 +60,7 @@ export interface CreateView<V, K extends Key, W, Family extends StoreFamily = Em
     readonly values: O;
     readonly keys?: Keys | undefined;
   }): StoreOf<Family, ValueOf<O>, KeyOr<Keys, K>, InputOf<O>>;
-  /** The same store as JSON whose type you vouch for: `view<User>({ values: "json" })`. */
+  /** The same store as JSON with a type that is not checked: `view<User>({ values: "json" })`. */
   <T>(options: { readonly values: "json"; readonly keys?: undefined }): StoreOf<Family, T, K>;
   /** The same store, perhaps with other keys. Closing a view does nothing. */
   <Keys extends KeysOption = never>(options?: {

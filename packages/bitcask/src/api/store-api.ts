@@ -91,7 +91,7 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
   }
 
   /**
-   * Replaces the value of `key` with what `change` makes of it, losing no concurrent write.
+   * Replaces the value of `key` with what `change` returns, without losing a concurrent write.
    * `change` gets its own copy and may be async. It is called again if the key changes meanwhile,
    * so later calls may overtake this one. Returning `undefined` leaves the key as it is, and
    * `REMOVE` deletes it.

@@ -116,8 +116,8 @@ export abstract class TypedApi<
   }
 
   /**
-   * As {@link Bitcask.close}. On a view it does nothing. Other handles of a shared store go on; if
-   * this was the owner, one of them takes over without any call failing.
+   * As {@link Bitcask.close}. On a view it does nothing. Other handles of a shared store stay open;
+   * if this was the owner, one of them takes over without any call failing.
    */
   close(): Promise<void> {
     return this.#isView ? Promise.resolve() : this.#bytes.close();

@@ -35,7 +35,9 @@ export class TypedBitcask<V = string, K extends Key = string, W = V>
   extends TypedApi<V, K, W, ReadOptions & DecodeOptions, ScanOptions & DecodeOptions>
   implements KeyValueStore<V, K, W>
 {
-  /** The store of bytes underneath, for the Keyv adapter, say. Closing it closes the store. */
+  /**
+   * The underlying store of bytes, for example for the Keyv adapter. Closing it closes the store.
+   */
   readonly raw: Bitcask;
   /** The directory, as given to `Bitcask.open`. */
   readonly directory: string;
@@ -99,7 +101,8 @@ export class TypedBitcask<V = string, K extends Key = string, W = V>
   }
 
   /**
-   * The store as it is now, for reads that must fit together. It has to be released.
+   * The store as it is now, for reads that must be consistent with each other. It has to be
+   * released.
    * @example using snapshot = db.snapshot();
    */
   snapshot(): TypedSnapshot<V, K> {
@@ -281,7 +284,7 @@ export class TypedSnapshot<V, K extends Key = string> extends TypedReads<V, K> {
     this.#snapshot = snapshot;
   }
 
-  /** False once released or given up. */
+  /** False once it has been released or evicted. */
   get isOpen(): boolean {
     return this.#snapshot.isOpen;
   }

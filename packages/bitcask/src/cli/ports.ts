@@ -14,7 +14,7 @@ export interface CliPorts {
   /** Replaces the progress line; `""` removes it. Absent without a terminal. */
   readonly showStatus?: ((text: string) => void) | undefined;
   readonly openInput: (path: string) => AsyncIterable<Uint8Array>;
-  /** Writes all of `chunks` to a new file, synced; nothing has its name before it is complete. */
+  /** Writes all of `chunks` to a new file, synced; the file appears only when it is complete. */
   readonly writeFile: (path: string, chunks: AsyncIterable<Uint8Array>) => Promise<void>;
   /** The environment variables of the process. */
   readonly environment: Readonly<Record<string, string | undefined>>;

@@ -1,7 +1,6 @@
 /**
  * A storage adapter for Keyv: the contract of Keyv 5, which Keyv 6 takes through its own bridge.
- * The class is typed by shape and imports nothing of Keyv's, so it fits whichever of the two is
- * there.
+ * The class imports nothing from Keyv, so it works with either version.
  */
 import { EventEmitter } from "node:events";
 import { continuingScan, type RawEntry } from "@titan/kv-common";
@@ -69,13 +68,13 @@ export class KeyvBitcask extends EventEmitter {
   #isDisconnected = false;
 
   /**
-   * @param store an open store, which stays the caller's to close; or a directory, opened at the
+   * @param store an open store, which the caller closes; or a directory, opened at the
    *   first use and closed by {@link KeyvBitcask.disconnect}
    * @param options of the store; for a directory only
    * @throws TypeError for anything else
    */
   constructor(store: Bitcask | string, options?: KeyvBitcaskOptions);
-  /** @param store from `openShared`, which its owner closes */
+  /** @param store from `openShared`, which the caller closes */
   constructor(store: SharedBytes);
   constructor(store: Bitcask | SharedBytes | string, options?: KeyvBitcaskOptions) {
     super();
@@ -167,12 +166,12 @@ export class KeyvBitcask extends EventEmitter {
     return entries.map(() => true);
   }
 
-  /** @returns whether the key was there */
+  /** @returns whether the key existed */
   delete(key: string): Promise<boolean> {
     return this.deleteMany([key]);
   }
 
-  /** @returns whether any of the keys was there */
+  /** @returns whether any of the keys existed */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const stored = keys.map((key) => this.#namespaces.storedKey(key));
     if (this.#clears.pending) await this.#clears.pending;

@@ -165,7 +165,10 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#use((store) => store.merge());
   }
 
-  /** The store's current figures. @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN`, `LEVEL_NOT_SUPPORTED` */
+  /**
+   * The store's current statistics. @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN`,
+   * `LEVEL_NOT_SUPPORTED`
+   */
   stats(): BitcaskStats {
     return this.#unshared("stats").stats();
   }

@@ -5,7 +5,7 @@ import { isBitcaskError, type WriteOutcome } from "../model/errors.js";
 export type BitcaskLevelErrorCode =
   /** The read was aborted through its `signal`. */
   | "LEVEL_ABORTED"
-  /** Bytes on disk are not what was written. */
+  /** Stored data is corrupt. */
   | "LEVEL_CORRUPTION"
   /** `errorIfExists` is on and there is a store. Not among abstract-level's codes. */
   | "LEVEL_DATABASE_EXISTS"
@@ -37,7 +37,7 @@ interface BitcaskLevelErrorInit {
 export class BitcaskLevelError extends Error {
   override readonly name: string;
   readonly code: BitcaskLevelErrorCode;
-  /** What became of the write that failed; `undefined` when it was none. */
+  /** What became of the write that failed; `undefined` if the call was not a write. */
   readonly outcome: WriteOutcome | undefined;
 
   constructor(init: BitcaskLevelErrorInit) {

@@ -46,7 +46,7 @@ export type BitcaskLevelBatchOperation<TDatabase, K, V> =
   | (AbstractBatchPutOperation<TDatabase, K, V> & Expiry)
   | AbstractBatchDelOperation<TDatabase, K>;
 
-/** `ttlMs` holds for all puts of the batch that do not bring their own. */
+/** `ttlMs` applies to all puts of the batch that do not have their own. */
 export interface BitcaskLevelBatchOptions<K, V>
   extends AbstractBatchOptions<K, V>,
     Durability,
@@ -94,7 +94,9 @@ export function toStoreOptions(options: Readonly<Record<string, unknown>>): Bitc
   return { ...Object.fromEntries(known), createIfMissing: options["createIfMissing"] !== false };
 }
 
-/** Range options as abstract-level hands them over. `gte` outranks `gt`, `lte` outranks `lt`. */
+/**
+ * Range options as abstract-level hands them over. `gte` overrides `gt`, and `lte` overrides `lt`.
+ */
 export type LevelRange = Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "reverse">;
 
 const BOUNDS = { gt: true, gte: true, lt: true, lte: true };

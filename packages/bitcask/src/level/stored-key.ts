@@ -30,7 +30,7 @@ function isAllZero(key: LevelKey): boolean {
   return typeof key === "string" ? /^\0*$/.test(key) : key.every((byte) => byte === 0);
 }
 
-/** The formats that the database stores and hands out itself, without a detour over another one. */
+/** The formats that the database stores and returns directly, without converting them. */
 export type LevelFormat = "utf8" | "buffer" | "view";
 
 /** Converts bytes to the format that an encoding asked for. The result may share their memory. */

@@ -133,7 +133,7 @@ export class BitcaskError extends Error {
   readonly file: string | undefined;
   /** Byte offset in `file`, where one is known. */
   readonly offset: number | undefined;
-  /** The key whose value cannot be read. A scan can go on behind it with `gt: error.key`. */
+  /** The key whose value cannot be read. A scan can continue after it with `gt: error.key`. */
   readonly key: Uint8Array | undefined;
   /** Id of the encryption key concerned, where there is one. */
   readonly keyId: number | undefined;

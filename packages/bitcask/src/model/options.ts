@@ -75,7 +75,7 @@ export interface BitcaskOptions {
   readonly maxValueBytes?: number | undefined;
   /** Largest batch in bytes on disk, at most 1.5 GiB. @default 134_217_728 (128 MiB) */
   readonly maxBatchBytes?: number | undefined;
-  /** Bytes of unwritten records above which further writes wait. A larger write is let in alone.
+  /** Bytes of unwritten records above which further writes wait. A larger write is queued alone.
    *  @default 67_108_864 (64 MiB) */
   readonly maxQueuedBytes?: number | undefined;
   /** Most bytes of writes that wait beyond `maxQueuedBytes`; more are refused with
@@ -139,8 +139,10 @@ export interface BitcaskOptions {
   readonly verifyChecksums?: boolean | undefined;
   /** Merges in the background when a file crosses `mergeDeadFraction`. @default true */
   readonly autoMerge?: boolean | undefined;
-  /** Share of dead bytes, in (0, 1], at which a sealed file is merged in the background. Files
-   *  with half as much go along. @default 0.5 */
+  /**
+   * Share of dead bytes, in (0, 1], at which a sealed file is merged in the background. Files with
+   * half that share are included in such a merge. @default 0.5
+   */
   readonly mergeDeadFraction?: number | undefined;
   /** Dead bytes at which a sealed file is merged whatever their share. @default 128 MiB */
   readonly mergeDeadBytes?: number | undefined;
@@ -155,7 +157,9 @@ export interface BitcaskOptions {
   /** Encrypts keys and values. Files written before stay as they are until a merge rewrites them.
    *  @default nothing is encrypted */
   readonly encryption?: EncryptionOptions | undefined;
-  /** Compresses values where it pays; those written earlier stay as they are. @default off */
+  /**
+   * Compresses the values that shrink enough; those written earlier stay as they are. @default off
+   */
   readonly compression?: CompressionOptions | undefined;
   /** Codecs of your own that values in the store may have been compressed with. Those of this
    *  package and the one in `compression` need not be named. @default none */

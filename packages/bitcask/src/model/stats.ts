@@ -1,6 +1,6 @@
-/** What a store says about itself. All figures are bytes or counts since the store was opened. */
+/** A store's statistics. All figures are bytes or counts since the store was opened. */
 
-/** What opening found and mended. Empty lists after a clean close. */
+/** What opening found and repaired. Empty lists after a clean close. */
 export interface OpenReport {
   /** A torn end of the newest file that was cut off; never acknowledged as durable. */
   readonly tornTail: TornTail | undefined;
@@ -136,7 +136,7 @@ export interface IndexStats {
 }
 
 export interface BitcaskStats {
-  /** Keys in the index; those that ran out count for a second or so longer. */
+  /** Keys in the index; expired ones count for about a second longer. */
   readonly keys: number;
   /** Memory that the index of keys has taken; what `maxKeydirBytes` bounds. */
   readonly keydirBytes: number;

@@ -85,8 +85,8 @@ export async function restore(
 }
 
 /**
- * Keeps a continuous backup, from which any moment can be restored. It continues one that exists,
- * and once it has saved a cut, it retries while the cluster or the target fails.
+ * Keeps a continuous backup, from which any saved moment can be restored. It continues one that
+ * exists, and once it has saved a moment, it retries while the cluster or the target fails.
  * @param destination a directory or an `s3://` URL
  * @returns the last progress, once `signal` has stopped it
  * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
@@ -105,7 +105,7 @@ export async function followBackup(
  * of the cluster and the storage, at its start for a minute, and reports them to `onWarning`.
  * @param location a directory, an `s3://` URL or a storage
  * @returns "stopped" when `signal` aborts, or "promoted" once the cluster is no longer a standby
- * @throws BackupError, also `BACKUP_MISMATCH` when another restorer takes over; ClientError
+ * @throws BackupError, also `BACKUP_MISMATCH` when another such call takes over; ClientError
  */
 export async function followRestore(
   client: BackupClient,
@@ -116,8 +116,9 @@ export async function followRestore(
 }
 
 /**
- * Applies what is left of the continuous backup, stops all restorers, raises the revisions above the
- * primary's, and lets the cluster accept writes. Stop the primary first. After a failure, call it again.
+ * Applies what is left of the continuous backup, stops all calls of `followRestore`, raises the
+ * revisions above the primary's, and lets the cluster accept writes. Stop the primary first. After
+ * a failure, call it again.
  * @param location undefined if the backup is lost. Unless `force` is set, the path or URL that the
  *   standby has followed is tried then. If that fails too, the cluster keeps what it has.
  * @throws BackupError `BACKUP_MISMATCH` if the primary seems alive or the standby is incomplete, and

@@ -21,7 +21,7 @@ export type WatchPosition = readonly {
   readonly keys?: string | undefined;
   /** The keyspace's number, unless it is the default one. A recreated keyspace has another. */
   readonly keyspace?: number | undefined;
-  /** The cluster's id, in the first element only. A cluster that was made anew has another. */
+  /** The cluster's id, in the first element only. A recreated cluster has a different one. */
   readonly cluster?: string | undefined;
   /** Where the entries of `initial` continue. It is in an extra element that names no real shard. */
   readonly nextKey?: string | undefined;
@@ -57,7 +57,9 @@ export class HistoryPlaces {
     for (const { shard, revision, changes = 0, keys: counted, nextKey } of from) {
       if (nextKey !== undefined) {
         if (counted !== keys) {
-          throw new RangeError("from: the position is among the initial entries of another range");
+          throw new RangeError(
+            "from: the position was saved while a watch of another range was reading its initial entries",
+          );
         }
         this.nextKey = Buffer.from(nextKey, "hex");
         continue;

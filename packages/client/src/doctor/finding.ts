@@ -1,10 +1,10 @@
-/** What `titan doctor` finds, and the words for it. */
+/** The types of the findings of `titan doctor`. */
 import type { ClusterStatus, NodeStatus } from "../features/admin/cluster-status.js";
 
 /** A problem means that something fails or is about to. A warning means that reserves are low. */
 export type Severity = "ok" | "warning" | "problem";
 
-/** What a finding is about. API: scripts test it. */
+/** What a finding is about. These names are stable, since scripts test them. */
 export type Check =
   | "endpoint"
   | "cluster"
@@ -76,7 +76,7 @@ export interface EndpointFailure {
   readonly advice?: string | undefined;
 }
 
-/** What came of asking one endpoint. */
+/** The result of asking one endpoint for its status. */
 export type StatusAnswer<Failure extends EndpointFailure = EndpointFailure> =
   | { readonly kind: "status"; readonly status: NodeStatus }
   | { readonly kind: "no-status"; readonly endpoint: string; readonly failure: Failure };

@@ -30,7 +30,7 @@ export interface TitanClientConstructor {
     options: ClientOptions<Values, Keys>,
     ports?: Ports,
   ): Api<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
-  /** JSON of a type that you vouch for: `new TitanClient<User>({ url, values: "json" })`. */
+  /** JSON with a type that is not checked: `new TitanClient<User>({ url, values: "json" })`. */
   new <V>(
     options: ClientOptions<"json", "string"> & { readonly values: "json" },
     ports?: Ports,

@@ -183,7 +183,7 @@ export class SharedWatches {
     for (const { id, frame } of response.deliveries) {
       const [watch, bytes] = [stream.watches.get(id), response.frames[frame]];
       if (bytes === undefined)
-        throw connectionLost("the server named a frame that it has not sent");
+        throw connectionLost("the server referred to a frame that it has not sent");
       if (watch === undefined || !this.#watches.has(watch)) continue;
       stream.unheard.delete(watch);
       if (watch.queuedBytes >= QUEUE_BYTES) {

@@ -1,4 +1,4 @@
-/** An adapter for Keyv 5, which Keyv 6 takes too. It imports neither, so that it fits both. */
+/** An adapter for Keyv 5, which Keyv 6 also accepts. It imports neither, so it works with both. */
 import { EventEmitter } from "node:events";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { deleteEach, partlyDone } from "../call/many.js";
@@ -55,7 +55,8 @@ export class KeyvTitan extends EventEmitter {
   private storedMarker: string | undefined;
 
   /**
-   * @param client a client, which its owner closes, or the options for one that `disconnect` closes
+   * @param client a client, which the caller closes, or the options for one that `disconnect`
+   *   closes
    * @throws TypeError, RangeError for a wrong option
    */
   constructor(client: AnyClient | KeyvTitanOptions = {}) {
@@ -73,7 +74,7 @@ export class KeyvTitan extends EventEmitter {
     this.opts = { url: endpoints.join(","), dialect: "etcd" };
   }
 
-  /** A failure is also emitted as `"error"`, since Keyv 5 takes it for a missing key. */
+  /** A failure is also emitted as `"error"`, since Keyv 5 treats it as a missing key. */
   async get(key: string): Promise<string | undefined> {
     try {
       return await this.read(key);
@@ -127,13 +128,13 @@ export class KeyvTitan extends EventEmitter {
     return entries.map(() => true);
   }
 
-  /** @returns whether the key was there */
+  /** @returns whether the key existed */
   async delete(key: string): Promise<boolean> {
     if (this.namespaces.mayBeLegacy(key)) return this.deleteMany([key]);
     return this.client.delete(this.namespaces.storedKey(key));
   }
 
-  /** @returns whether any of the keys was there */
+  /** @returns whether any of the keys existed */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const stored = keys.map((key) => this.namespaces.storedKey(key));
     return this.remove(stored, keys);

@@ -1,4 +1,7 @@
-/** A wrong argument rejects with `TypeError` or `RangeError`, all else with {@link ClientError}. */
+/**
+ * An invalid argument rejects with `TypeError` or `RangeError`, and any other failure with
+ * {@link ClientError}.
+ */
 
 import { CLIENT_ERROR_MARK, type DecodeOptions as CommonDecodeOptions } from "@titan/kv-common";
 import type { TxnResult } from "./requests.js";

@@ -22,8 +22,9 @@ export interface RetryOptions {
   /** Most milliseconds between two tries, unless the server asks for more. @default 1_000 */
   readonly maxDelayMs?: number | undefined;
   /**
-   * The size of a token bucket that keeps retries from burying a sick cluster. Ten successes earn a
-   * token, and a call that finds none fails. With 0, no call that reached a server is retried.
+   * The size of a token bucket that keeps retries from overloading an unhealthy cluster. Ten
+   * successes earn a token, and a call that finds none fails. With 0, no call that reached a server
+   * is retried.
    * @default 512, which also refill within a second, and for which calls wait
    */
   readonly budget?: number | undefined;

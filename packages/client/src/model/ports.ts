@@ -39,7 +39,7 @@ export type CallOnKeys = {
 }[keyof UnaryCalls];
 
 /**
- * An established connection, which never comes back once it is down. Its calls fail with
+ * An established connection. It does not reconnect once it is down. Its calls fail with
  * {@link RpcFailure}, or with anything once `signal` has fired.
  */
 export interface Connection {
@@ -105,7 +105,10 @@ export class RpcFailure extends Error {
   readonly retryAfterMs: number | undefined;
   /** Whether it is certain that no server has begun with the call. */
   readonly neverSent: boolean;
-  /** Whether this may be the refusal of a second copy, which the runtime has sent by itself. */
+  /**
+   * Whether this may be the response to a duplicate of the request, which the runtime has resent by
+   * itself.
+   */
   declare readonly mayBeOfCopy?: true;
 
   constructor(
@@ -130,7 +133,7 @@ export interface ClientPorts {
 
 /** An event in a client. Event and field names are API, while messages may change. */
 export interface LogEntry {
-  /** A warning means that something failed, though perhaps no call has suffered from it. */
+  /** A warning means that something failed, although no call may have been affected. */
   readonly level: "debug" | "warn";
   readonly event: "connected" | "connect-failed" | "connection-lost" | "retry" | "map-learned";
   readonly message: string;

@@ -8,8 +8,8 @@ export type { CallOptions, Comparison, Key, PutEntry };
 
 export interface ReadOptions extends CallOptions {
   /**
-   * A linearizable read sees every write that was answered before it began. A stale one is served
-   * by any replica, even one that is cut off from the others. @default "linearizable"
+   * A linearizable read sees every write that was acknowledged before it began. A stale one is
+   * served by any replica, even one that is cut off from the others. @default "linearizable"
    */
   readonly consistency?: "linearizable" | "stale" | undefined;
   /**
@@ -19,7 +19,8 @@ export interface ReadOptions extends CallOptions {
   readonly maxStalenessMs?: number | undefined;
   /**
    * Also asks a second connected node if there is no answer by then, and takes the first answer; at
-   * least 1. A value just above the usual latency cuts the tail cheaply. @default never
+   * least 1. A value just above the usual latency reduces tail latency at little cost.
+   * @default never
    */
   readonly hedgeAfterMs?: number | undefined;
 }

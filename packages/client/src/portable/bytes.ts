@@ -53,7 +53,7 @@ export class Bytes extends Uint8Array {
       case "base64url":
         return btoa(toLatin1(this)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
       default:
-        throw new TypeError(`the encoding ${encoding} is not portable`);
+        throw new TypeError(`the fetch client does not support the encoding ${encoding}`);
     }
   }
 }
@@ -86,6 +86,6 @@ function decode(text: string, encoding: string): Uint8Array {
       return decode(atob(digits.length % 4 === 1 ? digits.slice(0, -1) : digits), "latin1");
     }
     default:
-      throw new TypeError(`the encoding ${encoding} is not portable`);
+      throw new TypeError(`the fetch client does not support the encoding ${encoding}`);
   }
 }

@@ -19,9 +19,9 @@ export interface TestFailure {
    */
   readonly reason?: ErrorReason | undefined;
   /**
-   * With `"not-applied"` a write is not done, and the error says so. With `"applied"` it is done
-   * and with `"unknown"` it is not, but both errors say `unknown`. @default "not-applied" with a
-   * reason, else "unknown"
+   * With `"not-applied"` a write is not applied, and the error says so. With `"applied"` it is
+   * applied and with `"unknown"` it is not, but both errors say `unknown`. @default "not-applied"
+   * with a reason, else "unknown"
    */
   readonly outcome?: "applied" | "not-applied" | "unknown" | undefined;
   /** How many calls fail, retries included. `Infinity` lasts until `clear()`. @default 1 */

@@ -47,7 +47,7 @@ export interface TestServer extends AsyncDisposable {
   client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,
   ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
-  /** JSON of a type that you vouch for: `server.client<User>({ values: "json" })`. */
+  /** JSON with a type that is not checked: `server.client<User>({ values: "json" })`. */
   client<V>(options: ClientOptions<"json", "string"> & { readonly values: "json" }): Client<V>;
   // The first signature again, since `ReturnType` and `Parameters` go by the last one.
   client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
@@ -68,7 +68,7 @@ export interface TestServer extends AsyncDisposable {
   start(): void;
   /**
    * Deletes all keys, which watches see, and all keyspaces but the default one. It also forgets
-   * sessions, snapshots, failures and delays. Revisions go on counting.
+   * sessions, snapshots, failures and delays. Revisions are not reset.
    */
   clear(): void;
   /** Stops the server and closes the clients that it made. Idempotent. */

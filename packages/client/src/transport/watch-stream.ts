@@ -146,7 +146,8 @@ export class WatchStream {
   #deliver({ frames, deliveries, ends }: WatchManyResponse): void {
     for (const { id, frame } of deliveries) {
       const bytes = frames[frame];
-      if (bytes === undefined) throw new Error("the server named a frame that it has not sent");
+      if (bytes === undefined)
+        throw new Error("the server referred to a frame that it has not sent");
       this.#watches.get(id)?.push(bytes);
     }
     for (const { id, failure } of ends) {

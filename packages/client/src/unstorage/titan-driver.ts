@@ -29,12 +29,14 @@ interface OpenStore {
 }
 
 export interface TitanDriverOptions {
-  /** A client, which its owner closes, or the options for one. @default the default endpoint */
+  /** A client, which the caller closes, or the options for one. @default the default endpoint */
   readonly client?:
     | Pick<Api<never>, "withValues">
     | Omit<ClientOptions, "keys" | "values">
     | undefined;
-  /** A store of `@titan/bitcask` or any `KeyValueStore`, instead of a client. Its owner closes it. */
+  /**
+   * A store of `@titan/bitcask` or any `KeyValueStore`, instead of a client. The caller closes it.
+   */
   readonly store?: OpenStore | undefined;
   /** A prefix for each key, followed by a colon. @default none */
   readonly base?: string | undefined;

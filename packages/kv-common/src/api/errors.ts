@@ -31,8 +31,8 @@ export type ErrorKind = keyof typeof KINDS | "other";
 const BROAD_CODES = ["INVALID_ARGUMENT", "FAILED_PRECONDITION", "RESOURCE_EXHAUSTED"];
 
 /**
- * Tells what kind of error a call rejected with, and whether its write happened. It goes by the
- * error's fields, so it takes errors of any Titan package, and of other installed copies.
+ * Tells what kind of error a call rejected with, and whether its write happened. It looks only at
+ * the error's fields, so it accepts errors of any Titan package, and of other installed copies.
  * @example await db.put("a", "1").catch((error) => console.log(classifyError(error).outcome));
  */
 export function classifyError(error: unknown): {

@@ -8,7 +8,7 @@ export interface WatchOptions<Failure = Error> extends RangeBounds, CallOptions 
   readonly key?: Key | undefined;
   /** First key, included. */
   readonly start?: Key | undefined;
-  /** End, not included. An empty one is no bound. */
+  /** End, not included. An empty one means no bound. */
   readonly end?: Key | undefined;
   /** Resumes after an earlier watch's position. Only a cluster keeps a history. @default now */
   readonly from?: WatchPosition | undefined;
@@ -52,7 +52,7 @@ export type WatchPosition = readonly Revision[];
 /** The events of a watch. `Put` and `Removed` are the fields that describe a changed key. */
 export type WatchEventOf<Put, Removed, Position = WatchPosition> =
   | (Revision & { readonly type: "put" } & Put)
-  /** Somebody removed the key, or its time to live ran out. */
+  /** The key was deleted, or it expired. */
   | (Revision & { readonly type: "delete" | "expire" } & Removed)
   /** All changes up to here have been delivered. The first one says that the watch has begun. */
   | { readonly type: "progress"; readonly position: Position };
@@ -67,6 +67,6 @@ export type KeyWatchEvent<K extends Key = string> = WatchEventOf<KeyPut<K>, KeyO
 
 /** Yields each change once, in order for each key. Leaving the loop or disposal ends the watch. */
 export interface Watch<Event> extends AsyncIterableIterator<Event>, AsyncDisposable {
-  /** How far the watch has come; empty until it has begun. */
+  /** The position that the watch has reached; empty until it has begun. */
   readonly position: WatchPosition;
 }

@@ -43,7 +43,7 @@ export function isChange(operation: Pick<Operation, "kind">): boolean {
   return (CHANGES as readonly string[]).includes(operation.kind);
 }
 
-/** A refusal in the manner of a kernel: `code` is the POSIX name, such as `"ENOENT"`. */
+/** An error like those of the operating system: `code` is the POSIX name, such as `"ENOENT"`. */
 export class FileSystemError extends Error {
   override readonly name: string = "FileSystemError";
   readonly code: string;
@@ -73,9 +73,9 @@ export class PowerCutError extends Error {
 /** How an operation goes wrong. */
 export type Fault =
   /**
-   * It fails with a POSIX code. Nothing happens, but for a write, of which the first `writtenBytes`
-   * (default 0) are in the file, and for a sync, whose dirty pages fare as `pages` (default
-   * `"dropped"`) says.
+   * It fails with a POSIX code. It has no effect, except that a write stores its first
+   * `writtenBytes` (default 0), and that `pages` (default `"dropped"`) decides what happens to the
+   * dirty pages of a sync.
    */
   | {
       readonly type: "error";
@@ -83,9 +83,9 @@ export type Fault =
       readonly writtenBytes?: number | undefined;
       readonly pages?: FailedSyncPages | undefined;
     }
-  /** A sync of a file or directory answers with success and does nothing: a disk that lies. */
+  /** A sync of a file or directory reports success but makes nothing durable. */
   | { readonly type: "lying-sync" }
-  /** A read succeeds with bit `bit` (0 to 7) of its byte `offset` turned over; the disk is intact. */
+  /** A read succeeds with bit `bit` (0 to 7) of its byte `offset` flipped; the disk is intact. */
   | { readonly type: "flip-read"; readonly offset: number; readonly bit: number }
   /**
    * It takes `milliseconds` of the clock that the file system was given; `Infinity` hangs until the
@@ -93,7 +93,7 @@ export type Fault =
    */
   | { readonly type: "delay"; readonly milliseconds: number };
 
-/** When a fault strikes. Every condition that is given must hold. */
+/** When a fault occurs. Every condition that is given must hold. */
 export interface FaultRule {
   readonly fault: Fault;
   /** Only these operations. @default all */
@@ -104,7 +104,7 @@ export interface FaultRule {
   readonly number?: number | undefined;
   /** Matching operations to let through first. @default 0 */
   readonly skip?: number | undefined;
-  /** How often the fault strikes. @default 1 */
+  /** How often the fault occurs. @default 1 */
   readonly times?: number | undefined;
 }
 
@@ -112,7 +112,7 @@ export interface FaultRule {
 export class FaultPlan {
   private readonly rules: { rule: FaultRule; skipsLeft: number; strikesLeft: number }[] = [];
 
-  /** Adds a rule. @returns a function that takes it back */
+  /** Adds a rule. @returns a function that removes it */
   add(rule: FaultRule): () => void {
     const entry = { rule, skipsLeft: rule.skip ?? 0, strikesLeft: rule.times ?? 1 };
     this.rules.push(entry);
@@ -125,7 +125,7 @@ export class FaultPlan {
     this.rules.length = 0;
   }
 
-  /** The fault for `operation`, if any; uses up one strike. */
+  /** The fault for `operation`, if any; counts as one occurrence. */
   take(operation: Operation): Fault | undefined {
     for (const entry of this.rules) {
       if (entry.strikesLeft <= 0 || !matches(entry.rule, operation)) continue;

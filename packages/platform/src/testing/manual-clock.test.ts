@@ -39,7 +39,7 @@ test("the wall clock jumps either way without touching durations", () => {
   expect([clock.wallMs(), clock.monotonicMs()]).toEqual([505, 5]);
 });
 
-test("time does not go back or for ever", () => {
+test("advance rejects negative and infinite durations", () => {
   const clock = new ManualClock();
   expect(() => clock.advance(-1)).toThrow(RangeError);
   expect(() => clock.advance(Number.POSITIVE_INFINITY)).toThrow(RangeError);

@@ -5,8 +5,8 @@ import { FileSystemError } from "./fault-plan.js";
 import { MemoryFile } from "./memory-file.js";
 
 /**
- * The contents of a `MemoryFileSystem`, with every outcome of a power cut laid open so that a test
- * can try them all. Calls fail with a {@link FileSystemError}.
+ * The contents of a `MemoryFileSystem`, with a list of the possible outcomes of a power cut, so
+ * that a test can try them all. Calls fail with a {@link FileSystemError}.
  */
 export class MemoryDisk {
   private tree = new DirectoryTree({
@@ -71,7 +71,7 @@ export class MemoryDisk {
     return [...this.tree.paths().keys()].sort();
   }
 
-  /** An independent twin. */
+  /** An independent copy. */
   clone(): MemoryDisk {
     const twin = new MemoryDisk();
     twin.tree = this.tree.clone((file) => file.clone());

@@ -31,13 +31,13 @@ export interface MovableClock extends Clock {
 export interface MemoryFileSystemOptions {
   /** Bytes that files may take in all; a write past it is cut short with `ENOSPC`. @default Infinity */
   readonly capacityBytes?: number | undefined;
-  /** What a write fails with that finds no room; `"EDQUOT"` plays a quota. @default "ENOSPC" */
+  /** The error of a write that finds no room; `"EDQUOT"` simulates a quota. @default "ENOSPC" */
   readonly fullCode?: string | undefined;
   /** Bytes that one file may have; beyond, `EFBIG`: 4 GiB on FAT32, or `ulimit -f`. @default Infinity */
   readonly maxFileBytes?: number | undefined;
   /**
-   * Calls that this kind of file system never takes, and what it answers: `{ link: "EPERM" }` is exFAT,
-   * `{ "sync-directory": "EINVAL" }` many a network share. @default it takes all
+   * Calls that this kind of file system does not support, and their errors: `{ link: "EPERM" }` is
+   * exFAT, `{ "sync-directory": "EINVAL" }` many a network share. @default it takes all
    */
   readonly refuses?: Readonly<Partial<Record<OperationKind, string>>> | undefined;
   /** Files that somebody has open are neither removed nor replaced (`EBUSY`), as on Windows. @default false */
@@ -58,7 +58,7 @@ const HANDLE_CALLS = new Set<OperationKind>(["read", "write", "sync", "truncate"
 
 /** A file system in memory that fails on demand. */
 export class MemoryFileSystem implements FileSystem {
-  /** The faults that are planted. */
+  /** The injected faults. */
   readonly faults = new FaultPlan();
   /** When set, every change of the disk fails with `EROFS`. */
   isReadOnly = false;
@@ -104,7 +104,7 @@ export class MemoryFileSystem implements FileSystem {
     return this.openHandles;
   }
 
-  /** The disk as it is now, as an independent twin that later calls do not change. */
+  /** The disk as it is now, as an independent copy that later calls do not change. */
   snapshot(): MemoryDisk {
     return this.disk.clone();
   }

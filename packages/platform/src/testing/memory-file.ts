@@ -63,7 +63,7 @@ export class MemoryFile {
     return this.#lastOrdinal;
   }
 
-  /** Whether a power cut now could take something back. */
+  /** Whether a power cut now could lose a change. */
   get isDirty(): boolean {
     return this.#dirty.size > 0 || this.#sizes.length > 0;
   }
@@ -202,7 +202,7 @@ export class MemoryFile {
     return new MemoryFile(this.inode, content);
   }
 
-  /** A twin with the same images and history, and no handles. */
+  /** A copy with the same images and history, and no handles. */
   clone(): MemoryFile {
     const twin = new MemoryFile(this.inode);
     twin.#cached = this.#cached.clone();

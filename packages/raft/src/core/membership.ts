@@ -154,8 +154,8 @@ function inconsistent(what: string): RaftError {
 
 /**
  * The snapshot that every founder stores before its first start. Members that join later start
- * empty and are sent a snapshot: it stands at index 1, so that nobody gets the log without the
- * founders.
+ * empty and are sent a snapshot: it has index 1, so that no member gets the log without the
+ * founding configuration.
  * @param data state that the group starts from; empty by default
  */
 export function foundingSnapshot(

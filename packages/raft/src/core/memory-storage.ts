@@ -32,7 +32,7 @@ export class MemoryStorage implements LogStorage {
   #snapshot: Snapshot;
   #config: ConfigState;
 
-  /** @param config who is in the group before the first entry; nobody, for one that will join */
+  /** @param config who is in the group before the first entry; empty for a node that will join */
   constructor(config: ConfigState = EMPTY_CONFIG_STATE) {
     checkConfig(config);
     this.#snapshot = { meta: { index: INDEX_ZERO, term: TERM_ZERO, config }, data: NO_BYTES };

@@ -22,7 +22,10 @@ export interface RaftCoreDeps {
   readonly id: number;
   readonly storage: LogStorage;
   readonly random: Random;
-  /** Spares a leader's reads the round that confirms it. @default none: every read has its round */
+  /**
+   * Lets a leader serve reads without confirming its leadership. @default none: each read is
+   * confirmed
+   */
   readonly lease?: LeaderLease;
   /** The order in which members campaign when their leader is lost. @default a random one */
   readonly successors?: () => readonly number[];
@@ -31,8 +34,9 @@ export interface RaftCoreDeps {
 }
 
 /**
- * A promise with a time limit, that members give to their leader and the host measures on real
- * clocks, as this node knows only ticks. All members of a group keep such promises, or none does.
+ * Members promise their leader not to elect another for a limited time. The host measures that time
+ * on real clocks, since this node knows only ticks. Either all members of a group use leases, or
+ * none does.
  */
 export interface LeaderLease {
   /** Whether this node, as leader of `term`, has unexpired promises from a majority. */
@@ -47,15 +51,15 @@ export interface LeaderLease {
 /**
  * - `read-index`: a majority confirms the leader before each batch of reads. Safe whatever clocks
  *   do.
- * - `lease`: the leader trusts that it would have heard of its end. Needs `checkQuorum`, and that
- *   ticks run at about the same speed everywhere.
+ * - `lease`: the leader assumes that it still leads until its quorum check fails. Needs
+ *   `checkQuorum`, and that ticks run at about the same speed everywhere.
  */
 export type ReadMode = "read-index" | "lease";
 
 /**
  * How a leader treats a configuration change that cannot follow the present configuration.
- * - `strict`: refuses it with an error. So it does before it has committed an entry of its own
- *   term, and with promotions of learners that have not caught up.
+ * - `strict`: refuses it with an error. It also refuses any change before it has committed an entry
+ *   of its own term, and the promotion of a learner that has not caught up.
  * - `lenient`: appends an empty entry in its place, as etcd/raft does, and asks for no commit
  *   first.
  * - `off`: appends it. Only for callers that serialize and check changes themselves: a change that
@@ -106,13 +110,13 @@ export interface RaftCoreOptions {
   readonly maxPromotionLag?: number;
   /**
    * Hand out committed entries to be applied before the local write of them is reported done. Only
-   * for hosts that apply after that write all the same. @default false
+   * for hosts that still wait for that write before they apply. @default false
    */
   readonly applyBeforeStable?: boolean;
   /**
    * Candidates and those who refuse them tell each other what is committed. Without it, a group can
-   * stand still for ever when the one node that knows of a committed configuration change may not
-   * lead any more, while the others still need its vote. @default true
+   * be stuck forever when the one node that knows of a committed configuration change may not lead
+   * any more, while the others still need its vote. @default true
    */
   readonly shareCommitInElections?: boolean;
   /** Of members whose logs are equally good, one with a higher priority is elected. @default 0 */

@@ -69,7 +69,7 @@ import { tick } from "./ticking.js";
 
 /** Where a proposal was put. It is committed if, once applied, that index has that term. */
 export interface Proposed {
-  /** False if the proposal was forwarded to the leader, so that its fate is unknown. */
+  /** False if the proposal was forwarded to the leader, so that its outcome is unknown. */
   readonly isLocal: boolean;
   /** Index of the last proposed entry; 0 when passed on. */
   readonly index: LogIndex;
@@ -202,7 +202,7 @@ export class RaftCore {
 
   /**
    * Hands leadership to `id`, or asks the leader to. Proposals are refused meanwhile, for at most
-   * one election timeout. Learners and strangers are ignored.
+   * one election timeout. Learners and non-members are ignored.
    * @throws RaftError `RAFT_NO_LEADER`
    */
   transferLeadership(id: number): void {
@@ -218,7 +218,7 @@ export class RaftCore {
   }
 
   /**
-   * A follower lets go of its leader without leaving the term, so that it may vote at once.
+   * Makes a follower forget its leader without changing the term, so that it may vote at once.
    * @throws RaftError `RAFT_LEASE_READS`
    */
   forgetLeader(): void {

@@ -40,8 +40,8 @@ export interface AppendTask {
    */
   readonly responses: readonly Message[];
   /**
-   * Term, vote or entries changed, so a power cut now would lose a promise. When false, the write
-   * may be lazy; its responses still wait for the writes before it.
+   * Term, vote or entries changed, so the write must be synced before the responses are sent. When
+   * false, the write may be lazy; its responses still wait for the writes before it.
    */
   readonly mustSync: boolean;
 }

@@ -21,11 +21,17 @@ export interface HardState {
    * neither leads nor votes. It is never cleared.
    */
   readonly forgotten?: LogPosition | undefined;
-  /** Which founding the log descends from. The host writes it; the core neither reads nor keeps it. */
+  /**
+   * Identifies the creation of the group from which the log descends. The host writes it; the core
+   * neither reads nor keeps it.
+   */
   readonly history?: History | undefined;
 }
 
-/** Identifies one founding of a group; see `host/history/group-history.ts`. */
+/**
+ * Identifies one *founding* (creation) of a group, so that separately created groups are never
+ * mixed; see `host/history/group-history.ts`.
+ */
 export interface History {
   /** Drawn at random by a leader; 0 while there is none. */
   readonly id: number;
@@ -49,7 +55,7 @@ export interface TermStart extends LogPosition {
   readonly isAfterRestart: boolean;
 }
 
-/** Where a snapshot stands and who was in the group at that point. */
+/** A snapshot's position in the log, and the group's members at that point. */
 export interface SnapshotMeta {
   readonly index: LogIndex;
   readonly term: Term;

@@ -37,10 +37,10 @@ export type RaftHostErrorCode =
    * Remove this member from the group and add a new one, with a node id never used before.
    */
   | "RAFT_HOST_STATE_MISMATCH"
-  /** This member has less than it acknowledged: its disk was lost, or set back. Remove it from the
-   *  group and add a new one, with a node id never used before. */
+  /** This member has less than it acknowledged: its disk was lost, or restored from an older copy.
+   *  Remove it from the group and add a new one, with a node id never used before. */
   | "RAFT_HOST_STATE_LOST"
-  /** This member and its peers come from different foundings of the group, or have committed
+  /** This member and its peers belong to separately founded groups, or have committed
    *  different entries, so it has stopped. */
   | "RAFT_HOST_OTHER_HISTORY"
   /** Two settings contradict each other; the message names both and their values. */

@@ -67,15 +67,15 @@ export interface HostObserver extends HostMeter {
   onLogFailed?(error: unknown): void;
   /** Space on the log's disk has become short, or sufficient again. */
   onSpace?(isShort: boolean): void;
-  /** The index of the log is full, and logs are being cut; or it has room again. */
+  /** The index of the log is full, and logs are being compacted; or it has room again. */
   onIndexFull?(isFull: boolean): void;
   /** Something from another host was dropped. */
   onDropped?(from: NodeId, reason: DropReason, detail: string): void;
-  /** The timer came late by this much: the event loop, or the process, stood still. */
+  /** The timer came late by this much: the event loop was blocked, or the process was suspended. */
   onStall?(lateMs: number): void;
   /** A write to the log has taken longer than `diskStallMs`, or such a write has ended. */
   onDiskStall?(isStalled: boolean): void;
-  /** A snapshot of a group has been made, and the log cut behind it. */
+  /** A snapshot of a group has been made, and the log compacted up to it. */
   onCompacted?(group: number, index: number): void;
   /**
    * A snapshot could not be made, sent or received; it is tried again. Without this method, a

@@ -30,21 +30,23 @@ export interface RaftHostOptions {
   readonly maxInboxBytes?: number;
   /** Bytes of a frame, unless a single message is larger. @default 1_048_576 (1 MiB) */
   readonly maxFrameBytes?: number;
-  /** Bytes of proposals that may wait for a turn, in all. @default 67_108_864 (64 MiB) */
+  /**
+   * Bytes of proposals, over all groups, that may wait for the host's next round of work.
+   * @default 67_108_864 (64 MiB)
+   */
   readonly maxQueuedProposalBytes?: number;
   /** Proposals of one group in flight, whatever their size. @default 65_536 */
   readonly maxPendingProposals?: number;
   /** Reads of one group in flight. @default 65_536 */
   readonly maxPendingReads?: number;
   /**
-   * Bytes that one write to the log gathers, unless a single entry is larger. No more than the
-   * log's `maxBatchBytes`, whatever is said here. @default 4_194_304 (4 MiB)
+   * Bytes that one write to the log gathers, unless a single entry is larger. It is capped at the
+   * log's `maxBatchBytes`. @default 4_194_304 (4 MiB)
    */
   readonly maxWriteBytes?: number;
   /**
-   * How long a write to the log may take before this host counts as unfit to lead: it then gives
-   * its leaderships up to hosts that are fit. @default the least election timeout, `electionTicks *
-   * tickMs`
+   * How long a write to the log may take before this host transfers its leaderships to hosts with
+   * healthy disks. @default the least election timeout, `electionTicks * tickMs`
    */
   readonly diskStallMs?: number;
   /**
@@ -53,7 +55,8 @@ export interface RaftHostOptions {
    * is given `freeBytes`. @default 268_435_456 (256 MiB)
    */
   readonly minFreeBytes?: number;
-  /** Bytes of snapshots that this host sends in a second, all together, so that other work goes on.
+  /** Bytes of snapshots that this host sends in a second, in total, so that they do not starve
+   *  other work.
    *  @default 134_217_728 (128 MiB) */
   readonly maxSnapshotBytesPerSecond?: number;
   /**
@@ -78,7 +81,7 @@ export interface RaftHostOptions {
   readonly observer?: HostObserver;
 }
 
-/** When a group's log is cut, and how much of it stays for members that lag. */
+/** When a group's log is compacted, and how much of it stays for members that lag. */
 export interface CompactionOptions {
   /** Bytes of commands applied between two snapshots. @default 67_108_864 */
   readonly everyBytes?: number;
@@ -88,8 +91,8 @@ export interface CompactionOptions {
   readonly keepEntries?: number;
   /**
    * Entries after which a state machine on disk is synced, so that a start skips them; `closeGroup`
-   * then does the same. A checkpoint also cuts the log, unless a member is unreachable or known to
-   * lag by more than `keepEntries`. @default Infinity
+   * then does the same. A checkpoint also compacts the log, unless a member is unreachable or known
+   * to lag by more than `keepEntries`. @default Infinity
    */
   readonly checkpointEntries?: number;
   /**
@@ -118,7 +121,7 @@ export interface GroupOptions {
   readonly priority?: number;
   readonly compaction?: CompactionOptions;
   /**
-   * Milliseconds for which the news of a commit may wait for the group's next message to a
+   * Milliseconds for which the notice of a commit may wait for the group's next message to a
    * follower. This saves up to half of all messages, and followers apply that much later.
    * `readIndex` is not slowed; see also `RaftGroup.expectCommits`. @default 0
    */

@@ -12,8 +12,8 @@ export interface HostPorts {
   readonly clock: Clock;
   readonly random: Random;
   /**
-   * Calls `run` once, soon, after the caller and what is ready to run have finished. All that comes
-   * in until then shares a turn.
+   * Calls `run` once, soon, after the caller and what is ready to run have finished. Everything
+   * that arrives until then is handled together.
    */
   defer(run: () => void): void;
 }
@@ -34,7 +34,7 @@ export function nodeFreeBytes(directory: string): () => Promise<number> {
  * memory.
  *
  * A batch that fails with outcome `"not-applied"` (see `RaftWalErrorCode`) has left no trace, and
- * the log still works; after any other failure it must be opened anew.
+ * the log still works; after any other failure it must be reopened.
  */
 export interface GroupLogs {
   /** Bytes of the largest batch. */

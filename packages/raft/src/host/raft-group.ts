@@ -147,7 +147,7 @@ export class RaftGroup {
     try {
       while (!this.#hosted.call(() => check.hasMatched)) {
         if (clock.monotonicMs() >= deadlineMs) {
-          const message = `node ${node} has not stated its history of group ${this.id}`;
+          const message = `node ${node} has not reported its log for group ${this.id}`;
           throw new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message });
         }
         history.ask(check.peer);
@@ -240,9 +240,9 @@ export class RaftGroup {
   }
 
   /**
-   * Says that somebody looks at this member's state machine during the next `forMs` milliseconds,
-   * so that the leader announces commits to it at once, whatever `commitNoticeDelayMs` is. Cheap to
-   * repeat.
+   * Says that the application will read this member's state machine during the next `forMs`
+   * milliseconds, so that the leader announces commits to it at once, whatever
+   * `commitNoticeDelayMs` is. Cheap to repeat.
    * @throws RangeError when `forMs` is negative or not a number
    */
   expectCommits(forMs: number): void {

@@ -1,5 +1,6 @@
 /**
- * Many Raft groups in one process, which share a log, a transport, a clock and the host's turns.
+ * Many Raft groups in one process, which share a log, a transport and a clock. The host works in
+ * *turns*, each of which batches the pending work of all groups.
  */
 
 import { sleep } from "@titan/platform";
@@ -52,7 +53,7 @@ export interface HostStatus {
    */
   readonly isFit: boolean;
   readonly isShortOfSpace: boolean;
-  /** The index of the log takes no more entries: groups are cutting their logs. */
+  /** The index of the log takes no more entries: groups are compacting their logs. */
   readonly isIndexFull: boolean;
   readonly hasFailed: boolean;
 }
@@ -144,7 +145,7 @@ export class RaftHost {
   /**
    * Closes a group on this host, whose log and state stay. Waits for what it is writing.
    * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`; `RAFT_HOST_APPLY_FAILED` when the state
-   *   machine does not close: the group is closed all the same
+   *   machine does not close: the group is still closed
    */
   async closeGroup(id: number): Promise<void> {
     await this.#detach(id, async (hosted) => {
@@ -167,7 +168,7 @@ export class RaftHost {
    * it waits to be added, and does not vote until its log is as up to date as the deleted one. So
    * add it as a learner first.
    * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`; as `openGroup` when log, files or state
-   *   machine fail: the group is closed then, and not forgotten
+   *   machine fail: the group is then closed, but not removed
    */
   async removeGroup(id: number): Promise<void> {
     await this.#detach(id, async (hosted) => {
@@ -229,8 +230,9 @@ export class RaftHost {
   }
 
   /**
-   * Ends all groups, waits for the disk, and closes the transport; the log stays open. What waits
-   * is rejected. Idempotent. Call `resign` first to spare the others an election timeout.
+   * Ends all groups, waits for the disk, and closes the transport; the log stays open. Pending
+   * calls are rejected. Idempotent. Call `resign` first so that the other members need not wait for
+   * an election timeout.
    * @throws RaftHostError `RAFT_HOST_APPLY_FAILED` when a state machine does not close, after all
    *   else is closed
    */

@@ -26,7 +26,7 @@ export type SnapshotChunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 /** A state machine in memory. The host keeps its snapshots on disk, and restores it at start. */
 export interface InMemoryStateMachine {
   readonly kind: "in-memory";
-  /** Applies one or more commands. Answering synchronously saves a turn. */
+  /** Applies one or more commands. Returning the results synchronously avoids a delay. */
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults>;
   /**
    * The state as it is now. An array is copied at once. Commands wait while a generator, an
@@ -54,9 +54,9 @@ export interface TakenSnapshot {
 }
 
 /**
- * A state machine that keeps itself on disk, and stores the index of its last command atomically
- * with its data. It may lose recent commands in a crash, as long as it loses the last ones: the
- * host applies them again.
+ * A state machine that stores its state on disk, and stores the index of its last command
+ * atomically with its data. It may lose recent commands in a crash, as long as it loses the last
+ * ones: the host applies them again.
  */
 export interface OnDiskStateMachine {
   readonly kind: "on-disk";
@@ -85,8 +85,8 @@ export interface OnDiskStateMachine {
   /** See {@link InMemoryStateMachine.snapshotIsCopy}. */
   readonly snapshotIsCopy?: boolean | undefined;
   /**
-   * Replaces the state by a snapshot, durably, so that it stands at `snapshot.index`. After a crash
-   * in the middle, `open` must return a lower index, and the host restores again.
+   * Replaces the state by a snapshot, durably, so that its last applied index is `snapshot.index`.
+   * After a crash in the middle, `open` must return a lower index, and the host restores again.
    */
   restore(snapshot: {
     readonly index: number;

@@ -1,4 +1,4 @@
-/** The public face of a service. */
+/** The public API of a service. */
 
 import type { CallOptions } from "../host/raft-group.js";
 import type { Synchronous } from "./options.js";

@@ -145,7 +145,9 @@ export class Forwarder {
   async #serveRemote(founding: number | undefined, request: Request, body: Uint8Array) {
     const isStarting = request.type === "found" || request.type === "enlist";
     if (founding === undefined ? !isStarting : founding !== this.#deps.founding()) {
-      throw new Error("the leader's address leads to another founding, or a member is starting");
+      throw new Error(
+        "the leader's address belongs to a separately founded service, or a member is starting",
+      );
     }
     return this.#deps.serve(request, body);
   }

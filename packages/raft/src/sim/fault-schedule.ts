@@ -17,11 +17,11 @@ export type Fault =
       readonly forMs: number;
     }
   | { readonly kind: "crash-all"; readonly power: boolean; readonly forMs: number }
-  /** The process stands still, and goes on later as if nothing had happened. */
+  /** The process is suspended, and resumes later. */
   | { readonly kind: "pause"; readonly on: FaultTarget; readonly forMs: number }
-  /** The machine stands still, and its monotonic clock with it. */
+  /** The machine is suspended, which also stops its monotonic clock. */
   | { readonly kind: "suspend"; readonly on: FaultTarget; readonly forMs: number }
-  /** Nothing comes through to the node, nor from it. */
+  /** The node is cut off in both directions. */
   | { readonly kind: "isolate"; readonly on: FaultTarget; readonly forMs: number }
   /** Nodes whose bit is set in `side` do not reach the others. */
   | { readonly kind: "split"; readonly side: number; readonly forMs: number }
@@ -43,7 +43,7 @@ export type Fault =
       readonly syncMs: number;
       readonly forMs: number;
     }
-  /** Writes and syncs do not come back before the time is over. */
+  /** Writes and syncs hang until the fault ends. */
   | { readonly kind: "hang-disk"; readonly on: FaultTarget; readonly forMs: number }
   /** The next such operation fails. */
   | {

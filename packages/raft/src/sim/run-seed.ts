@@ -33,7 +33,7 @@ export interface SimResult {
 }
 
 /**
- * Runs one seed. Several may run at the same time; each is a world of its own.
+ * Runs one seed. Several may run at the same time; they share no state.
  * @param seed an integer from 0 to 2^53 - 1
  */
 export async function runSeed(seed: number, options: SimOptions = {}): Promise<SimResult> {

@@ -176,7 +176,10 @@ export class TcpConnection {
 
   #onRest(body: Uint8Array): void {
     if (body.length !== REST_BYTES) {
-      this.fail("unexpected-record", "malformed record: a rest without its length");
+      this.fail(
+        "unexpected-record",
+        "malformed record: a notice of paused keep-alives has the wrong size",
+      );
       return;
     }
     const restMs = Math.min(Buffer.from(body).readUInt32LE(), MAX_REST_MS);

@@ -30,7 +30,7 @@ const UNAUTHORIZED =
 type Fail = (why: string, fault?: TcpFault, found?: number) => void;
 
 /**
- * Resolves when the peer has agreed to talk.
+ * Resolves when the peer has accepted the connection.
  * @throws RaftTransportError `RAFT_TRANSPORT_UNREACHABLE`, `RAFT_TRANSPORT_STREAM_LIMIT`
  */
 export function dial(

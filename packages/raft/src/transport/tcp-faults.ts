@@ -5,7 +5,7 @@ import type { NodeId } from "../core/ids.js";
 const NO_FAULTS = {
   /** The first bytes are not this protocol's. */
   "bad-magic": 0,
-  /** A handshake that is damaged or says impossible things. */
+  /** A handshake is damaged or has invalid fields. */
   "bad-handshake": 0,
   /** The other end speaks another version of the protocol. */
   "wrong-version": 0,

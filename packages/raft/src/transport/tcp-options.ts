@@ -94,7 +94,7 @@ export interface TcpTransportOptions {
   readonly maxQueuedBytes?: number;
   /** Streams with one peer at once, in each direction. @default 16 */
   readonly maxStreamsPerPeer?: number;
-  /** Nodes that are listened to though their address is not known (yet), such as one that joins.
+  /** The most nodes that may connect although their address is not known, such as joining ones.
    *  @default 64 */
   readonly maxGuests?: number;
   /** Unfinished handshakes at once; one more drops the oldest. @default 64 */
@@ -103,7 +103,7 @@ export interface TcpTransportOptions {
   readonly handshakeTimeoutMs?: number;
   /** The time between keep-alives on an idle connection. @default 1_000 */
   readonly keepAliveMs?: number;
-  /** So many `keepAliveMs` without a sign of life end a connection. @default 4 */
+  /** A connection is closed after this many `keepAliveMs` intervals without any data. @default 4 */
   readonly maxSilentKeepAlives?: number;
   /**
    * Saves keep-alives in large clusters. Asked every `keepAliveMs` for each connection that this node

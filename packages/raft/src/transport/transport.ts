@@ -4,7 +4,7 @@
  * a heartbeat.
  *
  * A frame may be lost, repeated or overtaken; it is never changed, and never handed to another node
- * than the one it was sent to. Raft asks no more.
+ * than the one it was sent to. Raft needs no stronger guarantee.
  */
 
 import { requireBytes, requireMethods } from "../core/arguments.js";
@@ -23,8 +23,8 @@ export interface TransportHandler {
   /**
    * A frame has come in.
    * @param from who sent it, as the transport's handshake found
-   * @param frame the handler's to keep, not to change: it may be a view of a larger buffer that
-   *   holds other frames too (over TCP, one of at most 64 KiB or of this frame alone)
+   * @param frame which the handler may keep but not change: it may be a view of a larger buffer
+   *   that holds other frames too (over TCP, one of at most 64 KiB or of this frame alone)
    */
   onFrame(from: NodeId, frame: Uint8Array): void;
   /** The connection to `peer` has opened or is lost. Called once per change. */
@@ -33,10 +33,9 @@ export interface TransportHandler {
    * A peer has opened a stream. The sender is held back when `chunks` are not taken. If the promise
    * resolves, so does the sender's `end`; if it rejects, `end` fails with
    * `RAFT_TRANSPORT_STREAM_REFUSED` and the error's message.
-   * @param header as given to {@link Transport.openStream}; the handler's to keep
-   * @param chunks what was written, perhaps cut elsewhere than between writes; the handler's to
-   *   keep. Ends where the sender ended it; throws `RAFT_TRANSPORT_STREAM_CUT` when the rest is
-   *   lost
+   * @param header as given to {@link Transport.openStream}; the handler may keep it
+   * @param chunks what was written, possibly in different chunks; the handler may keep them. Ends
+   *   where the sender ended it; throws `RAFT_TRANSPORT_STREAM_CUT` when the rest is lost
    */
   onStream(from: NodeId, header: Uint8Array, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
@@ -50,7 +49,7 @@ export interface OutgoingStream {
   /**
    * Sends all of `chunk`, after the ones before. Resolves when there is room for more: await it
    * before the next call, which is how memory stays bounded.
-   * @param chunk of any size; leave it alone until the promise has settled
+   * @param chunk of any size; do not change it until the promise has settled
    */
   write(chunk: Uint8Array): Promise<void>;
   /** Ends the stream, and resolves once the receiver's `onStream` has resolved. */
@@ -72,13 +71,13 @@ export interface Transport {
   start(handler: TransportHandler): Promise<void>;
   /**
    * Sends a frame, best effort. Never waits, and throws only for a wrong type.
-   * @param frame not empty; the transport's from now on, so do not change it
+   * @param frame not empty; the transport takes ownership, so do not change it
    * @returns false when it was dropped at once: the peer is unknown or down, its queue is full
    *   (earlier frames stay), or the frame is empty or above the transport's limit
    */
   send(to: NodeId, frame: Uint8Array): boolean;
   /**
-   * Opens a stream to a peer. Resolves when the peer has agreed to talk.
+   * Opens a stream to a peer. Resolves when the peer has accepted the connection.
    * @param header told to the receiver first; at most 64 KiB
    * @throws RaftTransportError `RAFT_TRANSPORT_NO_PEER`, `RAFT_TRANSPORT_UNREACHABLE`,
    *   `RAFT_TRANSPORT_STREAM_LIMIT`, `RAFT_TRANSPORT_CLOSED`; RangeError for a header too large

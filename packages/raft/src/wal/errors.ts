@@ -14,7 +14,7 @@ export type RaftWalErrorCode =
   | "RAFT_WAL_WRITE_FAILED"
   /** An fsync failed and is not retried. The log is unusable until it is reopened. */
   | "RAFT_WAL_SYNC_FAILED"
-  /** Refused because an earlier failure poisoned the log; `cause` is that failure. */
+  /** Refused because an earlier failure made the log unusable; `cause` is that failure. */
   | "RAFT_WAL_POISONED"
   /** There is no space or descriptor for a new segment. Nothing was written. */
   | "RAFT_WAL_DISK_FULL"

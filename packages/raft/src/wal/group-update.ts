@@ -92,14 +92,18 @@ export function toRecords(
     assertSnapshotFits(group, saveSnapshot, maxSnapshotDataBytes);
     const { index } = saveSnapshot.meta;
     if (index <= accepted.snapshot || index > accepted.last) {
-      throw invalid(group, `a snapshot at ${index} of a log that ends at ${accepted.last}`);
+      throw invalid(
+        group,
+        `a snapshot at ${index} must be newer than the last one, and within a log that ends at ${accepted.last}`,
+      );
     }
     accepted.snapshot = index;
     records.push({ kind: "snapshot", group, snapshot: saveSnapshot });
   }
   if (compactTo !== undefined) {
     const term = compactTo > accepted.compacted ? log.term(compactTo) : undefined;
-    if (term === undefined) throw invalid(group, `compaction to ${compactTo}, no durable entry`);
+    if (term === undefined)
+      throw invalid(group, `cannot compact to ${compactTo}: the log has no durable entry there`);
     accepted.compacted = compactTo;
     accepted.last = Math.max(accepted.last, compactTo);
     records.push({ kind: "compact", group, position: { index: compactTo, term } });
@@ -119,12 +123,15 @@ function abridge(next: HardState, log: GroupLog, accepted: AcceptedState): HardS
 /** Invariant: the term never goes back, and a vote is never changed within its term (figure 2). */
 function acceptHardState(group: number, next: HardState, accepted: AcceptedState): void {
   if (next.term < accepted.term) {
-    throw invalid(group, `term ${next.term} after term ${accepted.term}`);
+    throw invalid(group, `the term cannot go back from ${accepted.term} to ${next.term}`);
   }
   const hasVoted = next.term === accepted.term && accepted.vote !== undefined;
   if (hasVoted && next.vote !== accepted.vote) {
     const vote = next.vote ?? "nobody";
-    throw invalid(group, `vote for ${vote} after ${accepted.vote} in term ${next.term}`);
+    throw invalid(
+      group,
+      `the vote in term ${next.term} cannot change from ${accepted.vote} to ${vote}`,
+    );
   }
   accepted.term = next.term;
   accepted.vote = next.vote;
@@ -149,10 +156,10 @@ function acceptEntries(
   let before: Entry | undefined;
   for (const entry of entries) {
     if (before !== undefined && entry.index !== before.index + 1) {
-      throw invalid(group, `entry ${entry.index} right after ${before.index}`);
+      throw invalid(group, `entry ${entry.index} cannot follow entry ${before.index}`);
     }
     if (entry.term < 1 || entry.term < (before?.term ?? 1)) {
-      throw invalid(group, `entry ${entry.index} of term ${entry.term}`);
+      throw invalid(group, `entry ${entry.index} has the term ${entry.term}, which is too low`);
     }
     before = entry;
   }

@@ -28,7 +28,7 @@ export interface AppendMeasure {
   readonly syncMs: number;
 }
 
-/** A write or sync that has not come back. */
+/** A write or sync that has not returned. */
 export interface WriteStall {
   readonly operation: "write" | "sync";
   readonly elapsedMs: number;
@@ -44,7 +44,10 @@ export interface WalObserver {
   onStall?(stall: WriteStall): void;
   /** Called once, when the log starts to refuse all writes. */
   onPoisoned?(error: RaftWalError): void;
-  /** Garbage collection in the background failed; the log goes on, only disk space is not freed. */
+  /**
+   * Garbage collection in the background failed; the log keeps working, but disk space is not
+   * freed.
+   */
   onCollectFailed?(error: unknown): void;
 }
 

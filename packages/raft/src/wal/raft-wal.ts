@@ -171,8 +171,8 @@ export class RaftWal {
   }
 
   /**
-   * As {@link RaftWal.append}, blocking: at low load less than half the latency, at the price of an
-   * event loop that waits for the disk.
+   * As {@link RaftWal.append}, blocking: at low load it has less than half the latency, but it
+   * blocks the event loop.
    * @returns undefined when it could not be done without a wait, because batches are in flight or a
    *   segment is full and the next not ready; nothing has happened then
    */
@@ -194,7 +194,10 @@ export class RaftWal {
     await this.#queue.sync();
   }
 
-  /** Frees segments that are not worth keeping. Runs by itself unless `autoCollect` is off. */
+  /**
+   * Frees the segments that have little or no live data. Runs by itself unless `autoCollect` is
+   * off.
+   */
   async collectGarbage(): Promise<CollectReport> {
     this.#assertUsable();
     const report = await this.#collector.collect();
@@ -221,7 +224,7 @@ export class RaftWal {
     };
   }
 
-  /** Waits for batches in progress, syncs, and lets go of the directory. Idempotent. */
+  /** Waits for batches in progress, syncs, and unlocks the directory. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;

@@ -47,7 +47,7 @@ export class StoreFailure {
 
   /** Ends the node because its data directory must no longer be used. */
   withdraw(error: NodeError): void {
-    const message = "the node has withdrawn from the cluster: see its log";
+    const message = "the node has stopped taking part in the cluster: see its log";
     if (!this.#hasFailed) this.#end(error, new KvError({ code: "NOT_SERVING", message }));
   }
 

@@ -22,7 +22,7 @@ import {
 
 const HAS_LEFT = {
   problem:
-    "this node has left a cluster, and only joins. To create a new one, empty its data directory",
+    "this node has left a cluster, so it can only join one. To create a new one, empty its data directory",
 };
 
 /**

@@ -187,7 +187,7 @@ async function greet(
 
 function entryOf({ nodes }: ClusterMap, { id, joinToken }: Self): MapNode {
   const own = nodes.find((node) => node.joinToken === joinToken);
-  if (own === undefined) throw new Error(`the cluster map has lost node ${id}`);
+  if (own === undefined) throw new Error(`the cluster map no longer lists node ${id}`);
   return own;
 }
 

@@ -292,7 +292,8 @@ export class SplitDriver {
     generation?: number,
   ): Promise<ShardAnswer> {
     // A proposal would wait for an unseal that only this driver sends.
-    if (replica.isSealed && body.type !== "unseal") throw new Error("the shard is sealed");
+    if (replica.isSealed && body.type !== "unseal")
+      throw new Error("the shard is paused for a split");
     const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
     return decodeResult(await replica.propose(command, this.#limits()));
   }

@@ -149,7 +149,8 @@ class WatchStream implements WatchCarrier {
   }
 
   #begin(start: WatchStart): void {
-    if (this.#watches.has(start.id)) throw invalidField("starts.id", "names an open watch");
+    if (this.#watches.has(start.id))
+      throw invalidField("starts.id", "is already used by an open watch");
     const watch = new MultiplexedWatch(this.#deps, this, start);
     this.#watches.set(start.id, watch);
     this.#starting += 1;

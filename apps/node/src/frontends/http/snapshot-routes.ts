@@ -32,7 +32,7 @@ export const OPEN_SNAPSHOT = route({
   query: TIMEOUT,
   responses: {
     200: {
-      description: "The snapshot has every write that was answered before the request.",
+      description: "The snapshot has every write that was acknowledged before the request.",
       content: json(
         z
           .object({

@@ -53,7 +53,7 @@ export async function handOver(
     // This node may have become a holder again.
     epochs.check(map.epoch);
     if (!mayHandOver(context.map)) {
-      const message = "the node's log has not yet confirmed its cluster map";
+      const message = "the node has not yet confirmed that its cluster map is current";
       throw new KvError({ code: "CLUSTER_STATE", message });
     }
     const versions = runs.flat();

@@ -74,7 +74,11 @@ async function runTask(
     case "mark":
       // The fences of a round would interrupt the refill.
       if (quorum.salvage.isActive)
-        throw new KvError({ code: "CLUSTER_STATE", message: "its store awaits a refill" });
+        throw new KvError({
+          code: "CLUSTER_STATE",
+          message:
+            "its quorum store was damaged, and is still being restored from the other replicas",
+        });
       return tombstones.mark(map, id);
     case "sweep":
       return tombstones.sweep(map, id);

@@ -248,7 +248,8 @@ function checkBase({ view, mayBeCut }: Pinned, request: ReadPinRequest, entries:
   const mayBeMissing = ({ key, revision }: KeyValue): boolean =>
     revision <= sinceRevision && written.has(toMapKey(toStoreKey(keyspaceId, key)));
   if (written.size === 0 || !entries.some(mayBeMissing) || !mayBeCut?.(sinceRevision)) return;
-  const message = "the base may have a transaction that this replica lacks: take a full backup";
+  const message =
+    "the base backup may have a transaction that this replica lacks: take a full backup";
   throw new KvError({ code: "CLUSTER_STATE", message });
 }
 

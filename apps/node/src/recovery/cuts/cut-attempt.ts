@@ -156,7 +156,8 @@ export class CutAttempt {
     for (const [shard, { prepared }] of marks.entries()) {
       for (const { ticket, home } of prepared) {
         const parts = byHome[home];
-        if (parts === undefined) throw unresolved(shard, `its home, shard ${home}, is unknown`);
+        if (parts === undefined)
+          throw unresolved(shard, `shard ${home}, which decides it, is unknown`);
         parts.push({ shard, ticket });
       }
     }
@@ -170,7 +171,8 @@ export class CutAttempt {
       for (const [at, { shard, ticket }] of parts.entries()) {
         const verdict = verdicts[at];
         // A home forgets a verdict only after the finish, so both cannot be true at one instant.
-        if (verdict === "forgotten") throw unresolved(shard, "its verdict is forgotten");
+        if (verdict === "forgotten")
+          throw unresolved(shard, "the shard that decided it no longer has the decision");
         if (verdict !== "then" && verdict !== "otherwise") continue;
         committed[shard]?.push({ ticket, succeeded: verdict === "then" });
       }

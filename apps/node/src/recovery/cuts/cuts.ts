@@ -40,7 +40,7 @@ const OUTCOME = union(
     [1, { type: "taken", cut: TAKEN_CUT }],
     [2, { type: "failed", error: struct({ code: text, message: text }) }],
   ],
-  (tag) => `${tag} is no outcome of a cut`,
+  (tag) => `unknown outcome ${tag} of a cut`,
 );
 type Outcome = ValueOf<typeof OUTCOME>;
 
@@ -50,7 +50,7 @@ const TAKE_CUT = peerCall<CutRequest, Outcome>(43, "takeCut", "plain", REQUEST, 
 const WAIT_SHARE = 0.9;
 /** With less time left, another call could only replace the reason by a timeout. */
 const MIN_CALL_MS = 50;
-/** Waiting does not cure these. */
+/** Errors that are not retried. */
 const FINAL: ReadonlySet<string> = new Set<KvErrorCode>(["DISK_FULL", "INTERNAL"]);
 
 export class Cuts {

@@ -84,7 +84,7 @@ export class ClusterChanges {
       const history = await this.#history.read(shard, from, 0, signal);
       if (history?.type === "compacted" || (history && history.progress > from)) return history;
       if (!(await deadline.pause(LAG_PAUSE_MS))) {
-        throw deadline.timedOut(`no replica of shard ${shard} has given its history`);
+        throw deadline.timedOut(`no replica of shard ${shard} returned its recent changes`);
       }
     }
   }

@@ -51,7 +51,7 @@ export function toCatalog(
     new Set(given.map(({ name }) => name)).size === given.length &&
     !given.some(({ name, quorum }) => name === DEFAULT_KEYSPACE && quorum !== undefined);
   if (catalog === undefined || !isValid)
-    throw invalidField("catalog.keyspaces", "are not those of a cluster");
+    throw invalidField("catalog.keyspaces", "must be valid keyspaces with distinct names");
   return { catalog, warnings };
 }
 

@@ -41,7 +41,7 @@ export const PROBED = struct({
 export type Probed = ValueOf<typeof PROBED>;
 
 export function viewLost(cause?: unknown): KvError {
-  const message = "this replica does not hold the shard's state at that cut";
+  const message = "this replica does not have the shard's state at the snapshot's moment";
   return new KvError({ code: "NOT_SERVING", message, metadata: { view: "lost" } }, { cause });
 }
 

@@ -74,7 +74,10 @@ export class ReplicaCuts {
     const { group, machine, barrier, shardClock, time, ports } = this.#deps;
     this.#assertLeader();
     if (!time.isAgreed) {
-      throw new KvError({ code: "NOT_SERVING", message: "the cluster's time is not agreed yet" });
+      throw new KvError({
+        code: "NOT_SERVING",
+        message: "the nodes have not agreed on the cluster's time yet",
+      });
     }
     const atMs = Math.floor(time.nowMs());
     const deadline = new Deadline(ports.clock, limits);
@@ -126,7 +129,7 @@ export class ReplicaCuts {
     const hold = proposer.hold.release(id);
     this.#assertLeader();
     if (hold === undefined) {
-      const message = "the shard resumed its writes before all shards were marked";
+      const message = "the shard resumed its writes before all shards had taken their snapshots";
       throw new KvError({ code: "TIMED_OUT", message });
     }
     // A newer leader may have taken writes that this one has not heard of.

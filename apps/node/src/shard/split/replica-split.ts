@@ -120,7 +120,7 @@ export class ReplicaSplit {
     if (!isReached()) await machine.waitUntil(isReached, limits.timeoutMs, limits.signal);
     if (machine.refusal !== undefined) throw machine.refusal;
     if (machine.layout?.seal?.revision !== revision) {
-      throw new KvError({ code: "TOO_STALE", message: "the replica is not at the seal" });
+      throw new KvError({ code: "TOO_STALE", message: "the replica is not paused for this split" });
     }
     await unlessCancelled(machine.clone(), limits, "not-applied");
   }

@@ -40,7 +40,7 @@ export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, vo
     const extras = extrasOf(manifest);
     if (JSON.stringify(extras ?? {}).length > MAX_EXTRAS_BYTES) {
       throw new RangeError(
-        "the store has too many corrections of its clock for a backup stream; use checkpoint()",
+        "the store has recorded more jumps of the system clock than a backup stream can hold; use checkpoint()",
       );
     }
     const header = encodeBackupHeader(headerOf(manifest, store.time), extras !== undefined);

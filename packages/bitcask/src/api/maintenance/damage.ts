@@ -8,14 +8,14 @@
  */
 export type DamageKind = "manifest" | "name" | "data" | "hint";
 
-/** A record that lay in damaged bytes, as far as it is known. */
+/** What is known about a record in a damaged region. */
 export interface LostRecord {
   readonly key: Uint8Array;
   readonly sequence: number;
   readonly isDeletion: boolean;
   /**
-   * Where this is known from: a hint with a right checksum, or the damaged record itself, whose key
-   * is then only probable.
+   * The source of this information: a hint file with a valid checksum, or the damaged record
+   * itself, in which case the key may be wrong.
    */
   readonly source: "hint" | "record";
 }

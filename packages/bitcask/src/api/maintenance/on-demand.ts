@@ -15,8 +15,8 @@ const KNOWN_OPTIONS = { onProgress: true, ...STORE_OPTIONS, values: true, keys: 
  * Reads the whole store: every checksum, batches, hints and the disk index against data, the
  * manifest against the directory. Takes no lock, changes no byte and uses bounded memory.
  *
- * Beside a live writer the report covers the files that made up the store at the beginning; what
- * the writer appends meanwhile is not looked at.
+ * If a writer has the store open, the report covers the files that the store had when the call
+ * began, and not what the writer appends meanwhile.
  * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED`,
  *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
  */
@@ -31,11 +31,11 @@ export async function verify(path: string, options: VerifyOptions = {}): Promise
 /**
  * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing:
  * what it replaces is moved to a folder `damaged-<n>` in the directory. A key whose newest record
- * is lost has its next older one again, if there is one; `keysInDoubt` names every key for which
+ * is lost reverts to its previous record, if there is one; `keysInDoubt` names every key for which
  * that is possible. A disk index is not kept but rebuilt.
  *
- * Without a manifest all data files count, those too that a merge had replaced and not yet removed:
- * a deleted key may then come back. The report warns of it.
+ * Without a manifest, all data files are used, including those that a merge had replaced but not
+ * yet removed. A deleted key may then reappear. The report warns of it.
  * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_LOCKED`, `BITCASK_NEWER_FORMAT` (nothing is
  *   salvaged from a store that is not fully understood), `BITCASK_DISK_FULL`,
  *   `BITCASK_READ_FAILED`, …

@@ -1,11 +1,11 @@
 /**
  * Makes a consistent store of everything that is intact.
  *
- * Sound files stay as they are. Of a damaged one, the sound records and whole batches go to a new
- * file; deletions stay deletions. Which record of a key is the newest is decided by sequence
- * numbers, as on every opening. The order of steps lets a crash at any point leave the store as
- * before or as after: new files are synced, everything replaced gets a hard link in `damaged-<n>`,
- * the manifest is replaced, and only then the original names are removed.
+ * Intact files are not changed. The intact records and complete batches of a damaged file,
+ * including its deletions, are copied to a new file. Which record of a key is the newest is decided
+ * by sequence numbers, as on every opening. The order of steps lets a crash at any point leave the
+ * store as before or as after: new files are synced, everything replaced gets a hard link in
+ * `damaged-<n>`, the manifest is replaced, and only then the original names are removed.
  */
 
 import { type FileSystem, syncNames } from "@titan/platform";
@@ -47,7 +47,7 @@ export interface RepairReport extends Partial<Doubts> {
   readonly isChanged: boolean;
   /** Present if a disk index had to be rebuilt. If that failed, a warning says why. */
   readonly isIndexRebuilt?: boolean;
-  /** What was found before. Its `damages` say what is lost. */
+  /** The damage that was found before the repair. Its `damages` say what is lost. */
   readonly found: VerifyReport;
   /** Records copied out of damaged files. */
   readonly recordsSalvaged: number;

@@ -49,9 +49,9 @@ export interface RestoreReport {
 }
 
 /**
- * Restores what `Bitcask.backup` gave into `directory`, durable when the promise resolves. A stream
- * that is cut short, changed, or longer than the backup is refused, and what was written is
- * removed.
+ * Restores a stream from `Bitcask.backup` into `directory`. The result is durable when the promise
+ * resolves. A stream that is cut short, changed, or longer than the backup is refused, and what was
+ * written is removed.
  * @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, `BITCASK_TARGET_NOT_EMPTY`,
  *   `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED` when the source fails, …
  */

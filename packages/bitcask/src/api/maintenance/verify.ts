@@ -27,26 +27,26 @@ export interface VerifyOptions {
 export interface VerifiedFile {
   readonly file: string;
   readonly bytes: number;
-  /** Sound records, deletions included. */
+  /** Intact records, deletions included. */
   readonly records: number;
   readonly deletions: number;
   readonly hint: "sound" | "missing" | "damaged";
 }
 
 export interface VerifyReport {
-  /** Nothing is damaged. Torn tails and missing hints are no damage. */
+  /** Nothing is damaged. Torn tails and missing hints do not count as damage. */
   readonly ok: boolean;
   readonly storeId: string;
   readonly files: readonly VerifiedFile[];
-  /** Sound records in all files. */
+  /** Intact records in all files. */
   readonly records: number;
-  /** Sound hint files. */
+  /** Intact hint files. */
   readonly hints: number;
   /** Present if the store has a disk index. */
   readonly index?: IndexVerdict;
-  /** The first 10,000 damages. */
+  /** The first 10,000 damaged regions. */
   readonly damages: readonly Damage[];
-  /** How many damages there are beyond those. */
+  /** How many more damaged regions there are. */
   readonly moreDamages: number;
   /** An unfinished write that was never acknowledged as durable. The next opening cuts it off. */
   readonly tornTail: TornTail | undefined;

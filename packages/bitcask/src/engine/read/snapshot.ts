@@ -57,7 +57,7 @@ export class Snapshot {
     this.#scans = new Scans(store, this.#view);
   }
 
-  /** False once released or given up. */
+  /** False once it has been released or evicted. */
   get isOpen(): boolean {
     return this.#view.snapshot.isOpen;
   }

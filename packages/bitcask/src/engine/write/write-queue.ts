@@ -141,7 +141,7 @@ export class WriteQueue {
     return answer as Promise<void>;
   }
 
-  /** @returns whether the key was there, at the delete's place in the order */
+  /** @returns whether the key existed, at the delete's place in the order */
   delete(key: Uint8Array | string, sync: SyncMode): Promise<boolean> {
     if (this.queuedWrites === 0 && !this.#mayExist(key)) {
       // The key is absent, but perhaps only through a delete that is not synced yet.

@@ -79,14 +79,17 @@ export interface TokenOptions extends CallOptions {
 export interface AccessModeOptions extends CallOptions {
   /** An administrator's token. `"on"` needs it, unless this client is an administrator itself. */
   readonly adminToken?: string | undefined;
-  /** Switches on although a node is down, which stays open until it learns of it. @default false */
+  /**
+   * Turns access control on although a node is down. That node stays unprotected until it learns of
+   * the change. @default false
+   */
   readonly force?: boolean | undefined;
 }
 
 /**
- * Says who may do what. All calls but `whoAmI` are for administrators. A change holds on every
- * reachable node once its call resolves. Naming a user, role, grant or token that is not there
- * rejects with the reason `FIELD_INVALID`, and locking out the last administrator with
+ * Manages users, roles and tokens. All calls but `whoAmI` are for administrators. A change holds on
+ * every reachable node once its call resolves. Naming a user, role, grant or token that is not
+ * there rejects with the reason `FIELD_INVALID`, and locking out the last administrator with
  * `CLUSTER_STATE`.
  */
 export interface AccessAdmin {

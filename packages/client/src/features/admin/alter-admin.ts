@@ -38,7 +38,7 @@ export interface AlterAdmin {
 
 /** A setting that is left out stays as it is. */
 export interface KeyspaceChanges {
-  /** The time to live of values that name none; with `null` they do not expire. */
+  /** The time to live of values that are written without one; with `null` they do not expire. */
   readonly defaultTtlMs?: number | null | undefined;
   /** Replicas that must answer a read of a quorum keyspace; 1 to N. */
   readonly r?: number | "majority" | undefined;

@@ -48,7 +48,10 @@ export interface LeaveOptions extends CallOptions {
 }
 
 export interface CreateKeyspaceOptions extends CallOptions {
-  /** The time to live of values that name none; at least 1. @default they do not expire */
+  /**
+   * The time to live of values that are written without one; at least 1. @default they do not
+   * expire
+   */
   readonly defaultTtlMs?: number | undefined;
   /**
    * Makes a quorum keyspace, which needs no leader but is not linearizable. An older server
@@ -72,7 +75,7 @@ export interface QuorumSettings {
 /** A keyspace is a separate set of keys. */
 export interface KeyspaceInfo {
   readonly name: string;
-  /** The time to live of values that name none; `undefined` if they do not expire. */
+  /** The time to live of values that are written without one; `undefined` if they do not expire. */
   readonly defaultTtlMs: number | undefined;
   /** Absent for a Raft keyspace. */
   readonly quorum?: QuorumSettings;

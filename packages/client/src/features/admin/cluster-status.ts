@@ -154,11 +154,11 @@ export interface ClusterStatus {
   readonly nodes: readonly ClusterNodeStatus[];
   /** All shards, by number. */
   readonly shards: readonly ShardStatus[];
-  /** Replicas whose data differs from the majority of their shard. Empty in a sound cluster. */
+  /** Replicas whose data differs from the majority of their shard. Empty in a healthy cluster. */
   readonly divergent: readonly { readonly shard: number; readonly nodeId: string }[];
 }
 
-/** What the follower of a continuous backup reports every 30 seconds. */
+/** What the process that writes a continuous backup reports every 30 seconds. */
 export interface ContinuousBackupStatus {
   /** Its directory or URL. */
   readonly target: string;
@@ -167,9 +167,11 @@ export interface ContinuousBackupStatus {
   /** How many periods in it cannot be restored. */
   readonly gaps: number;
   readonly lastGapAgeMs?: number | undefined;
-  /** Set while its latest cut cannot be restored without a new base backup. From feature level 8. */
+  /**
+   * Set while its latest moment cannot be restored without a new base backup. From feature level 8.
+   */
   readonly needsBase?: boolean | undefined;
-  /** Whether the follower has stopped reporting. */
+  /** Whether that process has stopped reporting. */
   readonly silent?: boolean | undefined;
 }
 
@@ -235,12 +237,14 @@ export interface TransactionStatus {
   /** Commits that were rejected because something that they had read had changed. */
   readonly conflicts: number;
   readonly failed: number;
-  /** Prepared parts that the node finished in place of their coordinator. */
+  /**
+   * Parts of cross-shard transactions that the node completed because their coordinator did not.
+   */
   readonly recovered: number;
   /** The commits and conflicts of about the last minute. */
   readonly recentCommitted: number;
   readonly recentConflicts: number;
-  /** Prepared parts on the shards that the node leads. */
+  /** Parts of cross-shard transactions that hold locks on the shards that the node leads. */
   readonly prepared: number;
   /** Calls that are waiting for a lock. */
   readonly waitingCalls: number;
@@ -253,7 +257,7 @@ export interface TransactionStatus {
   }[];
 }
 
-/** A shard, as its leader sees it, or else the replica that knows most. */
+/** A shard, as its leader sees it, or else the most up-to-date replica. */
 export interface ShardStatus {
   readonly shard: number;
   readonly leader: string | undefined;

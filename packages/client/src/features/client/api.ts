@@ -67,7 +67,7 @@ export interface ViewOptions<Keys extends KeysOption = KeysOption> {
 
 /**
  * A connection to a Titan node or cluster. It connects when first used, reconnects by itself, and
- * may be shared by the whole process. Calls that overlap in time happen in no promised order.
+ * may be shared by the whole process. Concurrent calls may be applied in any order.
  * It is a `KeyValueStore` with revisions, and with more options and methods.
  *
  * Every call settles within its deadline. A wrong argument rejects with `TypeError` or `RangeError`
@@ -133,7 +133,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   batch(operations: readonly BatchOperation<W>[], options?: BatchOptions): Promise<BatchResult>;
 
   /**
-   * Compare and set: changes `key` if it is as expected. A mismatch is an answer, not an error.
+   * Compare and set: changes `key` if it is as expected. A mismatch is a result, not an error.
    * @example await client.cas("lock", { expected: "absent", value: "me", ttlMs: 10_000 });
    */
   cas(key: Key, request: CasRequest<W>, options?: CallOptions): Promise<CasResult<V, K>>;
@@ -163,8 +163,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   ): Promise<T>;
 
   /**
-   * Takes a snapshot, which has every write that was answered before the call. It reads any keys
-   * and ranges at that instant, and blocks no writer. The options bound only this call.
+   * Takes a snapshot, which has every write that was acknowledged before the call. It reads any
+   * keys and ranges at that instant, and blocks no writer. The options bound only this call.
    * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED` if too many are open, `CLIENT_UNIMPLEMENTED`
    *   below feature level 7, and the reason `NEEDS_CONSENSUS` in a quorum keyspace
    * @example await using snapshot = await client.snapshot(); await snapshot.getMany(["a", "b"]);
@@ -206,9 +206,10 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   persist(key: Key, options?: CallOptions): Promise<boolean>;
 
   /**
-   * Removes the first keys of a range and gives them to this caller only. What a caller takes and
-   * then dies with is lost, unless it says `holdMs` and deletes each key when it is done with it.
-   * With `holdMs`, entries that do not decode stay held and are skipped with a process warning.
+   * Removes the first keys of a range and gives them to this caller only. If the caller crashes,
+   * the entries that it took are lost, unless it passes `holdMs` and deletes each key after
+   * processing it. With `holdMs`, entries that do not decode stay held and are skipped with a
+   * process warning.
    * @returns no entries when there is nothing to take
    * @throws ClientError `CLIENT_DECODE_FAILED`, whose `taken` has all that was taken, as bytes,
    *   if there is no `onError` and a bad entry was removed, or only bad entries were found
@@ -346,7 +347,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   view<const O extends ValuesOption, Keys extends KeysOption = never>(
     options: ViewOptions<Keys> & { readonly values: O },
   ): TitanClient<ValueOf<O>, KeyOr<Keys, K>, InputOf<O>>;
-  /** JSON of a type that you vouch for: `client.view<User>({ values: "json" })`. */
+  /** JSON with a type that is not checked: `client.view<User>({ values: "json" })`. */
   view<T>(options: ViewOptions<never> & { readonly values: "json" }): TitanClient<T, K>;
   view<Keys extends KeysOption = never>(
     options?: ViewOptions<Keys> & { readonly values?: undefined },
@@ -374,7 +375,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
     name: string,
     options: { readonly values: O } & NoInfer<QuorumKeyspaceOptions<ValueOf<O>, InputOf<O>>>,
   ): QuorumKeyspace<ValueOf<O>, K, InputOf<O>>;
-  /** JSON of a type that you vouch for: `client.quorum<Cart>("carts", { values: "json" })`. */
+  /** JSON with a type that is not checked: `client.quorum<Cart>("carts", { values: "json" })`. */
   quorum<T>(
     name: string,
     options: QuorumKeyspaceOptions<T> & { readonly values: "json" },

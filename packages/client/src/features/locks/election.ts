@@ -30,7 +30,7 @@ export interface ObserveOptions extends CallOptions {}
 export interface Leader {
   /** The name that the candidate gave to `campaign`. */
   readonly name: string;
-  /** The id of this term of office. A candidate that is elected again has another. */
+  /** The id of this leadership. A candidate that is elected again gets a new one. */
   readonly id: string;
 }
 

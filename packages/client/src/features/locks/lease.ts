@@ -36,7 +36,7 @@ export interface LeaseOptions {
   readonly ttlMs?: number | undefined;
 }
 
-/** A set of keys that are deleted when this process ends. */
+/** A set of keys that expire `ttlMs` after this process ends. */
 export interface Lease<V = string> extends AsyncDisposable {
   readonly ttlMs: number;
   /** The keys of the lease, oldest first. A key that somebody else changes drops out. */

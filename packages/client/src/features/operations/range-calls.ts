@@ -28,7 +28,7 @@ export interface RangeOptions
 export interface ScanOptions extends RangeOptions {
   /** The same as `gte`. */
   readonly start?: Key | undefined;
-  /** The same as `lt`, but an empty one is no bound. */
+  /** The same as `lt`, but an empty one means no bound. */
   readonly end?: Key | undefined;
   /** Leave the values out. @default false */
   readonly keysOnly?: boolean | undefined;

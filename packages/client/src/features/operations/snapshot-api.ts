@@ -28,7 +28,7 @@ export interface SnapshotViewOptions<Keys extends KeysOption = KeysOption> {
  * `"lost"`. They never return newer data.
  */
 export interface Snapshot<V = string, K extends Key = string> extends AsyncDisposable, Disposable {
-  /** When it was taken, by the cluster's clock. Times to live count from here. */
+  /** When it was taken, by the cluster's clock. Its times to live are as of that moment. */
   readonly takenAt: Date;
   /** False once it is released, or known to be lost. */
   readonly isOpen: boolean;
@@ -49,7 +49,7 @@ export interface Snapshot<V = string, K extends Key = string> extends AsyncDispo
   view<const O extends ValuesOption, Keys extends KeysOption = never>(
     options: SnapshotViewOptions<Keys> & { readonly values: O },
   ): Snapshot<ValueOf<O>, KeyOr<Keys, K>>;
-  /** JSON of a type that you vouch for: `snapshot.view<User>({ values: "json" })`. */
+  /** JSON with a type that is not checked: `snapshot.view<User>({ values: "json" })`. */
   view<T>(options: SnapshotViewOptions<never> & { readonly values: "json" }): Snapshot<T, K>;
   view<Keys extends KeysOption = never>(
     options?: SnapshotViewOptions<Keys> & { readonly values?: undefined },

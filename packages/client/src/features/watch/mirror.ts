@@ -64,7 +64,8 @@ export interface Mirror<V> extends ReadonlyMap<string, V>, AsyncDisposable {
   /**
    * Resolves when it has every write that was acknowledged before the call. This asks all shards.
    * Concurrent calls share the work.
-   * @throws ClientError `CLIENT_TIMEOUT`, `CLIENT_ABORTED`, `CLIENT_CLOSED`, or what it failed with
+   * @throws ClientError `CLIENT_TIMEOUT`, `CLIENT_ABORTED`, `CLIENT_CLOSED`, or the error with
+   *   which the mirror failed
    */
   sync(options?: CallOptions): Promise<void>;
   /**
@@ -72,7 +73,10 @@ export interface Mirror<V> extends ReadonlyMap<string, V>, AsyncDisposable {
    * @returns a function that removes the listener
    */
   onChange(listener: (change: MirrorChange<V>) => unknown): () => void;
-  /** Stops following, as closing the client does. The last contents stay readable. Idempotent. */
+  /**
+   * Stops updating the mirror, as closing the client does. The last contents stay readable.
+   * Idempotent.
+   */
   close(): Promise<void>;
 }
 

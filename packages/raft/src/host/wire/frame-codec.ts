@@ -137,7 +137,7 @@ function readFrame(frame: Uint8Array, ends: Addressed): DecodedFrame {
   while (at < frame.length) {
     const length = new ByteReader(frame, at).u32();
     const end = at + 4 + length;
-    if (end > frame.length) return { problem: "a section beyond the end" };
+    if (end > frame.length) return { problem: "a section extends beyond the end of the frame" };
     const section = new ByteReader(frame, at + 4, end);
     const code = section.u8();
     const group = section.varint();

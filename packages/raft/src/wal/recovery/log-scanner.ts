@@ -228,7 +228,7 @@ class LogScanner {
   async #note(reader: SegmentReader, from: number, to: number, problem?: string): Promise<void> {
     const found = await reader.frame(from);
     const reason =
-      problem ?? (typeof found === "string" ? found : "frames are missing before this");
+      problem ?? (typeof found === "string" ? found : "frames are missing before this position");
     const groups = new Set<number>();
     for (let at = from; at < to; at += SALVAGE_BYTES) {
       // Headers that straddle two pieces are found in the second: it begins a header earlier.

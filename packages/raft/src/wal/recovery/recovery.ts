@@ -1,7 +1,7 @@
 /**
  * Reads the log, refuses a damaged one, discards a torn tail, and makes all that it found durable.
  * The page cache may show bytes that a failed fsync marked clean without writing them, so the
- * frames that no later frame vouches for are written again.
+ * frames that no later frame proves durable are written again.
  */
 
 import { syncNames, unlinkIfPresent } from "@titan/platform";

@@ -108,7 +108,7 @@ export class BackupGates {
         if (!isTemporary(error)) throw error;
         // The transactions that have waited get their turn.
         if (attempt === MAX_ATTEMPTS || !(await deadline.pause(holdMs / 2))) {
-          const message = `the shards could not be pinned between transactions: ${error.message}`;
+          const message = `the shards' snapshots could not be taken between transactions: ${error.message}`;
           throw new KvError({ code: "TIMED_OUT", message }, { cause: error });
         }
       }
@@ -174,7 +174,8 @@ export function mergeCommits(commits: readonly number[]): number {
 export function cutLost(): KvError {
   return new KvError({
     code: "CLUSTER_STATE",
-    message: "its snapshots are lost, and a new one could split a transaction: start a new backup",
+    message:
+      "the shard's snapshots are lost, and a new one could contain only part of a transaction: start a new backup",
     metadata: { snapshot: "lost" },
   });
 }
