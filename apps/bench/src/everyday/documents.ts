@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../embedded/key-space.js";
+import { durationMs } from "../embedded/phases/phase.js";
 import type { Store, User } from "./stores.js";
 
 type Costs = Record<string, number>;
@@ -26,14 +27,8 @@ const documents = Array.from({ length: LOAD_BATCH }, (): User => {
   return { name: "Zoë Müller", visits: 0, ...details };
 });
 
-async function msOf(work: () => Promise<void>): Promise<number> {
-  const startedAt = performance.now();
-  await work();
-  return performance.now() - startedAt;
-}
-
 export async function loadDocuments(store: Store): Promise<Costs> {
-  const ms = await msOf(async () => {
+  const ms = await durationMs(async () => {
     for (let first = 0; first < DOCUMENTS; first += LOAD_BATCH) {
       await store.load(documents.map((value, at) => ({ key: keyOf(first + at), value })));
     }
@@ -43,14 +38,14 @@ export async function loadDocuments(store: Store): Promise<Costs> {
 
 export async function useDocuments(store: Store, openMs: number): Promise<Costs> {
   const costs: Costs = { "Import and open, ms": openMs };
-  costs["First get of each, ms"] = await msOf(async () => {
+  costs["First get of each, ms"] = await durationMs(async () => {
     for (let at = 0; at < DOCUMENTS; at += 1) {
       // The factor is a prime, so the order is a permutation.
       const key = keyOf((at * 7919) % DOCUMENTS);
       if ((await store.get(key)) === undefined) throw new Error("a key is missing");
     }
   });
-  costs["Scan of all, ms"] = await msOf(async () => {
+  costs["Scan of all, ms"] = await durationMs(async () => {
     const rows = await (store.scan?.() ?? store.list("order:"));
     if (rows !== DOCUMENTS) throw new Error(`${rows} keys were scanned`);
   });

@@ -5,6 +5,7 @@ import { counted, formatDuration } from "@titan/platform";
 import { UsageError } from "../errors.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
+import { isoOf } from "../parse/moment.js";
 import { parseSize } from "../quantities.js";
 import {
   asService,
@@ -180,8 +181,4 @@ function linesOf(summary: FeedSummary): string[] {
 
 function period(from: string, to: string): string {
   return `${from} to ${to} (${formatDuration(Math.abs(Date.parse(to) - Date.parse(from)))})`;
-}
-
-function isoOf(timeMs: number): string {
-  return new Date(timeMs).toISOString();
 }

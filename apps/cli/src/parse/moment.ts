@@ -43,7 +43,7 @@ export function parseMoment(text: string, nowMs: number, zone: () => Zone = loca
   if (atMs <= nowMs + MAX_SKEW_MS) return moment;
   const read = ("assumption" in moment && moment.assumption) || `--at ${text}`;
   throw new UsageError(
-    `${read}: that is in the future, since it is now ${iso(nowMs)}; omit --at for the latest moment`,
+    `${read}: that is in the future, since it is now ${isoOf(nowMs)}; omit --at for the latest moment`,
   );
 }
 
@@ -65,7 +65,7 @@ function parseAbsolute(text: string, zone: () => Zone): { at: number; assumption
   const wallMs = Date.parse(fields);
   const offsetMs = offset === undefined ? 0 : parseOffset(offset);
   // Date.parse takes February 30 for a day in March.
-  if (Number.isNaN(wallMs + offsetMs) || iso(wallMs) !== fields) {
+  if (Number.isNaN(wallMs + offsetMs) || isoOf(wallMs) !== fields) {
     throw new UsageError(`--at ${text} is not a valid date and time`);
   }
   return offset === undefined ? inZone(text, wallMs, zone()) : { at: wallMs - offsetMs };
@@ -86,7 +86,7 @@ function inZone(text: string, wallMs: number, zone: Zone): { at: number; assumpt
   }
   const at = wallMs - offset;
   const name = `${zone.name} (${formatOffset(offset)})`;
-  return { at, assumption: `--at ${text} has no zone, so it is read in ${name} as ${iso(at)}` };
+  return { at, assumption: `--at ${text} has no zone, so it is read in ${name} as ${isoOf(at)}` };
 }
 
 function parseOffset(text: string): number {
@@ -97,9 +97,9 @@ function parseOffset(text: string): number {
 }
 
 function formatOffset(offsetMs: number): string {
-  return (offsetMs < 0 ? "-" : "+") + iso(Math.abs(offsetMs)).slice(11, 16);
+  return (offsetMs < 0 ? "-" : "+") + isoOf(Math.abs(offsetMs)).slice(11, 16);
 }
 
-function iso(ms: number): string {
+export function isoOf(ms: number): string {
   return new Date(ms).toISOString();
 }

@@ -61,10 +61,6 @@ export class ShardLayout {
     return this.order[this.ranges.rangeOf(key)] as number;
   }
 
-  shardOfToken(token: Token): number {
-    return this.order[this.ranges.rangeOfToken(token)] as number;
-  }
-
   /** @throws RangeError for a shard that the layout does not have */
   positionOf(shard: number): number {
     const position = this.#positions[shard];
