@@ -1,6 +1,6 @@
 import { ChurnSet } from "@titan/platform";
 import { describe, expect, test } from "vitest";
-import type { Holding } from "../src/call/caller.js";
+import type { HeldLease } from "../src/call/caller.js";
 import { acquire, type Lock, type LockCalls, tryAcquire } from "../src/features/locks/lock.js";
 import type { CasRequest, CasResult, KeyWatchEvent } from "../src/index.js";
 import { CallScope } from "../src/model/call-scope.js";
@@ -142,7 +142,7 @@ function deps(store: Store, seed = 1) {
     calls: store.client(),
     clock: store.clock,
     random: seeded(seed),
-    holdings: new Set<Holding>(),
+    holdings: new Set<HeldLease>(),
   };
 }
 

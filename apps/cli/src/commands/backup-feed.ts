@@ -98,7 +98,7 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
     throw new BackupError("BACKUP_INCOMPLETE", "nothing can be restored from the backup yet");
 }
 
-/** Prints a line when the follower's state changes, and keeps the status line current. */
+/** Prints a line when the backup follower's state changes, and keeps the status line current. */
 function progressReporter({ print }: CommandContext): (progress: FollowProgress) => Promise<void> {
   let latest: FollowProgress | undefined;
   const announce = async (event: string, text: string, progress: FollowProgress): Promise<void> => {

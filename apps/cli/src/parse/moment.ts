@@ -19,7 +19,9 @@ export interface Moment {
 }
 
 const MINUTE_MS = 60_000;
-/** The follower's clock, by which cuts are timed, may be this far ahead of this machine's. */
+/**
+ * The backup follower's clock, by which cuts are timed, may be this far ahead of this machine's.
+ */
 const MAX_SKEW_MS = 2_000;
 const RELATIVE = /^-?((?:\d+(?:\.\d+)?[a-z]+)+)(?: ago)?$/;
 const DATE = String.raw`(\d{4})-?(\d\d)-?(\d\d)`;

@@ -24,7 +24,7 @@ export function historyPath(env: Environment, homeDirectory: string): string | u
   return isAbsolute(directory) ? join(directory, "titan", "history") : undefined;
 }
 
-export class History {
+export class ShellHistory {
   readonly #path: string | undefined;
   readonly #lines: string[];
   /** Chains the writes, so that they keep their order. Never rejects. */
@@ -36,16 +36,16 @@ export class History {
   }
 
   /** Reads the file at `path` and shortens it when it has grown to twice its bound. */
-  static async open(path: string | undefined): Promise<History> {
-    if (path === undefined) return new History(undefined, []);
+  static async open(path: string | undefined): Promise<ShellHistory> {
+    if (path === undefined) return new ShellHistory(undefined, []);
     try {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       const all = (await readLines(path)).filter((line) => line !== "");
       const lines = all.slice(-HISTORY_LINES);
       if (all.length > 2 * HISTORY_LINES) await replace(path, lines);
-      return new History(path, lines);
+      return new ShellHistory(path, lines);
     } catch {
-      return new History(undefined, []);
+      return new ShellHistory(undefined, []);
     }
   }
 

@@ -318,13 +318,13 @@ export class Reservation implements ReadMemory {
    */
   async run<Result>(
     bytes: number,
-    limits: Limits,
+    scope: Limits,
     attempt: (timeoutMs: number) => Result | Promise<Result>,
   ): Promise<Result> {
     const { clock } = this.budget;
-    const endMs = clock.monotonicMs() + limits.timeoutMs;
-    for (let need = bytes, timeoutMs = limits.timeoutMs; ; ) {
-      const turn = this.reserve(need, { timeoutMs, signal: limits.signal });
+    const endMs = clock.monotonicMs() + scope.timeoutMs;
+    for (let need = bytes, timeoutMs = scope.timeoutMs; ; ) {
+      const turn = this.reserve(need, { timeoutMs, signal: scope.signal });
       if (turn !== undefined) await turn;
       try {
         return await attempt(turn === undefined ? timeoutMs : endMs - clock.monotonicMs());

@@ -11,12 +11,12 @@ export function timedOut(outcome: Outcome): KvError {
 }
 
 /** `TIMED_OUT` when no time was left at the call, or it was cancelled before. */
-export function limitsRefusal({ timeoutMs, signal }: RequestScope): KvError | undefined {
+export function scopeRefusal({ timeoutMs, signal }: RequestScope): KvError | undefined {
   return timeoutMs > 0 && signal?.aborted !== true ? undefined : timedOut("not-applied");
 }
 
-export function checkLimits(limits: RequestScope): void {
-  const refusal = limitsRefusal(limits);
+export function checkScope(scope: RequestScope): void {
+  const refusal = scopeRefusal(scope);
   if (refusal !== undefined) throw refusal;
 }
 
@@ -46,30 +46,30 @@ export interface RequestScope {
 
 /** The time that a request has for all its attempts together. */
 export class Deadline extends BaseDeadline {
-  readonly #limits: RequestScope;
+  readonly #scope: RequestScope;
 
   /** @param startedMs monotonic, when the request began */
-  constructor(clock: Timers, limits: RequestScope, startedMs?: number) {
-    super(clock, limits.timeoutMs, undefined, startedMs);
-    this.#limits = limits;
+  constructor(clock: Timers, scope: RequestScope, startedMs?: number) {
+    super(clock, scope.timeoutMs, undefined, startedMs);
+    this.#scope = scope;
   }
 
   /** It is read only when needed, because the scope of a peer call makes it on demand. */
   override get callerSignal(): AbortSignal | undefined {
-    return this.#limits.signal;
+    return this.#scope.signal;
   }
 
   get memory(): ReadMemory | undefined {
-    return this.#limits.memory;
+    return this.#scope.memory;
   }
 
   get leftMs(): number {
     return this.remainingMs();
   }
 
-  /** The limits of the next attempt, which may take at most `maxMs`. */
-  limits(maxMs: number = Infinity): RequestScope {
-    const { signal, trace, memory } = this.#limits;
+  /** The scope of the next attempt, which may take at most `maxMs`. */
+  scope(maxMs: number = Infinity): RequestScope {
+    const { signal, trace, memory } = this.#scope;
     const timeoutMs = Math.min(maxMs, this.leftMs);
     return signal === undefined
       ? { timeoutMs, trace, memory }
@@ -77,7 +77,7 @@ export class Deadline extends BaseDeadline {
   }
 
   throwIfAborted(): void {
-    this.#limits.signal?.throwIfAborted();
+    this.#scope.signal?.throwIfAborted();
   }
 
   /** Waits, but not beyond the deadline or a cancellation. @returns false when the time is over */

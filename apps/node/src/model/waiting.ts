@@ -42,7 +42,7 @@ const MAX_INTERVAL_MS = 2 ** 31 - 1;
  * Keeps the process alive until `work` has settled. The clock's timers do not, so a stopping node
  * without connections would otherwise end halfway, with its data open and its locks taken.
  */
-export async function holdProcess<Result>(work: Promise<Result>): Promise<Result> {
+export async function keepProcessAlive<Result>(work: Promise<Result>): Promise<Result> {
   const timer = setInterval(() => undefined, MAX_INTERVAL_MS);
   try {
     return await work;

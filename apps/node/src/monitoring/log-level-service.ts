@@ -43,10 +43,10 @@ export function createMonitoringService(
     if (nodes.length === 0) {
       throw new KvError({ code: "NODE_UNKNOWN", message: `the cluster has no node '${nodeId}'` });
     }
-    const limits = { timeoutMs: timeoutWithin(context.timeLeftMs, PEER_TIMEOUT_MS) };
+    const scope = { timeoutMs: timeoutWithin(context.timeLeftMs, PEER_TIMEOUT_MS) };
     const answers = nodes.map(async ({ id, number }): Promise<NodeLogLevels> => {
       try {
-        const answer = await peers.call(number, SET_LEVELS, [...changes], limits);
+        const answer = await peers.call(number, SET_LEVELS, [...changes], scope);
         return { nodeId: id, levels: answer, failure: "" };
       } catch (error) {
         const isOld = error instanceof KvError && error.code === "NOT_IMPLEMENTED";

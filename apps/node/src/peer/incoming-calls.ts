@@ -14,7 +14,7 @@ import type { QueuedRecord, SendQueue } from "./send-queue.js";
 /** A peer that leaves more refusals unread is broken, and its stream is ended. */
 const MAX_WAITING_REFUSALS = 65_536;
 
-/** The limits of an incoming call. Its signal is made only if somebody asks for it. */
+/** The scope of an incoming call. Its signal is made only if somebody asks for it. */
 class IncomingCall implements PeerScope {
   timeoutMs: number;
   readonly reservation: Reservation | undefined;

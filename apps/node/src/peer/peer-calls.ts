@@ -21,16 +21,12 @@ export interface PeerScope extends RequestScope {
  */
 export type CallHandler<Request, Answer> = (
   request: Request,
-  limits: PeerScope,
+  scope: PeerScope,
   from: number,
 ) => Answer | Promise<Answer>;
 
 /** A handler together with the codecs of its call. */
-export type PeerHandler = (
-  from: number,
-  body: Uint8Array,
-  limits: PeerScope,
-) => Promise<Uint8Array>;
+export type PeerHandler = (from: number, body: Uint8Array, scope: PeerScope) => Promise<Uint8Array>;
 
 /** The calls of one turn to one peer travel together. */
 export interface PeerCalls {
@@ -43,7 +39,7 @@ export interface PeerCalls {
   ): void;
   /**
    * A call to this node runs the handler directly. Nothing is encoded or copied, its errors are
-   * not converted, and only the handler enforces `limits`.
+   * not converted, and only the handler enforces `scope`.
    * @throws KvError `PEER_UNREACHABLE` ("not-applied" if the call was never sent), `TIMED_OUT`, or
    *   `OVERLOADED` when too much waits for this peer
    */
@@ -51,7 +47,7 @@ export interface PeerCalls {
     to: number,
     call: PeerCall<Request, Answer>,
     request: NoInfer<Request>,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Answer>;
   /** Whether the peer is connected and answers probes. `call` needs only the connection. */
   isReachable(to: number): boolean;

@@ -59,13 +59,13 @@ export class PeerLink {
     definition: PeerCall<unknown, Answer>,
     method: number,
     body: Uint8Array,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Answer> {
     const refusal = this.#refusal(body);
     if (refusal !== undefined) return Promise.reject(refusal);
     const { clock, epoch, stats } = this.#deps;
     return new Promise((resolve, reject) => {
-      limits.signal?.throwIfAborted();
+      scope.signal?.throwIfAborted();
       this.#sequence = this.#sequence >= MAX_U32 ? 1 : this.#sequence + 1;
       const call = new OutgoingCall({
         epoch,
@@ -73,10 +73,10 @@ export class PeerLink {
         definition,
         method,
         body,
-        limits,
+        scope,
         resolve,
         reject,
-        deadlineMs: clock.monotonicMs() + limits.timeoutMs,
+        deadlineMs: clock.monotonicMs() + scope.timeoutMs,
         onOver: (over) => this.#calls.delete(over.sequence),
         onGivenUp: (given) => this.#sendCancel(given),
       });
@@ -246,7 +246,7 @@ interface OutgoingCallInit {
   readonly definition: PeerCall;
   readonly method: number;
   readonly body: Uint8Array;
-  readonly limits: RequestScope;
+  readonly scope: RequestScope;
   readonly deadlineMs: number;
   resolve(answer: unknown): void;
   readonly reject: (error: unknown) => void;
@@ -276,10 +276,10 @@ class OutgoingCall implements QueuedRecord {
     this.epoch = init.epoch;
     this.sequence = init.sequence;
     this.method = init.method;
-    this.timeoutMs = init.limits.timeoutMs;
+    this.timeoutMs = init.scope.timeoutMs;
     this.body = init.body;
     this.deadlineMs = init.deadlineMs;
-    const { signal } = init.limits;
+    const { signal } = init.scope;
     if (signal !== undefined) {
       this.#onAbort = () => this.#giveUp(signal.reason);
       signal.addEventListener("abort", this.#onAbort, { once: true });
@@ -303,7 +303,7 @@ class OutgoingCall implements QueuedRecord {
     if (!this.#end()) return;
     const init = this.#init;
     try {
-      init.resolve(init.definition.answer.decode(body, init.limits.memory));
+      init.resolve(init.definition.answer.decode(body, init.scope.memory));
     } catch (cause) {
       if (!(cause instanceof MalformedBytes)) return init.reject(cause);
       const message = `node ${peer} sent a malformed response`;
@@ -354,7 +354,7 @@ class OutgoingCall implements QueuedRecord {
     if (this.#isOver) return false;
     this.#isOver = true;
     if (this.#onAbort !== undefined) {
-      this.#init.limits.signal?.removeEventListener("abort", this.#onAbort);
+      this.#init.scope.signal?.removeEventListener("abort", this.#onAbort);
     }
     this.#init.onOver(this);
     return true;

@@ -92,22 +92,22 @@ export class PeerNetwork implements PeerCalls {
     to: number,
     call: PeerCall<Request, Answer>,
     request: NoInfer<Request>,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Answer> {
     const { number } = call;
-    if (to === this.self) return this.#callHere(number, request, limits) as Promise<Answer>;
+    if (to === this.self) return this.#callHere(number, request, scope) as Promise<Answer>;
     const link = this.#isClosed ? undefined : this.#links.get(to);
     if (link === undefined) {
       const message = `node ${to} cannot be reached`;
       return Promise.reject(new KvError({ code: "PEER_UNREACHABLE", message }));
     }
     const body = call.request.encode(request);
-    this.#sweepAfter(this.#deps.clock.monotonicMs() + limits.timeoutMs);
-    const step = limits.trace?.begin("peer.call", to);
+    this.#sweepAfter(this.#deps.clock.monotonicMs() + scope.timeoutMs);
+    const step = scope.trace?.begin("peer.call", to);
     const answer =
       step?.traceparent !== undefined && this.#deps.mayTrace?.() === true
-        ? link.call(call, number | TRACED_FLAG, withTraceparent(step.traceparent, body), limits)
-        : link.call(call, number, body, limits);
+        ? link.call(call, number | TRACED_FLAG, withTraceparent(step.traceparent, body), scope)
+        : link.call(call, number, body, scope);
     if (step !== undefined) endWith(step, answer);
     return answer;
   }
@@ -182,9 +182,9 @@ export class PeerNetwork implements PeerCalls {
     };
   }
 
-  async #callHere(method: number, request: unknown, limits: RequestScope): Promise<unknown> {
+  async #callHere(method: number, request: unknown, scope: RequestScope): Promise<unknown> {
     const handler = this.#localHandlers.get(method);
-    if (handler !== undefined) return handler(request as never, limits, this.self);
+    if (handler !== undefined) return handler(request as never, scope, this.self);
     throw new KvError({ code: "NOT_IMPLEMENTED", message: `method ${method} is not served` });
   }
 
@@ -231,13 +231,13 @@ export function withCodecs<Request, Answer>(
   handler: CallHandler<Request, Answer>,
 ): PeerHandler {
   const isEncoded = call.answer === BYTES;
-  return (from, body, limits) => {
+  return (from, body, scope) => {
     try {
-      const answer = handler(decodeRequest(call, body), limits, from);
+      const answer = handler(decodeRequest(call, body), scope, from);
       if (!(answer instanceof Promise))
-        return Promise.resolve(call.answer.encode(answer, limits.memory));
+        return Promise.resolve(call.answer.encode(answer, scope.memory));
       if (isEncoded) return answer as Promise<Uint8Array>;
-      return answer.then((value) => call.answer.encode(value, limits.memory));
+      return answer.then((value) => call.answer.encode(value, scope.memory));
     } catch (error) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors
       return Promise.reject(error);
@@ -264,19 +264,19 @@ function handlersOf(
   const name = `peer.${method.name}`;
   const within = (traceparent: string | undefined): PeerHandler => {
     if (monitor === undefined || method.kind !== "monitored") return handler;
-    return (from, body, limits) => {
+    return (from, body, scope) => {
       const call = monitor.begin(name, "peer", traceparent);
       // These limits belong to this call alone, and a copy would lose their lazy signal.
-      const answer = handler(from, body, Object.assign(limits, { trace: call.trace }));
+      const answer = handler(from, body, Object.assign(scope, { trace: call.trace }));
       endWith(call, answer);
       return answer;
     };
   };
   return {
     plain: within(undefined),
-    traced: (from, body, limits) => {
+    traced: (from, body, scope) => {
       const traceparent = Buffer.from(body.subarray(0, TRACEPARENT_BYTES)).toString("latin1");
-      return within(traceparent)(from, body.subarray(TRACEPARENT_BYTES), limits);
+      return within(traceparent)(from, body.subarray(TRACEPARENT_BYTES), scope);
     },
   };
 }

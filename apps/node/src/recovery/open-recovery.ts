@@ -60,7 +60,7 @@ export function openRecovery(setup: RecoverySetup): Recovery {
       clientCuts: settings.maxClientSnapshots,
       maxAgeMs: settings.maxSnapshotAge,
     },
-    claim: (shard, limits, forBackup) => cuts.claim(shard, limits, !forBackup),
+    claim: (shard, scope, forBackup) => cuts.claim(shard, scope, !forBackup),
     isDiskLow: () =>
       fileSystem.freeBytes(settings.dataDir).then(
         (bytes) => bytes < 2 * settings.minFreeBytes,

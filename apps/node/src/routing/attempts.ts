@@ -41,7 +41,7 @@ export interface ShardRequest<Answer> {
   /** Called when a failed attempt may have been applied. */
   onUnknownOutcome?(): void;
   /** Makes one attempt, at this node or a peer. */
-  attempt(node: number, limits: RequestScope): Promise<Answer>;
+  attempt(node: number, scope: RequestScope): Promise<Answer>;
 }
 
 /** What the attempts at a request have come to. */
@@ -95,11 +95,11 @@ const MIN_LOCK_WAIT_MS = 300;
 export async function runAttempts<Answer>(
   { view, routes, clock, random }: RoutingDeps,
   request: ShardRequest<Answer>,
-  limits: RequestScope,
+  scope: RequestScope,
   first?: FirstAttempt,
 ): Promise<Answer> {
   const { shard, kind } = request;
-  const deadline = new Deadline(clock, limits, first?.startedMs);
+  const deadline = new Deadline(clock, scope, first?.startedMs);
   const tried: Tried = { nodes: new Set(), hint: undefined };
   const state: Progress = {
     deadline,
@@ -141,7 +141,7 @@ export async function runAttempts<Answer>(
       const reserveMs = isFinal && isWrongShard(state.last) ? splitReserveMs(deadline) : 0;
       if (deadline.leftMs <= reserveMs) throw outOfTime(shard, state);
       try {
-        const answer = await request.attempt(node, deadline.limits(isFinal ? Infinity : attemptMs));
+        const answer = await request.attempt(node, deadline.scope(isFinal ? Infinity : attemptMs));
         if (kind === "write") routes.learn(shard, node);
         return answer;
       } catch (error) {
@@ -174,7 +174,7 @@ async function checkSplit(
 ): Promise<void> {
   const isOutdated = (): boolean => layoutOf(view.map).generationOf(shard) > generation;
   const isPeerAhead = node !== view.nodeNumber && Number(error.metadata["generation"]) > generation;
-  if (isPeerAhead && !isOutdated()) await view.fetchMap?.(node, deadline.limits(FIRST_READ_MS));
+  if (isPeerAhead && !isOutdated()) await view.fetchMap?.(node, deadline.scope(FIRST_READ_MS));
   if (isOutdated()) throw mayBeApplied ? withUnknownOutcome(error) : error;
 }
 

@@ -29,19 +29,19 @@ export class Coordinator {
 
   /** A coordinator for a phase that may use only `fraction` of the remaining time. */
   phase(fraction: number): Coordinator {
-    const limits = this.deadline.limits(Math.max(0, this.deadline.leftMs) * fraction);
-    return new Coordinator(this.#requests, this.#clock, { writeId: this.writeId, limits });
+    const scope = this.deadline.scope(Math.max(0, this.deadline.leftMs) * fraction);
+    return new Coordinator(this.#requests, this.#clock, { writeId: this.writeId, limits: scope });
   }
 
   /** @param generation as for {@link ShardRequests.write} */
   propose<Body extends CommandBody>(shard: number, body: Body, generation?: number) {
-    return this.#requests.write(shard, body, this.writeId, this.deadline.limits(), generation);
+    return this.#requests.write(shard, body, this.writeId, this.deadline.scope(), generation);
   }
 
   /** A linearizable read. It changes nothing, so its failures are reported as not applied. */
   read(shard: number, generation: number, range: ShardRange, page: PageSize): Promise<ShardPage> {
     const call = { shard, range, page, freshness: { type: "linearizable", generation } } as const;
-    return this.#requests.scan(call, this.deadline.limits()).catch((error: unknown) => {
+    return this.#requests.scan(call, this.deadline.scope()).catch((error: unknown) => {
       throw asNotApplied(error);
     });
   }

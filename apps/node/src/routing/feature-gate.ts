@@ -24,24 +24,24 @@ export class FeatureGate {
     return featureLevelOf(this.#view.map) >= level;
   }
 
-  /** Spends up to half of a call's time on reaching a level. @returns what is left of `limits` */
-  async seek(level: number, limits: RequestScope): Promise<RequestScope> {
-    if (this.has(level) || this.#clock.monotonicMs() < this.#nextRaiseMs) return limits;
-    const deadline = new Deadline(this.#clock, limits);
+  /** Spends up to half of a call's time on reaching a level. @returns what is left of `scope` */
+  async seek(level: number, scope: RequestScope): Promise<RequestScope> {
+    if (this.has(level) || this.#clock.monotonicMs() < this.#nextRaiseMs) return scope;
+    const deadline = new Deadline(this.#clock, scope);
     this.#raising ??= this.#view.raiseFeatureLevel().finally(() => {
       this.#raising = undefined;
       this.#nextRaiseMs = this.#clock.monotonicMs() + RAISE_EVERY_MS;
     });
     const raising = this.#raising;
-    await waitFor(this.#clock, limits.timeoutMs / 2, limits.signal, (wake) => {
+    await waitFor(this.#clock, scope.timeoutMs / 2, scope.signal, (wake) => {
       raising.then(wake, wake);
     });
-    return deadline.limits();
+    return deadline.scope();
   }
 
   /** As {@link FeatureGate.seek}. @throws KvError `CLUSTER_STATE` if the level is not reached */
-  async require(level: number, what: string, limits: RequestScope): Promise<RequestScope> {
-    const left = await this.seek(level, limits);
+  async require(level: number, what: string, scope: RequestScope): Promise<RequestScope> {
+    const left = await this.seek(level, scope);
     if (this.has(level)) return left;
     throw new KvError({
       code: "CLUSTER_STATE",

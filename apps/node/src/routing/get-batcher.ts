@@ -12,7 +12,7 @@ import type { RoutingDeps } from "./attempts.js";
 import type { ReadCall } from "./peer-bodies.js";
 
 /** Reads at least the first key, unless there is no memory for its value or it is deferred. */
-type ReadKeys = (call: ReadCall, limits: RequestScope) => Promise<readonly ReadEntry[]>;
+type ReadKeys = (call: ReadCall, scope: RequestScope) => Promise<readonly ReadEntry[]>;
 
 interface Waiting {
   readonly resolve: (entry: ReadEntry) => void;
@@ -58,25 +58,25 @@ export class GetBatcher {
     shard: number,
     keyspace: number,
     key: Uint8Array,
-    limits: RequestScope,
+    scope: RequestScope,
     generation = 0,
   ): Promise<ReadEntry> {
-    const { memory } = limits;
+    const { memory } = scope;
     return new Promise((resolve, reject) => {
       // A key that a transaction has locked would hold up the rest of its group.
       if (this.#deps.view.replica(shard)?.isLocked(keyspace, key) === true) {
-        const { timeoutMs } = limits;
+        const { timeoutMs } = scope;
         const waiting = [{ resolve, reject, memory }];
         void this.#run(
           { shard, generation, keyspace, keys: [key], waiting, timeoutMs },
-          limits.trace,
+          scope.trace,
         );
         return;
       }
-      const group = this.#group(shard, generation, keyspace, limits.timeoutMs);
-      if (limits.trace !== undefined) {
+      const group = this.#group(shard, generation, keyspace, scope.timeoutMs);
+      if (scope.trace !== undefined) {
         group.trace ??= new SharedTrace();
-        group.trace.add(limits.trace);
+        group.trace.add(scope.trace);
       }
       group.keys.push(key);
       group.waiting.push({ resolve, reject, memory });

@@ -2,7 +2,7 @@
 
 import { traced } from "../model/call-trace.js";
 import type { MemoryBudget } from "../model/memory-budget.js";
-import { checkLimits, type RequestScope, unlessCancelled } from "../model/request-scope.js";
+import { checkScope, type RequestScope, unlessCancelled } from "../model/request-scope.js";
 import { coveredBy } from "../shard/locked-reads.js";
 import type { Freshness, RowCursor, RowSource, TimedEntry } from "../shard/shard-replica.js";
 import { storeRange } from "../shard/state/buffered-store.js";
@@ -41,7 +41,7 @@ export class GroupReader {
    * @param budget is told of a large value that was read and dropped
    * @throws KvError if a read barrier fails
    */
-  async read(call: GroupCall, limits: RequestScope, budget?: MemoryBudget): Promise<GroupAnswer> {
+  async read(call: GroupCall, scope: RequestScope, budget?: MemoryBudget): Promise<GroupAnswer> {
     const replicas: RowSource[] = [];
     for (const { shard } of call.shards) {
       const rows = this.#view.replica(shard)?.rows;
@@ -50,18 +50,18 @@ export class GroupReader {
     }
     const [first] = call.shards;
     if (first === undefined) return DECLINED;
-    checkLimits(limits);
+    checkScope(scope);
     const confirmed = call.isConfirmed
       ? []
-      : await traced(limits, "raft.read", first.shard, this.#confirm(call, replicas, limits));
-    const step = limits.trace?.begin("store.read", first.shard);
+      : await traced(scope, "raft.read", first.shard, this.#confirm(call, replicas, scope));
+    const step = scope.trace?.begin("store.read", first.shard);
     const merge = new RowMerge(call, budget);
     try {
       if (!merge.open(replicas, confirmed)) return merge.refusal;
       for (let answer = merge.readSlice(); ; answer = merge.readSlice()) {
         if (answer !== undefined) return answer;
         await replicas[0]?.pause();
-        checkLimits(limits);
+        checkScope(scope);
       }
     } catch {
       // The scan of the single shard names the damaged key, and turns to another replica.
@@ -72,11 +72,11 @@ export class GroupReader {
     }
   }
 
-  #confirm(call: GroupCall, replicas: readonly RowSource[], limits: RequestScope) {
+  #confirm(call: GroupCall, replicas: readonly RowSource[], scope: RequestScope) {
     const revisions = call.isStale
-      ? Promise.all(replicas.map((rows, at) => rows.confirm(freshnessOf(call, at), limits)))
-      : this.#join(replicas, limits.timeoutMs);
-    return unlessCancelled(revisions, limits, "not-applied");
+      ? Promise.all(replicas.map((rows, at) => rows.confirm(freshnessOf(call, at), scope)))
+      : this.#join(replicas, scope.timeoutMs);
+    return unlessCancelled(revisions, scope, "not-applied");
   }
 
   /** The barriers begin after all their scans have arrived, and so hold for each of them. */
@@ -92,8 +92,8 @@ export class GroupReader {
     const revisions = new Promise<number[]>((resolve) => {
       process.nextTick(() => {
         this.#gathering.delete(shared);
-        const limits = { timeoutMs: shared.timeoutMs };
-        resolve(Promise.all(replicas.map((rows) => rows.confirm(LINEARIZABLE, limits))));
+        const scope = { timeoutMs: shared.timeoutMs };
+        resolve(Promise.all(replicas.map((rows) => rows.confirm(LINEARIZABLE, scope))));
       });
     });
     const shared: SharedBarriers = { replicas, timeoutMs, revisions };

@@ -16,7 +16,7 @@ export function raftReads(
   const { table, requests, view, clock } = deps;
   const scans = new RaftScans(deps, kvLimits);
   const gets = new GetBatcher((call, scope) => requests.read(call, scope), { view, clock });
-  const get: Replication["get"] = async (keyspace, key, level, limits) => {
+  const get: Replication["get"] = async (keyspace, key, level, scope) => {
     const { layout } = table;
     const shard = layout.shardOf(key);
     const startedMs = clock.monotonicMs();
@@ -24,22 +24,22 @@ export function raftReads(
       if (level.consistency === "stale") {
         const freshness = freshnessOf(level, shard, layout);
         const call = { shard, keyspace, keys: [key], freshness };
-        const [entry] = await requests.read(call, limits);
+        const [entry] = await requests.read(call, scope);
         if (entry === undefined) throw noMemory();
         return { shard, ...entry };
       }
-      const read = await gets.get(shard, keyspace, key, limits, layout.generationOf(shard));
+      const read = await gets.get(shard, keyspace, key, scope, layout.generationOf(shard));
       checkAtLeast(level, shard, read.shardRevision);
       const { entry, nowMs, shardRevision } = read;
       return { entry, nowMs, shardRevision, shard };
     } catch (error) {
       // As `replanning` does, which would cost every get another promise.
       if (!isWrongShard(error)) throw error;
-      return get(keyspace, key, level, new Deadline(clock, limits, startedMs).limits());
+      return get(keyspace, key, level, new Deadline(clock, scope, startedMs).scope());
     }
   };
   return {
     get,
-    scan: (request, level, limits) => scans.scan(request, level, limits),
+    scan: (request, level, scope) => scans.scan(request, level, scope),
   };
 }

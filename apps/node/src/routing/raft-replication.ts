@@ -50,17 +50,17 @@ async function exactTxn(
   const level = FEATURE_LEVELS.exactRequests;
   const onJson = body.compares.filter(isOnJson);
   if (onJson.length === 0) return calls.txn(body, call);
-  let { limits } = call;
+  let { limits: scope } = call;
   if (!features.has(level)) {
     if (!onJson.some(({ value }) => needsExactNumbers(value))) return calls.txn(body, call);
-    limits = await features.require(level, "a JSON comparison of numbers this long", limits);
+    scope = await features.require(level, "a JSON comparison of numbers this long", scope);
   }
   const shards = new Set(body.compares.map(({ key }) => table.shardOf(key)));
   const parseBytes = parseLimit(body.responseBytes, shards.size);
   const compares = body.compares.map(
     (one): Compare => (isOnJson(one) ? { ...one, exact: true, parseBytes } : one),
   );
-  return calls.txn({ ...body, compares }, { ...call, limits });
+  return calls.txn({ ...body, compares }, { ...call, limits: scope });
 }
 
 function isOnJson(
@@ -77,7 +77,7 @@ function shardCalls(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication 
   return {
     ...raftReads(deps, kvLimits),
     commit: (request, call) => transactions.commit(request, call),
-    getMany: (keyspace, request, limits) => transactions.getMany(keyspace, request, limits),
+    getMany: (keyspace, request, scope) => transactions.getMany(keyspace, request, scope),
     watch: (request) => new ShardWatch(watches, request, table),
     write: (body, call) => requests.writeKey(body, call.writeId, call.limits),
 
@@ -88,26 +88,27 @@ function shardCalls(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication 
         if (shards.size > 1) return transactions.txn(body, { ...call, limits: left });
         const [shard = 0] = shards;
         const level = levelOf(body);
-        const limits = features.has(level)
+        const scope = features.has(level)
           ? left
           : await features.require(level, "a JSON comparison", left);
-        return requests.write(shard, body, call.writeId, limits, layout.generationOf(shard));
+        return requests.write(shard, body, call.writeId, scope, layout.generationOf(shard));
       }),
 
     batch: (operations, allowNonAtomic, call) =>
       allowNonAtomic
         ? writeParts(deps, operations, call)
-        : replanning(deps, call.limits, async (layout, limits) => {
+        : replanning(deps, call.limits, async (layout, scope) => {
             const [shard, ...others] = new Set(operations.map(({ key }) => layout.shardOf(key)));
             if (shard === undefined) return [];
-            if (others.length > 0) return transactions.batch(operations, { ...call, limits });
+            if (others.length > 0)
+              return transactions.batch(operations, { ...call, limits: scope });
             const part = { shard, layout, operations };
-            return [{ shard, revision: await writePart(deps, part, { ...call, limits }) }];
+            return [{ shard, revision: await writePart(deps, part, { ...call, limits: scope }) }];
           }),
 
     async take(request, call) {
       const range = toShardRange({ ...request, keyspace: call.keyspace.number, cursor: NOTHING });
-      const limits = await features.require(FEATURE_LEVELS.expireAndTake, "take", call.limits);
+      const scope = await features.require(FEATURE_LEVELS.expireAndTake, "take", call.limits);
       if (range === undefined) return [];
       const take: ShardTake = {
         type: "take",
@@ -117,9 +118,9 @@ function shardCalls(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication 
         holdMs: request.holdMs,
         phase: "whole",
         plan: [],
-        stopsAtLock: features.has(FEATURE_LEVELS.corrections),
+        stopsAtLock: features.has(FEATURE_LEVELS.takeBeforeLocks),
       };
-      return replanning(deps, limits, (layout, left) => {
+      return replanning(deps, scope, (layout, left) => {
         const coordinator = new Coordinator(requests, clock, { ...call, limits: left });
         const shards = shardsOfRange(layout, request);
         return runTake(coordinator, take, { view, clock, layout, shards });
@@ -139,10 +140,10 @@ interface BatchPart {
 async function writePart(
   { requests }: RaftReplicationDeps,
   { shard, layout, operations }: BatchPart,
-  { keyspace, writeId, limits }: WriteCall,
+  { keyspace, writeId, limits: scope }: WriteCall,
 ) {
   const body = { type: "batch", keyspace: keyspace.number, operations } as const;
-  return (await requests.write(shard, body, writeId, limits, layout.generationOf(shard))).revision;
+  return (await requests.write(shard, body, writeId, scope, layout.generationOf(shard))).revision;
 }
 
 /** A non-atomic batch. Only the part that a split refuses is divided and sent again. */
@@ -155,11 +156,11 @@ async function writeParts(
   const parts = new Map<number, WriteOperation[]>();
   for (const operation of all) addTo(parts, first.shardOf(operation.key), operation);
   const planned = { layout: first, shards: parts.keys() };
-  const writes = await onShards(deps, planned, call.limits, (shard, layout, limits) => {
+  const writes = await onShards(deps, planned, call.limits, (shard, layout, scope) => {
     const operations =
       layout === first ? parts.get(shard) : all.filter(({ key }) => layout.shardOf(key) === shard);
     if (operations === undefined || operations.length === 0) return undefined;
-    return writePart(deps, { shard, layout, operations }, { ...call, limits });
+    return writePart(deps, { shard, layout, operations }, { ...call, limits: scope });
   });
   const [only] = writes;
   if (only === undefined || writes.length > 1) return settleParts(writes);
@@ -169,11 +170,11 @@ async function writeParts(
 async function deleteRange(deps: RaftReplicationDeps, request: RangeDeletion, call: WriteCall) {
   const { table, features, requests } = deps;
   const range = toShardRange({ ...request, keyspace: call.keyspace.number, reverse: false });
-  const limits = await features.require(FEATURE_LEVELS.expireAndTake, "deleteRange", call.limits);
+  const scope = await features.require(FEATURE_LEVELS.expireAndTake, "deleteRange", call.limits);
   if (range === undefined) return { deleted: 0, cursor: NOTHING };
   const body = { type: "delete-range", range } as const;
   const planned = { layout: table.layout, shards: table.shardsOf(request) };
-  const steps = await onShards(deps, planned, limits, (shard, layout, left) => {
+  const steps = await onShards(deps, planned, scope, (shard, layout, left) => {
     // A hash tag stays on one side of a split.
     if (!shardsOfRange(layout, request).includes(shard)) return undefined;
     return requests.write(shard, body, undefined, left, layout.generationOf(shard));

@@ -40,7 +40,7 @@ interface Scan {
   readonly keysOnly: boolean;
   readonly pageKeys: number;
   readonly pageBytes: number;
-  readonly limits: RequestScope;
+  readonly scope: RequestScope;
   /** What is left of the limit; 0 without one. */
   limit: number;
   /** What is left of the range. */
@@ -59,12 +59,12 @@ export class RaftScans {
   }
 
   /** Each shard's part of a page comes from one state of that shard. */
-  scan(request: ScanRequest, level: ReadLevel, limits: RequestScope) {
+  scan(request: ScanRequest, level: ReadLevel, scope: RequestScope) {
     const { scanPageKeys, scanPageBytes: pageBytes } = this.#limits;
     const { limit, keysOnly, pageSize } = request;
     const pageKeys = pageSize > 0 ? Math.min(pageSize, scanPageKeys) : scanPageKeys;
     const rest = toShardRange(request);
-    return this.#pages(request, { level, keysOnly, pageKeys, pageBytes, limits, limit, rest });
+    return this.#pages(request, { level, keysOnly, pageKeys, pageBytes, scope, limit, rest });
   }
 
   async *#pages(
@@ -78,22 +78,22 @@ export class RaftScans {
     if (groups !== undefined) {
       const fetchers = groups.map((group) => this.#groupFetcher(scan, group));
       try {
-        for await (const page of mergeScan(scan.rest, fetchers, scan, scan.limits))
+        for await (const page of mergeScan(scan.rest, fetchers, scan, scan.scope))
           yield advance(scan, page);
         return;
       } catch (error) {
         if (!(error instanceof GroupDeclined)) throw error;
-        if (error.isLarge && scan.limits.isOnePage === true) return;
+        if (error.isLarge && scan.scope.isOnePage === true) return;
         declined = error;
       }
     }
     // It cancels the fetches when the consumer stops reading.
-    const end = endOf(scan.limits.signal);
+    const end = endOf(scan.scope.signal);
     try {
       const fetchers = scan.shards.map((one) =>
         this.#shardFetcher(scan, one, end.signal, declined),
       );
-      for await (const page of mergeScan(scan.rest, fetchers, scan, scan.limits))
+      for await (const page of mergeScan(scan.rest, fetchers, scan, scan.scope))
         yield advance(scan, page);
       return;
     } catch (error) {
@@ -114,7 +114,7 @@ export class RaftScans {
       page: this.#shareOf(scan, count),
       laterBytes: this.#shareOf({ ...scan, pageBytes }, count).maxBytes,
       maxValueBytes: this.#shareOf(scan, 1).maxBytes,
-      limits: scan.limits,
+      scope: scan.scope,
     });
   }
 
@@ -125,7 +125,7 @@ export class RaftScans {
     declined: GroupDeclined | undefined,
   ): FetchPage {
     const { requests, clock } = this.#deps;
-    const { timeoutMs, trace } = scan.limits;
+    const { timeoutMs, trace } = scan.scope;
     const freshness = freshnessOf(scan.level, shard, scan.layout);
     const share = this.#shareOf(scan, 1);
     let failed: FirstAttempt | undefined;

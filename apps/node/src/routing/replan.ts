@@ -16,12 +16,12 @@ const MAP_POLL_MS = 20;
 /** Runs `work` with the newest layout. Once a run may have been applied, so may the whole. */
 export async function replanning<Result>(
   { view, clock }: ReplanDeps,
-  limits: RequestScope,
-  work: (layout: ShardLayout, limits: RequestScope) => Promise<Result>,
+  scope: RequestScope,
+  work: (layout: ShardLayout, scope: RequestScope) => Promise<Result>,
 ): Promise<Result> {
   const startedMs = clock.monotonicMs();
   let mayBeApplied = false;
-  for (let left = limits; ; left = new Deadline(clock, limits, startedMs).limits()) {
+  for (let left = scope; ; left = new Deadline(clock, scope, startedMs).scope()) {
     try {
       return await work(layoutOf(view.map), left);
     } catch (error) {
@@ -42,7 +42,7 @@ export interface ShardWork<Answer> {
 type Work<Answer> = (
   shard: number,
   layout: ShardLayout,
-  limits: RequestScope,
+  scope: RequestScope,
 ) => Promise<Answer> | undefined;
 
 /**
@@ -52,16 +52,16 @@ type Work<Answer> = (
 export function onShards<Answer>(
   { view, clock }: ReplanDeps,
   { layout, shards }: { readonly layout: ShardLayout; readonly shards: Iterable<number> },
-  limits: RequestScope,
+  scope: RequestScope,
   work: Work<Answer>,
 ): Promise<ShardWork<Answer>[]> {
-  const deadline = new Deadline(clock, limits);
+  const deadline = new Deadline(clock, scope);
   const run = async (
     shard: number,
     planned: ShardLayout,
     mayBeApplied: boolean,
   ): Promise<ShardWork<Answer>[]> => {
-    const done = work(shard, planned, planned === layout ? limits : deadline.limits())?.catch(
+    const done = work(shard, planned, planned === layout ? scope : deadline.scope())?.catch(
       (error: unknown) => {
         throw mayBeApplied && error instanceof KvError ? withUnknownOutcome(error) : error;
       },

@@ -39,6 +39,7 @@ export interface WriteCall extends QuorumLevels {
   readonly writeId: WriteId | undefined;
   /** Whether reuse of the write ID is also refused for keys on other shards. */
   readonly reservesId?: boolean | undefined;
+  /** The request's scope. Released types expose this name through `RunningNode.router`. */
   readonly limits: RequestScope;
 }
 
@@ -78,7 +79,7 @@ export interface Replication {
     keyspace: number,
     key: Uint8Array,
     level: ReadLevel,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Located<ReadEntry>>;
   write<Write extends SingleKeyWrite>(body: Write, call: WriteCall): Written<Write["type"]>;
   txn(body: Extract<ShardWrite, { type: "txn" }>, call: WriteCall): Promise<TxnAnswer>;
@@ -87,7 +88,7 @@ export interface Replication {
   getMany(
     keyspace: MapKeyspace,
     request: ConsistentRead,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Located<ReadEntry>[] | undefined>;
   /** With `allowNonAtomic`, only each shard's part is atomic. @returns one position per shard */
   batch(
@@ -105,7 +106,7 @@ export interface Replication {
   scan(
     request: ScanRequest,
     level: ReadLevel,
-    limits: RequestScope,
+    scope: RequestScope,
   ): AsyncGenerator<MergedPage, void>;
   watch(request: WatchRequest): Watch;
 }

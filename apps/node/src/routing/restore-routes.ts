@@ -35,13 +35,13 @@ export class RestoreRoutes {
     scope: RequestScope,
   ): Promise<number> {
     RESTORE_WRITE.check(body, this.#limits);
-    const limits = await this.requireLevel(scope);
+    const allowed = await this.requireLevel(scope);
     const { table, requests } = this.#deps;
     const first = table.layout;
     const parts = new Map<number, (typeof body.operations)[number][]>();
     for (const one of body.operations) addTo(parts, first.shardOf(one.key), one);
     const planned = { layout: first, shards: parts.keys() };
-    const writes = await onShards(this.#deps, planned, limits, (shard, layout, left) => {
+    const writes = await onShards(this.#deps, planned, allowed, (shard, layout, left) => {
       const operations =
         layout === first
           ? (parts.get(shard) ?? [])
@@ -58,7 +58,7 @@ export class RestoreRoutes {
    * write to one shard. Any will do, since a run begins and ends with a fence on all of them.
    * @throws KvError `CLUSTER_STATE` if the step is superseded
    */
-  async admit(at: RestoreStep, keyspace: number, limits: RequestScope): Promise<void> {
+  async admit(at: RestoreStep, keyspace: number, scope: RequestScope): Promise<void> {
     checkRestoreStep(at);
     const body = {
       type: "restore-write",
@@ -67,17 +67,17 @@ export class RestoreRoutes {
       onlyAbsent: false,
       operations: [],
     } as const;
-    await this.#deps.requests.write(0, body, undefined, limits);
+    await this.#deps.requests.write(0, body, undefined, scope);
   }
 
   /** @returns the highest run of any shard */
   async fence(at: RestoreStep, scope: RequestScope): Promise<number> {
     checkRestoreStep(at);
-    const limits = await this.requireLevel(scope);
+    const allowed = await this.requireLevel(scope);
     const { table, requests } = this.#deps;
     const body = { type: "restore-fence", at } as const;
     const planned = { layout: table.layout, shards: table.layout.order };
-    const writes = await onShards(this.#deps, planned, limits, (shard, layout, left) =>
+    const writes = await onShards(this.#deps, planned, allowed, (shard, layout, left) =>
       requests.write(shard, body, undefined, left, layout.generationOf(shard)),
     );
     return Math.max(...(await answersOf(writes)).map(({ highestRun }) => highestRun));
@@ -85,7 +85,7 @@ export class RestoreRoutes {
 
   /** @throws KvError `CLUSTER_STATE` */
   requireLevel(scope: RequestScope): Promise<RequestScope> {
-    return this.#deps.features.require(FEATURE_LEVELS.corrections, "this restore", scope);
+    return this.#deps.features.require(FEATURE_LEVELS.restoreSteps, "this restore", scope);
   }
 }
 

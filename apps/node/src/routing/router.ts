@@ -141,7 +141,7 @@ export class Router {
     keyspace: MapKeyspace,
     key: Uint8Array,
     level: ReadLevel,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Located<ReadEntry>> {
     // An async method would cost every get another promise.
     try {
@@ -150,7 +150,7 @@ export class Router {
       if (error instanceof Error) return Promise.reject(error);
       throw error;
     }
-    return this.#replicationOf(keyspace.number).get(keyspace.number, key, level, limits);
+    return this.#replicationOf(keyspace.number).get(keyspace.number, key, level, scope);
   }
 
   /** @throws KvError those of `checkPut` and of routing */
@@ -181,8 +181,8 @@ export class Router {
     const level = levelOf(body);
     // An unnecessary await would let later writes of the same pipeline overtake this one.
     if (this.#features.has(level)) return this.#write(body, call);
-    const limits = await this.#features.require(level, what, call.limits);
-    return this.#write(body, { ...call, limits });
+    const scope = await this.#features.require(level, what, call.limits);
+    return this.#write(body, { ...call, limits: scope });
   }
 
   compareAndSet(request: Omit<CompareAndSet, "keyspace">, call: WriteCall) {
@@ -196,8 +196,8 @@ export class Router {
     // In a cluster with older nodes, `ttlMs` applies to an existing key as well.
     return this.#features
       .seek(level, call.limits)
-      .then((limits) =>
-        this.write({ ...body, keepTtl: this.#features.has(level) }, { ...call, limits }),
+      .then((scope) =>
+        this.write({ ...body, keepTtl: this.#features.has(level) }, { ...call, limits: scope }),
       );
   }
 
@@ -249,10 +249,10 @@ export class Router {
   async getMany(
     keyspace: MapKeyspace,
     request: ConsistentRead,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Located<ReadEntry>[] | undefined> {
     checkConsistentRead(request, this.limits);
-    return this.#replicationOf(keyspace.number).getMany(keyspace, request, limits);
+    return this.#replicationOf(keyspace.number).getMany(keyspace, request, scope);
   }
 
   async take(request: TakeRequest, call: WriteCall): Promise<readonly MergedEntry[]> {
@@ -264,8 +264,8 @@ export class Router {
     return this.#replicationOf(call.keyspace.number).deleteRange(request, call);
   }
 
-  scan(request: ScanRequest, level: ReadLevel, limits: RequestScope) {
-    return this.#replicationOf(request.keyspace).scan(request, level, limits);
+  scan(request: ScanRequest, level: ReadLevel, scope: RequestScope) {
+    return this.#replicationOf(request.keyspace).scan(request, level, scope);
   }
 
   /** Ends behind a `compacted`, when `signal` aborts, or by throwing. */
@@ -278,13 +278,13 @@ export class Router {
   }
 
   /** Opens a session on all shards. @returns its id */
-  async openSession(idleTimeoutMs: number, limits: RequestScope): Promise<Uint8Array> {
-    return (await this.#sessions.open(() => true, idleTimeoutMs, limits)).sessionId;
+  async openSession(idleTimeoutMs: number, scope: RequestScope): Promise<Uint8Array> {
+    return (await this.#sessions.open(() => true, idleTimeoutMs, scope)).sessionId;
   }
 
   /** Opens a session on the shards that answer promptly. */
-  openPartialSession(idleTimeoutMs: number, limits: RequestScope): Promise<OpenedSession> {
-    return this.#sessions.open(() => false, idleTimeoutMs, limits);
+  openPartialSession(idleTimeoutMs: number, scope: RequestScope): Promise<OpenedSession> {
+    return this.#sessions.open(() => false, idleTimeoutMs, scope);
   }
 
   /**
@@ -296,36 +296,36 @@ export class Router {
     sessionId: Uint8Array,
     position: number,
     idleTimeoutMs: number,
-    limits: RequestScope,
+    scope: RequestScope,
     shardCount = 0,
   ): Promise<OpenedSession> {
-    await this.awaitShards([{ shard: Math.max(position, shardCount - 1) }], limits);
+    await this.awaitShards([{ shard: Math.max(position, shardCount - 1) }], scope);
     const { count, foundingCount } = this.#table.layout;
     const listed = shardCount === 0 ? count : shardCount;
     if (listed < foundingCount || listed > count)
       throw invalidField("extend.shard_count", `the cluster has never had ${listed} shards`);
     if (position >= listed) throw invalidField("extend.shard", `there is no shard ${position}`);
     const gap = { position, shardCount: listed };
-    return this.#sessions.extend(sessionId, gap, idleTimeoutMs, limits);
+    return this.#sessions.extend(sessionId, gap, idleTimeoutMs, scope);
   }
 
   /** Closes a session on all shards. An unknown session is ignored. */
-  async closeSession(sessionId: Uint8Array, limits: RequestScope): Promise<void> {
-    await this.#onAllShards({ type: "close-session", sessionId }, limits);
+  async closeSession(sessionId: Uint8Array, scope: RequestScope): Promise<void> {
+    await this.#onAllShards({ type: "close-session", sessionId }, scope);
   }
 
   /** Makes all later revisions exceed `floor`. @returns false if the feature level is too low */
-  async raiseRevisions(floor: number, limits: RequestScope): Promise<boolean> {
-    const left = await this.#features.seek(FEATURE_LEVELS.exactResults, limits);
+  async raiseRevisions(floor: number, scope: RequestScope): Promise<boolean> {
+    const left = await this.#features.seek(FEATURE_LEVELS.exactResults, scope);
     if (!this.#features.has(FEATURE_LEVELS.exactResults)) return false;
     await this.#onAllShards({ type: "raise-revision", floor }, left);
     return true;
   }
 
-  async #onAllShards(body: CommandBody, limits: RequestScope): Promise<void> {
+  async #onAllShards(body: CommandBody, scope: RequestScope): Promise<void> {
     const { layout } = this.#table;
     const planned = { layout, shards: layout.order };
-    const writes = await onShards(this.#deps, planned, limits, (shard, newest, left) =>
+    const writes = await onShards(this.#deps, planned, scope, (shard, newest, left) =>
       this.#requests.write(shard, body, undefined, left, newest.generationOf(shard)),
     );
     await Promise.all(writes.map(({ done }) => done));
@@ -352,12 +352,12 @@ export class Router {
    */
   awaitShards(
     named: readonly { readonly shard: number }[],
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<void> | undefined {
     const isBehind = (): boolean =>
       named.some(({ shard }) => shard >= this.#table.count && shard < MAX_SHARDS);
     if (!isBehind()) return undefined;
-    const half = { ...limits, timeoutMs: limits.timeoutMs / 2 };
+    const half = { ...scope, timeoutMs: scope.timeoutMs / 2 };
     return this.#deps.view.syncMap?.(half).catch((cause: unknown) => {
       const message = "the request names a shard that this node does not know yet";
       if (isBehind()) throw new KvError({ code: "NOT_SERVING", message }, { cause });

@@ -45,7 +45,7 @@ export interface GroupFetch {
   /** Replaces the bytes of `page` after the first fetch. */
   readonly laterBytes: number;
   readonly maxValueBytes: number;
-  readonly limits: RequestScope;
+  readonly scope: RequestScope;
 }
 
 export class ScanGroups {
@@ -67,7 +67,7 @@ export class ScanGroups {
     let rest: number[] = [];
     for (const shard of shards) (view.replica(shard) === undefined ? rest : here).push(shard);
     const groups: ScanGroup[] = here.length > 0 ? [{ node: view.nodeNumber, shards: here }] : [];
-    if (rest.length > 0 && featureLevelOf(view.map) < FEATURE_LEVELS.corrections) return undefined;
+    if (rest.length > 0 && featureLevelOf(view.map) < FEATURE_LEVELS.groupedScans) return undefined;
     while (rest.length > 0) {
       const group = this.#largestGroup(rest);
       if (group === undefined) return undefined;
@@ -79,7 +79,7 @@ export class ScanGroups {
 
   /** The fetches of one scan. They fail with {@link GroupDeclined}. */
   fetcher(group: ScanGroup, fetch: GroupFetch): FetchPage {
-    const { level, layout, page, maxValueBytes, limits } = fetch;
+    const { level, layout, page, maxValueBytes, scope } = fetch;
     const { clock, view } = this.#deps;
     const isHere = group.node === view.nodeNumber;
     const { maxStalenessMs } = level;
@@ -110,9 +110,9 @@ export class ScanGroups {
       maxBytes = fetch.laterBytes;
       let answer: GroupAnswer;
       try {
-        answer = await this.#ask(group.node, call, limits);
+        answer = await this.#ask(group.node, call, scope);
       } catch (error) {
-        limits.signal?.throwIfAborted();
+        scope.signal?.throwIfAborted();
         throw error instanceof KvError ? this.#failed(group, error, startMs) : error;
       }
       if (answer.type === "declined") throw new GroupDeclined(group, answer.isLarge);
@@ -125,10 +125,10 @@ export class ScanGroups {
     };
   }
 
-  #ask(node: number, call: GroupCall, limits: RequestScope): Promise<GroupAnswer> {
+  #ask(node: number, call: GroupCall, scope: RequestScope): Promise<GroupAnswer> {
     const { view, access } = this.#deps;
-    const timeoutMs = Math.min(limits.timeoutMs, Math.max(view.electionMs ?? 0, FIRST_READ_MS));
-    const { signal, trace, stream } = limits;
+    const timeoutMs = Math.min(scope.timeoutMs, Math.max(view.electionMs ?? 0, FIRST_READ_MS));
+    const { signal, trace, stream } = scope;
     return access.scanGroup(node, call, { timeoutMs, signal, trace }, stream?.budget);
   }
 

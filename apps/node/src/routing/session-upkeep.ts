@@ -70,15 +70,15 @@ export class SessionUpkeep {
   async #reserve(home: number, call: WriteCall): Promise<WriteCall> {
     const { clock, requests } = this.#deps;
     const deadline = new Deadline(clock, call.limits);
-    const limits = deadline.limits(Math.min(RESERVE_MS, deadline.leftMs / 4));
+    const scope = deadline.scope(Math.min(RESERVE_MS, deadline.leftMs / 4));
     try {
-      await requests.write(home, { type: "reserve-id" }, call.writeId, limits);
+      await requests.write(home, { type: "reserve-id" }, call.writeId, scope);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       // Even if the outcome of the reservation is unknown, the write has not been sent.
       if (isReusedWriteId(error)) throw asNotApplied(error);
     }
-    return { ...call, limits: deadline.limits() };
+    return { ...call, limits: deadline.scope() };
   }
 
   /** Never rejects: a shard that misses this renewal gets the next one. */
@@ -95,12 +95,12 @@ export class SessionUpkeep {
     if (first !== undefined) this.#setDue(sessionId, startMs + first.nextInMs);
     if (first?.wasDue === false) return;
     const shards = layout.order.filter((shard) => first === undefined || shard !== home);
-    await onShards(this.#deps, { layout, shards }, BACKGROUND, async (shard, newest, limits) => {
+    await onShards(this.#deps, { layout, shards }, BACKGROUND, async (shard, newest, scope) => {
       const answer = await requests.write(
         shard,
         body,
         undefined,
-        limits,
+        scope,
         newest.generationOf(shard),
       );
       if (first === undefined) this.#setDue(sessionId, startMs + answer.nextInMs);

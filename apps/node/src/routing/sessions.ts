@@ -56,12 +56,12 @@ export class Sessions {
   async open(
     isNeeded: (shard: number) => boolean,
     idleTimeoutMs: number,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<OpenedSession> {
-    const deadline = new Deadline(this.#deps.clock, limits);
+    const deadline = new Deadline(this.#deps.clock, scope);
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
       try {
-        return await this.#openOnce(isNeeded, idleTimeoutMs, deadline.limits());
+        return await this.#openOnce(isNeeded, idleTimeoutMs, deadline.scope());
       } catch (error) {
         const ended = endedStampOf(error);
         if (ended === undefined) throw error;
@@ -78,16 +78,16 @@ export class Sessions {
     sessionId: Uint8Array,
     { position, shardCount }: SessionGap,
     idleTimeoutMs: number,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<OpenedSession> {
     const { view, clock } = this.#deps;
-    const deadline = new Deadline(clock, limits);
+    const deadline = new Deadline(clock, scope);
     const layout = layoutAt(view.map, shardCount);
     const shard = layout.order[position] as number;
     const stamp = stampOf(sessionId);
     if (stamp === undefined || (this.#usesStamps && stamp <= this.#nowMs() + MAX_AHEAD_MS)) {
       try {
-        await this.#openOn({ layout, shard }, sessionId, idleTimeoutMs, limits);
+        await this.#openOn({ layout, shard }, sessionId, idleTimeoutMs, scope);
         return { sessionId };
       } catch (error) {
         if (endedStampOf(error) === undefined) throw error;
@@ -97,24 +97,24 @@ export class Sessions {
     return this.open(
       (other) => other === shard || heirs.includes(other),
       idleTimeoutMs,
-      deadline.limits(),
+      deadline.scope(),
     );
   }
 
   async #openOnce(
     isNeeded: (shard: number) => boolean,
     idleTimeoutMs: number,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<OpenedSession> {
     const sessionId = this.#newId();
     this.#deps.upkeep.noteOpening(sessionId, idleTimeoutMs);
-    const timeoutMs = Math.ceil(Math.min(PARTIAL_SESSION_MS, limits.timeoutMs / 4));
+    const timeoutMs = Math.ceil(Math.min(PARTIAL_SESSION_MS, scope.timeoutMs / 4));
     const layout = layoutOf(this.#deps.view.map);
     const shards = await Promise.all(
       layout.order.map((shard) => {
         const start = formatToken(layout.rangeOf(shard).start);
-        const scope = isNeeded(shard) ? limits : { ...limits, timeoutMs };
-        return this.#openOn({ layout, shard }, sessionId, idleTimeoutMs, scope).then(
+        const shardScope = isNeeded(shard) ? scope : { ...scope, timeoutMs };
+        return this.#openOn({ layout, shard }, sessionId, idleTimeoutMs, shardScope).then(
           () => ({ start, open: true }),
           (error: unknown) => {
             if (isNeeded(shard) || endedStampOf(error) !== undefined) throw error;
@@ -132,12 +132,12 @@ export class Sessions {
     { layout, shard }: { readonly layout: ShardLayout; readonly shard: number },
     sessionId: Uint8Array,
     idleTimeoutMs: number,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<void> {
     const shardMs = this.#deps.upkeep.shardTimeoutMs(idleTimeoutMs);
     const body = { type: "open-session", sessionId, idleTimeoutMs: shardMs } as const;
     const planned = { layout, shards: [shard] };
-    const opened = await onShards(this.#deps, planned, limits, (owner, newest, left) =>
+    const opened = await onShards(this.#deps, planned, scope, (owner, newest, left) =>
       this.#deps.requests.write(owner, body, undefined, left, newest.generationOf(owner)),
     );
     await Promise.all(opened.map(({ done }) => done));
@@ -151,7 +151,7 @@ export class Sessions {
   }
 
   get #usesStamps(): boolean {
-    return this.#deps.features.has(FEATURE_LEVELS.corrections);
+    return this.#deps.features.has(FEATURE_LEVELS.sessionStamps);
   }
 
   #nowMs(): number {

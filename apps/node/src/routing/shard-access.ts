@@ -47,47 +47,47 @@ export class ShardAccess {
     node: number,
     shard: number,
     command: Uint8Array,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Uint8Array> {
     if (node !== this.#view.nodeNumber) {
-      return this.#view.peers.call(node, PROPOSE, { shard, command }, limits);
+      return this.#view.peers.call(node, PROPOSE, { shard, command }, scope);
     }
-    return replicaOf(this.#view, shard).propose(command, limits);
+    return replicaOf(this.#view, shard).propose(command, scope);
   }
 
-  /** With `limits.memory`, it reads only the first keys that fit in it and in one answer. */
-  async read(node: number, call: ReadCall, limits: RequestScope): Promise<readonly ReadEntry[]> {
+  /** With `scope.memory`, it reads only the first keys that fit in it and in one answer. */
+  async read(node: number, call: ReadCall, scope: RequestScope): Promise<readonly ReadEntry[]> {
     const { shard, keyspace, keys, freshness } = call;
     if (node === this.#view.nodeNumber) {
-      return replicaOf(this.#view, shard).read(keyspace, keys, freshness, limits);
+      return replicaOf(this.#view, shard).read(keyspace, keys, freshness, scope);
     }
     const entries: ReadEntry[] = [];
     // One answer, unless the values are so large that they come in several.
     while (entries.length < keys.length) {
       const rest = entries.length === 0 ? keys : keys.slice(entries.length);
       const request = { shard, keyspace, keys: rest, freshness };
-      const more = await this.#view.peers.call(node, READ, request, limits);
+      const more = await this.#view.peers.call(node, READ, request, scope);
       if (more.length === 0 || more.length > rest.length) throw malformed(node);
       for (const one of more) {
         const bytes = one.entry?.value.length ?? 0;
         // The values are views, which would keep the dropped ones in memory too.
-        if (limits.memory?.take(bytes, entries.length) === false) return entries.map(copyOf);
+        if (scope.memory?.take(bytes, entries.length) === false) return entries.map(copyOf);
         entries.push(one);
       }
       // A timeout of a further call would waste this answer.
-      if (limits.memory !== undefined) break;
+      if (scope.memory !== undefined) break;
     }
     return entries;
   }
 
-  async scan(node: number, call: ScanCall, limits: RequestScope): Promise<ShardPage> {
+  async scan(node: number, call: ScanCall, scope: RequestScope): Promise<ShardPage> {
     const { shard, range, page, freshness } = call;
     if (node === this.#view.nodeNumber) {
-      return replicaOf(this.#view, shard).scan(range, page, freshness, limits);
+      return replicaOf(this.#view, shard).scan(range, page, freshness, scope);
     }
-    const fetched = await this.#view.peers.call(node, SCAN, call, limits);
+    const fetched = await this.#view.peers.call(node, SCAN, call, scope);
     const lastBytes = fetched.entries.at(-1)?.value.length ?? 0;
-    if (lastBytes > page.maxBytes) takeMemory(limits.memory, lastBytes);
+    if (lastBytes > page.maxBytes) takeMemory(scope.memory, lastBytes);
     return fetched;
   }
 
@@ -95,41 +95,41 @@ export class ShardAccess {
   scanGroup(
     node: number,
     call: GroupCall,
-    limits: RequestScope,
+    scope: RequestScope,
     budget?: MemoryBudget,
   ): Promise<GroupAnswer> {
-    if (node === this.#view.nodeNumber) return this.#groups.read(call, limits, budget);
-    return this.#view.peers.call(node, SCAN_GROUP, call, limits).then((answer) => {
+    if (node === this.#view.nodeNumber) return this.#groups.read(call, scope, budget);
+    return this.#view.peers.call(node, SCAN_GROUP, call, scope).then((answer) => {
       const isWhole = answer.type !== "page" || answer.revisions.length === call.shards.length;
       if (!isWhole) throw malformed(node);
       return answer;
     });
   }
 
-  async inspect(node: number, part: PlannedPart, limits: RequestScope): Promise<Vote> {
+  async inspect(node: number, part: PlannedPart, scope: RequestScope): Promise<Vote> {
     const { shard } = part;
-    if (node === this.#view.nodeNumber) return replicaOf(this.#view, shard).inspect(part, limits);
-    return await this.#view.peers.call(node, INSPECT, partCall(part, 0), limits);
+    if (node === this.#view.nodeNumber) return replicaOf(this.#view, shard).inspect(part, scope);
+    return await this.#view.peers.call(node, INSPECT, partCall(part, 0), scope);
   }
 
   async validate(
     node: number,
     part: PlannedPart,
     revision: number,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<boolean> {
     const { shard } = part;
     if (node === this.#view.nodeNumber) {
-      return replicaOf(this.#view, shard).validate(part, revision, limits);
+      return replicaOf(this.#view, shard).validate(part, revision, scope);
     }
-    return await this.#view.peers.call(node, VALIDATE, partCall(part, revision), limits);
+    return await this.#view.peers.call(node, VALIDATE, partCall(part, revision), scope);
   }
 
-  async changes(node: number, call: ChangesCall, limits: RequestScope): Promise<ShardHistory> {
+  async changes(node: number, call: ChangesCall, scope: RequestScope): Promise<ShardHistory> {
     const { shard, from, waitMs, range } = call;
     if (node === this.#view.nodeNumber)
-      return replicaOf(this.#view, shard).changes(from, waitMs, limits, range);
-    return await this.#view.peers.call(node, CHANGES, call, limits);
+      return replicaOf(this.#view, shard).changes(from, waitMs, scope, range);
+    return await this.#view.peers.call(node, CHANGES, call, scope);
   }
 }
 
@@ -174,28 +174,28 @@ export function servePeers(
   valueBytes: number = MAX_TAKE_BYTES,
 ): void {
   // Writes and reads are short, so they take no signal: making one would cost more.
-  peers.serve(PROPOSE, async ({ shard, command }, limits) => {
+  peers.serve(PROPOSE, async ({ shard, command }, scope) => {
     const replica = replicaOf(view, shard);
     if (!replica.isLeader) throw notLeader(replica);
-    const turn = reserveResult(command, valueBytes, limits);
+    const turn = reserveResult(command, valueBytes, scope);
     const waitedMs = turn === undefined ? 0 : await turn;
-    const { trace } = limits;
-    const timeoutMs = limits.timeoutMs - waitedMs;
-    const memory = (limits.reservation?.bytes ?? 0) > 0 ? COORDINATOR_MEMORY : undefined;
+    const { trace } = scope;
+    const timeoutMs = scope.timeoutMs - waitedMs;
+    const memory = (scope.reservation?.bytes ?? 0) > 0 ? COORDINATOR_MEMORY : undefined;
     // The queued prepares of a dead coordinator would each block their keys until recovery.
     return replica.propose(
       command,
       hasTrait(command, "takesLocks")
-        ? { timeoutMs, trace, memory, signal: limits.signal }
+        ? { timeoutMs, trace, memory, signal: scope.signal }
         : { timeoutMs, trace, memory },
     );
   });
   peers.serve(READ, ({ shard, keyspace, keys, freshness }, { timeoutMs, trace, memory }) => {
-    const limits = { timeoutMs, trace, memory: upToAnswerSize(memory) };
-    return replicaOf(view, shard).read(keyspace, keys, freshness, limits);
+    const scope = { timeoutMs, trace, memory: upToAnswerSize(memory) };
+    return replicaOf(view, shard).read(keyspace, keys, freshness, scope);
   });
-  peers.serve(SCAN, ({ shard, range, page, freshness }, limits) =>
-    replicaOf(view, shard).scan(range, page, freshness, limits),
+  peers.serve(SCAN, ({ shard, range, page, freshness }, scope) =>
+    replicaOf(view, shard).scan(range, page, freshness, scope),
   );
   const groups = new GroupReader(view);
   peers.serve(SCAN_GROUP, (call, { timeoutMs, trace, reservation }) =>
@@ -207,8 +207,8 @@ export function servePeers(
   peers.serve(VALIDATE, ({ shard, part, revision, generation = 0 }, { timeoutMs, trace }) =>
     replicaOf(view, shard).validate({ ...part, generation }, revision, { timeoutMs, trace }),
   );
-  peers.serve(CHANGES, ({ shard, from, waitMs, range }, limits) =>
-    replicaOf(view, shard).changes(from, waitMs, limits, range),
+  peers.serve(CHANGES, ({ shard, from, waitMs, range }, scope) =>
+    replicaOf(view, shard).changes(from, waitMs, scope, range),
   );
 }
 

@@ -64,12 +64,12 @@ export class ShardRequests {
     shard: number,
     body: Command,
     writeId: WriteId | undefined,
-    limits: RequestScope,
+    scope: RequestScope,
     generation?: number,
   ): Promise<Located<WriteAnswer<Command["type"]>>> {
     const proposal = { body, writeId };
-    if (generation !== undefined) return this.#propose(shard, generation, proposal, limits);
-    return replanning(this.#deps, limits, (layout, left) =>
+    if (generation !== undefined) return this.#propose(shard, generation, proposal, scope);
+    return replanning(this.#deps, scope, (layout, left) =>
       this.#propose(shard, layout.generationOf(shard), proposal, left),
     );
   }
@@ -78,11 +78,11 @@ export class ShardRequests {
   writeKey<Write extends SingleKeyWrite>(
     body: Write,
     writeId: WriteId | undefined,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Written<Write["type"]> {
     const layout = layoutOf(this.#deps.view.map);
     const shard = layout.shardOf(body.key);
-    const done = this.#propose(shard, layout.generationOf(shard), { body, writeId }, limits, true);
+    const done = this.#propose(shard, layout.generationOf(shard), { body, writeId }, scope, true);
     return done as Written<Write["type"]>;
   }
 
@@ -91,7 +91,7 @@ export class ShardRequests {
     shard: number,
     generation: number,
     { body, writeId }: Proposal<Command>,
-    limits: RequestScope,
+    scope: RequestScope,
     followsKey = false,
   ): Promise<Located<WriteAnswer<Command["type"]>>> {
     type Answer = Located<WriteAnswer<Command["type"]>>;
@@ -111,11 +111,11 @@ export class ShardRequests {
     const { view, access, routes, clock } = this.#deps;
     const startedMs = clock.monotonicMs();
     const search = (first?: FirstAttempt): Promise<Answer> =>
-      this.#search({ shard, generation, isRepeatable }, command, limits, first).then(
+      this.#search({ shard, generation, isRepeatable }, command, scope, first).then(
         toAnswer,
         (error: unknown) => {
           if (!followsKey || !isWrongShard(error)) throw error;
-          const left = new Deadline(clock, limits, startedMs).limits();
+          const left = new Deadline(clock, scope, startedMs).scope();
           return this.writeKey(body as SingleKeyWrite, writeId, left).catch((again: unknown) => {
             const isUnknown = error.outcome === "unknown" && again instanceof KvError;
             throw isUnknown ? withUnknownOutcome(again) : again;
@@ -128,42 +128,42 @@ export class ShardRequests {
     if (node === undefined || (node === view.nodeNumber && !isHere)) return search();
     // The first attempt goes directly, without the state that only retries need.
     const done = isHere
-      ? replica.propose(command, limits)
-      : access.propose(node, shard, command, limits);
+      ? replica.propose(command, scope)
+      : access.propose(node, shard, command, scope);
     return done.then(toAnswer, (error: unknown) => search({ node, error, startedMs }));
   }
 
   /** A read of several keys does not outwait a lock, so that the caller can split it. */
-  read(call: ReadCall, limits: RequestScope): Promise<readonly ReadEntry[]> {
+  read(call: ReadCall, scope: RequestScope): Promise<readonly ReadEntry[]> {
     return this.#atAnyReplica(
       call,
-      limits,
+      scope,
       (node, left) => this.#deps.access.read(node, call, left),
       call.keys.length,
     );
   }
 
   /** @param first an attempt that has failed already */
-  scan(call: ScanCall, limits: RequestScope, first?: FirstAttempt): Promise<ShardPage> {
+  scan(call: ScanCall, scope: RequestScope, first?: FirstAttempt): Promise<ShardPage> {
     const attempt = (node: number, left: RequestScope) => this.#deps.access.scan(node, call, left);
-    return this.#atAnyReplica(call, limits, attempt, 1, first);
+    return this.#atAnyReplica(call, scope, attempt, 1, first);
   }
 
-  inspect(part: PlannedPart, limits: RequestScope): Promise<Vote> {
-    return this.#atAnyReplica(part, limits, (node, left) =>
+  inspect(part: PlannedPart, scope: RequestScope): Promise<Vote> {
+    return this.#atAnyReplica(part, scope, (node, left) =>
       this.#deps.access.inspect(node, part, left),
     );
   }
 
-  validate(part: PlannedPart, revision: number, limits: RequestScope): Promise<boolean> {
-    return this.#atAnyReplica(part, limits, (node, left) =>
+  validate(part: PlannedPart, revision: number, scope: RequestScope): Promise<boolean> {
+    return this.#atAnyReplica(part, scope, (node, left) =>
       this.#deps.access.validate(node, part, revision, left),
     );
   }
 
   #atAnyReplica<Answer>(
     call: Pick<ShardRequest<Answer>, "shard" | "generation"> & { readonly freshness?: Freshness },
-    limits: RequestScope,
+    scope: RequestScope,
     attempt: ShardRequest<Answer>["attempt"],
     keys = 1,
     first?: FirstAttempt,
@@ -181,7 +181,7 @@ export class ShardRequests {
         calls: Math.max(1, Math.min(keys, MAX_SHARED_GETS)),
         attempt,
       },
-      limits,
+      scope,
       first,
     );
   }
@@ -189,7 +189,7 @@ export class ShardRequests {
   #search(
     target: Pick<ShardRequest<unknown>, "shard" | "generation" | "isRepeatable">,
     command: Uint8Array,
-    limits: RequestScope,
+    scope: RequestScope,
     first?: FirstAttempt,
   ): Promise<Uint8Array> {
     const { access } = this.#deps;
@@ -200,7 +200,7 @@ export class ShardRequests {
       mayBeApplied = true;
     };
     const request = { ...target, kind: "write", attempt, onUnknownOutcome } as const;
-    return runAttempts(this.#deps, request, limits, first).then((result) =>
+    return runAttempts(this.#deps, request, scope, first).then((result) =>
       mayBeApplied ? refuseWithUnknownOutcome(result) : result,
     );
   }

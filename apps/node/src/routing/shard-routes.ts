@@ -26,9 +26,9 @@ export interface ClusterView {
   /** @returns a function that ends the calls */
   onMapChange?(listener: () => void): () => void;
   /** Adopts a peer's map if it is newer. It never rejects. */
-  fetchMap?(peer: number, limits: RequestScope): Promise<void>;
+  fetchMap?(peer: number, scope: RequestScope): Promise<void>;
   /** Waits for the newest committed map. @throws KvError without a meta leader */
-  syncMap?(limits: RequestScope): Promise<void>;
+  syncMap?(scope: RequestScope): Promise<void>;
 }
 
 /** What a request has learned so far about one shard. */

@@ -158,7 +158,7 @@ function takeShare(
         taken.set(toMapKey(entry.key), entry);
     }
   };
-  return replanning(deps, coordinator.deadline.limits(), run);
+  return replanning(deps, coordinator.deadline.scope(), run);
 }
 
 function restOf(share: ShardTake, taken: ReadonlyMap<string, MergedEntry>): ShardTake {

@@ -7,7 +7,7 @@
 
 import { KvError } from "../model/kv/kv-error.js";
 import type { Entry } from "../model/kv/requests.js";
-import { checkLimits, type Deadline } from "../model/request-scope.js";
+import { checkScope, type Deadline } from "../model/request-scope.js";
 import type { ShardClock } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";
@@ -62,7 +62,7 @@ export class LiveReads {
       const last = page.entries.at(-1)?.key;
       // An empty page ends a scan.
       if (entries.length > 0 || !page.isMore || last === undefined) return { ...page, entries };
-      checkLimits(deadline.limits());
+      checkScope(deadline.scope());
       const rest = range.reverse ? { to: last } : { from: last, afterFrom: true };
       page = await read({ ...range, ...rest });
     }
@@ -83,7 +83,7 @@ export class LiveReads {
     const dueMs = this.#clock.latestMs();
     let result = first;
     while (expiryOf(result) <= Math.min(dueMs, this.#clock.latestMs())) {
-      const { timeoutMs, signal } = deadline.limits();
+      const { timeoutMs, signal } = deadline.scope();
       if (timeoutMs === 0 || signal?.aborted === true) throw notExpiredYet();
       const { revision } = machine;
       const isOver = (): boolean => machine.revision !== revision || machine.nowMs >= dueMs;

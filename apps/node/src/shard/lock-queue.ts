@@ -32,7 +32,7 @@ interface LockQueueDeps {
   /** Why this replica cannot propose any more, if it cannot. */
   readonly refusal: () => KvError | undefined;
   /** Proposes in the order of its calls, and settles only once the proposal has. */
-  readonly send: (command: Uint8Array, limits: RequestScope) => Promise<Uint8Array>;
+  readonly send: (command: Uint8Array, scope: RequestScope) => Promise<Uint8Array>;
 }
 
 /** A command that waits, or a prepare on its way through the log. */
@@ -72,16 +72,16 @@ export class LockQueue {
     return this.#deps.machine.hasLocks || !this.#claims.isEmpty || hasTrait(command, "takesLocks");
   }
 
-  propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+  propose(command: Uint8Array, scope: RequestScope): Promise<Uint8Array> {
     const body = bodyOf(command);
     const footprint = body && footprintOf(body);
     if (body === undefined || footprint === undefined) {
-      return unlessCancelled(this.#deps.send(command, limits), limits, "unknown");
+      return unlessCancelled(this.#deps.send(command, scope), scope, "unknown");
     }
     this.#arrivals += 1;
     const claim = { command, body, footprint, arrival: this.#arrivals, isSent: false };
-    if (!this.#isBlocked(claim)) return this.#send(claim, limits, body.type === "prepare");
-    if (body.type !== "prepare" || body.mayWait) return this.#wait(claim, limits);
+    if (!this.#isBlocked(claim)) return this.#send(claim, scope, body.type === "prepare");
+    if (body.type !== "prepare" || body.mayWait) return this.#wait(claim, scope);
     return Promise.resolve(encodeResult({ type: "prepare", status: "locked" }));
   }
 
@@ -115,8 +115,8 @@ export class LockQueue {
     return overdue !== undefined && prepared?.blocks(footprint, 0, overdue.ticket) === true;
   }
 
-  #send(claim: Claim, limits: RequestScope, willLock: boolean): Promise<Uint8Array> {
-    const result = this.#deps.send(claim.command, limits);
+  #send(claim: Claim, scope: RequestScope, willLock: boolean): Promise<Uint8Array> {
+    const result = this.#deps.send(claim.command, scope);
     if (willLock) {
       claim.isSent = true;
       this.#claims.add(claim);
@@ -126,24 +126,24 @@ export class LockQueue {
       };
       result.then(drop, drop);
     }
-    return unlessCancelled(result, limits, "unknown");
+    return unlessCancelled(result, scope, "unknown");
   }
 
-  #wait(claim: Claim, limits: RequestScope): Promise<Uint8Array> {
+  #wait(claim: Claim, scope: RequestScope): Promise<Uint8Array> {
     const { clock, waits, machine } = this.#deps;
-    const deadline = new Deadline(clock, limits);
+    const deadline = new Deadline(clock, scope);
     const { body, command } = claim;
     // Of many transactions on one key, most have lost by now. They need not take turns to fail.
     const send = async (): Promise<Uint8Array> =>
-      this.#send(claim, deadline.limits(), body.type === "prepare" && !isOutdated(machine, body));
+      this.#send(claim, deadline.scope(), body.type === "prepare" && !isOutdated(machine, body));
     return new Promise((resolve, reject) => {
-      const stop = waits.begin(command.length, limits, () => {
+      const stop = waits.begin(command.length, scope, () => {
         waiter.end(this.#timeoutOf(claim));
         this.#releaseSoon();
       });
       const waiter: Waiter = {
         claim,
-        memory: limits.memory,
+        memory: scope.memory,
         end: (error) => {
           stop();
           this.#waiters.delete(waiter);

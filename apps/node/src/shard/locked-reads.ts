@@ -155,7 +155,7 @@ export class LockedReads {
   #wait(footprint: Footprint, through: number, deadline: Deadline): Promise<void> {
     this.#group.expectCommits(EXPECTING_MS);
     return new Promise((resolve, reject) => {
-      const stop = this.#waits.begin(0, deadline.limits(), () => {
+      const stop = this.#waits.begin(0, deadline.scope(), () => {
         end();
         const { prepared, nowMs } = this.#machine;
         reject(lockTimeout(prepared?.awaitedHome(footprint, nowMs, through)));

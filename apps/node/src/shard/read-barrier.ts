@@ -7,7 +7,7 @@
 import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import { KvError } from "../model/kv/kv-error.js";
-import { checkLimits, type RequestScope, unlessCancelled } from "../model/request-scope.js";
+import { checkScope, type RequestScope, unlessCancelled } from "../model/request-scope.js";
 import { forkedReplica, toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";
@@ -57,19 +57,19 @@ export class ReadBarrier {
    * Resolves when a read in the same turn is as fresh as asked.
    * @throws KvError `NO_LEADER`, `TIMED_OUT`, `OVERLOADED`, …; `TOO_STALE` for a stale read
    */
-  async pass(freshness: Freshness, limits: RequestScope): Promise<void> {
-    checkLimits(limits);
+  async pass(freshness: Freshness, scope: RequestScope): Promise<void> {
+    checkScope(scope);
     if (this.isForked()) throw forkedReplica();
     if (freshness.type === "linearizable") {
-      await unlessCancelled(this.#prove(limits.timeoutMs), limits, "not-applied");
+      await unlessCancelled(this.#prove(scope.timeoutMs), scope, "not-applied");
       return;
     }
-    this.#group.expectCommits(Math.min(limits.timeoutMs, MAX_EXPECTING_MS));
+    this.#group.expectCommits(Math.min(scope.timeoutMs, MAX_EXPECTING_MS));
     const { maxStalenessMs, atLeast } = freshness;
     if (maxStalenessMs > 0 && this.stalenessMs > maxStalenessMs) {
-      await this.#refresh(maxStalenessMs, limits);
+      await this.#refresh(maxStalenessMs, scope);
     }
-    if (this.#machine.revision < atLeast) await this.#reach(atLeast, limits);
+    if (this.#machine.revision < atLeast) await this.#reach(atLeast, scope);
   }
 
   async #prove(timeoutMs: number): Promise<void> {
@@ -94,11 +94,11 @@ export class ReadBarrier {
   }
 
   /** Joins an index read under way when it will prove enough. */
-  async #refresh(maxStalenessMs: number, limits: RequestScope): Promise<void> {
+  async #refresh(maxStalenessMs: number, scope: RequestScope): Promise<void> {
     try {
       const isEnough = this.#msSince(this.#proof?.began) <= maxStalenessMs;
-      const { done } = isEnough && this.#proof !== undefined ? this.#proof : this.#begin(limits);
-      await unlessCancelled(done, limits, "not-applied");
+      const { done } = isEnough && this.#proof !== undefined ? this.#proof : this.#begin(scope);
+      await unlessCancelled(done, scope, "not-applied");
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       throw tooStale(`could not confirm that it is at most ${maxStalenessMs} ms old`, error);
@@ -107,8 +107,8 @@ export class ReadBarrier {
     throw tooStale(`confirming its age took longer than the ${maxStalenessMs} ms allowed`);
   }
 
-  #begin(limits: RequestScope): Proof {
-    const done = this.#prove(limits.timeoutMs);
+  #begin(scope: RequestScope): Proof {
+    const done = this.#prove(scope.timeoutMs);
     const proof = { began: this.#now(), done };
     this.#proof = proof;
     const end = (): void => {

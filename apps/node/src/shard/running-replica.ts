@@ -6,7 +6,7 @@ import { keyspacePrefix } from "../model/kv/keyspace.js";
 import type { KvError } from "../model/kv/kv-error.js";
 import { takeMemory } from "../model/memory-budget.js";
 import {
-  checkLimits,
+  checkScope,
   Deadline,
   type RequestScope,
   timedOut,
@@ -187,30 +187,30 @@ export class OpenShardReplica implements ShardReplica {
     return this.#machine.loss === undefined;
   }
 
-  propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+  propose(command: Uint8Array, scope: RequestScope): Promise<Uint8Array> {
     this.requests += 1;
-    return this.#proposer.propose(command, limits);
+    return this.#proposer.propose(command, scope);
   }
 
   async read(
     keyspace: number,
     keys: readonly Uint8Array[],
     freshness: Freshness,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<readonly ReadEntry[]> {
     this.requests += keys.length;
     this.#assertState();
-    const deadline = new Deadline(this.#init.ports.clock, limits);
+    const deadline = new Deadline(this.#init.ports.clock, scope);
     const loading = this.#machine.prefetch(keyspace, keys);
     if (loading !== undefined) await loading;
-    await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
+    await traced(scope, "raft.read", this.shard, this.#barrier.pass(freshness, scope));
     const splitting = this.#generations.beforeRead(freshness, deadline);
     if (splitting !== undefined) await splitting;
-    const step = limits.trace?.begin("store.read", this.shard);
+    const step = scope.trace?.begin("store.read", this.shard);
     try {
       const read = (): ReadEntry[] => {
         this.#generations.assert(freshness.generation);
-        return readKeys(this.#machine, keyspace, keys, this.#clock.nowMs(), limits.memory);
+        return readKeys(this.#machine, keyspace, keys, this.#clock.nowMs(), scope.memory);
       };
       const readUnlocked = (): ReadEntry[] | Promise<ReadEntry[]> => {
         if (!this.#lockedReads.concerns(freshness)) return read();
@@ -232,18 +232,18 @@ export class OpenShardReplica implements ShardReplica {
     range: ShardRange,
     size: PageSize,
     freshness: Freshness,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<ShardPage> {
     this.requests += 1;
     this.#assertState();
-    const deadline = new Deadline(this.#init.ports.clock, limits);
-    await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
+    const deadline = new Deadline(this.#init.ports.clock, scope);
+    await traced(scope, "raft.read", this.shard, this.#barrier.pass(freshness, scope));
     const splitting = this.#generations.beforeRead(freshness, deadline);
     if (splitting !== undefined) await splitting;
-    const pause = () => sleep(this.#init.ports.clock, 0).then(() => checkLimits(limits));
-    const step = limits.trace?.begin("store.read", this.shard);
+    const pause = () => sleep(this.#init.ports.clock, 0).then(() => checkScope(scope));
+    const step = scope.trace?.begin("store.read", this.shard);
     try {
-      const sized = { ...size, memory: limits.memory };
+      const sized = { ...size, memory: scope.memory };
       const read = (rest: ShardRange) => {
         this.#generations.assert(freshness.generation);
         return readPage(this.#machine, rest, sized, pause, this.#clock.nowMs());
@@ -263,19 +263,19 @@ export class OpenShardReplica implements ShardReplica {
     }
   }
 
-  async inspect(part: Part, limits: RequestScope): Promise<Vote> {
+  async inspect(part: Part, scope: RequestScope): Promise<Vote> {
     const machine = this.#machine;
-    const deadline = new Deadline(this.#init.ports.clock, limits);
+    const deadline = new Deadline(this.#init.ports.clock, scope);
     const keys = [...part.compares, ...part.then].map(({ key }) => key);
     await machine.prefetch(part.keyspace, keys);
-    await this.#catchUp(part, limits);
+    await this.#catchUp(part, scope);
     const read = () =>
       this.#lockedReads.whenFree(partFootprint(part), LINEARIZABLE, deadline, () =>
         this.#readStore(() => {
           this.#generations.assert(part.generation);
           const found = evaluate(machine.db, machine.state, part);
           for (const { bytes, results } of [found.ifTrue, found.ifFalse]) {
-            if (results.length > 0) takeMemory(limits.memory, bytes);
+            if (results.length > 0) takeMemory(scope.memory, bytes);
           }
           return found;
         }),
@@ -285,8 +285,8 @@ export class OpenShardReplica implements ShardReplica {
     return { ...vote, nowMs: Math.max(vote.nowMs, this.#clock.nowMs()) };
   }
 
-  async validate(part: Part, revision: number, limits: RequestScope): Promise<boolean> {
-    await this.#catchUp(part, limits);
+  async validate(part: Part, revision: number, scope: RequestScope): Promise<boolean> {
+    await this.#catchUp(part, scope);
     this.#generations.assert(part.generation);
     return this.#readStore(() => this.#lockedReads.isUnchanged(partFootprint(part), revision));
   }
@@ -311,14 +311,14 @@ export class OpenShardReplica implements ShardReplica {
   async changes(
     from: number | "now",
     waitMs: number,
-    limits: RequestScope,
+    scope: RequestScope,
     range?: ShardRange,
   ): Promise<ShardHistory> {
     assertRunning(this.group, this.isForked ? forkedReplica() : this.#machine.loss);
     const machine = this.#machine;
     if (from === "now") {
-      const deadline = new Deadline(this.#init.ports.clock, limits);
-      await this.#barrier.pass(LINEARIZABLE, limits);
+      const deadline = new Deadline(this.#init.ports.clock, scope);
+      await this.#barrier.pass(LINEARIZABLE, scope);
       await this.#generations.beforeRead(LINEARIZABLE, deadline);
       const at = (progress: number): ShardHistory => {
         const { generation } = machine;
@@ -326,10 +326,10 @@ export class OpenShardReplica implements ShardReplica {
       };
       if (!machine.hasLocks) return at(machine.revision);
       const timeoutMs = Math.min(deadline.leftMs, range === undefined ? ALL_LOCKS_MS : Infinity);
-      const wait = new Deadline(this.#init.ports.clock, { ...limits, timeoutMs });
+      const wait = new Deadline(this.#init.ports.clock, { ...scope, timeoutMs });
       return at(await this.#lockedReads.currentRevision(range, wait));
     }
-    checkLimits(limits);
+    checkScope(scope);
     this.#generations.assert(undefined);
     const { generation } = machine;
     if (from < machine.history.floor) await machine.loadWatchHistory();
@@ -339,18 +339,18 @@ export class OpenShardReplica implements ShardReplica {
       machine.latestChange > from ||
       machine.generation !== generation;
     if (!isReady() && waitMs > 0) {
-      await machine.waitUntil(isReady, Math.min(waitMs, limits.timeoutMs), limits.signal);
+      await machine.waitUntil(isReady, Math.min(waitMs, scope.timeoutMs), scope.signal);
     }
     return this.#readStore(() => machine.changes(from, CHANGES_PAGE));
   }
 
   /** The digest as of the checksum command at `index`; undefined if this run has not applied it. */
-  async checksum(index: number, limits: RequestScope): Promise<ShardChecksum | undefined> {
+  async checksum(index: number, scope: RequestScope): Promise<ShardChecksum | undefined> {
     assertRunning(this.group, this.#machine.loss);
     const known = this.#damage;
-    await this.#barrier.pass({ type: "stale", maxStalenessMs: 0, atLeast: index }, limits);
+    await this.#barrier.pass({ type: "stale", maxStalenessMs: 0, atLeast: index }, scope);
     try {
-      const checksum = await unlessCancelled(this.#machine.checksum(index), limits, "not-applied");
+      const checksum = await unlessCancelled(this.#machine.checksum(index), scope, "not-applied");
       // Everything could be read, so the damaged value has been overwritten since.
       if (checksum !== undefined && this.#damage === known) this.#damage = undefined;
       return checksum;
@@ -362,11 +362,11 @@ export class OpenShardReplica implements ShardReplica {
   /** A frozen view of the store, which the caller releases, with the shard's time and layout. */
   async pin(
     freshness: Freshness,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<{ view: StoreView; nowMs: number; layout?: ReplicaLayout | undefined }> {
     this.#assertState();
-    const deadline = new Deadline(this.#init.ports.clock, limits);
-    if (!this.isForked || freshness.type !== "stale") await this.#barrier.pass(freshness, limits);
+    const deadline = new Deadline(this.#init.ports.clock, scope);
+    if (!this.isForked || freshness.type !== "stale") await this.#barrier.pass(freshness, scope);
     await this.#generations.beforeRead(freshness, deadline);
     this.#generations.assert(freshness.generation);
     return new Promise((resolve, reject) => {
@@ -434,12 +434,12 @@ export class OpenShardReplica implements ShardReplica {
     await closing;
   }
 
-  async #catchUp({ generation }: Part, limits: RequestScope): Promise<void> {
-    const deadline = new Deadline(this.#init.ports.clock, limits);
+  async #catchUp({ generation }: Part, scope: RequestScope): Promise<void> {
+    const deadline = new Deadline(this.#init.ports.clock, scope);
     this.requests += 1;
     this.#assertState();
-    const passing = this.#barrier.pass(LINEARIZABLE, limits);
-    await traced(limits, "raft.read", this.shard, passing);
+    const passing = this.#barrier.pass(LINEARIZABLE, scope);
+    await traced(scope, "raft.read", this.shard, passing);
     const splitting = this.#generations.beforeRead({ type: "linearizable", generation }, deadline);
     if (splitting !== undefined) await splitting;
   }

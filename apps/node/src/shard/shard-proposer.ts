@@ -4,7 +4,7 @@ import type { Clock } from "@titan/platform";
 import { isRaftHostError, type RaftGroup } from "@titan/raft";
 import { traced } from "../model/call-trace.js";
 import type { KvError } from "../model/kv/kv-error.js";
-import { limitsRefusal, type RequestScope, unlessCancelled } from "../model/request-scope.js";
+import { type RequestScope, scopeRefusal, unlessCancelled } from "../model/request-scope.js";
 import type { ClusterTime } from "../model/time/cluster-clock.js";
 import { waitFor } from "../model/waiting.js";
 import {
@@ -48,8 +48,8 @@ export interface ProposerInit {
     admitWrite(
       shard: number,
       command: Uint8Array,
-      limits: RequestScope,
-      send: (limits: RequestScope) => Promise<Uint8Array>,
+      scope: RequestScope,
+      send: (scope: RequestScope) => Promise<Uint8Array>,
       log?: LogTail,
     ): Promise<Uint8Array>;
   };
@@ -90,68 +90,68 @@ export class ShardProposer {
       clock: init.ports.clock,
       refusal: () =>
         group.role === "leader" && !machine.refusal ? undefined : notLeader(undefined),
-      send: (command, limits) => this.#admit(command, limits),
+      send: (command, scope) => this.#admit(command, scope),
     });
   }
 
-  propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+  propose(command: Uint8Array, scope: RequestScope): Promise<Uint8Array> {
     const group = this.#group;
     const { loss } = this.#machine;
     const mayLead = group.role === "leader" && loss === undefined;
-    const refusal = mayLead ? limitsRefusal(limits) : notLeader(loss ? undefined : group.leader);
+    const refusal = mayLead ? scopeRefusal(scope) : notLeader(loss ? undefined : group.leader);
     if (refusal !== undefined) return Promise.reject(refusal);
     if (command.length < COMMAND_HEADER_BYTES) return Promise.reject(tooShort());
-    if (this.#machine.isSealed && !isUnseal(command)) return this.#proposeUnsealed(command, limits);
+    if (this.#machine.isSealed && !isUnseal(command)) return this.#proposeUnsealed(command, scope);
     const { generation } = this.#machine;
     if (generation > 0 && (generationOf(command) ?? generation) < generation) {
       return Promise.reject(wrongShard(generation));
     }
-    if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, limits);
-    if (this.#queue.concerns(command)) return this.#queue.propose(command, limits);
-    return unlessCancelled(this.#admit(command, limits), limits, "unknown");
+    if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, scope);
+    if (this.#queue.concerns(command)) return this.#queue.propose(command, scope);
+    return unlessCancelled(this.#admit(command, scope), scope, "unknown");
   }
 
-  #admit(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+  #admit(command: Uint8Array, scope: RequestScope): Promise<Uint8Array> {
     const overLimit = this.#memoryRefusal(command) ?? this.#init.refusalOf?.(command);
     if (overLimit !== undefined) return Promise.reject(overLimit);
     const { quotas, shard } = this.#init;
     const result =
       quotas === undefined || quotas.isEmpty
-        ? this.#submit(command, limits)
+        ? this.#submit(command, scope)
         : quotas.admitWrite(
             shard,
             command,
-            limits,
+            scope,
             (left) => this.#submit(command, left),
             this.#tail,
           );
-    return traced(limits, "raft.propose", shard, result);
+    return traced(scope, "raft.propose", shard, result);
   }
 
-  async #proposeUnsealed(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+  async #proposeUnsealed(command: Uint8Array, scope: RequestScope): Promise<Uint8Array> {
     const check = new GenerationCheck(this.#machine, this.#init.ports.clock);
-    const left = await check.beforeWrite(limits, () => this.#group.role === "leader");
+    const left = await check.beforeWrite(scope, () => this.#group.role === "leader");
     return this.propose(command, left);
   }
 
-  async #proposeOnceAgreed(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+  async #proposeOnceAgreed(command: Uint8Array, scope: RequestScope): Promise<Uint8Array> {
     const { time, ports } = this.#init;
-    const endMs = ports.clock.monotonicMs() + limits.timeoutMs;
-    const waitMs = time.isAgreed ? Math.min(TIME_POLL_MS, limits.timeoutMs) : limits.timeoutMs;
-    await waitFor(ports.clock, waitMs, limits.signal, (wake) => {
+    const endMs = ports.clock.monotonicMs() + scope.timeoutMs;
+    const waitMs = time.isAgreed ? Math.min(TIME_POLL_MS, scope.timeoutMs) : scope.timeoutMs;
+    await waitFor(ports.clock, waitMs, scope.signal, (wake) => {
       if (!time.isAgreed) void time.agreed.then(wake);
     });
-    return this.propose(command, { ...limits, timeoutMs: endMs - ports.clock.monotonicMs() });
+    return this.propose(command, { ...scope, timeoutMs: endMs - ports.clock.monotonicMs() });
   }
 
   /** Every command passes here in the turn in which it enters the log. */
   #submit(
     command: Uint8Array,
-    limits: RequestScope,
+    scope: RequestScope,
     freesSpace = hasTrait(command, "freesSpace"),
   ): Promise<Uint8Array> {
-    if (this.hold.holds(command)) return this.#submitAfterHold(command, limits, freesSpace);
-    const { timeoutMs } = limits;
+    if (this.hold.holds(command)) return this.#submitAfterHold(command, scope, freesSpace);
+    const { timeoutMs } = scope;
     // Leadership may have changed while the command waited for its quota or a cut.
     if (this.#group.role !== "leader") return Promise.reject(notLeader(this.#group.leader));
     stampCommand(command, this.#clock.nowMs());
@@ -159,8 +159,8 @@ export class ShardProposer {
     return this.#send(command, inTimeMs, freesSpace);
   }
 
-  #submitAfterHold(command: Uint8Array, limits: RequestScope, freesSpace: boolean) {
-    return this.hold.wait(limits, (left) => this.#submit(command, left, freesSpace));
+  #submitAfterHold(command: Uint8Array, scope: RequestScope, freesSpace: boolean) {
+    return this.hold.wait(scope, (left) => this.#submit(command, left, freesSpace));
   }
 
   #send(command: Uint8Array, timeoutMs: number, freesSpace: boolean): Promise<Uint8Array> {

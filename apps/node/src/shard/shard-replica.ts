@@ -64,7 +64,7 @@ export interface RowScanRequest {
 
 export interface RowSource {
   /** Passes the read barrier. @returns a revision that is as fresh as asked */
-  confirm(freshness: Freshness, limits: RequestScope): Promise<number>;
+  confirm(freshness: Freshness, scope: RequestScope): Promise<number>;
   /** The cursor must take its first step in the same turn, and be closed. */
   open(request: RowScanRequest): RowCursor;
   /** Gives other work a turn. */
@@ -161,20 +161,20 @@ export interface ShardReplica {
    * Replicates an encoded command at the leader, which stamps its time into `command`.
    * @returns the encoded result, whose refusals `decodeResult` throws
    */
-  propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array>;
+  propose(command: Uint8Array, scope: RequestScope): Promise<Uint8Array>;
   /** Any replica can serve this; a follower asks the leader for the index to wait for. */
   read(
     keyspace: number,
     keys: readonly Uint8Array[],
     freshness: Freshness,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<readonly ReadEntry[]>;
   /** Reads a page from one state of the shard. */
   scan(
     range: ShardRange,
     page: PageSize,
     freshness: Freshness,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<ShardPage>;
   /** Reads row by row, for a merge with the other shards of this node. */
   readonly rows?: RowSource;
@@ -186,13 +186,13 @@ export interface ShardReplica {
   changes(
     from: number | "now",
     waitMs: number,
-    limits: RequestScope,
+    scope: RequestScope,
     range?: ShardRange,
   ): Promise<ShardHistory>;
   /** The first pass of a consistent read: evaluates a part without writes, linearizably. */
-  inspect(part: Part, limits: RequestScope): Promise<Vote>;
+  inspect(part: Part, scope: RequestScope): Promise<Vote>;
   /** The second pass: whether all that the part reads is as at `revision`, with no write pending. */
-  validate(part: Part, revision: number, limits: RequestScope): Promise<boolean>;
+  validate(part: Part, revision: number, scope: RequestScope): Promise<boolean>;
   /** Whether a linearizable read of the key would have to wait, as far as this replica knows. */
   isLocked(keyspace: number, key: Uint8Array): boolean;
   /** The oldest first. */

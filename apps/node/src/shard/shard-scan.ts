@@ -45,11 +45,11 @@ export class RowScans implements RowSource {
     this.#deps = deps;
   }
 
-  async confirm(freshness: Freshness, limits: RequestScope): Promise<number> {
+  async confirm(freshness: Freshness, scope: RequestScope): Promise<number> {
     const { machine, barrier, generations, timers } = this.#deps;
     if (machine.loss !== undefined) throw machine.loss;
-    const deadline = new Deadline(timers, limits);
-    await barrier.pass(freshness, limits);
+    const deadline = new Deadline(timers, scope);
+    await barrier.pass(freshness, scope);
     const waiting = generations.beforeRead(freshness, deadline);
     if (waiting !== undefined) await waiting;
     generations.assert(freshness.generation);

@@ -107,9 +107,9 @@ export class ClientSide {
       isKeyspacePending: (name: string) => name === this.#deps.extension?.pendingKeyspace,
       raiseFeatureLevel: identity.member ? raise : whileFounding(raise, parts.map, ports.clock),
       onMapChange: (listener: () => void) => parts.map.onChange(listener),
-      fetchMap: (peer: number, limits: RequestScope) => parts.quorum.epochs.fetchMap(peer, limits),
-      syncMap: async (limits: RequestScope) => {
-        await started(this.#open).meta.refresh(limits);
+      fetchMap: (peer: number, scope: RequestScope) => parts.quorum.epochs.fetchMap(peer, scope),
+      syncMap: async (scope: RequestScope) => {
+        await started(this.#open).meta.refresh(scope);
       },
     };
     access.servePeers(parts);

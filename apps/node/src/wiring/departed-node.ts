@@ -7,7 +7,7 @@ import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import type { Settings } from "../model/settings/settings.js";
 import type { StorePorts } from "../model/store-ports.js";
-import { holdProcess, waitFor } from "../model/waiting.js";
+import { keepProcessAlive, waitFor } from "../model/waiting.js";
 import { probePages } from "../monitoring/probes.js";
 import { removeTree } from "../shard/store/shard-directory.js";
 import { lockDataDirectory, pathsIn } from "./reencrypt.js";
@@ -107,10 +107,10 @@ export async function idleAfterLeaving(
   const port = httpAddr === undefined ? undefined : await openHttpPort(httpAddr, deps);
   if (wasActive) {
     logger.info({}, "idle until stopped; a restart joins the cluster again");
-    if (!signal.aborted) await holdProcess(once(signal, "abort"));
+    if (!signal.aborted) await keepProcessAlive(once(signal, "abort"));
   } else {
     logger.info({ delayMs: REJOIN_DELAY_MS }, "exiting soon; a restart joins the cluster again");
-    await holdProcess(waitFor(clock, REJOIN_DELAY_MS, signal));
+    await keepProcessAlive(waitFor(clock, REJOIN_DELAY_MS, signal));
   }
   await port?.close();
 }

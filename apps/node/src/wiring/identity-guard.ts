@@ -4,7 +4,7 @@ import type { Clock, Random } from "@titan/platform";
 import type { HelloRequest } from "@titan/proto";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { StoreFailure } from "../cluster/control/store-failure.js";
-import { type Holding, IdentityClaim } from "../cluster/join/identity-claim.js";
+import { IdentityClaim, type StoredClaim } from "../cluster/join/identity-claim.js";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import { secondClusterRefusal } from "../cluster/join/second-cluster.js";
 import type { Logger } from "../model/logger.js";
@@ -39,7 +39,7 @@ export class IdentityGuard {
     return this.#running?.claim.isPending === false && !this.#deps.failure.hasFailed;
   }
 
-  start(cluster: Cluster, holding: Holding): void {
+  start(cluster: Cluster, holding: StoredClaim): void {
     const { self, map, meta } = cluster;
     const onSuperseded = (refusal: NodeError): void => this.#withdraw(cluster, refusal);
     const claim = new IdentityClaim({ ...this.#deps, self, map, meta, onSuperseded }, holding);

@@ -14,7 +14,7 @@ import { NodeError, toNodeError } from "../model/node-error.js";
 import { type Settings, settingsConflict, settingsSchema } from "../model/settings/settings.js";
 import { nodePorts, type StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
-import { holdProcess, sharedController, sleep } from "../model/waiting.js";
+import { keepProcessAlive, sharedController, sleep } from "../model/waiting.js";
 import { serveLogLevels } from "../monitoring/log-level-service.js";
 import { standbyStatus } from "../recovery/standby/standby-progress.js";
 import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
@@ -82,10 +82,10 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
 export async function runNode(settings: Settings, deps: NodeDeps): Promise<RunningNode> {
   const opened: Opened = [];
   try {
-    return await holdProcess(start(settings, deps, opened));
+    return await keepProcessAlive(start(settings, deps, opened));
   } catch (error) {
     // Errors in closing are ignored, so that the reason of the failure is reported.
-    for (const close of opened.toReversed()) await holdProcess(close()).catch(() => undefined);
+    for (const close of opened.toReversed()) await keepProcessAlive(close()).catch(() => undefined);
     throw toNodeError(error, settings.dataDir) ?? error;
   }
 }

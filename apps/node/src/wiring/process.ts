@@ -1,6 +1,6 @@
 /** The bundled program: connects the command to the real process. */
 import { EXIT_CRASH } from "../model/exit-code.js";
-import { holdProcess } from "../model/waiting.js";
+import { keepProcessAlive } from "../model/waiting.js";
 import { processIo, runCommand } from "./command.js";
 import { runDev } from "./dev/run-dev.js";
 
@@ -17,7 +17,7 @@ export function run(onServing: () => void): void {
     words[0] === "dev"
       ? runDev(words.slice(1), { ...io, bin: process.argv[1] ?? "" })
       : runCommand(words, { ...io, tellParent });
-  holdProcess(running).then(
+  keepProcessAlive(running).then(
     // Nothing is under way any more; an IPC channel or an idle timer must not keep the process alive.
     (code) => process.exit(code),
     (error: unknown) => {

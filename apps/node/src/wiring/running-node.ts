@@ -9,7 +9,7 @@ import type { Frontends } from "../frontends/open-frontends.js";
 import type { Logger } from "../model/logger.js";
 import type { NodeError } from "../model/node-error.js";
 import type { Settings } from "../model/settings/settings.js";
-import { holdProcess } from "../model/waiting.js";
+import { keepProcessAlive } from "../model/waiting.js";
 import type { Monitoring } from "../monitoring/monitoring.js";
 import type { Router } from "../routing/router.js";
 import type { ClientSide } from "./client-side.js";
@@ -96,7 +96,7 @@ export class RunningNode {
    * @throws what the log throws when it cannot be closed cleanly
    */
   close(): Promise<void> {
-    this.#closing ??= holdProcess(this.#close());
+    this.#closing ??= keepProcessAlive(this.#close());
     return this.#closing;
   }
 

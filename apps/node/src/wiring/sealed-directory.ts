@@ -41,7 +41,7 @@ class SealedDirectory extends NodeDirectory {
 
   /** Below the level, a node may be downgraded to a release that would use the sealed text. */
   override writeMap(map: ClusterMap): Promise<void> {
-    if (map.quorumSecret === undefined || featureLevelOf(map) < FEATURE_LEVELS.corrections)
+    if (map.quorumSecret === undefined || featureLevelOf(map) < FEATURE_LEVELS.sealedSecret)
       return super.writeMap(map);
     const sealed = this.#keys.seal(Buffer.from(map.quorumSecret), PLACE);
     return super.writeMap({ ...map, quorumSecret: PREFIX + sealed.toString("base64") });

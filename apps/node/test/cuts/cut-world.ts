@@ -82,23 +82,19 @@ export class CutWorld {
   }
 
   /** It does not let time pass. */
-  async propose<Body extends CommandBody>(
-    shard: number,
-    body: Body,
-    limits: RequestScope = LIMITS,
-  ) {
+  async propose<Body extends CommandBody>(shard: number, body: Body, scope: RequestScope = LIMITS) {
     const leader = this.leader(shard);
     const generation = leader.layout?.generation;
     const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
-    return decodeResult(await leader.propose(command, limits)) as AnswerTo<Body["type"]>;
+    return decodeResult(await leader.propose(command, scope)) as AnswerTo<Body["type"]>;
   }
 
   run<Body extends CommandBody>(shard: number, body: Body) {
     return this.world.settled(this.propose(shard, body));
   }
 
-  take(node = 1, limits: RequestScope = LIMITS): Promise<Cut> {
-    return this.world.settled(this.cuts(node).take(limits));
+  take(node = 1, scope: RequestScope = LIMITS): Promise<Cut> {
+    return this.world.settled(this.cuts(node).take(scope));
   }
 
   claim(cut: Cut, shard: number, node = 1): Promise<CutView> {
@@ -190,7 +186,7 @@ export class CutWorld {
     this.#cuts.set(node, cuts);
   }
 
-  #call(from: number, to: number, method: string, body: Uint8Array, limits: RequestScope) {
+  #call(from: number, to: number, method: string, body: Uint8Array, scope: RequestScope) {
     const { clock } = this.world;
     const step = method === "takeCut" ? method : `${method} ${body[0]}`;
     this.steps.push(step);
@@ -198,10 +194,10 @@ export class CutWorld {
       await sleep(clock, 1);
       if (!this.world.nodes.has(to))
         throw new KvError({ code: "PEER_UNREACHABLE", message: "down" });
-      return this.#handlers.get(`${method}@${to}`)!(from, body, { timeoutMs: limits.timeoutMs });
+      return this.#handlers.get(`${method}@${to}`)!(from, body, { timeoutMs: scope.timeoutMs });
     };
     return new Promise<Uint8Array>((resolve, reject) => {
-      const cancel = clock.schedule(limits.timeoutMs, () => reject(timedOut("unknown")));
+      const cancel = clock.schedule(scope.timeoutMs, () => reject(timedOut("unknown")));
       void this.intercept(step, send).then(resolve, reject).finally(cancel);
     });
   }

@@ -6,7 +6,7 @@ import { TwoPhaseCommit } from "../../src/routing/transactions/two-phase-commit.
 test("slow attempts at a contended quota stop before one would time out", async () => {
   const deadline = {
     leftMs: 10_000,
-    limits: () => ({}),
+    scope: () => ({}),
     pause: async (ms: number) => void (deadline.leftMs -= ms),
   };
   let attempts = 0;

@@ -42,7 +42,7 @@ async function startNodes(count: number, limits: Partial<PeerLimits> = {}, mayTr
     const peers = new PeerNetwork(deps, limits);
     const frames: string[] = [];
     const streams: string[] = [];
-    peers.serve(READ, async (body, _limits, from) =>
+    peers.serve(READ, async (body, _scope, from) =>
       Buffer.concat([Buffer.from(`${id}<${from}:`), body]),
     );
     for (let other = 1; other <= count; other += 1) {
@@ -96,13 +96,13 @@ test("a trace is sent only once all nodes can read it, and one that does not tra
   let mayTrace = false;
   const { first } = await startNodes(2, {}, () => mayTrace);
   const step = { traceparent: `00-${"a".repeat(32)}-${"b".repeat(16)}-01`, end: () => undefined };
-  const limits = { ...LIMITS, trace: { begin: () => step } };
+  const scope = { ...LIMITS, trace: { begin: () => step } };
   const body = Buffer.from("x");
   // The refusal of a method that is not served shows its number on the wire.
-  await expect(first.peers.call(2, SCAN, body, limits)).rejects.toThrow("method 3 ");
+  await expect(first.peers.call(2, SCAN, body, scope)).rejects.toThrow("method 3 ");
   mayTrace = true;
-  await expect(first.peers.call(2, SCAN, body, limits)).rejects.toThrow("method 131 ");
-  expect(text(await first.peers.call(2, READ, body, limits))).toBe("2<1:x");
+  await expect(first.peers.call(2, SCAN, body, scope)).rejects.toThrow("method 131 ");
+  expect(text(await first.peers.call(2, READ, body, scope))).toBe("2<1:x");
 });
 
 test("a silent peer counts as unreachable, can still be called, and recovers by responding", async () => {
@@ -199,13 +199,13 @@ test("a call that is taken back fails with the reason of its signal", async () =
     return new Promise(() => undefined);
   });
   const abort = new AbortController();
-  const limits = { timeoutMs: 100, signal: abort.signal };
-  const call = first.peers.call(2, SCAN, Buffer.of(), limits);
+  const scope = { timeoutMs: 100, signal: abort.signal };
+  const call = first.peers.call(2, SCAN, Buffer.of(), scope);
   await vi.waitFor(() => expect(seen).toHaveLength(1), 120_000);
   abort.abort(new Error("enough"));
   await expect(call).rejects.toThrow("enough");
   await vi.waitFor(() => expect(seen[0]?.aborted).toBe(true), 120_000);
-  await expect(first.peers.call(2, READ, Buffer.of(), limits)).rejects.toThrow("enough");
+  await expect(first.peers.call(2, READ, Buffer.of(), scope)).rejects.toThrow("enough");
 });
 
 test("a call to a node that cannot be reached is certainly not applied", async () => {

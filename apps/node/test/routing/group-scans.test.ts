@@ -39,10 +39,10 @@ async function open(here: number, featureLevel = 7) {
   });
   const calls: string[] = [];
   const peer: { failure?: KvError } = {};
-  const call = async (_to: number, method: string, body: Uint8Array, limits: RequestScope) => {
+  const call = async (_to: number, method: string, body: Uint8Array, scope: RequestScope) => {
     calls.push(method);
     if (method === "scanGroup" && peer.failure !== undefined) throw peer.failure;
-    return handlers.get(method)!(1, body, limits);
+    return handlers.get(method)!(1, body, scope);
   };
   const view = {
     nodeNumber: 1,

@@ -41,8 +41,8 @@ test("a forwarded cas returns to its coordinator when the lock is overdue, and n
     const handlers = new Map<string, PeerHandler>();
     servePeers(fakePeers({ serve: handlers.set.bind(handlers) }), { replica: () => leader });
     const reservation = new Reservation(new MemoryBudget(8 * MIB, world.clock), "peer");
-    const call = (_node: number, method: string, body: Uint8Array, limits: RequestScope) =>
-      handlers.get(method)!(2, body, { ...limits, reservation });
+    const call = (_node: number, method: string, body: Uint8Array, scope: RequestScope) =>
+      handlers.get(method)!(2, body, { ...scope, reservation });
     const access = new ShardAccess({ nodeNumber: 2, peers: fakePeers({ call }) } as never);
     const body = { type: "compare-and-set", keyspace: 1, ...SWAP } as const;
     let failure: unknown;

@@ -7,11 +7,11 @@ test("gets without memory drop few values in one turn, and do not hold up one wi
   withRoutedShard(async (store) => {
     await store.settled(store.put("large", "v".repeat(300_000)));
     await store.settled(store.put("small", "v"));
-    const { keyspace, limits } = store.call;
+    const { keyspace, limits: scope } = store.call;
     let dropped = 0;
     const short = { isShort: true, take: (size: number) => size < 100 || ++dropped < 0 };
     const get = (key: string, memory = short) =>
-      store.router.get(keyspace, bytes(key), LINEARIZABLE, { ...limits, memory });
+      store.router.get(keyspace, bytes(key), LINEARIZABLE, { ...scope, memory });
     const refused = Promise.allSettled(Array.from({ length: 100 }, () => get("large")));
     const small = get("small");
     await store.settled(get("large", { isShort: false, take: () => true }));

@@ -72,9 +72,9 @@ test("ranges detect a phantom", async () => {
   const [a, b, c] = rig.keys("range/");
   await rig.write([a, c], "1");
   const ranges = [{ ...under("range/"), entries: [await rig.read(c), await rig.read(a)] }];
-  const { keyspace, limits } = rig.call();
+  const { keyspace, limits: scope } = rig.call();
   const getMany = () =>
-    rig.router.getMany(keyspace, { keys: [c, a, a, bytes("z")], ranges }, limits);
+    rig.router.getMany(keyspace, { keys: [c, a, a, bytes("z")], ranges }, scope);
   expect(await getMany()).toHaveLength(4);
   expect(await commit({ ranges, operations: [put(b, "1")] })).toMatchObject({
     committed: true,
@@ -237,8 +237,8 @@ test("a commit uses its keyspace's default TTL, and a quorum keyspace refuses it
   const keys = rig.keys();
   const operations = keys.map((key) => put(key, "1"));
   const [cache, carts] = [rig.call(undefined, "cache"), rig.call(undefined, "carts")];
-  const read = ({ keyspace, limits }: typeof cache) =>
-    rig.router.getMany(keyspace, { keys, ranges: [] }, limits);
+  const read = ({ keyspace, limits: scope }: typeof cache) =>
+    rig.router.getMany(keyspace, { keys, ranges: [] }, scope);
   await commit({ operations }, cache);
   expect((await read(cache))?.filter(({ entry }) => entry?.expiresAtMs !== undefined)).toHaveLength(
     4,

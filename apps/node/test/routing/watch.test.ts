@@ -198,9 +198,9 @@ test("a slow reader is waited for: nothing piles up, nothing is lost", async () 
   let asked = 0;
   const replica = cluster.replica(0, 1);
   const changes = replica.changes.bind(replica);
-  replica.changes = (from, waitMs, limits) => {
+  replica.changes = (from, waitMs, scope) => {
     asked += 1;
-    return changes(from, waitMs, limits);
+    return changes(from, waitMs, scope);
   };
   for (let at = 0; at < 50; at += 1) {
     apply(cluster, `k${at}`, "x".repeat(100_000));
@@ -224,9 +224,9 @@ test("watches of other keys cost a write nothing: one question is asked for all 
   for (const shard of [0, 1]) {
     const replica = cluster.replica(shard, 1);
     const changes = replica.changes.bind(replica);
-    replica.changes = (from, waitMs, limits) => {
+    replica.changes = (from, waitMs, scope) => {
       asked += 1;
-      return changes(from, waitMs, limits);
+      return changes(from, waitMs, scope);
     };
   }
   const readers = Array.from({ length: 200 }, (_, at) => {

@@ -89,7 +89,7 @@ test("a shard that is down fails no reserved write to another", async () => {
 test("a retry is recognised whether or not its node knows of level 8", async () => {
   const { controls, add, pass } = await setUp();
   const first = await add(1);
-  controls.level = FEATURE_LEVELS.corrections;
+  controls.level = FEATURE_LEVELS.sessionStamps;
   await pass(IDLE_MS / 2);
   controls.asked = [];
   const second = await add(2, key, true);

@@ -174,9 +174,9 @@ test("a cancelled call ends at once, and a call without time is not begun", asyn
   const leader = await world.leader();
   world.isolate(nodeOf(world, leader));
   const cancel = new AbortController();
-  const limits = { timeoutMs: 60_000, signal: cancel.signal };
-  const write = failure(world, leader.propose(putCommand("a", "1"), limits));
-  const reading = failure(world, leader.read(1, [Buffer.from("a")], LINEARIZABLE, limits));
+  const scope = { timeoutMs: 60_000, signal: cancel.signal };
+  const write = failure(world, leader.propose(putCommand("a", "1"), scope));
+  const reading = failure(world, leader.read(1, [Buffer.from("a")], LINEARIZABLE, scope));
   cancel.abort();
   expect(await write).toMatchObject({ code: "TIMED_OUT", outcome: "unknown" });
   expect(await reading).toMatchObject({ code: "TIMED_OUT" });

@@ -34,9 +34,9 @@ beforeEach(async () => {
   await world.put("a", "old");
 });
 
-function send(body: CommandBody, limits: RequestScope = LIMITS): Promise<ShardAnswer> {
+function send(body: CommandBody, scope: RequestScope = LIMITS): Promise<ShardAnswer> {
   return leader
-    .propose(encodeCommand({ body, atMs: 0, writeId: undefined }), limits)
+    .propose(encodeCommand({ body, atMs: 0, writeId: undefined }), scope)
     .then(decodeResult);
 }
 

@@ -96,11 +96,11 @@ export class RoutingRig extends TransactionRig {
   /** A router that keeps the map of this moment until a refusal makes it fetch a newer one. */
   remote(intercept: Intercept = (_step, send) => send()): Router {
     const { calls, map: source } = this.first;
-    const call: PeerCalls["call"] = async (to, method, request, limits) => {
+    const call: PeerCalls["call"] = async (to, method, request, scope) => {
       const body = method.request.encode(request);
       const send = async () => {
         const copy = method.request.decode(Uint8Array.from(body));
-        return method.answer.encode(await calls.call(to, method, copy, limits));
+        return method.answer.encode(await calls.call(to, method, copy, scope));
       };
       const step = method.name === "propose" ? stepOf(body) : method.name;
       return method.answer.decode(await intercept(step, send));

@@ -46,25 +46,25 @@ describe("a router with an old map", () => {
     await rig.split(0, 1);
     expect(await writer!.put(put(key, "new"), rig.call())).toMatchObject({ shard: 2 });
     for (const [at, level] of levels.entries()) {
-      const { keyspace, limits } = rig.call();
-      const { entry, shard } = await readers[at]!.get(keyspace, key, level, limits);
+      const { keyspace, limits: scope } = rig.call();
+      const { entry, shard } = await readers[at]!.get(keyspace, key, level, scope);
       expect([text(entry?.value), shard]).toEqual(["new", 2]);
     }
   });
 
   it("learns of a shard that a client names, or refuses for now", async () => {
     const rig = await RoutingRig.start();
-    const { limits } = rig.call();
+    const { limits: scope } = rig.call();
     const router = rig.remote();
     const cutOff = rig.remote(() =>
       Promise.reject(new KvError({ code: "NO_LEADER", message: "" })),
     );
     await rig.split(0);
-    await router.awaitShards([{ shard: 1 }, { shard: 2 }], limits);
+    await router.awaitShards([{ shard: 1 }, { shard: 2 }], scope);
     expect(() => router.checkShards("field", [1])).not.toThrow();
     expect(() => router.checkShards("field", [2])).toThrow("there is no shard 2");
     const refusal = { code: "NOT_SERVING", outcome: "not-applied" };
-    await expect(cutOff.awaitShards([{ shard: 1 }], limits)).rejects.toMatchObject(refusal);
+    await expect(cutOff.awaitShards([{ shard: 1 }], scope)).rejects.toMatchObject(refusal);
   });
 
   it("divides a batch, and keeps an atomic one atomic", async () => {
@@ -109,19 +109,19 @@ describe("a router with an old map", () => {
 
   it("opens and extends sessions on the new shards too", async () => {
     const rig = await RoutingRig.start({ shards: 2 });
-    const { limits } = rig.call();
+    const { limits: scope } = rig.call();
     const opener = rig.remote();
     const withoutOne = rig.remote((step, send) =>
       step === "open-session 1"
         ? Promise.reject(new KvError({ code: "OVERLOADED", message: "" }))
         : send(),
     );
-    const { sessionId, partial } = await withoutOne.openPartialSession(600_000, limits);
+    const { sessionId, partial } = await withoutOne.openPartialSession(600_000, scope);
     expect(partial?.shards[1]).toEqual({ start: "8000000000000000", open: false });
     await rig.split(0, 1);
-    const extended = await rig.router.extendSession(sessionId, 1, 600_000, limits, 2);
+    const extended = await rig.router.extendSession(sessionId, 1, 600_000, scope, 2);
     expect(extended.sessionId).toEqual(sessionId);
-    for (const id of [sessionId, await opener.openSession(600_000, limits)]) {
+    for (const id of [sessionId, await opener.openSession(600_000, scope)]) {
       const call = { ...rig.call(), writeId: { sessionId: id, sequence: 1, acknowledgedBelow: 0 } };
       expect(await rig.router.put(put(rig.keyIn(4), "v"), call)).toMatchObject({ shard: 1 });
       expect(await rig.router.put(put(rig.keyIn(7), "v"), call)).toMatchObject({ shard: 3 });
@@ -131,7 +131,7 @@ describe("a router with an old map", () => {
       [0, 5],
       [2, 2],
     ] as const) {
-      const extension = rig.router.extendSession(sessionId, position, 600_000, limits, count);
+      const extension = rig.router.extendSession(sessionId, position, 600_000, scope, count);
       await expect(extension).rejects.toMatchObject({ code: "FIELD_INVALID" });
     }
   });
@@ -144,14 +144,14 @@ describe("a scan", () => {
       const rig = await RoutingRig.start();
       const keys = await fill(rig, 90);
       const expected = (reverse ? keys.toReversed() : keys).slice(0, 85).map(text);
-      const { limits } = rig.call();
+      const { limits: scope } = rig.call();
       const scans = [rig.router, rig.remote()].map((router) =>
-        router.scan({ ...SCAN, reverse, limit: 85 }, LINEARIZABLE, limits),
+        router.scan({ ...SCAN, reverse, limit: 85 }, LINEARIZABLE, scope),
       );
       const firsts = await Promise.all(scans.map(async (scan) => (await scan.next()).value!));
       await rig.split(0, 1);
       const { cursor } = firsts[0]!;
-      scans.push(rig.router.scan({ ...SCAN, reverse, limit: 81, cursor }, STALE, limits));
+      scans.push(rig.router.scan({ ...SCAN, reverse, limit: 81, cursor }, STALE, scope));
       for (const [at, scan] of scans.entries()) {
         const found = namesOf(firsts[at % 2]!.entries);
         for await (const { entries } of scan) {

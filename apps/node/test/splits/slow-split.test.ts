@@ -63,9 +63,9 @@ async function cancellations({ drainMs = 0, ownCloneMs = 0, peerCloneMs = 0 }: D
     cluster.apply(command);
     if (command.type === "cancel-split") cluster.apply({ type: "begin-split", shard: 0 });
   };
-  const call = async (to: number, _call: unknown, _request: unknown, limits: RequestScope) => {
+  const call = async (to: number, _call: unknown, _request: unknown, scope: RequestScope) => {
     if (to === 1) return replica.split.cloned();
-    await Promise.race([cloned(peerCloneMs), sleep(clock, limits.timeoutMs)]);
+    await Promise.race([cloned(peerCloneMs), sleep(clock, scope.timeoutMs)]);
     if (leftMs("seal", peerCloneMs) > 0) throw new KvError({ code: "TIMED_OUT", message: "slow" });
   };
   const map = {

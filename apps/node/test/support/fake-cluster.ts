@@ -189,7 +189,7 @@ export class FakeReplica implements ShardReplica {
     return this.belief ?? this.#state.leader;
   }
 
-  async propose(command: Uint8Array, _limits: RequestScope): Promise<Uint8Array> {
+  async propose(command: Uint8Array, _scope: RequestScope): Promise<Uint8Array> {
     const state = this.#state;
     const decoded = decodeCommand(Uint8Array.from(command));
     await Promise.resolve();
@@ -210,7 +210,7 @@ export class FakeReplica implements ShardReplica {
     keyspace: number,
     keys: readonly Uint8Array[],
     freshness: Freshness,
-    _limits: RequestScope,
+    _scope: RequestScope,
   ): Promise<readonly ReadEntry[]> {
     this.reads.push({ keys: keys.length, freshness });
     await Promise.resolve();
@@ -225,12 +225,12 @@ export class FakeReplica implements ShardReplica {
     return readPage(this.#state, range, page, () => Promise.resolve());
   }
 
-  async changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory> {
+  async changes(from: number | "now", waitMs: number, scope: RequestScope): Promise<ShardHistory> {
     await Promise.resolve();
     this.#failIfDown();
     if (from === "now") return { type: "changes", changes: [], progress: this.#state.revision };
     if (from < this.floor) return { type: "compacted", oldest: this.floor };
-    if (waitMs > 0) await this.#state.whenNewer(from, limits.signal);
+    if (waitMs > 0) await this.#state.whenNewer(from, scope.signal);
     this.#failIfDown();
     return this.#state.history(from);
   }
@@ -350,7 +350,7 @@ export class FakeCluster {
       raiseFeatureLevel: () => Promise.resolve(),
       peers: fakePeers({
         isReachable: (to) => !this.cuts.has(`${node}>${to}`),
-        call: (to, method, body, limits) => this.#call(node, to, { method, body, limits }),
+        call: (to, method, body, scope) => this.#call(node, to, { method, body, scope }),
       }),
     };
     const random = new SeededRandom(node);
@@ -360,9 +360,9 @@ export class FakeCluster {
   async #call(
     from: number,
     to: number,
-    call: { readonly method: string; readonly body: Uint8Array; readonly limits: RequestScope },
+    call: { readonly method: string; readonly body: Uint8Array; readonly scope: RequestScope },
   ): Promise<Uint8Array> {
-    const { method, body, limits } = call;
+    const { method, body, scope } = call;
     if (this.cuts.has(`${from}>${to}`)) {
       throw new KvError({ code: "PEER_UNREACHABLE", message: `${from} does not reach ${to}` });
     }
@@ -372,11 +372,11 @@ export class FakeCluster {
     if (handler === undefined) throw new Error(`${method} is not served`);
     if (this.silent.has(to)) {
       await new Promise<void>((resolve) => {
-        this.clock.schedule(limits.timeoutMs, resolve);
+        this.clock.schedule(scope.timeoutMs, resolve);
       });
       throw new KvError({ code: "TIMED_OUT", message: "silent", outcome: "unknown" });
     }
-    const answer = await handler(from, body, limits);
+    const answer = await handler(from, body, scope);
     if (this.cuts.has(`${to}>${from}`)) {
       throw new KvError({ code: "PEER_UNREACHABLE", message: "lost", outcome: "unknown" });
     }

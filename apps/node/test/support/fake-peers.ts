@@ -5,7 +5,7 @@ import { withCodecs } from "../../src/peer/peer-network.js";
 /** A test's network, which carries encoded bodies by the names of their calls. */
 interface Wire {
   serve(method: string, handler: PeerHandler): unknown;
-  call(to: number, method: string, body: Uint8Array, limits: RequestScope): Promise<Uint8Array>;
+  call(to: number, method: string, body: Uint8Array, scope: RequestScope): Promise<Uint8Array>;
   isReachable(to: number): boolean;
 }
 
@@ -19,10 +19,10 @@ export function fakePeers(wire: Partial<Wire>, self = 0): PeerCalls {
       handlers.set(call.name, handler);
       wire.serve?.(call.name, withCodecs(call, handler));
     },
-    async call(to, call, request, limits) {
-      if (to === self) return handlers.get(call.name)!(request as never, limits, self) as never;
-      const answer = await wire.call!(to, call.name, call.request.encode(request), limits);
-      return call.answer.decode(answer, limits.memory);
+    async call(to, call, request, scope) {
+      if (to === self) return handlers.get(call.name)!(request as never, scope, self) as never;
+      const answer = await wire.call!(to, call.name, call.request.encode(request), scope);
+      return call.answer.decode(answer, scope.memory);
     },
   };
 }

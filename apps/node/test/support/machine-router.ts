@@ -48,8 +48,8 @@ export async function openMachineRouter() {
     },
   };
   const router = new Router({ view, clock, random: new SeededRandom(1) }, KV_LIMITS);
-  const limits = { timeoutMs: 5_000 };
-  const call: WriteCall = { keyspace: router.keyspace(""), writeId: undefined, limits };
+  const scope = { timeoutMs: 5_000 };
+  const call: WriteCall = { keyspace: router.keyspace(""), writeId: undefined, limits: scope };
   return { router, call, controls, clock };
 }
 

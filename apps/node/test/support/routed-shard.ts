@@ -79,9 +79,9 @@ export class RoutedShard {
   }
 
   async entry(key: string, keyspace = "default"): Promise<Entry | undefined> {
-    const { limits } = this.call;
+    const { limits: scope } = this.call;
     const named = this.router.keyspace(keyspace);
-    return (await this.settled(this.router.get(named, bytes(key), LINEARIZABLE, limits))).entry;
+    return (await this.settled(this.router.get(named, bytes(key), LINEARIZABLE, scope))).entry;
   }
 
   async get(key: string): Promise<string | undefined> {

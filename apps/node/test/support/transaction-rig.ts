@@ -60,14 +60,14 @@ export class TransactionRig {
   }
 
   async read(key: Uint8Array): Promise<KeyRead & { value: string | undefined }> {
-    const { keyspace, limits } = this.call();
-    const { entry } = await this.router.get(keyspace, key, LINEARIZABLE, limits);
+    const { keyspace, limits: scope } = this.call();
+    const { entry } = await this.router.get(keyspace, key, LINEARIZABLE, scope);
     return { key, revision: entry?.revision ?? 0, value: text(entry?.value) };
   }
 
   async values(keys: Uint8Array[], router = this.router): Promise<(string | undefined)[]> {
-    const { keyspace, limits } = this.call();
-    const reads = await router.getMany(keyspace, { keys, ranges: [] }, limits);
+    const { keyspace, limits: scope } = this.call();
+    const reads = await router.getMany(keyspace, { keys, ranges: [] }, scope);
     return reads!.map(({ entry }) => text(entry?.value));
   }
 
@@ -99,9 +99,9 @@ export class TransactionRig {
       const real = this.replicas.find((one) => one.shard === shard && one.isLeader);
       const intercepted: Partial<ShardReplica> | undefined = real && {
         isLeader: true,
-        propose: (command, limits) =>
+        propose: (command, scope) =>
           intercept(`${decodeCommand(command).body.type} ${shard}`, () =>
-            real.propose(command, limits),
+            real.propose(command, scope),
           ),
         inspect: (...args) => intercept(`inspect ${shard}`, () => real.inspect(...args)),
         validate: (...args) => intercept(`validate ${shard}`, () => real.validate(...args)),

@@ -230,8 +230,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     {
       name: "aborted-write-counts-as-not-applied",
       file: "packages/client/src/call/attempts.ts",
-      before: 'phase === "sent" && this.#nature.writes',
-      after: 'phase === "sent" && this.#nature.writes && scope.end?.kind !== "aborted"',
+      before: 'phase === "sent" && this.#policy.writes',
+      after: 'phase === "sent" && this.#policy.writes && scope.end?.kind !== "aborted"',
       needs: ["ledger", "overload"],
     },
   ]),
@@ -287,7 +287,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     },
     {
       name: "resumed-watch-begins-now",
-      file: "apps/node/src/routing/watch/shard-follower.ts",
+      file: "apps/node/src/routing/watch/shard-watch-reader.ts",
       before: "this.#at ??= now;",
       after: "this.#at = now;",
       needs: ["watches", "kill"],
@@ -348,7 +348,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     },
     {
       name: "holder-trusts-its-lock-after-a-sleep",
-      file: "packages/client/src/features/locks/hold-timer.ts",
+      file: "packages/client/src/features/locks/lease-timer.ts",
       before: "wallMs: clock.wallMs?.() }",
       after: "wallMs: undefined }",
       needs: ["locks"],

@@ -70,7 +70,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
   {
     name: "second-read-pass-is-skipped",
     file: `${COORDINATOR}/consistent-read.ts`,
-    before: "requests.validate(part, vote.revision, deadline.limits())",
+    before: "requests.validate(part, vote.revision, deadline.scope())",
     after: "true",
     suits: ({ settings }) => settings.shards > 2,
   },

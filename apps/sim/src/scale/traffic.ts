@@ -34,8 +34,8 @@ export class Traffic {
       this.#add("reports", 1);
       this.#add("report bytes", body.length);
     };
-    prototype.call = function counted(to, method, request, limits) {
-      const answer = call.bind(this)(to, method, request, limits);
+    prototype.call = function counted(to, method, request, scope) {
+      const answer = call.bind(this)(to, method, request, scope);
       if (method.name !== "nodeStatus") return answer;
       return answer.then((report) => {
         count(method.answer.encode(report));

@@ -30,7 +30,7 @@ async function eventually(
 }
 
 /** One unbroken history, read by watches that each go on where the last one was left. */
-class Follower {
+class WatchReader {
   readonly #client: SimClient;
   readonly #pauseChance: number;
   readonly #values = new Map<string, string>();
@@ -122,15 +122,15 @@ class Follower {
 export const watches: Workload = (cluster) => {
   const changes: Change[] = [];
   const refused: string[] = [];
-  const followers: Follower[] = [];
+  const readers: WatchReader[] = [];
   const watcher = cluster.world.dice.pick(cluster.clients);
-  const latest = new Map<number, Follower>();
+  const latest = new Map<number, WatchReader>();
   const keepFollowing = async (lane: number, pauseChance: number): Promise<void> => {
     for (;;) {
-      const follower = new Follower(watcher, pauseChance);
-      followers.push(follower);
-      latest.set(lane, follower);
-      if (!(await follower.follow())) return;
+      const reader = new WatchReader(watcher, pauseChance);
+      readers.push(reader);
+      latest.set(lane, reader);
+      if (!(await reader.follow())) return;
       cluster.count("watches compacted");
       // The history is far from full, and survives everything but crashes and disk errors.
       const hadErrors = cluster.victim || cluster.nodes.some((node) => node.hadDiskErrors);
@@ -162,10 +162,10 @@ export const watches: Workload = (cluster) => {
     eventually(judge, "watches complete", async () => {
       const haveBegun = PAUSE_CHANCES.every((_, lane) => latest.get(lane)?.hasBegun);
       if (watcher.process.isAlive && !haveBegun) return "a watch did not start";
-      const phantom = refused.find((value) => followers.some((one) => one.wasTold(value)));
+      const phantom = refused.find((value) => readers.some((one) => one.wasTold(value)));
       if (phantom !== undefined)
         return `${watcher.name} received ${phantom}, which was not applied`;
-      const [change] = followers.flatMap((follower) => follower.missing(changes) ?? []);
+      const [change] = readers.flatMap((reader) => reader.missing(changes) ?? []);
       return change && `${watcher.name} never received ${change.key}@${change.revision}`;
     });
 };

@@ -13,9 +13,9 @@ import { isEverything, selectKeyspaces, TRANSFER_OPTIONS, toSelection } from "..
 import { type BackupStorage, isStorage, listNames } from "../model/storage.js";
 import { memoryStorage } from "../storage/memory-storage.js";
 import { isUrl } from "../storage/open-storage.js";
+import { BackupFollower, type Timing } from "./backup-follower.js";
 import { checkCluster } from "./cut-writer.js";
 import { FeedStore } from "./feed-store.js";
-import { Follower, type Timing } from "./follower.js";
 import { toStorage } from "./location.js";
 import { openWhileSpooling } from "./offline-start.js";
 import { guardTarget } from "./target-guard.js";
@@ -86,7 +86,7 @@ export async function followBackup(
     // Without this copy, only a start during an outage fails.
     await copy.write(FEED_FILE, await store.header()).catch(() => {});
     const target = guardTarget(store, calls.clock);
-    return await new Follower(calls, target, options, timing, spoolOf(store)).run(end.signal);
+    return await new BackupFollower(calls, target, options, timing, spoolOf(store)).run(end.signal);
   } finally {
     stopListening?.();
     cancel?.();

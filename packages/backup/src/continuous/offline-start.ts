@@ -4,9 +4,9 @@ import { reasonOf, waitFor } from "@titan/platform";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { BackupError, isBackupError, isPermanent, permanent } from "../model/errors.js";
 import { memoryStorage } from "../storage/memory-storage.js";
+import type { Timing } from "./backup-follower.js";
 import { CutWriter } from "./cut-writer.js";
 import type { FeedStore } from "./feed-store.js";
-import type { Timing } from "./follower.js";
 import { Spool, type SpoolDeps } from "./spool.js";
 
 const ROUND_MS = 1_000;

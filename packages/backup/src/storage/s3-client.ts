@@ -61,7 +61,7 @@ export interface S3Request {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: readonly Uint8Array[];
   /** The store may be silent for this many idle timeouts. @default 1 */
-  readonly patience?: number;
+  readonly timeoutFactor?: number;
   /** Replaces the caller's signal, for cleaning up after it has fired. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -174,7 +174,7 @@ export class S3Client {
     }
     const link = {
       ca: this.#ca,
-      idleMs: Math.min(this.#ports.idleMs * (request.patience ?? 1), 2 ** 31 - 1),
+      idleMs: Math.min(this.#ports.idleMs * (request.timeoutFactor ?? 1), 2 ** 31 - 1),
       signal: request.signal ?? this.#ports.signal,
     };
     const parameters = Object.entries(query).flatMap(([name, value]) =>

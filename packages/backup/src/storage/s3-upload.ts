@@ -21,7 +21,7 @@ const MAX_PARTS = 10_000;
 /** Limits each request that cleans up after a failure. */
 const CLEANUP_MS = 10_000;
 /** Joining the parts can take minutes, and not every store sends something meanwhile. */
-const COMPLETION_PATIENCE = 20;
+const COMPLETION_TIMEOUT_FACTOR = 20;
 
 /**
  * Some stores require parts of equal size, so they grow only after 62.5 GiB. They then double every
@@ -228,7 +228,7 @@ class Upload implements ObjectWriter {
     ];
     const headers = { "content-type": "application/xml" };
     const target = { action: "write", key: this.#key, query: { uploadId } };
-    return { ...target, method: "POST", headers, body, patience: COMPLETION_PATIENCE };
+    return { ...target, method: "POST", headers, body, timeoutFactor: COMPLETION_TIMEOUT_FACTOR };
   }
 
   async #abort(uploadId: string, signal?: AbortSignal): Promise<void> {

@@ -11,7 +11,6 @@ import type { BitcaskStats, OpenReport } from "../model/stats.js";
 import { unlessFull } from "../model/system/io-errors.js";
 import type { StoreTime } from "../model/time/store-time.js";
 import { withCorrection } from "../model/time/time-record.js";
-import { ChangeFeed } from "./change-feed.js";
 import { Merger } from "./merge/merge.js";
 import { ImageSaver } from "./open/image-saver.js";
 import type { IndexImageFile } from "./open/index-image-file.js";
@@ -22,6 +21,7 @@ import { RecordReader } from "./read/record-reader.js";
 import { Scans } from "./read/scan.js";
 import { ValueCache } from "./read/value-cache.js";
 import type { StoreParts } from "./store-parts.js";
+import { WatchFeed } from "./watch-feed.js";
 import { WriteApplier } from "./write/write-applier.js";
 import { WriteQueue } from "./write/write-queue.js";
 
@@ -43,7 +43,7 @@ export class Store {
   readonly time: StoreTime;
   readonly reader: RecordReader;
   readonly scans = new Scans(this);
-  readonly feed = new ChangeFeed();
+  readonly feed = new WatchFeed();
   readonly queue: WriteQueue;
   readonly merger: Merger;
   readonly saver: ImageSaver;

@@ -1,7 +1,7 @@
 /** Gives the backup package its connection, over the connections of the user's client. */
 
 import type { ClusterConnection, Probe } from "@titan/backup";
-import { READ, REPEATABLE_WRITE } from "../call/natures.js";
+import { READ, REPEATABLE_WRITE } from "../call/retry-policies.js";
 import type { TitanClient } from "../features/client/api.js";
 import type { KvClient } from "../features/client/kv-client.js";
 import { parseEndpoint } from "../model/endpoint-address.js";
@@ -23,9 +23,9 @@ export function connectionOf(given: BackupClient): ClusterConnection {
     random: caller.context.random,
     endpoints: caller.options.endpoints.map(({ address }) => address),
     async call(method, request, options, kind) {
-      const nature = kind === "read" ? READ : REPEATABLE_WRITE;
+      const policy = kind === "read" ? READ : REPEATABLE_WRITE;
       // Both packages derive these types from the contract, in ways that the compiler cannot relate.
-      return (await caller.call(method as never, request as never, options, nature)).answer;
+      return (await caller.call(method as never, request as never, options, policy)).answer;
     },
     keys: (keyspace, range) => bytes(keyspace).keys(range),
     entries: (keyspace, range) => bytes(keyspace).entries(range),

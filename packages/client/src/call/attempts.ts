@@ -3,7 +3,7 @@
  *
  * - Temporary failures are retried until the deadline, or `maxAttempts` times.
  * - A retry of a call that reached a server takes a token from the retry budget.
- * - A write whose outcome is unknown is sent again only if the call's nature allows that.
+ * - A write whose outcome is unknown is sent again only if its retry policy allows that.
  * - Once any try of a write had an unknown outcome, so has the error of the call.
  */
 import { equalJitterMs, fullJitterMs, reasonOf } from "@titan/platform";
@@ -18,7 +18,7 @@ import {
 import { type Clock, type Logger, type Random, RpcFailure } from "../model/ports.js";
 import { ConnectFailure, type EndpointPool, type Route } from "../routing/endpoint-pool.js";
 import type { LeaderRoutes } from "../routing/leader-routes.js";
-import { type CallNature, judge, toClientError } from "../transport/failure-mapping.js";
+import { judge, type RetryPolicy, toClientError } from "../transport/failure-mapping.js";
 import type { RetryBudget } from "./backoff.js";
 
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
@@ -63,7 +63,7 @@ export interface Destination {
 export class Attempts {
   readonly #context: CallContext;
   readonly #scope: CallScope;
-  readonly #nature: CallNature;
+  readonly #policy: RetryPolicy;
   readonly #destination: Destination;
   #count = 0;
   #last: ClientError | undefined;
@@ -79,12 +79,12 @@ export class Attempts {
   constructor(
     context: CallContext,
     scope: CallScope,
-    nature: CallNature,
+    policy: RetryPolicy,
     destination: Destination = {},
   ) {
     this.#context = context;
     this.#scope = scope;
-    this.#nature = nature;
+    this.#policy = policy;
     this.#destination = destination;
     this.#prefers = destination.prefers;
   }
@@ -100,7 +100,7 @@ export class Attempts {
     if (route === undefined) return this.#find(undefined);
     if (this.#isInDoubt(route)) {
       // A read that can move need not wait: it moves as soon as the probe is late.
-      const canMove = !this.#nature.writes && this.#scope.onSlow !== undefined;
+      const canMove = !this.#policy.writes && this.#scope.onSlow !== undefined;
       if (!canMove || route.link.health !== "fit") return this.#find(route);
       void this.#context.routes.health.check(route);
     }
@@ -143,7 +143,7 @@ export class Attempts {
     }
     if (!(error instanceof RpcFailure)) throw this.#defect(error, endpoint);
 
-    const verdict = judge(error, this.#nature);
+    const verdict = judge(error, this.#policy);
     if (verdict.endpoint === "broken") route.link.broke(route.connection, error.message);
     else route.link.heard();
     if (verdict.endpoint !== "fine") {
@@ -169,7 +169,7 @@ export class Attempts {
   /** Another node that a read may also go to now. This adds load, so it takes a retry token. */
   takeHedge(): string | undefined {
     const { pool, budget } = this.#context;
-    const target = this.#nature.writes ? undefined : pool.besides(this.#lastEndpoint);
+    const target = this.#policy.writes ? undefined : pool.besides(this.#lastEndpoint);
     return target && this.#scope.remainingMs() >= 1 && budget.take() ? target : undefined;
   }
 
@@ -190,8 +190,8 @@ export class Attempts {
     }
     if (this.#count >= this.#maxAttempts || !budget.take()) return false;
     // The current try may still be applied, whatever becomes of the next one.
-    if (route.link.isBalanced) this.#copies += Number(this.#nature.writes);
-    else this.#uncertain ||= this.#nature.writes;
+    if (route.link.isBalanced) this.#copies += Number(this.#policy.writes);
+    else this.#uncertain ||= this.#policy.writes;
     // With another endpoint at hand this connection can stay, and is probed now and then.
     if (pool.besides(route.link.endpoint.address) === undefined) {
       this.#dropConnection(route, `no response for ${Math.round(silentMs)} ms`);
@@ -216,7 +216,7 @@ export class Attempts {
     const hasOther = pool.all().some(({ link }) => !tried.includes(link.endpoint.address));
     if (!hasOther) return this.leaveSilent();
     if (this.#count >= this.#maxAttempts || !budget.take()) return false;
-    this.#uncertain ||= this.#nature.writes;
+    this.#uncertain ||= this.#policy.writes;
     return true;
   }
 
@@ -248,17 +248,17 @@ export class Attempts {
 
   /** Whether two tries may be in flight at once, on different endpoints. */
   get mayOverlap(): boolean {
-    return this.#nature.mayOverlap === true && this.#destination.target === undefined;
+    return this.#policy.mayOverlap === true && this.#destination.target === undefined;
   }
 
   /** Makes the attempts for a parallel try, which avoids the silent endpoints. */
   beside(scope: CallScope, target?: string): Attempts {
     // Choosing a route would also move later calls away from a node that may be fine.
-    if (target !== undefined) return new Attempts(this.#context, scope, this.#nature, { target });
+    if (target !== undefined) return new Attempts(this.#context, scope, this.#policy, { target });
     const { besides = [] } = this.#destination;
     const silent = this.#lastEndpoint === undefined ? besides : [...besides, this.#lastEndpoint];
     const destination = { ...this.#destination, besides: silent };
-    return new Attempts(this.#context, scope, this.#nature, destination);
+    return new Attempts(this.#context, scope, this.#policy, destination);
   }
 
   /** False for the first parallel tries through a load balancer, which may pick the silent node again. */
@@ -286,7 +286,7 @@ export class Attempts {
     endpoint?: string,
   ): ClientError {
     const { end } = this.#scope;
-    const sent = phase === "sent" && this.#nature.writes;
+    const sent = phase === "sent" && this.#policy.writes;
     const outcome = this.#outcomeWith(sent ? "unknown" : "not-applied");
     const init = { outcome, endpoint, attempts: this.#count, cause: end?.cause ?? this.#last };
     if (end?.kind === "closed") return closedError(init);
@@ -402,7 +402,7 @@ export class Attempts {
   #defect(cause: unknown, endpoint: string): ClientError {
     return new ClientError({
       code: "CLIENT_INTERNAL",
-      outcome: this.#outcomeWith(this.#nature.writes ? "unknown" : "not-applied"),
+      outcome: this.#outcomeWith(this.#policy.writes ? "unknown" : "not-applied"),
       message: `${endpoint}: ${reasonOf(cause)}`,
       endpoint,
       attempts: this.#count,

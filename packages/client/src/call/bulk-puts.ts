@@ -38,16 +38,16 @@ export async function putAll(
     ...options,
     timeoutMs: wholeMs(deadlineMs - clock.monotonicMs()),
   });
-  const nature = { writes: true, retryUnknown: retryUnknown === true, isOnOneShard: true };
+  const policy = { writes: true, retryUnknown: retryUnknown === true, isOnOneShard: true };
   const writes = new Writes();
   const refused: Group[] = [];
   const sendOne = (put: PutRequest, one: CallOptions): Promise<unknown> =>
-    writes.track(caller.call("put", put, one, nature));
+    writes.track(caller.call("put", put, one, policy));
   const sendGroup = async (group: Group, one: CallOptions): Promise<unknown> => {
     if (refused.length > 0) return refused.push(group);
     if (group.length === 1) return sendOne(group[0] as PutRequest, one);
     try {
-      return await writes.track(caller.call("batch", batchOf(group), one, nature));
+      return await writes.track(caller.call("batch", batchOf(group), one, policy));
     } catch (error) {
       const isRefused = isClientError(error) && error.outcome === "not-applied";
       if (!isRefused || !REFUSALS.has(error.code)) throw error;

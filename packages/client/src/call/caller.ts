@@ -16,12 +16,12 @@ import type { CallOptions, ReadOptions } from "../model/requests.js";
 import { ClusterIdentity, WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { EndpointPool } from "../routing/endpoint-pool.js";
 import { LeaderRoutes } from "../routing/leader-routes.js";
-import type { CallNature } from "../transport/failure-mapping.js";
+import type { RetryPolicy } from "../transport/failure-mapping.js";
 import { Attempts, type CallContext, type Destination } from "./attempts.js";
 import { RetryBudget } from "./backoff.js";
 import { CallSlots, type Slot } from "./call-slots.js";
 import { KeyspaceKinds, type KeyspaceRequest, needsConsensus } from "./keyspace-kinds.js";
-import { natureOf, READ, RECOGNISED_WRITE } from "./natures.js";
+import { READ, RECOGNISED_WRITE, retryPolicyOf } from "./retry-policies.js";
 import { answerOr, type Method, type Result, Sending } from "./sending.js";
 import { Sessions } from "./sessions.js";
 
@@ -36,7 +36,7 @@ const MAX_ISOLATED_SCOPES = 2_048;
 
 type HedgedOptions = CallOptions & Pick<ReadOptions, "hedgeAfterMs">;
 
-export interface Holding {
+export interface HeldLease {
   /** Fires the signal and deletes what it can in time; the rest expires. Never rejects. */
   giveBack(options: CallOptions): Promise<void>;
 }
@@ -46,7 +46,7 @@ type Call = (typeof CALLS)[Method];
 export class Caller {
   readonly context: CallContext;
   /** The locks, leaderships and leases that are given back when the client closes. */
-  readonly holdings = new Set<Holding>();
+  readonly holdings = new Set<HeldLease>();
   onClose: (() => void) | undefined;
   readonly #kinds: KeyspaceKinds;
   readonly #slots: CallSlots;
@@ -103,7 +103,7 @@ export class Caller {
 
   /**
    * Makes one call, within the interceptors.
-   * @param nature given only where it differs from what the contract says about the method
+   * @param policy given only where it differs from what the contract says about the method
    * @param target address of the only endpoint that will do
    * @returns the answer, and the address of the endpoint that gave it
    */
@@ -111,20 +111,20 @@ export class Caller {
     method: M,
     request: UnaryCalls[M][0],
     options: HedgedOptions | undefined,
-    nature?: CallNature,
+    policy?: RetryPolicy,
     target?: string,
   ): Promise<Result<M>> {
     const { interceptors, timeoutMs } = this.options;
-    if (interceptors.length === 0) return this.#dispatch(method, request, nature, options, target);
+    if (interceptors.length === 0) return this.#dispatch(method, request, policy, options, target);
     const about: InterceptedCall = {
       method,
       keyspace: keyspaceOf(request),
       key: keyOf(CALLS[method], request),
       timeoutMs: options?.timeoutMs ?? timeoutMs,
     };
-    const { writes } = nature ?? natureOf(CALLS[method]);
+    const { writes } = policy ?? retryPolicyOf(CALLS[method]);
     return new InterceptorChain(interceptors, about, writes, () =>
-      this.#dispatch(method, withTraceparent(request, about.traceparent), nature, options, target),
+      this.#dispatch(method, withTraceparent(request, about.traceparent), policy, options, target),
     ).run();
   }
 
@@ -135,7 +135,7 @@ export class Caller {
   #dispatch<M extends Method>(
     method: M,
     request: UnaryCalls[M][0],
-    nature: CallNature | undefined,
+    policy: RetryPolicy | undefined,
     options: HedgedOptions | undefined,
     target: string | undefined,
   ): Promise<Result<M>> {
@@ -144,9 +144,9 @@ export class Caller {
     // The default keyspace is always a Raft keyspace, and the server refuses transactions elsewhere.
     const isDefault = onKeys.keyspace === "" && onKeys.quorum === undefined;
     if (!isOnKeys || isDefault || service === "transaction") {
-      return this.#make(method, request, nature, options, { target });
+      return this.#make(method, request, policy, options, { target });
     }
-    const feature = nature?.needsRaftFor;
+    const feature = policy?.needsRaftFor;
     const isOnce = hasWriteId && this.options.exactlyOnce;
     if (feature !== undefined || (isOnce && !QUORUM_WRITES.has(method))) {
       this.#kinds.doubtQuorum(onKeys.keyspace);
@@ -156,14 +156,14 @@ export class Caller {
       // Without a session, the write must be refused if the keyspace has become a Raft keyspace.
       const isGuarded = isQuorum && isOnce && QUORUM_WRITES.has(method);
       const sent = isGuarded ? { ...request, quorum: onKeys.quorum ?? quorumMessage({}) } : request;
-      return this.#make(method, sent, nature, rest, { target, isQuorum });
+      return this.#make(method, sent, policy, rest, { target, isQuorum });
     });
   }
 
   async #make<M extends Method>(
     method: M,
     request: UnaryCalls[M][0],
-    nature: CallNature | undefined,
+    policy: RetryPolicy | undefined,
     options: HedgedOptions | undefined,
     { target, isQuorum = false }: Destination = {},
   ): Promise<Result<M>> {
@@ -173,12 +173,12 @@ export class Caller {
     const scope = this.openScope(options, slowMs);
     const call = CALLS[method];
     // A commit has a write id even without `exactlyOnce`, unless it only validates reads.
-    const wantsId = method === "commit" ? nature !== READ : this.options.exactlyOnce;
+    const wantsId = method === "commit" ? policy !== READ : this.options.exactlyOnce;
     const isOnce = wantsId && call.hasWriteId && !isQuorum;
-    const isRouted = isQuorum || nature?.isOnOneShard === true || !isForAnyNode(request);
+    const isRouted = isQuorum || policy?.isOnOneShard === true || !isForAnyNode(request);
     const key = isRouted ? keyOf(call, request) : undefined;
     const destination = { target, key, isQuorum };
-    const safely = isOnce ? RECOGNISED_WRITE : (nature ?? natureOf(call));
+    const safely = isOnce ? RECOGNISED_WRITE : (policy ?? retryPolicyOf(call));
     const attempts = new Attempts(this.context, scope, safely, destination);
     // Quorum calls need no leader, so they must not wait behind the calls that do.
     const slotKey = isQuorum ? undefined : key;
@@ -194,7 +194,7 @@ export class Caller {
         const isOptional = this.options.sessionsAreOptional === true && method !== "commit";
         const result = await this.#sessions.sendOnce(sending, isOptional);
         if (result !== undefined) return result;
-        const plain = new Attempts(this.context, scope, nature ?? natureOf(call), destination);
+        const plain = new Attempts(this.context, scope, policy ?? retryPolicyOf(call), destination);
         return await new Sending(method, request, scope, plain).send();
       }
       if (hedgeAfterMs === undefined) return await sending.send();

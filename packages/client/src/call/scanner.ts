@@ -14,7 +14,7 @@ import type { Route } from "../routing/endpoint-pool.js";
 import { connectionLost } from "../transport/failure-mapping.js";
 import { Attempts } from "./attempts.js";
 import type { Caller } from "./caller.js";
-import { READ } from "./natures.js";
+import { READ } from "./retry-policies.js";
 
 const LATE = "timed out waiting for the next page";
 /** How long a server may take to end a stream after its last page. */

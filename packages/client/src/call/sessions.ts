@@ -3,7 +3,7 @@ import type { OpenSessionResponse, SessionShard } from "@titan/proto";
 import type { CallScope } from "../model/call-scope.js";
 import { isClientError, withOutcome } from "../model/errors.js";
 import { Attempts, type CallContext } from "./attempts.js";
-import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "./natures.js";
+import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "./retry-policies.js";
 import { type Method, type Result, Sending } from "./sending.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
 

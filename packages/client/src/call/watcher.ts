@@ -12,7 +12,7 @@ import { Attempts } from "./attempts.js";
 import { CallLimiter } from "./call-limiter.js";
 import type { Caller } from "./caller.js";
 import type { HistoryPlaces, Repeats } from "./history-places.js";
-import { READ } from "./natures.js";
+import { READ } from "./retry-policies.js";
 
 /** One frame of a watch: changes in order within each shard, or only progress. */
 export interface ChangeGroup {

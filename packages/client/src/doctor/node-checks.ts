@@ -98,7 +98,7 @@ function isUp(nodeId: string, { nodes }: ClusterStatus): boolean {
 /** Warns of nodes whose cluster map is out of date. */
 export function checkMaps(views: readonly View[], best: ClusterStatus): readonly Observation[] {
   const newest = Math.max(...views.map(({ cluster }) => cluster.epoch));
-  // Each report of a follower changes the map, and may come between two nodes' answers.
+  // Each report of a backup follower changes the map, and may come between two nodes' answers.
   const slack = best.backups?.continuous.filter(({ silent }) => !silent).length ?? 0;
   return views
     .filter(({ cluster }) => cluster.epoch < newest - slack)

@@ -7,7 +7,7 @@
 
 import { isRecord, posixCode, reasonOf } from "@titan/platform";
 import { ERROR_DOMAIN, type PipelineFailure } from "@titan/proto";
-import { READ } from "../call/natures.js";
+import { READ } from "../call/retry-policies.js";
 import { RpcFailure } from "../model/ports.js";
 import { connectionLost, judge, STATUS } from "../transport/failure-mapping.js";
 import type { ResolvedFetchOptions } from "./fetch-options.js";

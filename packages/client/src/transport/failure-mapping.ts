@@ -74,7 +74,7 @@ const CODE_OF_STATUS: Readonly<Record<number, ClientErrorCode>> = {
 };
 
 /** What a call may do, which decides how its failures are treated. */
-export interface CallNature {
+export interface RetryPolicy {
   /** Whether the call changes anything. */
   readonly writes: boolean;
   /** Whether the call may safely happen twice. */
@@ -96,10 +96,10 @@ export interface Verdict {
   readonly endpoint: "broken" | "elsewhere" | "fine";
 }
 
-export function judge(failure: RpcFailure, nature: CallNature): Verdict {
+export function judge(failure: RpcFailure, policy: RetryPolicy): Verdict {
   const code = codeOf(failure);
-  const outcome = nature.writes ? outcomeOf(failure) : "not-applied";
-  const safe = outcome === "not-applied" || nature.retryUnknown;
+  const outcome = policy.writes ? outcomeOf(failure) : "not-applied";
+  const safe = outcome === "not-applied" || policy.retryUnknown;
   const verdict = {
     code,
     outcome,
@@ -107,7 +107,7 @@ export function judge(failure: RpcFailure, nature: CallNature): Verdict {
     endpoint: endpointOf(failure),
   };
   // A retry only takes the place of the refused copy, but the first may have been applied.
-  return nature.writes && failure.mayBeOfCopy ? { ...verdict, outcome: "unknown" } : verdict;
+  return policy.writes && failure.mayBeOfCopy ? { ...verdict, outcome: "unknown" } : verdict;
 }
 
 function codeOf(failure: RpcFailure): ClientErrorCode {

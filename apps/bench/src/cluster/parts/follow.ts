@@ -7,7 +7,7 @@ import { startWorker } from "../../processes.js";
 import { cpuMicros } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part } from "../stage.js";
-import type { startFollower } from "../workers/follower.js";
+import type { startBackupFollower } from "../workers/follower.js";
 
 const PEAK_CALLERS = 1024;
 const BATCH_PUTS = 1_000;
@@ -45,7 +45,7 @@ export function follow(keys: number): Part {
     const followed = async () => {
       const endpoints = titan.nodes.map(({ address }) => address);
       const setup = { endpoints, directory: await mkdtemp(join(directory, "feed-")) };
-      const worker = stage.use(await startWorker<typeof startFollower>("follower", setup));
+      const worker = stage.use(await startWorker<typeof startBackupFollower>("follower", setup));
       let baseLagMs = 0;
       for (let seconds = 0, isDone = false; !isDone; seconds += 1) {
         if (seconds === MAX_BASE_SECONDS) throw new Error("the first full backup did not finish");

@@ -4,7 +4,7 @@ import { type FollowProgress, followBackup } from "@titan/client/backup";
 import { serve } from "../../processes.js";
 
 /** Answers any order with the figures since the last one. */
-export async function startFollower(setup: { endpoints: string[]; directory: string }) {
+export async function startBackupFollower(setup: { endpoints: string[]; directory: string }) {
   let last: FollowProgress | undefined;
   let maxLagMs = 0;
   const noteLag = (): void => {
@@ -27,4 +27,4 @@ export async function startFollower(setup: { endpoints: string[]; directory: str
   };
 }
 
-serve(startFollower);
+serve(startBackupFollower);

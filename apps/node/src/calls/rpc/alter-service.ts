@@ -27,7 +27,7 @@ export function createAlterService(
   calls: Calls,
 ): ServiceHandlers<"alter"> {
   const change = async (need: string, command: MapCommand) => {
-    await requireFeatureLevel(cluster(), FEATURE_LEVELS.corrections, need);
+    await requireFeatureLevel(cluster(), FEATURE_LEVELS.alterations, need);
     await changeEverywhere(cluster(), command);
     return {};
   };
@@ -69,7 +69,7 @@ export function createAlterService(
         Math.floor(clusterClock.nowMs()),
         featureLevelOf(map.current),
       );
-      await requireFeatureLevel(cluster(), FEATURE_LEVELS.corrections, RECORD);
+      await requireFeatureLevel(cluster(), FEATURE_LEVELS.backupReports, RECORD);
       await meta.change(report, ADMIN_CHANGE);
       return {};
     }),

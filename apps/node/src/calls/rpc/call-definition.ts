@@ -37,7 +37,7 @@ export interface UnaryCall<Request, Response> extends CallRules<NoInfer<Request>
   /** Bytes that the request holds while it is in flight. */
   readonly requestBytes: (request: NoInfer<Request>) => number;
   readonly responseBytes: ResponseSize<NoInfer<Request>, NoInfer<Response>>;
-  readonly serve: (request: Request, limits: RequestScope) => Promise<Response>;
+  readonly serve: (request: Request, scope: RequestScope) => Promise<Response>;
 }
 
 /** A call with a stream of responses. */

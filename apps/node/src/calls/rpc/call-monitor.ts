@@ -185,7 +185,7 @@ function codeOf(error: unknown): string {
   return toKvError(error)?.code ?? "INTERNAL";
 }
 
-/** Puts the trace of a call into its limits or its context. */
+/** Puts the trace of a call into its scope or its context. */
 export function withTrace<Given>(given: Given, call: MonitoredCall | undefined): Given {
   const trace = call?.trace;
   return trace === undefined ? given : { ...given, trace };

@@ -254,7 +254,7 @@ export class Calls {
   page<Request, Response>(
     rules: StreamCall<Request, Response>,
     caller: Caller,
-    read: (request: Request, limits: RequestScope) => Promise<Response | undefined>,
+    read: (request: Request, scope: RequestScope) => Promise<Response | undefined>,
   ): Work<Request, Response, RequestScope> {
     const serve = async (request: Request, { timeoutMs, trace, memory }: RequestScope) => {
       const client = clientOf(caller);

@@ -87,8 +87,8 @@ export class KvCalls implements KvCallTable {
     onStandby: "refuse",
     requestBytes: ({ key, value }) => key.length + value.length,
     responseBytes: SMALL,
-    serve: async (request, limits) => {
-      const call = this.#call("put", request, limits);
+    serve: async (request, scope) => {
+      const call = this.#call("put", request, scope);
       if (call.keyspace.quorum) return quorumPut(this.#router, request, call);
       const { revision, shard } = await this.#router.put(request, call);
       return { revision, shard };
@@ -101,21 +101,21 @@ export class KvCalls implements KvCallTable {
     onStandby: "read",
     requestBytes: () => 0,
     responseBytes: { of: bytesOfEntry, inPipeline: bytesOfValues },
-    serve: async (request, limits) => {
+    serve: async (request, scope) => {
       const router = this.#router;
       const keyspace = router.keyspace(request.keyspace);
-      const catchingUp = request.read && router.awaitShards(request.read.atLeast, limits);
+      const catchingUp = request.read && router.awaitShards(request.read.atLeast, scope);
       if (catchingUp !== undefined) await catchingUp;
       const level = toKeyspaceLevel(request, keyspace, router);
       if (keyspace.quorum) {
-        const versions = await router.quorum.get(keyspace, request.key, level, limits);
+        const versions = await router.quorum.get(keyspace, request.key, level, scope);
         return fromQuorumRead(versions, request.quorum);
       }
       const { entry, shard, shardRevision, nowMs } = await router.get(
         keyspace,
         request.key,
         level,
-        limits,
+        scope,
       );
       return fromRead(entry, { shard, shardRevision, nowMs: this.#later(nowMs) });
     },
@@ -127,8 +127,8 @@ export class KvCalls implements KvCallTable {
     onStandby: "refuse",
     requestBytes: bytesOfKey,
     responseBytes: SMALL,
-    serve: async (request, limits) => {
-      const call = this.#call("delete", request, limits);
+    serve: async (request, scope) => {
+      const call = this.#call("delete", request, scope);
       if (call.keyspace.quorum) return quorumDelete(this.#router, request, call);
       const { existed, revision, shard } = await this.#router.delete(request.key, call);
       return { existed, revision, shard };
@@ -144,10 +144,10 @@ export class KvCalls implements KvCallTable {
     onStandby: "refuse",
     requestBytes: ({ operations }) => bytesOfSteps(operations),
     responseBytes: SMALL,
-    serve: async (request, limits) => {
+    serve: async (request, scope) => {
       refuseContext(request.quorum);
       const operations = request.operations.map(toWriteOperation);
-      const call = this.#call("batch", request, limits);
+      const call = this.#call("batch", request, scope);
       const positions = await this.#router.batch(operations, request.allowNonAtomic, call);
       return { revisions: [...positions] };
     },
@@ -163,8 +163,8 @@ export class KvCalls implements KvCallTable {
       inPipeline: ({ current }) => current?.value.length ?? 0,
       before: (_request, { valueBytes }) => valueBytes,
     },
-    serve: async (request, limits) => {
-      const call = this.#call("compareAndSet", request, limits);
+    serve: async (request, scope) => {
+      const call = this.#call("compareAndSet", request, scope);
       const { skipDefaultTtl: skippedDefaultTtl } = request;
       const result = await this.#router.compareAndSet(
         toCompareAndSet(request),
@@ -184,8 +184,8 @@ export class KvCalls implements KvCallTable {
     onStandby: "refuse",
     requestBytes: bytesOfKey,
     responseBytes: SMALL,
-    serve: async (request, limits) => {
-      const call = this.#call("increment", request, limits);
+    serve: async (request, scope) => {
+      const call = this.#call("increment", request, scope);
       const { value, revision, shard } = await this.#router.increment(request, call);
       return { value, revision, shard };
     },
@@ -197,8 +197,8 @@ export class KvCalls implements KvCallTable {
     onStandby: "refuse",
     requestBytes: bytesOfKey,
     responseBytes: SMALL,
-    serve: async (request, limits) => {
-      const call = this.#call("expire", request, limits);
+    serve: async (request, scope) => {
+      const call = this.#call("expire", request, scope);
       const { existed, revision, shard } = await this.#router.expire(request, call);
       return { existed, revision, shard };
     },
@@ -220,8 +220,8 @@ export class KvCalls implements KvCallTable {
         : "refuse",
     requestBytes: bytesOfTxn,
     responseBytes: TXN_RESULTS,
-    serve: async (request, limits) => {
-      const result = await this.#router.txn(toTxn(request), this.#call("txn", request, limits));
+    serve: async (request, scope) => {
+      const result = await this.#router.txn(toTxn(request), this.#call("txn", request, scope));
       return fromTxnAnswer(result, this.#later(result.nowMs));
     },
   };
@@ -243,11 +243,11 @@ export class KvCalls implements KvCallTable {
     onStandby: ({ operations }) => (operations.length === 0 ? "consistentRead" : "refuse"),
     requestBytes: bytesOfCommit,
     responseBytes: { of: ({ conflicts }) => sum(conflicts, ({ length }) => length) },
-    serve: (request, limits) => {
+    serve: (request, scope) => {
       // A quorum keyspace should refuse the transaction, not its write id.
       const keyspace = this.#router.keyspace(request.keyspace);
       const writeId = toWriteId("commit", request, keyspace.name);
-      const call = { keyspace, writeId, reservesId: request.writeId?.reserve, limits };
+      const call = { keyspace, writeId, reservesId: request.writeId?.reserve, limits: scope };
       return this.#router.commit(toCommit(request), call);
     },
   };
@@ -269,10 +269,10 @@ export class KvCalls implements KvCallTable {
       inPipeline: ({ results }) => sum(results, ({ value }) => value.length + RESULT_BYTES),
       atMost: ({ gets }, limits) => mostOfGets(gets.length, limits),
     },
-    serve: async ({ keyspace, gets, ranges }, limits) => {
+    serve: async ({ keyspace, gets, ranges }, scope) => {
       const router = this.#router;
       const request = { keys: gets.map(({ key }) => key), ranges: ranges.map(toBounds) };
-      const reads = await router.getMany(router.keyspace(keyspace), request, limits);
+      const reads = await router.getMany(router.keyspace(keyspace), request, scope);
       if (reads === undefined) return { results: [], rangesDiffer: true };
       const nowMs = this.#later(reads[0]?.nowMs ?? 0);
       return {
@@ -291,10 +291,10 @@ export class KvCalls implements KvCallTable {
       ...ENTRIES,
       before: (_, limits) => Math.max(MAX_TAKE_BYTES, limits.valueBytes),
     },
-    serve: async (request, limits) => {
+    serve: async (request, scope) => {
       const { range, reverse, limit, holdMs } = request;
       const take = { ...toBounds(range), reverse, limit, holdMs };
-      const taken = await this.#router.take(take, this.#call("take", request, limits));
+      const taken = await this.#router.take(take, this.#call("take", request, scope));
       return { entries: taken.map((one) => fromEntry(one.key, one, this.#later(one.nowMs))) };
     },
   };
@@ -306,9 +306,9 @@ export class KvCalls implements KvCallTable {
     onStandby: "refuse",
     requestBytes: bytesOfRange,
     responseBytes: SMALL,
-    serve: ({ range, cursor, keyspace, quorum }, limits) => {
+    serve: ({ range, cursor, keyspace, quorum }, scope) => {
       refuseContext(quorum);
-      const call = this.#call("deleteRange", { keyspace, writeId: undefined, quorum }, limits);
+      const call = this.#call("deleteRange", { keyspace, writeId: undefined, quorum }, scope);
       return this.#router.deleteRange({ ...toBounds(range), cursor }, call);
     },
   };
@@ -319,7 +319,7 @@ export class KvCalls implements KvCallTable {
     onStandby: "allow",
     requestBytes: () => 0,
     responseBytes: SMALL,
-    serve: async (request, limits) => {
+    serve: async (request, scope) => {
       const idleTimeoutMs = toIdleTimeout(request.idleTimeoutMs);
       const router = this.#router;
       if (request.extend !== undefined) {
@@ -329,15 +329,15 @@ export class KvCalls implements KvCallTable {
           sessionId,
           shard,
           idleTimeoutMs,
-          limits,
+          scope,
           shardCount,
         );
         return { ...session, idleTimeoutMs };
       }
       if (request.allowPartial === true) {
-        return { ...(await router.openPartialSession(idleTimeoutMs, limits)), idleTimeoutMs };
+        return { ...(await router.openPartialSession(idleTimeoutMs, scope)), idleTimeoutMs };
       }
-      return { sessionId: await router.openSession(idleTimeoutMs, limits), idleTimeoutMs };
+      return { sessionId: await router.openSession(idleTimeoutMs, scope), idleTimeoutMs };
     },
   };
 
@@ -347,9 +347,9 @@ export class KvCalls implements KvCallTable {
     onStandby: "allow",
     requestBytes: () => 0,
     responseBytes: SMALL,
-    serve: async ({ sessionId }, limits) => {
+    serve: async ({ sessionId }, scope) => {
       checkSessionId("session_id", sessionId);
-      await this.#router.closeSession(sessionId, limits);
+      await this.#router.closeSession(sessionId, scope);
       return {};
     },
   };
@@ -357,9 +357,9 @@ export class KvCalls implements KvCallTable {
   /** The first page of a scan, for a pipeline. @returns undefined if it is too large */
   firstPage(
     request: RequestOf<"scan">,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<ResponseOf<"scan"> | undefined> {
-    return firstPage(this.#shards(), request, limits);
+    return firstPage(this.#shards(), request, scope);
   }
 
   get #router(): Router {
@@ -375,7 +375,7 @@ export class KvCalls implements KvCallTable {
   #call(
     method: KvMethod,
     request: Pick<PutRequest, "keyspace" | "writeId" | "quorum">,
-    limits: RequestScope,
+    scope: RequestScope,
   ): WriteCall {
     const keyspace = this.#router.keyspace(request.keyspace);
     const { r, w } = toLevels(request.quorum, keyspace);
@@ -387,7 +387,7 @@ export class KvCalls implements KvCallTable {
       );
     }
     const writeId = toWriteId(method, request, keyspace.name);
-    return { keyspace, writeId, reservesId: request.writeId?.reserve, limits, r, w };
+    return { keyspace, writeId, reservesId: request.writeId?.reserve, limits: scope, r, w };
   }
 }
 

@@ -8,23 +8,23 @@ import { fromQuorumWrite } from "./quorum-codec.js";
 export async function quorumPut(
   router: Router,
   { key, value, ttlMs, quorum }: PutRequest,
-  { keyspace, limits, r, w }: WriteCall,
+  { keyspace, limits: scope, r, w }: WriteCall,
 ): Promise<PutResponse> {
   // The checks of a write with a TTL go by `ttlMs`.
   const expiresAtMs = (ttlMs > 0 && quorum?.expiresAtMs) || undefined;
   const { context, requestId: writeId } = quorum ?? {};
   const put = { key, value, ttlMs, expiresAtMs, r, w, context, writeId };
-  const result = await router.quorum.put(keyspace, put, limits);
+  const result = await router.quorum.put(keyspace, put, scope);
   return { revision: 0, shard: result.shard, versions: fromQuorumWrite(result, quorum) };
 }
 
 export async function quorumDelete(
   router: Router,
   { key, quorum }: DeleteRequest,
-  { keyspace, limits, r, w }: WriteCall,
+  { keyspace, limits: scope, r, w }: WriteCall,
 ): Promise<DeleteResponse> {
   const request = { key, r, w, context: quorum?.context };
-  const result = await router.quorum.delete(keyspace, request, limits);
+  const result = await router.quorum.delete(keyspace, request, scope);
   const { existed, shard } = result;
   return { existed, revision: 0, shard, versions: fromQuorumWrite(result, quorum) };
 }

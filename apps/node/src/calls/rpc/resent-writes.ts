@@ -98,7 +98,7 @@ export class ResentWrites {
     if (this.#peers === undefined) return run(timeoutMs);
     const { calls, clock } = this.#peers;
     const deadline = new Deadline(clock, { timeoutMs });
-    const scope = deadline.limits(Math.min(CLAIM_MS, timeoutMs / 4));
+    const scope = deadline.scope(Math.min(CLAIM_MS, timeoutMs / 4));
     const claims = witnessesOf(key, this.#peers).map((node) =>
       calls.call(node, CLAIM_WRITE, key, scope).catch(() => undefined),
     );
@@ -106,7 +106,7 @@ export class ResentWrites {
     if (first === undefined) return run(deadline.leftMs);
     // This node has restarted since, or has dropped the result.
     if (first === calls.self) throw resultLost();
-    const result = await calls.call(first, WRITE_RESULT, key, deadline.limits()).catch(() => {
+    const result = await calls.call(first, WRITE_RESULT, key, deadline.scope()).catch(() => {
       throw resultLost();
     });
     return [result.answer, result.trailer];

@@ -12,27 +12,26 @@ import { toKeyspaceLevel, withVersions } from "./quorum-codec.js";
 export async function* scanResponses(
   shards: Shards,
   request: ScanRequest,
-  limits: RequestScope,
+  scope: RequestScope,
 ): AsyncGenerator<ScanResponse, void, undefined> {
-  if (request.read) await shards.router.awaitShards(request.read.atLeast, limits);
-  for await (const page of pagesOf(shards, request, limits))
-    yield toResponse(shards, request, page);
+  if (request.read) await shards.router.awaitShards(request.read.atLeast, scope);
+  for await (const page of pagesOf(shards, request, scope)) yield toResponse(shards, request, page);
 }
 
 /** Reads nothing ahead. @returns undefined if the page has a value that is too large for that */
 export async function firstPage(
   shards: Shards,
   request: ScanRequest,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<ScanResponse | undefined> {
-  if (request.read) await shards.router.awaitShards(request.read.atLeast, limits);
-  for await (const page of pagesOf(shards, request, { ...limits, isOnePage: true })) {
+  if (request.read) await shards.router.awaitShards(request.read.atLeast, scope);
+  for await (const page of pagesOf(shards, request, { ...scope, isOnePage: true })) {
     return toResponse(shards, request, page);
   }
   return undefined;
 }
 
-function pagesOf({ router }: Shards, request: ScanRequest, limits: RequestScope) {
+function pagesOf({ router }: Shards, request: ScanRequest, scope: RequestScope) {
   const keyspace = router.keyspace(request.keyspace);
   const level = toKeyspaceLevel(request, keyspace, router);
   const { reverse, limit, keysOnly, cursor, pageSize } = request;
@@ -43,7 +42,7 @@ function pagesOf({ router }: Shards, request: ScanRequest, limits: RequestScope)
   return router.scan(
     { keyspace: keyspace.number, prefix, start, end, reverse, limit, keysOnly, cursor, pageSize },
     level,
-    limits,
+    scope,
   );
 }
 

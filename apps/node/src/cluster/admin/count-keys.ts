@@ -26,7 +26,7 @@ export async function countKeys(
   let keys = 0;
   try {
     const scan = { ...ALL_KEYS, keyspace: router.keyspace(name).number };
-    for await (const { entries } of router.scan(scan, LINEARIZABLE, deadline.limits())) {
+    for await (const { entries } of router.scan(scan, LINEARIZABLE, deadline.scope())) {
       keys += entries.length;
       if (deadline.leftMs <= 0) return { keys, isExact: false };
     }

@@ -16,7 +16,7 @@ export async function growShards(cluster: ClusterParts, target: number): Promise
   if (message !== undefined) {
     throw new KvError({ code: "FIELD_INVALID", message, metadata: { field: "count" } });
   }
-  await requireFeatureLevel(cluster, FEATURE_LEVELS.corrections, "splitting shards needs");
+  await requireFeatureLevel(cluster, FEATURE_LEVELS.splits, "splitting shards needs");
   // A repeated call, or one that lowers the target, asks for nothing new.
   if (target > (map.current.growth?.target ?? map.current.shards.length)) {
     const look = async () => growthObstacle(await reports.all(), map.current, target);

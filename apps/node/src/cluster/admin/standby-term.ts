@@ -33,10 +33,10 @@ export async function admitStep(
 export async function requireTerm(
   { map, meta }: Pick<ClusterParts, "map" | "meta">,
   term: number,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<Standby> {
   if (term < 1) throw invalidField("term", "must be at least 1");
-  if (termProblem(map.current, term) !== undefined) await meta.refresh(limits);
+  if (termProblem(map.current, term) !== undefined) await meta.refresh(scope);
   const { standby } = map.current;
   const message = termProblem(map.current, term);
   if (standby !== undefined && message === undefined) return standby;

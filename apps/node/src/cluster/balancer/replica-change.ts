@@ -27,7 +27,7 @@ export const CHANGE_REPLICAS = peerCall(6, "changeReplicas", "plain", CHANGE, EM
 async function changeReplicas(
   replicas: ReplicaReconciler,
   { shard, addVoter, addLearner, remove }: ReplicaChange,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<void> {
   const { group } = leading(replicas, shard);
   const changes: MemberChange[] = [];
@@ -38,7 +38,7 @@ async function changeReplicas(
   if (remove !== undefined) changes.push({ operation: "remove", node: toNodeId(remove) });
   const { changedAt } = group.status().config;
   try {
-    const { timeoutMs } = limits;
+    const { timeoutMs } = scope;
     await group.changeConfig(
       { transition: "auto", changes },
       { timeoutMs, ifChangedAt: changedAt },
@@ -80,7 +80,7 @@ export const TRANSFER_LEADER = peerCall(7, "transferLeader", "plain", TRANSFER, 
 
 /** Registers the peers' calls. It must be called before the transport starts. */
 export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconciler): void {
-  calls.serve(CHANGE_REPLICAS, (change, limits) => changeReplicas(replicas, change, limits));
+  calls.serve(CHANGE_REPLICAS, (change, scope) => changeReplicas(replicas, change, scope));
   calls.serve(TRANSFER_LEADER, ({ shard, to }) => {
     const replica = replicas.replica(shard);
     if (replica?.leader === undefined) {

@@ -40,8 +40,8 @@ export function growthObstacle(
 
 /** A node of another release may be about to restart, or to be rolled back. */
 export function upgradeObstacle(map: ClusterMap, reports: Reports): string | undefined {
-  if (featureLevelOf(map) < FEATURE_LEVELS.corrections) {
-    return `splits need feature level ${FEATURE_LEVELS.corrections}: upgrade every node`;
+  if (featureLevelOf(map) < FEATURE_LEVELS.splits) {
+    return `splits need feature level ${FEATURE_LEVELS.splits}: upgrade every node`;
   }
   const releases = new Set(
     [...reports.values()].map(({ version, featureLevel }) => `${version} (level ${featureLevel})`),

@@ -16,7 +16,7 @@ import type { WorkerDeps } from "./worker-deps.js";
 interface DroppedKeyspacesDeps extends Pick<WorkerDeps, "map" | "clock"> {
   readonly meta: {
     readonly isLeader: boolean;
-    change(command: MapCommand, limits: RequestScope): Promise<unknown>;
+    change(command: MapCommand, scope: RequestScope): Promise<unknown>;
   };
   readonly reports: { all(): Promise<ReadonlyMap<number, NodeReport>> };
   readonly logger: Pick<Logger, "warn">;

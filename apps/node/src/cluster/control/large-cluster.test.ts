@@ -6,7 +6,7 @@ import { FAN_OUT, restPolicy } from "./large-cluster.js";
 import { NodeReports, type NodeReportsDeps } from "./node-reports.js";
 
 const NODES = 30;
-const LEVEL = FEATURE_LEVELS.corrections;
+const LEVEL = FEATURE_LEVELS.largeClusters;
 
 function mapOf(count: number, featureLevel: number): ClusterMap {
   const nodes = Array.from({ length: count }, (_, at) => ({ number: at + 1, state: "active" }));
@@ -17,7 +17,7 @@ function mapOf(count: number, featureLevel: number): ClusterMap {
 function startReports(featureLevel: number) {
   const clock = new ManualClock();
   const map = { current: mapOf(NODES, featureLevel) };
-  const handlers = new Map<number, (request: object, limits: object, from: number) => unknown>();
+  const handlers = new Map<number, (request: object, scope: object, from: number) => unknown>();
   const asked: number[] = [];
   const second = { isFull: false };
   const create = (self: number) =>

@@ -18,7 +18,7 @@ function peerCountOf(map: ClusterMap): number {
 
 /** Earlier releases rely on being asked by everyone, and on keep-alives every second. */
 export function isLargeCluster(map: ClusterMap): boolean {
-  return peerCountOf(map) > FAN_OUT && featureLevelOf(map) >= FEATURE_LEVELS.corrections;
+  return peerCountOf(map) > FAN_OUT && featureLevelOf(map) >= FEATURE_LEVELS.largeClusters;
 }
 
 interface RestDeps {

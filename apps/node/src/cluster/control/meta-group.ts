@@ -76,23 +76,23 @@ export class MetaGroup {
    * Resolves when this node has the map that holds the change, with that map's epoch.
    * @throws KvError the command's refusal, or `NO_LEADER`, `TIMED_OUT`, `PEER_UNREACHABLE`, …
    */
-  async change(command: MapCommand, limits: RequestScope) {
+  async change(command: MapCommand, scope: RequestScope) {
     const { clock, map } = this.#deps;
     if (map.isForked === true) throw forkedMap();
-    const endMs = clock.monotonicMs() + limits.timeoutMs;
+    const endMs = clock.monotonicMs() + scope.timeoutMs;
     const body = encodeJson(command);
-    const { epoch, number } = await this.#done(body, endMs, limits.signal);
+    const { epoch, number } = await this.#done(body, endMs, scope.signal);
     // The change is done even if this node does not hear of it in time.
     await map.reach(epoch, clock, Math.max(1, endMs - clock.monotonicMs()), this.#closing.signal);
     return { epoch, number };
   }
 
   /** Resolves when this node's map holds every change made before the call. @throws KvError */
-  async refresh(limits: RequestScope): Promise<void> {
+  async refresh(scope: RequestScope): Promise<void> {
     if (this.#deps.map.isForked === true) throw forkedMap();
     try {
       // A caller may have used up its time, and Raft refuses a timeout of 0 as a programming error.
-      await this.#deps.group.readIndex({ timeoutMs: Math.max(1, limits.timeoutMs) });
+      await this.#deps.group.readIndex({ timeoutMs: Math.max(1, scope.timeoutMs) });
     } catch (error) {
       throw ofMap(toShardError(error, this.leader));
     }
@@ -130,11 +130,11 @@ export class MetaGroup {
     let hint: number | undefined;
     for (;;) {
       const timeoutMs = endMs - clock.monotonicMs();
-      const limits = { timeoutMs: Math.max(1, timeoutMs), ...(signal && { signal }) };
+      const scope = { timeoutMs: Math.max(1, timeoutMs), ...(signal && { signal }) };
       const to = this.isLeader ? self : (hint ?? this.leader);
       try {
         if (to === undefined) throw ofMap(notLeader(undefined));
-        return await calls.call(to, CHANGE_MAP, body, limits);
+        return await calls.call(to, CHANGE_MAP, body, scope);
       } catch (error) {
         if (!(error instanceof KvError) || !PASSING.has(error.code)) throw error;
         const isLate = clock.monotonicMs() + RETRY_MS.least >= endMs;

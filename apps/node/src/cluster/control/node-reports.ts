@@ -88,7 +88,7 @@ export class NodeReports {
 
   constructor(deps: NodeReportsDeps) {
     this.#deps = deps;
-    deps.calls.serve(NODE_STATUS, ({ kind, asker }, _limits, from) => {
+    deps.calls.serve(NODE_STATUS, ({ kind, asker }, _scope, from) => {
       if (asker !== undefined) this.#notePressure(from, asker);
       // The balancer asks as soon as the map has changed.
       this.#tellIfLarge();

@@ -42,8 +42,8 @@ async function changesFor(
       replicas: { replica: () => replica, replicas: () => [replica] },
       calls: {
         isReachable: (node: number) => reachable.includes(node),
-        call: async (node: number, _method: string, _body: unknown, limits: RequestScope) => {
-          expect(limits.timeoutMs).toBe(10_000);
+        call: async (node: number, _method: string, _body: unknown, scope: RequestScope) => {
+          expect(scope.timeoutMs).toBe(10_000);
           const failure = node === DAMAGED ? failures.shift() : undefined;
           if (failure !== undefined) throw failure;
           if (reachable.includes(node)) return answerOf(node);

@@ -117,9 +117,9 @@ export class Auditor {
     const replica = replicas.replica(shard);
     if (replica === undefined)
       throw new KvError({ code: "NOT_LEADER", message: "no replica on this node" });
-    const limits = { ...LIMITS, signal: this.#stopped.signal };
+    const scope = { ...LIMITS, signal: this.#stopped.signal };
     const command = encodeCommand({ body: { type: "checksum" }, atMs: 0, writeId: undefined });
-    const result = decodeResult(await replica.propose(command, limits));
+    const result = decodeResult(await replica.propose(command, scope));
     if (result.type !== "checksum")
       throw new Error(`a checksum command returned a result of type ${result.type}`);
     const { voters, learners } = replica.status();
@@ -127,8 +127,8 @@ export class Auditor {
     const asked = members.map(async (node) => {
       const answer =
         node === self
-          ? await digestHere(replica, result.revision, limits)
-          : await this.#ask(node, shard, result.revision, limits);
+          ? await digestHere(replica, result.revision, scope)
+          : await this.#ask(node, shard, result.revision, scope);
       return [node, answer] as const;
     });
     const digests = new Map<number, string>();
@@ -169,12 +169,12 @@ export class Auditor {
   }
 
   /** An empty answer leaves that replica to a later audit. */
-  async #ask(node: number, shard: number, index: number, limits: RequestScope): Promise<Answer> {
+  async #ask(node: number, shard: number, index: number, scope: RequestScope): Promise<Answer> {
     const { calls, clock } = this.#deps;
-    const deadline = new Deadline(clock, limits);
+    const deadline = new Deadline(clock, scope);
     while (deadline.leftMs > 0) {
       try {
-        return await calls.call(node, CHECKSUM, { shard, index }, deadline.limits(ASK_MS));
+        return await calls.call(node, CHECKSUM, { shard, index }, deadline.scope(ASK_MS));
       } catch (error) {
         const isAtWork = error instanceof KvError && AT_WORK.has(error.code);
         if (!isAtWork || !calls.isReachable(node)) break;
@@ -252,10 +252,10 @@ export class Auditor {
 async function digestHere(
   replica: OpenShardReplica,
   index: number,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<Answer> {
   try {
-    return { sha256: (await replica.checksum(index, limits))?.sha256 };
+    return { sha256: (await replica.checksum(index, scope))?.sha256 };
   } catch (error) {
     if (replica.damage === undefined) throw error;
     // A replica whose group has stopped may have forgotten its votes, so a person has to look.
@@ -273,10 +273,10 @@ export function serveAudits(
   request: (shard: number) => void,
   markDivergent: MarkDivergent,
 ): void {
-  calls.serve(CHECKSUM, async ({ shard, index, isDivergent }, limits) => {
+  calls.serve(CHECKSUM, async ({ shard, index, isDivergent }, scope) => {
     const replica = replicas.replica(shard);
     if (isDivergent === true && replica !== undefined) await markDivergent(shard);
-    return replica === undefined ? {} : await digestHere(replica, index, limits);
+    return replica === undefined ? {} : await digestHere(replica, index, scope);
   });
   calls.serve(AUDIT, ({ shard }) => request(shard));
 }

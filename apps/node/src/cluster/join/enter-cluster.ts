@@ -8,7 +8,7 @@ import { NodeError } from "../../model/node-error.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { NodeTls } from "../../security/tls/node-tls.js";
 import { autoJoin } from "./auto-join.js";
-import type { Holding } from "./identity-claim.js";
+import type { StoredClaim } from "./identity-claim.js";
 import {
   foundAlone,
   foundWithPeers,
@@ -61,7 +61,11 @@ export async function enterCluster(
   identity: NodeIdentity,
   settings: Settings,
   deps: MembershipDeps,
-): Promise<{ readonly member: Membership; readonly map: ClusterMap; readonly holding: Holding }> {
+): Promise<{
+  readonly member: Membership;
+  readonly map: ClusterMap;
+  readonly holding: StoredClaim;
+}> {
   const { member } = identity;
   if (member !== undefined) {
     if (await directory.hasLeft()) {

@@ -23,7 +23,7 @@ interface IdentityClaimDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | 
 }
 
 /** What a directory knows about its claim at the start. */
-export interface Holding {
+export interface StoredClaim {
   /** Undefined if the operator has forced the start: then any claim in the map counts as its own. */
   readonly claim: Claim | undefined;
   /** Whether the directory has run as a member before, and so may have been copied. */
@@ -60,7 +60,7 @@ export class IdentityClaim {
   #isWanted: boolean;
   #isDrawn = false;
 
-  constructor(deps: IdentityClaimDeps, { claim, isRestart }: Holding) {
+  constructor(deps: IdentityClaimDeps, { claim, isRestart }: StoredClaim) {
     this.#deps = deps;
     this.#claim = claim;
     this.#isWanted = isRestart;
@@ -74,7 +74,7 @@ export class IdentityClaim {
   get isPending(): boolean {
     const { current } = this.#deps.map;
     const isAlone = current.nodes.length === 1;
-    return this.#isWanted && !isAlone && featureLevelOf(current) >= FEATURE_LEVELS.corrections;
+    return this.#isWanted && !isAlone && featureLevelOf(current) >= FEATURE_LEVELS.identityClaims;
   }
 
   stop(): void {

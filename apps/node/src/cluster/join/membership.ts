@@ -122,9 +122,7 @@ export async function isUnexpected(
 export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): ClusterMap {
   const founders = others.map(({ peer, answer }) => toFounder(peer, answer));
   const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
-  const older = others.find(
-    ({ answer }) => (answer?.featureLevel ?? 0) < FEATURE_LEVELS.corrections,
-  );
+  const older = others.find(({ answer }) => (answer?.featureLevel ?? 0) < FEATURE_LEVELS.splits);
   let { shape } = deps;
   if (shape.standby === true && older !== undefined) {
     throw refused(`node ${older.peer.id} runs a release that has no --standby: upgrade it first`);

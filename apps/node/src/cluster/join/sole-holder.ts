@@ -15,7 +15,7 @@ import type { Self } from "../../model/map/genesis.js";
 import { decodeMap } from "../../model/map/map-schema.js";
 import { endOf, waitFor } from "../../model/waiting.js";
 import { type ClusterDialer, DialFailure, joinRequest } from "./cluster-dialer.js";
-import { type Holding, isSuperseded, outdatedCopy } from "./identity-claim.js";
+import { isSuperseded, outdatedCopy, type StoredClaim } from "./identity-claim.js";
 import { type MembershipDeps, pause, refused, stopped, waitingLog } from "./membership.js";
 import type { NodeDirectory } from "./node-identity.js";
 
@@ -41,7 +41,7 @@ export async function confirmSoleHolder(
   saved: ClusterMap,
   seeds: readonly string[],
   deps: MembershipDeps,
-): Promise<Holding> {
+): Promise<StoredClaim> {
   const { self, clock } = deps;
   const isForced = await directory.has("force-start");
   const stored = (await directory.readClaim()) ?? entryOf(saved, self).claim ?? NO_CLAIM;

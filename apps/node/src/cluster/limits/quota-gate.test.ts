@@ -32,7 +32,7 @@ function setUp(sizes: Map<number, number>) {
       new Promise<Uint8Array>((resolve) => {
         end = () => resolve(sizes.set(key, size) && step.key);
       });
-    const write = { shard: key, limits: { timeoutMs: 1 }, send };
+    const write = { shard: key, scope: { timeoutMs: 1 }, send };
     const outcome = gate.admit({ ...write, growth: (sizeOf) => growthBy([step], sizeOf) }).then(
       () => "ok",
       (error: KvError) => error.code,

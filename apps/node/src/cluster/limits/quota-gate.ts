@@ -14,7 +14,7 @@
 import { backoffMs } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import { Deadline, limitsRefusal, type RequestScope } from "../../model/request-scope.js";
+import { Deadline, type RequestScope, scopeRefusal } from "../../model/request-scope.js";
 import { sleep, type Timers } from "../../model/waiting.js";
 import type { LogTail } from "../../shard/log-tail.js";
 import type { Usage } from "../../shard/state/shard-usage.js";
@@ -33,14 +33,14 @@ export interface Claims {
 
 export interface GatedWrite {
   readonly shard: number;
-  readonly limits: RequestScope;
+  readonly scope: RequestScope;
   /** What it adds at most. It asks `sizeOf` for each key that it writes. */
   growth(sizeOf: (key: Uint8Array) => number): Usage;
   /** Another shard may use the room that it frees, so `growth` does not show that. */
   readonly isPartOfMove?: boolean;
   /** The log that it goes through, unless it is a quorum write. */
   readonly log?: LogTail | undefined;
-  send(limits: RequestScope): Promise<Uint8Array>;
+  send(scope: RequestScope): Promise<Uint8Array>;
 }
 
 interface QuotaGateDeps {
@@ -110,11 +110,11 @@ export class QuotaGate {
       const room = subtract(this.#room(Infinity), this.#intent);
       if (!excess(need, room) && !excess(need, this.#allowance())) {
         this.#unannounced = add(this.#unannounced, need);
-        return this.#send(write, need, write.limits);
+        return this.#send(write, need, write.scope);
       }
     }
     return new Promise((resolve, reject) => {
-      const deadline = new Deadline(this.#deps.clock, write.limits);
+      const deadline = new Deadline(this.#deps.clock, write.scope);
       const line = this.#waiting.get(write.shard) ?? new Set();
       line.add({ write, deadline, round: this.#round, resolve, reject });
       this.#waiting.set(write.shard, line);
@@ -159,7 +159,7 @@ export class QuotaGate {
     for (const [shard, line] of this.#waiting) {
       let isBlocked = false;
       for (const waiter of line) {
-        const late = limitsRefusal(waiter.deadline.limits());
+        const late = scopeRefusal(waiter.deadline.scope());
         if (late !== undefined) waiter.reject(late);
         else isBlocked ||= !this.#decide(waiter);
         if (late !== undefined || !isBlocked) hasProgress = line.delete(waiter);
@@ -176,7 +176,7 @@ export class QuotaGate {
     const need = this.#needOf(write);
     if (!excess(need, this.#intent) && !excess(need, this.#room(Infinity))) {
       this.#intent = subtract(this.#intent, need);
-      resolve(this.#send(write, need, deadline.limits()));
+      resolve(this.#send(write, need, deadline.scope()));
       return true;
     }
     // Only an exchange that began after the write came shows every deletion that preceded it.
@@ -231,13 +231,13 @@ export class QuotaGate {
     return subtract({ keys: keys * share, bytes: bytes * share }, this.#unannounced);
   }
 
-  async #send(write: GatedWrite, need: Need, limits: RequestScope): Promise<Uint8Array> {
+  async #send(write: GatedWrite, need: Need, scope: RequestScope): Promise<Uint8Array> {
     this.#reserve(need, 1);
     if (need.reused.keys + need.reused.bytes > 0) this.#overwrites.set(need, write);
     const { log } = write;
     const term = log?.term ?? 0;
     try {
-      const result = await write.send(limits);
+      const result = await write.send(scope);
       this.#release(need);
       return result;
     } catch (error) {

@@ -112,7 +112,7 @@ export class Quotas {
   admitWrite(
     shard: number,
     command: Uint8Array,
-    limits: RequestScope,
+    scope: RequestScope,
     send: GatedWrite["send"],
     log?: GatedWrite["log"],
   ): Promise<Uint8Array> {
@@ -120,8 +120,8 @@ export class Quotas {
     const body = keyWriteIn(given) ?? given;
     const keyspace = "range" in body ? body.range.keyspace : isKeyWrite(body) ? body.keyspace : -1;
     const limited = this.#byNumber.get(keyspace);
-    if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return send(limits);
-    const write = { shard, limits, send, log, growth: growthOf(body) };
+    if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return send(scope);
+    const write = { shard, scope, send, log, growth: growthOf(body) };
     if (given.type !== "prepare" && given.type !== "decide") return limited.gate.admit(write);
     const { then, credit } = given;
     const credited = credit && {
@@ -149,13 +149,13 @@ export class Quotas {
   }
 
   /** Waits until a put to a quorum keyspace has room; see {@link QuotaGate.admit}. */
-  readonly reserveQuorumWrite: ReserveQuota = (storeKey, growth, limits) => {
+  readonly reserveQuorumWrite: ReserveQuota = (storeKey, growth, scope) => {
     const limited = this.#byNumber.get(keyspaceOfRecord(storeKey));
     if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return undefined;
     const shard = this.#deps.quorumUsage.shardOf(storeKey);
     return new Promise((resolve, reject) => {
       const send = () => new Promise<Uint8Array>((end) => resolve(() => end(storeKey)));
-      limited.gate.admit({ shard, limits, growth, send }).catch(reject);
+      limited.gate.admit({ shard, scope, growth, send }).catch(reject);
     });
   };
 

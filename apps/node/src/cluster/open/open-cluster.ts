@@ -42,7 +42,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   const parts = { ...network, ...storage };
   const { self, map, calls, clock, replicas, forks } = parts;
   await forks.load();
-  calls.serve(CHANGE_MAP, (body, limits) => started(meta).serve(body, limits));
+  calls.serve(CHANGE_MAP, (body, scope) => started(meta).serve(body, scope));
   serveReplicaChanges(calls, replicas);
   serveClones(calls, replicas);
   serveAudits(calls, replicas, (shard) => work?.auditor.request(shard), divergenceMarker(setup));

@@ -76,10 +76,10 @@ const SPLIT_CLONE = peerCall(22, "splitClone", "plain", CLONE_CALL, EMPTY_BODY);
 
 /** Registers the peers' call. It must be called before the transport starts. */
 export function serveClones(calls: PeerCalls, replicas: ReplicaReconciler): void {
-  calls.serve(SPLIT_CLONE, ({ shard, revision }, limits) => {
+  calls.serve(SPLIT_CLONE, ({ shard, revision }, scope) => {
     const replica = replicas.replica(shard);
     if (replica === undefined) throw notLeader(undefined);
-    return replica.split.cloned(revision, limits).catch((error: unknown) => {
+    return replica.split.cloned(revision, scope).catch((error: unknown) => {
       const known = toShardError(error, replica.leader);
       if (known instanceof KvError) throw known;
       // The disk's error has been logged here, and the leader needs it as the reason to cancel.
@@ -251,7 +251,7 @@ export class SplitDriver {
     }
     replica.split.problem = "waiting for the cluster map to accept the new shard";
     const finish = { type: "finish-split", shard, epoch, index, revision } as const;
-    await meta.change({ ...finish, founders: [...founders] }, this.#limits());
+    await meta.change({ ...finish, founders: [...founders] }, this.#scope());
   }
 
   /** @returns why no majority of `founders` has a clone; undefined as soon as one has */
@@ -262,13 +262,13 @@ export class SplitDriver {
     timeoutMs: number,
   ): Promise<string | undefined> {
     const { calls, clock } = this.#deps;
-    const limits = this.#limits(timeoutMs);
+    const scope = this.#scope(timeoutMs);
     const majority = Math.floor(founders.length / 2) + 1;
     const count = { cloned: 0, failed: 0 };
     let failure = "it took too long";
-    await waitFor(clock, timeoutMs, limits.signal, (wake) => {
+    await waitFor(clock, timeoutMs, scope.signal, (wake) => {
       for (const node of founders) {
-        const asked = calls.call(node, SPLIT_CLONE, { shard, revision }, limits);
+        const asked = calls.call(node, SPLIT_CLONE, { shard, revision }, scope);
         const onFailure = (error: unknown): void => {
           failure = `node ${node}: ${reasonOf(error)}`;
           count.failed += 1;
@@ -282,7 +282,7 @@ export class SplitDriver {
 
   async #cancel(shard: number, { epoch }: Intent, reason: string): Promise<void> {
     const { meta, logger } = this.#deps;
-    await meta.change({ type: "cancel-split", shard, epoch, failure: reason }, this.#limits());
+    await meta.change({ type: "cancel-split", shard, epoch, failure: reason }, this.#scope());
     logger.warn({ shard, reason }, "cancelled the split of a shard; it will be tried again");
   }
 
@@ -295,10 +295,10 @@ export class SplitDriver {
     if (replica.isSealed && body.type !== "unseal")
       throw new Error("the shard is paused for a split");
     const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
-    return decodeResult(await replica.propose(command, this.#limits()));
+    return decodeResult(await replica.propose(command, this.#scope()));
   }
 
-  #limits(timeoutMs = STEP_MS): RequestScope {
+  #scope(timeoutMs = STEP_MS): RequestScope {
     return { timeoutMs, signal: this.#stopping.signal };
   }
 

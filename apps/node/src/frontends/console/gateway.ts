@@ -58,7 +58,9 @@ export class Gateway {
   }
 
   call<Name extends UnaryName>(method: Name, fields: Fields<Name>): Promise<ResponseOf<Name>> {
-    const outlet = { holdUntilClosed: (memory: Reservation) => holdFor(this.#browser, memory) };
+    const outlet = {
+      holdUntilClosed: (memory: Reservation) => keepMemoryFor(this.#browser, memory),
+    };
     return this.#invoke(method, fields, { outlet }) as Promise<ResponseOf<Name>>;
   }
 
@@ -120,7 +122,7 @@ export class Gateway {
   }
 }
 
-function holdFor(browser: Browser, memory: Reservation): void {
+function keepMemoryFor(browser: Browser, memory: Reservation): void {
   if (browser.signal.aborted) return memory.release();
   let checks = 0;
   const isStalled = () => (checks += 1) >= PATIENCE;

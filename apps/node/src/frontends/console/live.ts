@@ -36,20 +36,20 @@ export async function* liveEvents(
   { view, clock, describe }: LiveDeps,
 ): AsyncGenerator<LiveEvent, void, undefined> {
   let sentMs = -Infinity;
-  let feed: ChangeFeed | undefined;
+  let feed: LiveChanges | undefined;
   while (!gateway.signal.aborted) {
     if (view.collectedMs > sentMs || clock.monotonicMs() - sentMs > 2 * COLLECT_MS) {
       const overview = await overviewFor(gateway, view);
       sentMs = clock.monotonicMs();
       yield { type: "overview", overview };
     }
-    feed ??= watched && new ChangeFeed(watched, gateway, describe);
+    feed ??= watched && new LiveChanges(watched, gateway, describe);
     yield* feed?.take() ?? [];
     await waitFor(clock, FLUSH_MS, gateway.signal);
   }
 }
 
-class ChangeFeed {
+class LiveChanges {
   readonly #notices: LiveEvent[] = [];
   readonly #changes: KeyChange[] = [];
   #omitted = 0;

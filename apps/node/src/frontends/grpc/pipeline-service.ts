@@ -175,14 +175,14 @@ class PipelineStream {
     const memory = calls.reserve(caller.address);
     // A read of many keys would otherwise read all its values, only to be asked for again.
     if (memory !== undefined && size.atMost !== undefined) memory.mostBytes = 2 * mostBytes;
-    const limits = {
+    const scope = {
       timeoutMs: timeoutWithin(timeoutMs || undefined, requestTimeoutMs),
       traceparent,
       memory,
       client: this.#client,
       largestReadBytes: call.pacing === "scan" ? Infinity : mostBytes,
     };
-    void calls.run(asked.$case, caller, call, asked.value, limits).then((result) => {
+    void calls.run(asked.$case, caller, call, asked.value, scope).then((result) => {
       if (result.type === "failure") this.#finish({ id, answer: toFailure(result.failure) });
       else {
         const { answer } = result;

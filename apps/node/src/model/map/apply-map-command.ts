@@ -265,7 +265,7 @@ function createKeyspace(
   }
   const number = map.nextKeyspaceNumber;
   const hasExtra =
-    featureLevelOf(map) >= FEATURE_LEVELS.corrections &&
+    featureLevelOf(map) >= FEATURE_LEVELS.restoreSteps &&
     [...map.keyspaces, { name }].some((one) => RESTORE_KEYSPACE.test(one.name));
   if (map.keyspaces.length >= MAX_KEYSPACES + Number(hasExtra) || number > MAX_KEYSPACE_NUMBER) {
     const message =
@@ -284,7 +284,7 @@ function createQuorumKeyspace(
 ): MapChange {
   const { map, number } = createKeyspace(before, command);
   // The replication factor may have changed since the request was checked.
-  if (featureLevelOf(map) >= FEATURE_LEVELS.corrections) checkLevels(map, quorum);
+  if (featureLevelOf(map) >= FEATURE_LEVELS.alterations) checkLevels(map, quorum);
   const keyspaces = map.keyspaces.map((one) => (one.number === number ? { ...one, quorum } : one));
   const quorumSecret = map.quorumSecret ?? secret;
   return { map: { ...map, keyspaces, quorumSecret, quorumFence: map.epoch }, number };

@@ -5,7 +5,9 @@ import { changed, done, type FieldsOf, type MapChange } from "./map-command.js";
 
 /** The one that has been silent for longest makes room. */
 const MAX_FEEDS = 8;
-/** Followers report every 30 s. After this long, the last report no longer counts as current. */
+/**
+ * Backup followers report every 30 s. After this long, the last report no longer counts as current.
+ */
 const SILENCE_MS = 45_000;
 
 export function reportBackup(
@@ -43,7 +45,7 @@ interface FeedAges extends Pick<MapFeed, "target" | "lagMs" | "gaps" | "needsBas
   readonly lastGapAgeMs: number | undefined;
 }
 
-/** The lag of a follower that has fallen silent grows with time. */
+/** The lag of a backup follower that has fallen silent grows with time. */
 export function backupAges({ backups }: ClusterMap, nowMs: number): BackupAges | undefined {
   if (backups === undefined) return undefined;
   const since = (atMs: number): number => Math.max(0, Math.round(nowMs - atMs));

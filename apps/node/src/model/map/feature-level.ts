@@ -22,8 +22,40 @@ export const FEATURE_LEVELS = {
   quorum: 5,
   /** Shards know locks and the commands of transactions, and peers know consistent reads. */
   transactions: 6,
-  /** Peers and shards know the commands and fields that docs/formats marks with level 7. */
-  corrections: 7,
+  /** Shards can be split, and routed calls carry their generation. */
+  splits: 7,
+  /** Shards know the marks of cuts, and peers know the calls of snapshots. */
+  snapshots: 7,
+  /** The replication factor and the settings of keyspaces can be changed. */
+  alterations: 7,
+  /** The map records what backups have reported. */
+  backupReports: 7,
+  /** Shards know the ordered steps of a restore, whose progress keyspace is exempt from the limit. */
+  restoreSteps: 7,
+  /** A cluster can be a standby, which refuses the writes of clients. */
+  standbys: 7,
+  /** A backup can pin the shards without writing to their logs, when disks are full. */
+  fullDiskBackups: 7,
+  /** Shards record what transactions depend on, and the revisions at which parts finish. */
+  transactionRecords: 7,
+  /** One part of a transaction may use the quota that another part frees. */
+  quotaCredits: 7,
+  /** A transaction's put can keep the time to live of its key. */
+  keptTtls: 7,
+  /** Every coordinator waits for all writes of a transaction before it acknowledges it. */
+  awaitedFinishes: 7,
+  /** A take returns the keys before a locked one, instead of waiting. */
+  takeBeforeLocks: 7,
+  /** Session IDs have a stamp, so a session that has ended cannot be opened again. */
+  sessionStamps: 7,
+  /** Peers scan several shards in one call. */
+  groupedScans: 7,
+  /** The nodes of a large cluster ask only some of their peers, and send fewer keep-alives. */
+  largeClusters: 7,
+  /** The map stores the claims that tell a data directory from its outdated copies. */
+  identityClaims: 7,
+  /** An encrypted data directory also encrypts the quorum secret in its copy of the map. */
+  sealedSecret: 7,
   /** Shards compare JSON numbers exactly, and sessions remember which request had each write ID. */
   exactRequests: 8,
   /** Every node states its Raft history, so a replica is checked for a fork before it is deleted. */
@@ -53,7 +85,7 @@ export const WRITE_LEVELS = {
   increment: FEATURE_LEVELS.first,
   txn: FEATURE_LEVELS.first,
   "set-ttl": FEATURE_LEVELS.expireAndTake,
-  "restore-write": FEATURE_LEVELS.corrections,
+  "restore-write": FEATURE_LEVELS.restoreSteps,
 } satisfies Record<string, FeatureLevel>;
 
 /** The highest level that this release knows. */

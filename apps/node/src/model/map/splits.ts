@@ -69,7 +69,7 @@ export function beginSplit(map: ClusterMap, number: number): MapChange {
 }
 
 function obstacleTo(map: ClusterMap, { shard, move }: MapShard): string | undefined {
-  if (featureLevelOf(map) < FEATURE_LEVELS.corrections) return "not all nodes can split shards";
+  if (featureLevelOf(map) < FEATURE_LEVELS.splits) return "not all nodes can split shards";
   if (map.shards.length >= MAX_SHARDS) return `there are ${MAX_SHARDS} shards already`;
   if (move !== undefined) return `shard ${shard} is being moved`;
   const { start, end } = layoutOf(map).rangeOf(shard);

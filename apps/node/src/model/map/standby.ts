@@ -31,7 +31,7 @@ export const SUPERSEDED = { restore: "superseded" } as const;
 
 /** What the first map of a standby has. Earlier releases would accept writes, so they cannot join. */
 export const NEW_STANDBY: Partial<ClusterMap> = {
-  featureLevel: FEATURE_LEVELS.corrections,
+  featureLevel: FEATURE_LEVELS.standbys,
   nextKeyspaceNumber: PROGRESS_KEYSPACE + 1,
   standby: {
     term: 0,

@@ -76,12 +76,12 @@ export class QuorumReplication implements Replication {
   }
 
   async deleteRange(request: RangeDeletion, call: WriteCall) {
-    const { keyspace, limits, r, w } = call;
+    const { keyspace, limits: scope, r, w } = call;
     const range = toShardRange({ ...request, keyspace: keyspace.number, reverse: false });
     if (range === undefined) return { deleted: 0, cursor: NO_BYTES };
     const shard = this.#onlyShard(request);
     const list = { range, page: DELETE_PAGE, shard, r, w, isForDeletion: true };
-    const { entries, isMore } = await this.#calls.list(keyspace, list, limits);
+    const { entries, isMore } = await this.#calls.list(keyspace, list, scope);
     let deleted = 0;
     const remove = async ({ key, context }: Versions, scope: RequestScope): Promise<Versions> => {
       const versions = await this.#calls.delete(keyspace, { key, context, r, w }, scope);
@@ -162,15 +162,15 @@ export class QuorumReplication implements Replication {
   /** A failure is "not-applied" only if that holds for every key. @returns the shards written */
   async #writeAll<Item>(
     items: readonly Item[],
-    { limits }: WriteCall,
+    { limits: scope }: WriteCall,
     write: (item: Item, scope: RequestScope) => Promise<Versions>,
     { isIdempotent = false } = {},
   ): Promise<Set<number>> {
-    const deadline = new Deadline(this.#parts.clock, limits);
+    const deadline = new Deadline(this.#parts.clock, scope);
     const shards = new Set<number>();
     const pending = [...items];
     for (let width = MAX_CONCURRENT_WRITES; pending.length > 0; ) {
-      const scope = deadline.limits();
+      const scope = deadline.scope();
       scope.memory?.reuse?.();
       const overloaded: Item[] = [];
       const attempt = (item: Item): Promise<Versions> =>

@@ -195,9 +195,7 @@ export function writeQuorum(
 ): Promise<WriteResult> {
   const growth = () => growthOfWrite(parts.store, request);
   const isPut = request.values.length > 0;
-  const room = isPut
-    ? parts.reserveQuota?.(request.storeKey, growth, deadline.limits())
-    : undefined;
+  const room = isPut ? parts.reserveQuota?.(request.storeKey, growth, deadline.scope()) : undefined;
   if (room === undefined) return runWrite(parts, request, deadline);
   return room.then((release) => {
     const copies: Promise<void>[] = [];

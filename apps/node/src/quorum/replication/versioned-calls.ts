@@ -6,7 +6,7 @@ import { checkKey, checkPut, checkValue, type KvLimits } from "../../model/kv/li
 import type { Versions } from "../../model/kv/versions.js";
 import type { MapKeyspace, QuorumSettings } from "../../model/map/cluster-map.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";
-import { checkLimits, Deadline, type RequestScope } from "../../model/request-scope.js";
+import { checkScope, Deadline, type RequestScope } from "../../model/request-scope.js";
 import { UNCONFIRMED_TIME } from "../../model/time/expiry-clock.js";
 import { waitFor } from "../../model/waiting.js";
 import type {
@@ -274,7 +274,7 @@ export class VersionedCalls implements VersionedKeys {
   }
 
   #deadline(scope: RequestScope): Deadline {
-    checkLimits(scope);
+    checkScope(scope);
     return new Deadline(this.#parts.clock, scope);
   }
 

@@ -15,7 +15,7 @@ import { RECORD_KEY_HEADER_BYTES } from "./store-keys.js";
 export type ReserveQuota = (
   storeKey: Uint8Array,
   growth: () => Usage,
-  limits: RequestScope,
+  scope: RequestScope,
 ) => Promise<() => void> | undefined;
 
 interface Write {

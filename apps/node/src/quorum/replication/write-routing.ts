@@ -53,7 +53,7 @@ export function routeWrite(
     const epoch = request.admittedAt ?? epochs.current;
     const method = request.admittedAt === undefined ? QUORUM_WRITE : QUORUM_RESTORE;
     const holder = await chooseHolder(parts, placement.of(request.storeKey).holders, deadline);
-    return await epochs.call(holder, method, epoch, request, deadline.limits());
+    return await epochs.call(holder, method, epoch, request, deadline.scope());
   });
 }
 

@@ -63,29 +63,29 @@ export function createBackupService(
   const maxSiblingBytes = maxMessageBytes(settings) - ENCODING_BYTES;
   const read = <Request extends { readonly backupId: string }, Response>(
     call: NoInfer<Omit<UnaryCall<Request, Response>, "serve">>,
-    answer: (request: Request, limits: RequestScope) => Promise<Response>,
+    answer: (request: Request, scope: RequestScope) => Promise<Response>,
   ) => {
-    const serve = async (request: Request, limits: RequestScope) => {
-      if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, limits);
+    const serve = async (request: Request, scope: RequestScope) => {
+      if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, scope);
       throw invalidField("backup_id", "must be 32 hex digits");
     };
     return calls.unary({ ...call, serve }, requestTimeoutMs);
   };
-  const restore = async (request: RestoreEntriesRequest, limits: RequestScope) => ({
-    ...(await restoreEntries(parts(), request, limits)),
+  const restore = async (request: RestoreEntriesRequest, scope: RequestScope) => ({
+    ...(await restoreEntries(parts(), request, scope)),
     maxSiblingBytes,
-    capacity: request.withCapacity ? await capacityOf(parts(), settings, limits) : undefined,
-    current: request.withKeyspaces ? await currentKeyspaces(parts(), limits) : undefined,
+    capacity: request.withCapacity ? await capacityOf(parts(), settings, scope) : undefined,
+    current: request.withKeyspaces ? await currentKeyspaces(parts(), scope) : undefined,
   });
   return {
     ...createRestoreService(parts, calls, requestTimeoutMs),
-    pinShards: read(START, async (request: PinShardsRequest, limits) => {
+    pinShards: read(START, async (request: PinShardsRequest, scope) => {
       const { pins, map, meta, router } = parts();
-      const { timeoutMs } = limits;
+      const { timeoutMs } = scope;
       const { shards, shardCount } = request;
       if (shardCount === 0) throw invalidField("shard_count", "must be at least 1");
       const last = shardCount === undefined ? [] : [shardCount - 1];
-      await router.awaitShards([...shards, ...last.map((shard) => ({ shard }))], limits);
+      await router.awaitShards([...shards, ...last.map((shard) => ({ shard }))], scope);
       router.checkShards(
         "shards",
         shards.map(({ shard }) => shard),
@@ -93,15 +93,15 @@ export function createBackupService(
       router.checkShards("shard_count", last);
       // An outdated map may not show that the cluster has cross-shard transactions.
       if (!request.stale) await meta.refresh({ timeoutMs });
-      const taken = await pins.pin(request, limits, () =>
+      const taken = await pins.pin(request, scope, () =>
         areDisksFull(parts(), settings.minFreeBytes),
       );
       // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
       if (!request.stale) await meta.refresh({ timeoutMs });
       return { pins: taken, keyspaces: pinnedKeyspaces(mapOfData(map)) };
     }),
-    reconcilePins: read(PAGE_STEP, (request: ReconcilePinsRequest, limits) =>
-      parts().rescue.reconcile(request, limits),
+    reconcilePins: read(PAGE_STEP, (request: ReconcilePinsRequest, scope) =>
+      parts().rescue.reconcile(request, scope),
     ),
     renewPins: read(BACKUP_STEP, async (request: RenewPinsRequest, { timeoutMs }) => ({
       pins: await parts().pins.renew(request, timeoutMs),
@@ -144,7 +144,7 @@ async function capacityOf(parts: Parts, settings: Settings, { timeoutMs }: Reque
   return {
     nodes: await nodeCapacities(parts, settings.minFreeBytes, timeoutMs),
     wallMs: Math.floor(parts.clock.wallMs()),
-    exemptsProgress: featureLevelOf(parts.map.current) >= FEATURE_LEVELS.corrections,
+    exemptsProgress: featureLevelOf(parts.map.current) >= FEATURE_LEVELS.restoreSteps,
   };
 }
 
@@ -164,7 +164,7 @@ function unexpired({ entries, asOfMs }: RestoreEntriesRequest, nowMs: number): K
   });
 }
 
-async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limits: RequestScope) {
+async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, scope: RequestScope) {
   const { router } = parts;
   const { revisionFloor } = request;
   const keyspace = { ...router.keyspace(request.keyspace), defaultTtlMs: 0 };
@@ -174,7 +174,7 @@ async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limi
     throw invalidField("entries", `are not from a ${kind} keyspace, but "${keyspace.name}" is one`);
   }
   const revisionsRaised =
-    revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, limits);
+    revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, scope);
   const entries = unexpired(request, parts.clock.wallMs());
   const at = entries.length > 0 && stepOfEntries(parts.map.current, keyspace.name);
   if (at) {
@@ -187,13 +187,13 @@ async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limi
       }));
       return { key, values };
     });
-    await writeStep(parts, { at, keyspace: keyspace.name, keys, onlyAbsent: false }, limits);
-  } else if (isQuorum) await restoreSiblings(parts, keyspace, entries, limits);
+    await writeStep(parts, { at, keyspace: keyspace.name, keys, onlyAbsent: false }, scope);
+  } else if (isQuorum) await restoreSiblings(parts, keyspace, entries, scope);
   else {
     const puts = entries.map(({ key, value, ttlMs = 0 }) => {
       return { type: "put", key, value, ttlMs } as const;
     });
-    await router.batch(puts, true, { keyspace, writeId: undefined, limits });
+    await router.batch(puts, true, { keyspace, writeId: undefined, limits: scope });
   }
   return { revisionsRaised, expired: request.entries.length - entries.length };
 }

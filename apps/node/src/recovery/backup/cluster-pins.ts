@@ -84,12 +84,12 @@ const READ_PIN = peerCall(42, "readPin", "plain", protobuf(ReadPinRequest), PAGE
 
 /** Registers the peers' calls. It must be called once, before the transport starts. */
 export function servePins(peers: PeerCalls, local: LocalPins, read: PageReader): void {
-  peers.serve(PIN_SHARD, ({ backupId, shards: [wanted = { shard: 0 }], stale }, limits, from) => {
+  peers.serve(PIN_SHARD, ({ backupId, shards: [wanted = { shard: 0 }], stale }, scope, from) => {
     if (from !== peers.self && local.isForked(wanted.shard)) throw forkedReplica();
-    return local.pin(backupId, wanted, stale, limits);
+    return local.pin(backupId, wanted, stale, scope);
   });
   peers.serve(RENEW_PINS, (call) => ({ pins: local.renew(call.backupId, call.fromShard) }));
-  peers.serve(READ_PIN, (request, limits) => read(request, limits));
+  peers.serve(READ_PIN, (request, scope) => read(request, scope));
 }
 
 export class ClusterPins {
@@ -101,11 +101,11 @@ export class ClusterPins {
 
   async pin(
     request: PinShardsRequest,
-    limits: RequestScope,
+    scope: RequestScope,
     areDisksFull: () => Promise<boolean>,
   ): Promise<ShardPin[]> {
     const { view, clock, gated } = this.#deps;
-    const deadline = new Deadline(clock, limits);
+    const deadline = new Deadline(clock, scope);
     const canCut = !request.stale && featureLevelOf(view.map) >= FEATURE_LEVELS.orderedBackups;
     if (canCut && request.ordered && request.allShards && !(await areDisksFull())) {
       return this.#pinCut(request, deadline);
@@ -147,13 +147,13 @@ export class ClusterPins {
     isAsked: (node: number) => boolean,
   ): Promise<ShardPin[]> {
     const { map, peers, nodeNumber } = this.#deps.view;
-    const limits = { timeoutMs: Math.min(timeoutMs, RENEW_MS) };
+    const scope = { timeoutMs: Math.min(timeoutMs, RENEW_MS) };
     const own = this.#deps.local.renew(request.backupId, request.fromShard);
     const others = presentNodes(map).filter(
       ({ number }) => number !== nodeNumber && isAsked(number),
     );
     const answers = await Promise.allSettled(
-      others.map(({ number }) => peers.call(number, RENEW_PINS, request, limits)),
+      others.map(({ number }) => peers.call(number, RENEW_PINS, request, scope)),
     );
     const theirs = answers.flatMap((answer) =>
       answer.status === "fulfilled" ? answer.value.pins : [],
@@ -163,14 +163,14 @@ export class ClusterPins {
 
   async #pinCut(request: PinShardsRequest, deadline: Deadline): Promise<ShardPin[]> {
     const { view, cuts } = this.#deps;
-    const { id: cut, shards } = await cuts.take(deadline.limits());
-    const limits = { timeoutMs: Math.min(CLAIM_MS, deadline.leftMs / 2) };
+    const { id: cut, shards } = await cuts.take(deadline.scope());
+    const scope = { timeoutMs: Math.min(CLAIM_MS, deadline.leftMs / 2) };
     const pinReplicas = (part: ShardCut) => {
       const mark = encode(MARK_TO_PIN, { cut, part });
       const wanted = { shard: part.shard, shardCount: shards.length, mark };
       const nodes = reachableHolders(view, part.shard);
       // A pin that arrived after the backup's release would stay until its lease ends.
-      return Promise.allSettled(nodes.map((node) => pinOn(view, node, wanted, request, limits)));
+      return Promise.allSettled(nodes.map((node) => pinOn(view, node, wanted, request, scope)));
     };
     return (await Promise.all(shards.map(pinReplicas))).map((results, shard) => {
       const best = results.find((one) => one.status === "fulfilled");
@@ -203,8 +203,7 @@ export class ClusterPins {
   async #staleCount(shards: readonly number[], request: PinShardsRequest, deadline: Deadline) {
     const { map, peers } = this.#deps.view;
     const { count, foundingCount } = layoutOf(map);
-    if (request.allShards === true || featureLevelOf(map) < FEATURE_LEVELS.corrections)
-      return count;
+    if (request.allShards === true || featureLevelOf(map) < FEATURE_LEVELS.splits) return count;
     const all = { backupId: request.backupId, fromShard: 0 };
     const [held] = await this.#renewAll(all, deadline.leftMs / 4, (node) =>
       peers.isReachable(node),
@@ -220,12 +219,12 @@ export class ClusterPins {
     const { view } = this.#deps;
     const { shard, shardCount = 0 } = wanted;
     const timeoutMs = deadline.leftMs;
-    const limits = { timeoutMs: timeoutMs / 2 };
+    const scope = { timeoutMs: timeoutMs / 2 };
     // A forked replica is read only through its own node, and then whatever its revision.
     // Under a forked map, other nodes may give its keyspace numbers another meaning.
     if (view.holdsFork?.(shard) === true) return this.#pinFork(wanted, request, deadline);
     const asked = rankHolders(view, shard, request.avoidNode).map((node) =>
-      pinOn(view, node, wanted, request, limits).catch(async (error: unknown) => {
+      pinOn(view, node, wanted, request, scope).catch(async (error: unknown) => {
         if (!isSnapshotLost(error)) return void goneOrThrow(error);
         // The replica has split. While no map says so, it cannot cover the shard and counts as gone.
         await view.fetchMap?.(node, { timeoutMs: timeoutMs / 4 });

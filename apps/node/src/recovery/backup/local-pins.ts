@@ -77,11 +77,11 @@ export class LocalPins {
     id: string,
     wanted: ShardToPin,
     stale: boolean,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<ShardPin> {
     const { self: node, clock } = this.#deps;
     const { shard, shardCount, mark } = wanted;
-    if (wanted.probe === true) return this.#probe(shard, limits);
+    if (wanted.probe === true) return this.#probe(shard, scope);
     const fits = (lastCommit = 0): boolean => stale || lastCommit === (wanted.lastCommit ?? 0);
     const held = (): ShardPin | undefined => {
       if (mark !== undefined) return undefined;
@@ -97,8 +97,8 @@ export class LocalPins {
     if (spare !== undefined) return spare;
     const freshness: Freshness = stale ? ANY_AGE : { type: "linearizable" };
     const snapshot = await (mark === undefined
-      ? pinShard(this.#deps, wanted, freshness, limits)
-      : pinMark(this.#deps, mark, limits));
+      ? pinShard(this.#deps, wanted, freshness, scope)
+      : pinMark(this.#deps, mark, scope));
     const { view, revision, lastCommit, keys } = snapshot;
     try {
       const concurrent = held();
@@ -187,10 +187,10 @@ export class LocalPins {
     this.#leases.endFromAge(0, "released");
   }
 
-  async #probe(shard: number, limits: RequestScope): Promise<ShardPin> {
+  async #probe(shard: number, scope: RequestScope): Promise<ShardPin> {
     const replica = this.#deps.replica(shard);
     if (replica === undefined) throw noReplica(shard);
-    const { view } = await replica.pin({ type: "linearizable" }, limits);
+    const { view } = await replica.pin({ type: "linearizable" }, scope);
     try {
       const [prepared] = view.keysSync({ prefix: PREPARED_PREFIX });
       const state = { lastCommit: lastCommitOf(view), hasPrepared: prepared !== undefined };

@@ -20,10 +20,10 @@ export async function nodeCapacities(
   ownMinFreeBytes: number,
   timeoutMs: number,
 ): Promise<NodeCapacity[]> {
-  const limits = { timeoutMs: Math.min(MAX_WAIT_MS, timeoutMs / 2) };
+  const scope = { timeoutMs: Math.min(MAX_WAIT_MS, timeoutMs / 2) };
   const answers = await Promise.allSettled(
     presentNodes(map.current).map(async ({ number }): Promise<NodeCapacity> => {
-      const activity = await calls.call(number, ACTIVITY, undefined, limits);
+      const activity = await calls.call(number, ACTIVITY, undefined, scope);
       const { status, minFreeBytes = ownMinFreeBytes, compresses } = activity;
       return {
         node: number,

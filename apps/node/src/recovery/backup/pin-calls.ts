@@ -19,10 +19,10 @@ export function pinOn(
   node: number,
   shard: ShardToPin,
   request: PinShardsRequest,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<ShardPin> {
   const wanted = needsMerging(request) ? { ...shard, merge: true } : shard;
-  return view.peers.call(node, PIN_SHARD, { ...request, shards: [wanted] }, limits);
+  return view.peers.call(node, PIN_SHARD, { ...request, shards: [wanted] }, scope);
 }
 
 /** The nodes that keep a shard, best first. This node is best, because its pages save a hop. */

@@ -38,9 +38,9 @@ export async function fenceQuorumWrites(
   scope: RequestScope,
 ): Promise<string | undefined> {
   const deadline = new Deadline(clock, scope);
-  await meta.refresh(deadline.limits());
+  await meta.refresh(deadline.scope());
   if (map.current.keyspaces.every(({ quorum }) => quorum === undefined)) return undefined;
-  const { epoch } = await meta.change({ type: "fence-quorum" }, deadline.limits());
+  const { epoch } = await meta.change({ type: "fence-quorum" }, deadline.scope());
   const fenced = new Set<number>();
   const adoptions = presentNodes(map.current)
     .filter(({ number }) => calls.isReachable(number))

@@ -38,9 +38,9 @@ export function createRestoreService(
     const highestRun = await router.restores.fence(at, scope);
     // A takeover also ends an older client's restore into empty keyspaces.
     const implied = at.run > 0 && at.step === 0 && impliedStep(map.current, at.restoreId);
-    if (implied) await router.restores.fence({ ...implied, step: 1 }, deadline.limits());
+    if (implied) await router.restores.fence({ ...implied, step: 1 }, deadline.scope());
     const unfencedNode = request.quorum
-      ? await fenceQuorumWrites(parts(), deadline.limits())
+      ? await fenceQuorumWrites(parts(), deadline.scope())
       : undefined;
     return { highestRun, unfencedNode, clusterMs: Math.floor(parts().clusterClock.nowMs()) };
   };
@@ -60,7 +60,7 @@ function stepOf({ at }: FenceStepsRequest): RestoreStep {
 /** Clients up to 0.2.0 fill empty keyspaces without steps. The number of their progress keyspace is their run. */
 function impliedStep(map: ClusterMap, restoreId: string): RestoreStep | undefined {
   const run = map.keyspaces.find(({ name }) => RESTORE_KEYSPACE.test(name))?.number;
-  if (run === undefined || featureLevelOf(map) < FEATURE_LEVELS.corrections) return undefined;
+  if (run === undefined || featureLevelOf(map) < FEATURE_LEVELS.restoreSteps) return undefined;
   return { restoreId: `${restoreId}-implied`, run, step: 0 };
 }
 
@@ -82,20 +82,20 @@ export async function writeStep(
   const at = stepOf(request);
   const keyspace = router.keyspace(request.keyspace);
   if (keyspace.quorum !== undefined) {
-    const limits = await router.restores.requireLevel(scope);
+    const left = await router.restores.requireLevel(scope);
     const isLive = at.restoreId !== STANDBY_RESTORE;
     const admit = admission(map, async () => {
-      await admitStep(parts, at, true, limits);
+      await admitStep(parts, at, true, left);
       // A standby's quorum keyspaces are written concurrently with its other ones.
       const own = isLive ? at : { ...at, restoreId: `${STANDBY_RESTORE}-quorum` };
-      if (isLive || request.ordered) await router.restores.admit(own, keyspace.number, limits);
+      if (isLive || request.ordered) await router.restores.admit(own, keyspace.number, left);
     });
     await admit();
     // A value that only one replica has would otherwise outlive a replace.
     const areAllUp = presentNodes(map.current).every(({ number }) => calls.isReachable(number));
     const r = isLive && !onlyAbsent && areAllUp ? "all" : "quorum";
     const entries = keys.map((one) => toSiblings(one, clusterClock.nowMs()));
-    return restoreSiblings(parts, keyspace, entries, limits, { onlyAbsent, r, admit });
+    return restoreSiblings(parts, keyspace, entries, left, { onlyAbsent, r, admit });
   }
   await admitStep(parts, at, false, scope);
   const operations = keys.map(({ key, values: [one, ...others] }) => {

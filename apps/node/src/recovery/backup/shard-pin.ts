@@ -56,14 +56,14 @@ export interface ShardSnapshot {
 export async function pinMark(
   source: PinSource,
   mark: Uint8Array,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<ShardSnapshot> {
   const { cut, part } = decode(MARK_TO_PIN, mark);
   const { shard, revision, nowMs: logMs } = part;
   const replica = source.replica(shard);
   if (replica?.cuts === undefined) throw noReplica(shard);
   const { keys } = replica.status();
-  const view = await replica.cuts.claim(part, limits);
+  const view = await replica.cuts.claim(part, scope);
   const { nowMs, latestChange } = replica.cuts.describe(part);
   // With `unrecorded`, a client of release 0.2.0 starts over instead of resuming with gates.
   const ofCut = { cut, latestChange, unrecorded: true };
@@ -75,12 +75,12 @@ export async function pinShard(
   source: PinSource,
   wanted: ShardToPin,
   freshness: Freshness,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<ShardSnapshot> {
   const { shard, shardCount = 1 } = wanted;
   const replica = source.replica(shard);
   if (replica === undefined) throw noReplica(shard);
-  const { view, nowMs, layout } = await replica.pin(freshness, limits);
+  const { view, nowMs, layout } = await replica.pin(freshness, scope);
   const children: ShardSnapshot[] = [];
   try {
     const head = readShardHead(view);
@@ -109,7 +109,7 @@ export async function pinShard(
     if (newer.at(-1) !== layout.generation) throw shardsChanged();
     const startOf = (child: number): number => map.shards[child]?.origin?.revision ?? 0;
     for (const child of newer) {
-      const snapshot = await pinShard(source, { ...wanted, shard: child }, freshness, limits);
+      const snapshot = await pinShard(source, { ...wanted, shard: child }, freshness, scope);
       children.push(snapshot);
       // A replica that waits for its data must not pass for an empty shard.
       if (snapshot.revision < startOf(child)) throw shardsChanged();

@@ -42,23 +42,23 @@ export function probeShard(
   deps: CutDeps,
   shard: number,
   generation: number,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<Probed & { readonly node: number }> {
   const attempt = async (node: number, left: RequestScope) => ({
     ...(await deps.view.peers.call(node, PROBE, { shard, generation }, left)),
     node,
   });
   const request = { shard, generation, kind: "write", isRepeatable: true, attempt } as const;
-  return runAttempts(deps, request, limits);
+  return runAttempts(deps, request, scope);
 }
 
 export function serveSteps(peers: Pick<PeerCalls, "serve">, deps: CutDeps): void {
   // An older coordinator would refuse the last field of these two answers.
   const isPaced = (): boolean => featureLevelOf(deps.view.map) >= FEATURE_LEVELS.pacedCuts;
-  peers.serve(PROBE, async ({ shard, generation }, limits, from) => {
+  peers.serve(PROBE, async ({ shard, generation }, scope, from) => {
     // A probe is short, so making a signal for a peer would cost more than it saves.
-    const scope = from === deps.view.nodeNumber ? limits : { timeoutMs: limits.timeoutMs };
-    const probed = await cutsOf(deps, shard).probe(generation, scope);
+    const probeScope = from === deps.view.nodeNumber ? scope : { timeoutMs: scope.timeoutMs };
+    const probed = await cutsOf(deps, shard).probe(generation, probeScope);
     return { ...probed, atMark: isPaced() ? probed.atMark : undefined };
   });
   peers.serve(MARK, (call, { timeoutMs }) => cutsOf(deps, call.shard).mark(call, { timeoutMs }));

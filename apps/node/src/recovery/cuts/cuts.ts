@@ -68,7 +68,7 @@ export class Cuts {
   /** It must be called once, before the transport starts. */
   serve(peers: Pick<PeerCalls, "serve">): void {
     serveSteps(peers, this.#deps);
-    peers.serve(TAKE_CUT, (request, limits) => this.#coordinate(request, limits));
+    peers.serve(TAKE_CUT, (request, scope) => this.#coordinate(request, scope));
   }
 
   /**
@@ -76,12 +76,12 @@ export class Cuts {
    * within a second.
    * @throws KvError `CLUSTER_STATE` below feature level 7, or why the last attempt failed
    */
-  async take(limits: RequestScope, forBackup = false): Promise<Cut> {
-    const deadline = new Deadline(this.#deps.clock, await this.#requireLevel(limits));
+  async take(scope: RequestScope, forBackup = false): Promise<Cut> {
+    const deadline = new Deadline(this.#deps.clock, await this.#requireLevel(scope));
     let failure: { readonly code: string; readonly message: string } | undefined;
     let awaited: number | undefined;
     do {
-      const outcome = await this.#ask({ forBackup, awaited }, deadline.limits()).catch(
+      const outcome = await this.#ask({ forBackup, awaited }, deadline.scope()).catch(
         (error: unknown) => {
           if (!(error instanceof KvError)) throw error;
           throw noCut(error.code === "TIMED_OUT" ? (failure ?? error) : error);
@@ -99,10 +99,10 @@ export class Cuts {
    * @param awaitsFinishes also waits for the final revisions of committed transactions
    * @throws KvError `TOO_STALE`, `TIMED_OUT`, `OVERLOADED`, or one for which `isViewLost` holds
    */
-  async claim(cut: ShardCut, limits: RequestScope, awaitsFinishes = false): Promise<CutView> {
+  async claim(cut: ShardCut, scope: RequestScope, awaitsFinishes = false): Promise<CutView> {
     const replica = this.#deps.replica(cut.shard);
     if (replica === undefined) throw viewLost();
-    return replica.cuts.claim(cut, limits, awaitsFinishes);
+    return replica.cuts.claim(cut, scope, awaitsFinishes);
   }
 
   /**
@@ -113,9 +113,9 @@ export class Cuts {
    */
   async unchangedAt(
     revisions: readonly number[],
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<number | undefined> {
-    const left = await this.#requireLevel(limits);
+    const left = await this.#requireLevel(scope);
     const layout = layoutOf(this.#deps.view.map);
     if (layout.count !== revisions.length) return undefined;
     const check = async (revision: number, shard: number): Promise<number> => {
@@ -134,19 +134,19 @@ export class Cuts {
     }
   }
 
-  #requireLevel(limits: RequestScope): Promise<RequestScope> {
-    return this.#features.require(FEATURE_LEVELS.corrections, "a snapshot", limits);
+  #requireLevel(scope: RequestScope): Promise<RequestScope> {
+    return this.#features.require(FEATURE_LEVELS.snapshots, "a snapshot", scope);
   }
 
-  #ask(request: CutRequest, limits: RequestScope): Promise<Outcome> {
+  #ask(request: CutRequest, scope: RequestScope): Promise<Outcome> {
     const { peers } = this.#deps.view;
     const attempt = (node: number, left: RequestScope) => peers.call(node, TAKE_CUT, request, left);
     const shard = COORDINATING_SHARD;
-    return runAttempts(this.#deps, { shard, kind: "write", isRepeatable: true, attempt }, limits);
+    return runAttempts(this.#deps, { shard, kind: "write", isRepeatable: true, attempt }, scope);
   }
 
-  async #coordinate(request: CutRequest, limits: RequestScope): Promise<Outcome> {
-    const wait = { timeoutMs: limits.timeoutMs * WAIT_SHARE, signal: limits.signal };
+  async #coordinate(request: CutRequest, scope: RequestScope): Promise<Outcome> {
+    const wait = { timeoutMs: scope.timeoutMs * WAIT_SHARE, signal: scope.signal };
     const result = await this.#coordinator.next(request, wait);
     if (typeof result === "number") return { type: "pending", id: result };
     if (result instanceof KvError) return { type: "failed", error: result };

@@ -34,24 +34,24 @@ export class ClusterChanges {
 
   /** Registers the peers' call. It must be called once, before the transport starts. */
   serve(peers: Pick<PeerCalls, "serve">): void {
-    peers.serve(LIST_CHANGES, (request, limits) => this.#listHere(request, limits));
+    peers.serve(LIST_CHANGES, (request, scope) => this.#listHere(request, scope));
   }
 
-  list(request: ListChangesRequest, limits: RequestScope): Promise<ListChangesResponse> {
+  list(request: ListChangesRequest, scope: RequestScope): Promise<ListChangesResponse> {
     const { peers } = this.#deps.routing.view;
     const { snapshotId, shard } = request;
-    return this.#deps.snapshots.atHolder(snapshotId, shard, limits, (node, left) =>
+    return this.#deps.snapshots.atHolder(snapshotId, shard, scope, (node, left) =>
       peers.call(node, LIST_CHANGES, request, left),
     );
   }
 
-  async #listHere(request: ListChangesRequest, limits: RequestScope) {
+  async #listHere(request: ListChangesRequest, scope: RequestScope) {
     const { routing, leases } = this.#deps;
     const { clock } = routing;
-    const deadline = new Deadline(clock, limits);
+    const deadline = new Deadline(clock, scope);
     const { shardCount } = scopeOf(request.snapshotId);
     const hasShards = () => routing.view.map.shards.length >= shardCount;
-    if (!hasShards()) await routing.view.syncMap?.(limits);
+    if (!hasShards()) await routing.view.syncMap?.(scope);
     if (!hasShards()) throw deadline.timedOut("this node has not learned of a split");
     const held = () => leases.view(request.snapshotId, request.shard);
     const view = held();

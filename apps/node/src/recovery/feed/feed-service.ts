@@ -1,4 +1,6 @@
-/** FeedService. The follower and the files are the client's business: `@titan/client/backup`. */
+/**
+ * FeedService. The backup follower and the files are the client's business: `@titan/client/backup`.
+ */
 
 import type { ListChangesRequest, TakeCutRequest, TakeCutResponse } from "@titan/proto";
 import { clientOf } from "../../calls/rpc/admission.js";
@@ -71,7 +73,7 @@ async function takeCut(
   }
   const owner = scope.caller === undefined ? "" : clientOf(scope.caller);
   // Opening also brings the map up to date.
-  const opened = await snapshots.open({ owner, forBackup: true }, deadline.limits());
+  const opened = await snapshots.open({ owner, forBackup: true }, deadline.scope());
   // Nobody else knows the id.
   if (scope.client?.isGone === true) await snapshots.release(opened.id);
   const ageMs = Math.max(0, clusterClock.nowMs() - opened.takenAtMs);
@@ -95,7 +97,7 @@ async function isUnchanged(
   deadline: Deadline,
 ): Promise<boolean> {
   if (epoch !== map.current.epoch) return false;
-  if ((await cuts.unchangedAt(revisions, deadline.limits())) === undefined) return false;
+  if ((await cuts.unchangedAt(revisions, deadline.scope())) === undefined) return false;
   await meta.refresh({ timeoutMs: deadline.leftMs });
   return epoch === map.current.epoch;
 }

@@ -52,12 +52,13 @@ async function listChanges(parts: Parts, request: ListQuorumChangesRequest, scop
   const before = new Map(request.journals.map(({ node, position }) => [node, position]));
   const maxBytes = Math.ceil(PAGE_BYTES / nodes.length);
   // A node that does not respond must leave time to return the pages of the others.
-  const limits = { timeoutMs: scope.timeoutMs / 3 };
+  const nodeScope = { timeoutMs: scope.timeoutMs / 3 };
   const { epochs, placement } = parts.quorum;
   const answers = await Promise.all(
     nodes.map(async ({ number: node }) => {
       const after = before.get(node) ?? NO_BYTES;
-      const ask = () => epochs.call(node, QUORUM_JOURNAL, map.epoch, { after, maxBytes }, limits);
+      const ask = () =>
+        epochs.call(node, QUORUM_JOURNAL, map.epoch, { after, maxBytes }, nodeScope);
       const page = parts.calls.isReachable(node) ? await ask().catch(() => undefined) : undefined;
       return { node, position: page?.position ?? after, read: page !== undefined, page };
     }),

@@ -25,13 +25,13 @@ import { catchUp, holdersIn, type OnNode, withFailover } from "./failover.js";
 import { fetcherOf, localFetchers, mergePage, readPage, shareOf } from "./local-reads.js";
 import {
   HOLD_SNAPSHOT,
-  type HoldCall,
   type KeysCall,
   type PageCall,
   READ_SNAPSHOT,
   RELEASE_SNAPSHOT,
   RENEW_SNAPSHOT,
   SCAN_SNAPSHOT,
+  type SnapshotHoldCall,
 } from "./snapshot-bodies.js";
 import type { SnapshotLeases } from "./snapshot-leases.js";
 
@@ -43,7 +43,7 @@ interface ClusterSnapshotsDeps {
   readonly leases: SnapshotLeases;
 }
 
-export interface OpenRequest extends Pick<HoldCall, "owner" | "forBackup"> {
+export interface OpenRequest extends Pick<SnapshotHoldCall, "owner" | "forBackup"> {
   /** An open snapshot whose cut the new one shares. */
   readonly from?: Uint8Array | undefined;
 }
@@ -71,34 +71,38 @@ export class ClusterSnapshots {
    * Resolves once each shard is held by one replica. The others follow.
    * @throws KvError those of a cut; `QUOTA_EXCEEDED`
    */
-  async open(request: OpenRequest, limits: RequestScope): Promise<OpenedSnapshot> {
+  async open(request: OpenRequest, scope: RequestScope): Promise<OpenedSnapshot> {
     const { view, clock, random, cuts } = this.#deps;
     const { owner, forBackup, from } = request;
-    const deadline = new Deadline(clock, limits);
-    let scope: SnapshotScope;
-    let sourceFor: (shards: readonly number[]) => HoldCall["source"];
+    const deadline = new Deadline(clock, scope);
+    let coverage: SnapshotScope;
+    let sourceFor: (shards: readonly number[]) => SnapshotHoldCall["source"];
     if (from === undefined) {
-      const cut = await cuts.take(deadline.limits(), forBackup);
+      const cut = await cuts.take(deadline.scope(), forBackup);
       // The map must list every keyspace that the cut has keys of.
-      await view.syncMap?.(deadline.limits());
+      await view.syncMap?.(deadline.scope());
       const nextKeyspace = view.map.nextKeyspaceNumber;
-      scope = { shardCount: cut.layout.count, nextKeyspace, takenAtMs: Math.floor(cut.atMs) };
+      coverage = { shardCount: cut.layout.count, nextKeyspace, takenAtMs: Math.floor(cut.atMs) };
       sourceFor = (shards) => ({
         type: "cut",
         id: cut.id,
         shards: shards.flatMap((shard) => cut.shards[shard] ?? []),
       });
     } else {
-      await this.#layoutOf(from, deadline.limits());
-      scope = scopeOf(from);
+      await this.#layoutOf(from, deadline.scope());
+      coverage = scopeOf(from);
       sourceFor = () => ({ type: "snapshot", id: from });
     }
-    const id = newSnapshotId(scope, random);
-    const calls = [...this.#holders(scope.shardCount)].map(
+    const id = newSnapshotId(coverage, random);
+    const calls = [...this.#holders(coverage.shardCount)].map(
       ([node, shards]) => [node, { id, owner, forBackup, source: sourceFor(shards) }] as const,
     );
     try {
-      return { ...scope, id, revisions: await this.#holdAll(calls, scope.shardCount, deadline) };
+      return {
+        ...coverage,
+        id,
+        revisions: await this.#holdAll(calls, coverage.shardCount, deadline),
+      };
     } catch (error) {
       void this.release(id);
       throw error;
@@ -130,14 +134,14 @@ export class ClusterSnapshots {
   /** @returns the entries of the first keys: at least one, and about `maxBytes` at most */
   async read(
     call: Omit<KeysCall, "keys"> & { readonly keys: readonly Uint8Array[] },
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<(ReadEntry & { readonly shard: number })[]> {
     const { peers } = this.#deps.view;
-    const layout = await this.#layoutOf(call.id, limits);
+    const layout = await this.#layoutOf(call.id, scope);
     const keys = call.keys.map((key) => ({ key, shard: layout.shardOf(key) }));
     const shards = [...new Set(keys.map(({ shard }) => shard))];
-    const byShard = await withFailover(this.#deps, shards, limits, async (plan, onNode) => {
-      limits.memory?.reuse?.();
+    const byShard = await withFailover(this.#deps, shards, scope, async (plan, onNode) => {
+      scope.memory?.reuse?.();
       const found = new Map<number, Iterator<ReadEntry, undefined>>();
       const readOn = async ([node, held]: readonly [number, readonly number[]]): Promise<void> => {
         const own = keys.filter(({ shard }) => held.includes(shard));
@@ -159,20 +163,20 @@ export class ClusterSnapshots {
     return results;
   }
 
-  /** One page of a range, in key order. Large values are reserved as parts of `limits.stream`. */
+  /** One page of a range, in key order. Large values are reserved as parts of `scope.stream`. */
   async scan(
     id: Uint8Array,
     range: ShardRange,
     page: PageSize,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<MergedPage> {
     const { view, leases } = this.#deps;
-    const layout = await this.#layoutOf(id, limits);
+    const layout = await this.#layoutOf(id, scope);
     const shards = shardsOfRange(layout, { prefix: NOTHING, start: range.from, end: range.to });
-    return withFailover(this.#deps, shards, limits, async (plan, onNode) => {
+    return withFailover(this.#deps, shards, scope, async (plan, onNode) => {
       if (plan.size === 1 && plan.has(view.nodeNumber)) {
         const call = { id, shards, range, page };
-        return onNode(view.nodeNumber, (left) => readPage(leases, call, { ...limits, ...left }));
+        return onNode(view.nodeNumber, (left) => readPage(leases, call, { ...scope, ...left }));
       }
       const fetchersOf = async ([node, held]: readonly [number, readonly number[]]) => {
         const call = { id, shards: held, page: shareOf(page, held.length / shards.length) };
@@ -183,7 +187,7 @@ export class ClusterSnapshots {
         });
       };
       const fetchers = await Promise.all([...plan].map(fetchersOf));
-      return mergePage(range, fetchers.flat(), page, limits);
+      return mergePage(range, fetchers.flat(), page, scope);
     });
   }
 
@@ -191,11 +195,11 @@ export class ClusterSnapshots {
   async atHolder<Result>(
     id: Uint8Array,
     shard: number,
-    limits: RequestScope,
-    work: (node: number, limits: RequestScope) => Promise<Result>,
+    scope: RequestScope,
+    work: (node: number, scope: RequestScope) => Promise<Result>,
   ): Promise<Result> {
-    await this.#layoutOf(id, limits);
-    return withFailover(this.#deps, [shard], limits, (plan, onNode) => {
+    await this.#layoutOf(id, scope);
+    return withFailover(this.#deps, [shard], scope, (plan, onNode) => {
       const node = plan.keys().next().value as number;
       return onNode(node, (left) => work(node, left));
     });
@@ -216,7 +220,7 @@ export class ClusterSnapshots {
 
   /** @returns the revisions by shard */
   #holdAll(
-    calls: readonly (readonly [number, HoldCall])[],
+    calls: readonly (readonly [number, SnapshotHoldCall])[],
     shardCount: number,
     deadline: Deadline,
   ): Promise<number[]> {
@@ -224,7 +228,7 @@ export class ClusterSnapshots {
     const revisions: number[] = [];
     let missing = shardCount;
     return new Promise((resolve, reject) => {
-      const holdOn = async ([node, call]: readonly [number, HoldCall]): Promise<void> => {
+      const holdOn = async ([node, call]: readonly [number, SnapshotHoldCall]): Promise<void> => {
         for (let isPending = true; isPending && missing > 0 && deadline.leftMs > 0; ) {
           const answer = await peers.call(node, HOLD_SNAPSHOT, call, {
             timeoutMs: deadline.leftMs,
@@ -261,10 +265,10 @@ export class ClusterSnapshots {
   }
 
   /** A snapshot keeps the layout that it was taken with. */
-  async #layoutOf(id: Uint8Array, limits: RequestScope): Promise<ShardLayout> {
+  async #layoutOf(id: Uint8Array, scope: RequestScope): Promise<ShardLayout> {
     const { view } = this.#deps;
     const { shardCount } = scopeOf(id);
-    if (shardCount > view.map.shards.length) await view.syncMap?.(limits);
+    if (shardCount > view.map.shards.length) await view.syncMap?.(scope);
     const { count, foundingCount } = layoutOf(view.map);
     if (shardCount >= foundingCount && shardCount <= count) return layoutAt(view.map, shardCount);
     throw snapshotLost("it belongs to another cluster");

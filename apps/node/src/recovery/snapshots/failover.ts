@@ -16,7 +16,7 @@ export type Plan = ReadonlyMap<number, readonly number[]>;
 /** Runs one node's part of an attempt, so that its failure is held against that node. */
 export type OnNode = <Result>(
   node: number,
-  work: (limits: RequestScope) => Result | Promise<Result>,
+  work: (scope: RequestScope) => Result | Promise<Result>,
 ) => Promise<Result>;
 
 /** After these, the same replica may answer a moment later. */
@@ -34,10 +34,10 @@ const SYNC_MS = 1_000;
 export async function withFailover<Result>(
   { view, clock }: { readonly view: ClusterView; readonly clock: Timers },
   shards: readonly number[],
-  limits: RequestScope,
+  scope: RequestScope,
   attempt: (plan: Plan, onNode: OnNode) => Promise<Result>,
 ): Promise<Result> {
-  const deadline = new Deadline(clock, limits);
+  const deadline = new Deadline(clock, scope);
   const failures = new Map<number, KvError[]>();
   const failureOf = (node: number, shard: number): KvError | undefined =>
     failures.get(node)?.find((error) => affects(error, shard));
@@ -47,7 +47,7 @@ export async function withFailover<Result>(
   let hasSyncedMap = false;
   const onNode: OnNode = async (node, work) => {
     try {
-      return await work(deadline.limits(node === view.nodeNumber ? Infinity : patienceMs));
+      return await work(deadline.scope(node === view.nodeNumber ? Infinity : patienceMs));
     } catch (error) {
       const known = toKvError(error);
       if (known && (isSnapshotLost(known) || TRANSIENT.has(known.code) || BROKEN.has(known.code))) {

@@ -31,7 +31,7 @@ export function serveSnapshots(peers: Pick<PeerCalls, "serve">, leases: Snapshot
   peers.serve(HOLD_SNAPSHOT, (call) => leases.hold(call));
   peers.serve(RENEW_SNAPSHOT, (id) => leases.renew(id));
   peers.serve(RELEASE_SNAPSHOT, (id) => leases.release(id));
-  peers.serve(READ_SNAPSHOT, (call, limits) => readKeys(leases, call, limits));
+  peers.serve(READ_SNAPSHOT, (call, scope) => readKeys(leases, call, scope));
   peers.serve(SCAN_SNAPSHOT, async (call, { timeoutMs, reservation: stream }) => {
     const { entries, cursor } = await readPage(leases, call, { timeoutMs, stream });
     return { type: "page", revisions: [], isMore: cursor.length > 0, entries } as const;
@@ -95,23 +95,25 @@ export function shareOf({ maxKeys, maxBytes, keysOnly }: PageSize, part: number)
   };
 }
 
-/** Large values are reserved as parts of `limits.stream`. */
+/** Large values are reserved as parts of `scope.stream`. */
 export async function mergePage(
   range: ShardRange | undefined,
   fetchers: readonly FetchPage[],
   { maxKeys: pageKeys, maxBytes: pageBytes }: PageSize,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<MergedPage> {
-  const scope = { ...limits, isOnePage: true };
-  const first = await mergeScan(range, fetchers, { limit: 0, pageKeys, pageBytes }, scope).next();
+  const onePage = { ...scope, isOnePage: true };
+  const first = await mergeScan(range, fetchers, { limit: 0, pageKeys, pageBytes }, onePage).next();
   return first.value as MergedPage;
 }
 
-/** One page of shards that this node holds. Large values are reserved as parts of `limits.stream`. */
+/**
+ * One page of shards that this node holds. Large values are reserved as parts of `scope.stream`.
+ */
 export async function readPage(
   leases: SnapshotLeases,
   call: PageCall,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<MergedPage> {
   const { id, shards, range, page } = call;
   const views = new Map(leases.views(id, shards).map((view) => [view.shard, view]));
@@ -125,10 +127,10 @@ export async function readPage(
     isConfirmed: true,
   };
   const reader = new GroupReader({ replica: (shard) => views.get(shard) });
-  const rows = await reader.read(group, limits, limits.stream?.budget);
+  const rows = await reader.read(group, scope, scope.stream?.budget);
   // Large values, long runs of expired keys and errors need a page from each shard.
   if (rows.type === "declined") {
-    return mergePage(range, localFetchers(leases, call, limits), page, limits);
+    return mergePage(range, localFetchers(leases, call, scope), page, scope);
   }
   const last = rows.isMore ? rows.entries.at(-1) : undefined;
   return { entries: rows.entries, cursor: last ? encodeCursor(last.key, range.reverse) : NOTHING };

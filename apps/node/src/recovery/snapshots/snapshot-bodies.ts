@@ -16,7 +16,7 @@ import { decodeReadEntries, encodeReadEntries } from "../../routing/peer-bodies.
 import { KEYSPACE, RANGE } from "../../shard/commands/fields.js";
 import { SHARD_CUT } from "../../shard/cut/cut-types.js";
 
-const HOLD_CALL = struct({
+const SNAPSHOT_HOLD_CALL = struct({
   id: sizedBytes,
   /** The client whose limit it counts against. */
   owner: text,
@@ -30,14 +30,14 @@ const HOLD_CALL = struct({
     (type) => `unknown snapshot source ${type}`,
   ),
 });
-export type HoldCall = ValueOf<typeof HOLD_CALL>;
+export type SnapshotHoldCall = ValueOf<typeof SNAPSHOT_HOLD_CALL>;
 
-const HOLD_ANSWER = struct({
+const SNAPSHOT_HOLD_ANSWER = struct({
   held: list(struct({ shard: varint, revision: varint }), 2),
   /** Whether more shards may be held soon. */
   isPending: flag,
 });
-export type HoldAnswer = ValueOf<typeof HOLD_ANSWER>;
+export type SnapshotHoldAnswer = ValueOf<typeof SNAPSHOT_HOLD_ANSWER>;
 
 /** It is answered like the call `read`, with the entries of the first keys. */
 const KEYS_CALL = struct({
@@ -60,7 +60,13 @@ export type PageCall = ValueOf<typeof PAGE_CALL>;
 
 const ENTRIES = counted({ encode: encodeReadEntries, decode: decodeReadEntries });
 
-export const HOLD_SNAPSHOT = peerCall(50, "holdSnapshot", "plain", HOLD_CALL, HOLD_ANSWER);
+export const HOLD_SNAPSHOT = peerCall(
+  50,
+  "holdSnapshot",
+  "plain",
+  SNAPSHOT_HOLD_CALL,
+  SNAPSHOT_HOLD_ANSWER,
+);
 export const RENEW_SNAPSHOT = peerCall(51, "renewSnapshot", "plain", BYTES, EMPTY_BODY);
 export const RELEASE_SNAPSHOT = peerCall(52, "releaseSnapshot", "plain", BYTES, EMPTY_BODY);
 export const READ_SNAPSHOT = peerCall(53, "readSnapshot", "plain", KEYS_CALL, ENTRIES);

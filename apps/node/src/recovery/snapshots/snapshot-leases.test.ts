@@ -1,7 +1,7 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import type { CutView } from "../../shard/cut/cut-view.js";
-import type { HoldCall } from "./snapshot-bodies.js";
+import type { SnapshotHoldCall } from "./snapshot-bodies.js";
 import { SnapshotLeases } from "./snapshot-leases.js";
 
 const LIMIT = { code: "QUOTA_EXCEEDED", metadata: { snapshot: "limit" } };
@@ -23,7 +23,7 @@ function rig() {
     },
   });
   const shards = [0, 1].map((shard) => ({ shard, revision: 7, nowMs: 0, committed: [] }));
-  const hold = (name: string, cut = name, more: Partial<HoldCall> = {}) => {
+  const hold = (name: string, cut = name, more: Partial<SnapshotHoldCall> = {}) => {
     const source = { type: "cut", id: cut, shards } as const;
     return leases.hold({ id: idOf(name), owner: "ada", forBackup: false, source, ...more });
   };

@@ -11,7 +11,7 @@ import { waitFor } from "../../model/waiting.js";
 import type { ShardCut } from "../../shard/cut/cut-types.js";
 import type { CutView } from "../../shard/cut/cut-view.js";
 import { type EndReason, Leases } from "../cuts/leases.js";
-import type { HoldAnswer, HoldCall } from "./snapshot-bodies.js";
+import type { SnapshotHoldAnswer, SnapshotHoldCall } from "./snapshot-bodies.js";
 
 export interface LeaseLimits {
   readonly cuts: number;
@@ -22,7 +22,7 @@ export interface LeaseLimits {
 interface SnapshotLeasesDeps {
   readonly clock: Clock;
   readonly limits: LeaseLimits;
-  readonly claim: (shard: ShardCut, limits: RequestScope, forBackup: boolean) => Promise<CutView>;
+  readonly claim: (shard: ShardCut, scope: RequestScope, forBackup: boolean) => Promise<CutView>;
   /** Never rejects. */
   readonly isDiskLow: () => Promise<boolean>;
 }
@@ -92,7 +92,7 @@ export class SnapshotLeases {
    * Starts a lease, and claims its views. It may be repeated.
    * @throws KvError `QUOTA_EXCEEDED`, `NOT_SERVING`, or that the snapshot is lost
    */
-  async hold(call: HoldCall): Promise<HoldAnswer> {
+  async hold(call: SnapshotHoldCall): Promise<SnapshotHoldAnswer> {
     const { views, claims } = (this.#leases.get(nameOf(call.id)) ?? this.#start(call)).cut;
     if (claims.size > 0) {
       await waitFor(this.#deps.clock, ANSWER_MS, undefined, (wake) => {
@@ -154,7 +154,7 @@ export class SnapshotLeases {
     );
   }
 
-  #start({ id, owner, forBackup, source }: HoldCall): Lease {
+  #start({ id, owner, forBackup, source }: SnapshotHoldCall): Lease {
     const { clock, limits } = this.#deps;
     if (this.#isStopped)
       throw new KvError({ code: "NOT_SERVING", message: "the node is stopping" });

@@ -64,7 +64,7 @@ export function createSnapshotService(
       onStandby: ({ forBackup }) => (forBackup ? "refuseBackup" : "snapshot"),
       requestBytes: () => 0,
       responseBytes: SMALL,
-      serve: (request, limits) => open(parts(), request, maxSnapshotAge, limits),
+      serve: (request, scope) => open(parts(), request, maxSnapshotAge, scope),
     }),
     renewSnapshot: onLease("renew"),
     releaseSnapshot: onLease("release"),
@@ -76,15 +76,15 @@ export function createSnapshotService(
       ),
       requestBytes: ({ keys }) => sum(keys, ({ length }) => length),
       responseBytes: RESULTS,
-      serve: (request: ReadSnapshotRequest, limits: RequestScope) =>
-        read(supported(parts()), request, sizes, limits),
+      serve: (request: ReadSnapshotRequest, scope: RequestScope) =>
+        read(supported(parts()), request, sizes, scope),
     }),
     scanSnapshot: handler({
       ...whileOpen,
       access: READ_RANGE,
       responseBytes: ENTRIES,
-      serve: (request: ScanSnapshotRequest, limits: RequestScope) =>
-        scan(supported(parts()), request, sizes, limits),
+      serve: (request: ScanSnapshotRequest, scope: RequestScope) =>
+        scan(supported(parts()), request, sizes, scope),
     }),
   };
 }
@@ -93,19 +93,17 @@ async function open(
   parts: Parts,
   request: OpenSnapshotRequest,
   maxAgeMs: number,
-  limits: CallScope,
+  scope: CallScope,
 ) {
   const { forBackup, keyspace } = request;
   if (keyspace !== undefined) raftKeyspace(parts, keyspace);
-  const owner = limits.caller === undefined ? "" : clientOf(limits.caller);
-  const opened = await parts.snapshots
-    .open({ owner, forBackup }, limits)
-    .catch((error: unknown) => {
-      supported(parts);
-      throw error;
-    });
+  const owner = scope.caller === undefined ? "" : clientOf(scope.caller);
+  const opened = await parts.snapshots.open({ owner, forBackup }, scope).catch((error: unknown) => {
+    supported(parts);
+    throw error;
+  });
   // Nobody else knows the id.
-  if (limits.client?.isGone === true) await parts.snapshots.release(opened.id);
+  if (scope.client?.isGone === true) await parts.snapshots.release(opened.id);
   return {
     snapshotId: opened.id,
     leaseMs: LEASE_MS,
@@ -119,7 +117,7 @@ async function read(
   parts: Parts,
   request: ReadSnapshotRequest,
   sizes: KvLimits,
-  limits: RequestScope,
+  scope: RequestScope,
 ) {
   const { snapshotId: id, keysOnly } = request;
   const keyspace = keyspaceIn(parts, request);
@@ -127,7 +125,7 @@ async function read(
   for (const key of keys) checkKey(key, sizes);
   const call = { id, keyspace, keys, keysOnly, maxBytes: sizes.scanPageBytes };
   const timeOf = timeIn(id);
-  const reads = await parts.snapshots.read(call, limits);
+  const reads = await parts.snapshots.read(call, scope);
   // Each node adds a large value of its own, and together they might not fit a response.
   let bytes = 0;
   const fitting = reads.filter(({ entry }, at) => {
@@ -149,8 +147,8 @@ async function scan(
   const range = toShardRange({ ...toBounds(request.range), keyspace, reverse, cursor });
   if (range === undefined) return { entries: [], cursor: NOTHING };
   const maxKeys = Math.min(pageSize || scanPageKeys, scanPageKeys);
-  const limits = { timeoutMs, trace, stream: memory instanceof Reservation ? memory : undefined };
-  const page = await parts.snapshots.scan(id, range, { maxKeys, maxBytes, keysOnly }, limits);
+  const scope = { timeoutMs, trace, stream: memory instanceof Reservation ? memory : undefined };
+  const page = await parts.snapshots.scan(id, range, { maxKeys, maxBytes, keysOnly }, scope);
   const timeOf = timeIn(id);
   const entries = page.entries.map((entry) => fromEntry(entry.key, entry, timeOf(entry)));
   return { entries, cursor: page.cursor };
@@ -165,7 +163,7 @@ function timeIn(id: Uint8Array): (read: { readonly nowMs: number }) => number {
 /** Clients fall back on this code, which is also what older nodes answer. */
 function supported(parts: Parts): Parts {
   const level = featureLevelOf(parts.map.current);
-  if (level >= FEATURE_LEVELS.corrections) return parts;
+  if (level >= FEATURE_LEVELS.snapshots) return parts;
   throw new KvError({
     code: "NOT_IMPLEMENTED",
     message: `the cluster is at feature level ${level}, which has no snapshots`,

@@ -20,10 +20,10 @@ const POLL_MS = 20;
 /** For a linearizable read. It works like the reader of a sequence lock. */
 export function readBetweenDeltas<Answer>(
   parts: ReadParts,
-  limits: RequestScope,
-  read: (limits: RequestScope) => Promise<Answer>,
+  scope: RequestScope,
+  read: (scope: RequestScope) => Promise<Answer>,
 ): Promise<Answer> {
-  return whenComplete(parts, limits, async (left, position) => {
+  return whenComplete(parts, scope, async (left, position) => {
     const answer = await read(left());
     const after = await readProgress(parts.router, left());
     const isSame = after?.partial !== true && after?.position === position;
@@ -34,11 +34,11 @@ export function readBetweenDeltas<Answer>(
 /** A snapshot contains the progress at its own instant, so a short pause of the restorer is enough. */
 export function snapshotBetweenDeltas<Opened extends { readonly snapshotId: Uint8Array }>(
   parts: ReadParts,
-  limits: RequestScope,
-  open: (limits: RequestScope) => Promise<Opened>,
+  scope: RequestScope,
+  open: (scope: RequestScope) => Promise<Opened>,
 ): Promise<Opened> {
   const { snapshots } = parts;
-  return whenComplete(parts, limits, async (left) => {
+  return whenComplete(parts, scope, async (left) => {
     const opened = await open(left());
     let isWhole = false;
     try {
@@ -53,11 +53,11 @@ export function snapshotBetweenDeltas<Opened extends { readonly snapshotId: Uint
 /** Repeats `attempt`, whenever no delta is being applied, until it has an answer. */
 async function whenComplete<Answer>(
   { router, clock }: ReadParts,
-  limits: RequestScope,
+  scope: RequestScope,
   attempt: (left: () => RequestScope, position: string | undefined) => Promise<Answer | undefined>,
 ): Promise<Answer> {
-  const deadline = new Deadline(clock, limits);
-  const left = (): RequestScope => ({ ...limits, timeoutMs: deadline.limits().timeoutMs });
+  const deadline = new Deadline(clock, scope);
+  const left = (): RequestScope => ({ ...scope, timeoutMs: deadline.scope().timeoutMs });
   // The refusal, which says why, must reach the client before its own timeout.
   do {
     const { partial, momentMs, position } = (await readProgress(router, left())) ?? {};
@@ -65,6 +65,6 @@ async function whenComplete<Answer>(
     const answer = partial === true ? undefined : await attempt(left, position);
     if (answer !== undefined) return answer;
     await sleep(clock, POLL_MS);
-  } while (left().timeoutMs > limits.timeoutMs / 4);
+  } while (left().timeoutMs > scope.timeoutMs / 4);
   throw standbyRefusal("applying");
 }

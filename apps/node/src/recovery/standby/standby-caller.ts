@@ -56,17 +56,17 @@ class StandbyCaller implements Caller {
   adapt<Served extends AnyRules>(work: Served): Served {
     if (work.onStandby === "allow") return work;
     const call = work as unknown as UnaryCall<unknown, unknown>;
-    const serve = (request: unknown, limits: RequestScope): Promise<unknown> => {
+    const serve = (request: unknown, scope: RequestScope): Promise<unknown> => {
       const parts = this.#parts();
       const rule = this.#check(call, request);
       if ((rule !== "consistentRead" && rule !== "snapshot") || parts === undefined)
-        return call.serve(request, limits);
+        return call.serve(request, scope);
       // With its write ID, a repeated read would get its first result.
       const read = (left: RequestScope) =>
         call.serve({ ...(request as object), writeId: undefined }, left);
       return rule === "snapshot"
-        ? snapshotBetweenDeltas(parts, limits, read as (left: RequestScope) => Promise<Opened>)
-        : readBetweenDeltas(parts, limits, read);
+        ? snapshotBetweenDeltas(parts, scope, read as (left: RequestScope) => Promise<Opened>)
+        : readBetweenDeltas(parts, scope, read);
     };
     return { ...work, serve };
   }

@@ -29,11 +29,11 @@ const STATUS_LIMITS = { timeoutMs: 500 };
 
 export async function readProgress(
   router: Router,
-  limits: RequestScope,
+  scope: RequestScope,
   consistency: "linearizable" | "stale" = "linearizable",
 ): Promise<StandbyProgress | undefined> {
   const level = { consistency, maxStalenessMs: 0, atLeast: new Map<number, number>() };
-  const { entry } = await router.get(KEYSPACE, KEY, level, { timeoutMs: limits.timeoutMs });
+  const { entry } = await router.get(KEYSPACE, KEY, level, { timeoutMs: scope.timeoutMs });
   return entry && StandbyProgress.decode(entry.value);
 }
 
@@ -60,10 +60,10 @@ export async function progressIn(
 export async function requireConfirmed(
   router: Router,
   { term, confirmedSequence }: UpdateStandbyRequest,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<void> {
   if (confirmedSequence === 0) return;
-  const saved = await readProgress(router, limits);
+  const saved = await readProgress(router, scope);
   if (saved?.term === term && (saved.sequence ?? 0) >= confirmedSequence) return;
   const message = "the standby no longer has the progress that this restorer has recorded";
   throw new KvError({ code: "CLUSTER_STATE", message, metadata: SUPERSEDED });
@@ -74,7 +74,7 @@ export async function writeProgress(
   router: Router,
   { term, sequence }: { readonly term: number; readonly sequence: number },
   progress: StandbyProgress,
-  limits: RequestScope,
+  scope: RequestScope,
 ): Promise<void> {
   const value = StandbyProgress.encode({ ...progress, term, sequence }).finish();
   await router.restores.write(
@@ -85,7 +85,7 @@ export async function writeProgress(
       onlyAbsent: false,
       operations: [{ type: "put", key: KEY, value, expiresAtMs: 0 }],
     },
-    limits,
+    scope,
   );
 }
 

@@ -36,7 +36,7 @@ export async function readConsistently(
     const outcome = outcomeOf(votes, plan);
     if (isSecondPass || (plan.skipIfFalse && !outcome.succeeded)) return outcome;
     const unchanged = await Promise.all(
-      votes.map(({ part, vote }) => requests.validate(part, vote.revision, deadline.limits())),
+      votes.map(({ part, vote }) => requests.validate(part, vote.revision, deadline.scope())),
     );
     if (!unchanged.includes(false)) return outcome;
   }
@@ -53,7 +53,7 @@ async function inspectAll(
 ): Promise<(ShardVote & { readonly part: PlannedPart })[]> {
   const votes = await Promise.all(
     parts.map(async (part) => {
-      const vote = await requests.inspect(withShare(part, parts.length), deadline.limits());
+      const vote = await requests.inspect(withShare(part, parts.length), deadline.scope());
       return { shard: part.shard, part, vote };
     }),
   );
@@ -65,7 +65,7 @@ async function inspectAll(
   for (const one of large) {
     const { part } = one;
     checkSize(votes, part.responseBytes);
-    const vote = await requests.inspect(part, deadline.limits());
+    const vote = await requests.inspect(part, deadline.scope());
     one.vote = withinLimit(vote, held, part.responseBytes);
     held.push(one);
   }

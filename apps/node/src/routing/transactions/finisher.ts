@@ -63,7 +63,7 @@ export class Finisher {
     let isApplied = false;
     if (isSmall(steps)) {
       const delivered = this.#enqueue(part, verdict, true).then((is) => (isApplied = is));
-      const { timeoutMs, signal } = deadline.limits();
+      const { timeoutMs, signal } = deadline.scope();
       await waitFor(clock, timeoutMs, signal, (wake) => void delivered.then(wake));
     }
     if (isApplied) return;
@@ -96,14 +96,14 @@ export class Finisher {
   async resolve(
     home: number,
     parts: readonly PartName[],
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<readonly Verdict[]> {
     const body = { type: "resolve", parts, tracking: this.#mayRecord ? {} : undefined } as const;
     const { verdicts, position: decision } = await this.#requests.write(
       home,
       body,
       undefined,
-      limits,
+      scope,
     );
     for (const [at, verdict] of verdicts.entries()) {
       const part = parts[at];
@@ -125,7 +125,7 @@ export class Finisher {
   }
 
   get #mayRecord(): boolean {
-    return this.#features.has(FEATURE_LEVELS.corrections);
+    return this.#features.has(FEATURE_LEVELS.transactionRecords);
   }
 
   /** Repeats a finish until the deadline. After that it is left to the background. */
@@ -139,7 +139,7 @@ export class Finisher {
     try {
       for (;;) {
         try {
-          return await this.#requests.write(part.shard, body, writeId, deadline.limits());
+          return await this.#requests.write(part.shard, body, writeId, deadline.scope());
         } catch (error) {
           if (!(error instanceof KvError)) throw error;
           if (!(await deadline.pause(RETRY_MS))) throw unconfirmed(part.shard, error);

@@ -53,7 +53,7 @@ async function growthOf(
   const keys = part.then.filter(({ type }) => type !== "get").map(({ key }) => key);
   if (keys.length === 0) return { keys: 0, bytes: 0 };
   const then = keys.map((key) => ({ type: "get", key }) as const);
-  const vote = await requests.inspect({ ...emptyPart(part), then }, deadline.limits());
+  const vote = await requests.inspect({ ...emptyPart(part), then }, deadline.scope());
   const sizes = new Map<string, number>();
   for (const [at, key] of keys.entries()) {
     const result = vote.ifTrue.results[at];

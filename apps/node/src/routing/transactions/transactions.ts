@@ -66,7 +66,7 @@ export class Transactions {
     );
     const planAt = this.#planner(call, { compares, then: operations }, ranges);
     const keepsTtl = operations.some((step) => step.type === "put" && step.keepTtl === true);
-    const level = keepsTtl ? FEATURE_LEVELS.corrections : LEVEL;
+    const level = keepsTtl ? FEATURE_LEVELS.keptTtls : LEVEL;
     const what = keepsTtl ? "a transaction that keeps a time to live" : "a transaction";
     const allowed = this.#deps.features.has(level) ? call : await this.#require(what, call, level);
     // Revisions are never reused, but a key that is absent twice may have existed in between.
@@ -82,10 +82,10 @@ export class Transactions {
   async getMany(
     keyspace: MapKeyspace,
     request: ConsistentRead,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Located<ReadEntry>[] | undefined> {
     const gets = request.keys.map((key): TxnOperation => ({ type: "get", key }));
-    const call = { keyspace, limits, writeId: undefined };
+    const call = { keyspace, limits: scope, writeId: undefined };
     const planAt = this.#planner(call, { then: gets }, expectedRanges(request));
     const allowed = await this.#require("a consistent read", call);
     const outcome = await this.#run(planAt, allowed, "results");
@@ -111,7 +111,7 @@ export class Transactions {
 
   async #run(
     planAt: Planner,
-    { writeId, limits }: WriteCall,
+    { writeId, limits: scope }: WriteCall,
     needs: CommitCall["needs"],
     isSecondPass = false,
   ): Promise<TransactionOutcome> {
@@ -120,7 +120,7 @@ export class Transactions {
     let isReadOnly = false;
     stats.active += 1;
     try {
-      const outcome = await replanning(deps, limits, (layout, left) => {
+      const outcome = await replanning(deps, scope, (layout, left) => {
         const plan = planAt(layout);
         const deadline = new Deadline(clock, left);
         isReadOnly = plan.isReadOnly;
@@ -147,8 +147,8 @@ export class Transactions {
 
   async #allowCrossShard(what: string, planAt: Planner, call: WriteCall): Promise<WriteCall> {
     const { features } = this.#deps;
-    const limits = await features.seek(LEVEL, call.limits);
-    if (features.has(LEVEL)) return { ...call, limits };
+    const scope = await features.seek(LEVEL, call.limits);
+    if (features.has(LEVEL)) return { ...call, limits: scope };
     const plan = planAt(this.#deps.table.layout);
     const shards = [...plan.others, plan.home].map(({ shard }) => shard).join(", ");
     throw new KvError({

@@ -127,7 +127,7 @@ export class TwoPhaseCommit {
     this.#isOrdered = plan.others.length <= 1;
     this.#patienceMs = Math.max(FIRST_PATIENCE_MS, deps.view.electionMs ?? 0);
     const isTracked =
-      plan.others.length > 0 && featureLevelOf(deps.view.map) >= FEATURE_LEVELS.corrections;
+      plan.others.length > 0 && featureLevelOf(deps.view.map) >= FEATURE_LEVELS.transactionRecords;
     this.#tracking = isTracked ? { keys: encodeWrittenKeys(plan) } : undefined;
   }
 
@@ -178,7 +178,7 @@ export class TwoPhaseCommit {
   /** @returns whether the room that some parts free now counts for the others */
   async #addCredits(): Promise<boolean> {
     const { requests, view } = this.#deps;
-    if (this.#hasTriedCredits || featureLevelOf(view.map) < FEATURE_LEVELS.corrections)
+    if (this.#hasTriedCredits || featureLevelOf(view.map) < FEATURE_LEVELS.quotaCredits)
       return false;
     this.#hasTriedCredits = true;
     const plan = await withQuotaCredits(requests, this.#plan, this.#call.deadline);
@@ -219,7 +219,7 @@ export class TwoPhaseCommit {
   async #waitForHome(): Promise<void> {
     const { home } = this.#plan;
     try {
-      await this.#deps.requests.inspect(emptyPart(home), this.#call.deadline.limits());
+      await this.#deps.requests.inspect(emptyPart(home), this.#call.deadline.scope());
     } catch (error) {
       throw asNotApplied(error);
     }
@@ -248,7 +248,7 @@ export class TwoPhaseCommit {
       ...(this.#isOrdered ? part : withShare(part, this.#plan.others.length)),
     };
     const result = await requests
-      .write(shard, body, undefined, this.#call.deadline.limits(), part.generation)
+      .write(shard, body, undefined, this.#call.deadline.scope(), part.generation)
       .catch((error: unknown) => ({ status: "failed" as const, error }));
     const aborted = this.#isOver(attempt) ? attempt.votes.length : 0;
     if (result.status === "voted") this.#count(attempt, result, body);
@@ -283,7 +283,7 @@ export class TwoPhaseCommit {
     const body: Decide = { type: "decide", id, participants, others, memo, tracking, ...home };
     let result: Located<AnswerTo<"decide" | "batch" | "txn">>;
     try {
-      result = await requests.write(home.shard, body, writeId, deadline.limits(), home.generation);
+      result = await requests.write(home.shard, body, writeId, deadline.scope(), home.generation);
     } catch (error) {
       if (error instanceof KvError && error.outcome === "not-applied") finisher.abort(participants);
       else if (
@@ -339,7 +339,7 @@ export class TwoPhaseCommit {
     // With a write id, the decision has been retried already, and another call may have committed.
     if (this.#call.writeId === undefined) {
       try {
-        const verdicts = await finisher.resolve(shard, participants, this.#call.deadline.limits());
+        const verdicts = await finisher.resolve(shard, participants, this.#call.deadline.scope());
         return verdicts.every((verdict) => verdict === "abort");
       } catch (error) {
         if (!(error instanceof KvError)) throw error;

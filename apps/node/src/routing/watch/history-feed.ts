@@ -10,7 +10,7 @@ import { lockName } from "../../shard/state/lock-index.js";
 import type { HistoryReader } from "./history-reader.js";
 
 /** What one watch reads of one shard. */
-export interface FeedMember {
+export interface HistoryFeedMember {
   readonly shard: number;
   /** The revision up to which it has read everything. */
   readonly at: number;
@@ -21,10 +21,10 @@ export interface FeedMember {
 }
 
 /** The keys of a watch, and its members by shard. */
-export interface FeedSubscription {
+export interface HistoryFeedSubscription {
   /** Its store keys; undefined if it has none. */
   readonly span: TextSpan | undefined;
-  readonly members: readonly FeedMember[];
+  readonly members: readonly HistoryFeedMember[];
 }
 
 /** How long a replica may let a question wait for a change. */
@@ -34,24 +34,24 @@ export class HistoryFeeds {
   readonly #reader: HistoryReader;
   /** The feeds that have members, by shard. */
   readonly #feeds = new Map<number, HistoryFeed>();
-  readonly #subscriptions = new SpanTree<readonly FeedMember[]>();
+  readonly #subscriptions = new SpanTree<readonly HistoryFeedMember[]>();
 
   constructor(reader: HistoryReader) {
     this.#reader = reader;
   }
 
   /** It must be called before a member joins. */
-  subscribe({ span, members }: FeedSubscription): void {
+  subscribe({ span, members }: HistoryFeedSubscription): void {
     if (span !== undefined) this.#subscriptions.add(span, members);
   }
 
-  unsubscribe({ span, members }: FeedSubscription): void {
+  unsubscribe({ span, members }: HistoryFeedSubscription): void {
     if (span !== undefined) this.#subscriptions.delete(span, members);
     for (const member of members) this.#feeds.get(member.shard)?.dismiss(member);
   }
 
   /** @returns undefined when the feed is ahead of `member`, which has to read on by itself */
-  join(member: FeedMember): HistoryFeed | undefined {
+  join(member: HistoryFeedMember): HistoryFeed | undefined {
     const { shard } = member;
     const known = this.#feeds.get(shard);
     if (known !== undefined) return known.admit(member) ? known : undefined;
@@ -65,7 +65,7 @@ export class HistoryFeeds {
     return feed;
   }
 
-  #membersAt(shard: number, keyspace: number, key: Uint8Array): readonly FeedMember[] {
+  #membersAt(shard: number, keyspace: number, key: Uint8Array): readonly HistoryFeedMember[] {
     const found = this.#subscriptions.find(lockName(keyspace, key));
     return found.flatMap((watches) => [...watches].flatMap((members) => members[shard] ?? []));
   }
@@ -74,7 +74,7 @@ export class HistoryFeeds {
 interface HistoryFeedDeps {
   readonly reader: HistoryReader;
   /** All watches of a change's key, whether or not they are members. */
-  readonly membersAt: (change: ShardChange) => readonly FeedMember[];
+  readonly membersAt: (change: ShardChange) => readonly HistoryFeedMember[];
   readonly onEnd: () => void;
 }
 
@@ -82,7 +82,7 @@ interface HistoryFeedDeps {
 export class HistoryFeed {
   readonly #shard: number;
   readonly #deps: HistoryFeedDeps;
-  readonly #members = new Set<FeedMember>();
+  readonly #members = new Set<HistoryFeedMember>();
   readonly #end = new AbortController();
   #at: number;
 
@@ -99,13 +99,13 @@ export class HistoryFeed {
   }
 
   /** @returns false when the feed is further than the member */
-  admit(member: FeedMember): boolean {
+  admit(member: HistoryFeedMember): boolean {
     if (member.at < this.#at) return false;
     this.#members.add(member);
     return true;
   }
 
-  dismiss(member: FeedMember): void {
+  dismiss(member: HistoryFeedMember): void {
     if (!this.#members.delete(member)) return;
     member.leave();
     if (this.#members.size === 0) this.#close();
@@ -123,7 +123,7 @@ export class HistoryFeed {
   }
 
   #tell({ changes, progress }: Extract<ShardHistory, { readonly type: "changes" }>): void {
-    const news = new Map<FeedMember, ShardChange[]>();
+    const news = new Map<HistoryFeedMember, ShardChange[]>();
     for (const change of changes) {
       for (const member of this.#deps.membersAt(change)) {
         if (this.#members.has(member) && change.revision > member.at) addTo(news, member, change);

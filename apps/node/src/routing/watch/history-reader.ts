@@ -68,7 +68,7 @@ export class HistoryReader {
     for (let round = 0; !signal.aborted; round += 1) {
       const shared = await this.#probe(shard).revision;
       // Only older releases acknowledge a transaction while its keys are locked.
-      const mayLag = featureLevelOf(this.#deps.view.map) < FEATURE_LEVELS.corrections;
+      const mayLag = featureLevelOf(this.#deps.view.map) < FEATURE_LEVELS.awaitedFinishes;
       const awaited = { shard, range: mayLag ? range : { ...range, ...NO_KEYS } };
       const revision = shared === "locked" ? await this.#askNow(awaited, signal) : shared;
       if (typeof revision === "number" && revision >= lastSplitOf(this.map, shard)) return revision;
@@ -89,7 +89,7 @@ export class HistoryReader {
     signal: AbortSignal,
     memory?: Reservation,
   ): Promise<ShardHistory | undefined> {
-    const limits = { timeoutMs: waitMs + CALL_MS, signal };
+    const scope = { timeoutMs: waitMs + CALL_MS, signal };
     for (let round = 0; !signal.aborted; round += 1) {
       const turn = memory?.reserve(PAGE_BYTES, { timeoutMs: MEMORY_WAIT_MS, signal });
       if (turn !== undefined && (await Promise.allSettled([turn]))[0].status === "rejected") {
@@ -99,7 +99,7 @@ export class HistoryReader {
       // A split is no change, so a wait would not end at it, and its child waits for this answer.
       const isBeforeSplit = from < lastSplitOf(this.map, shard);
       const call = { shard, from, waitMs: isBeforeSplit ? 0 : waitMs };
-      const answer = await this.#ask(call, limits, isBeforeSplit ? from + 1 : from);
+      const answer = await this.#ask(call, scope, isBeforeSplit ? from + 1 : from);
       if (answer !== undefined) return answer;
       memory?.resize(0);
       await this.#pause(round, signal);
@@ -131,8 +131,8 @@ export class HistoryReader {
 
   async #askNow(of: Pick<ChangesCall, "shard" | "range">, signal?: AbortSignal): Probe["revision"] {
     try {
-      const limits = { timeoutMs: CALL_MS, ...(signal && { signal }) };
-      const answer = await this.#ask({ ...of, from: "now", waitMs: 0 }, limits);
+      const scope = { timeoutMs: CALL_MS, ...(signal && { signal }) };
+      const answer = await this.#ask({ ...of, from: "now", waitMs: 0 }, scope);
       return answer?.type === "changes" ? answer.progress : undefined;
     } catch (error) {
       if (isLockTimeout(error)) return "locked";
@@ -147,7 +147,7 @@ export class HistoryReader {
    */
   async #ask(
     call: ChangesCall,
-    limits: RequestScope,
+    scope: RequestScope,
     atLeast = 0,
   ): Promise<ShardHistory | undefined> {
     const { routes, access } = this.#deps;
@@ -158,18 +158,18 @@ export class HistoryReader {
       if (node === undefined) return compacted;
       tried.nodes.add(node);
       try {
-        const answer = await access.changes(node, call, limits);
+        const answer = await access.changes(node, call, scope);
         if (answer.type === "compacted") {
           // Another replica may remember more than one that was just started.
           if (compacted === undefined || compacted.oldest > answer.oldest) compacted = answer;
         } else if (answer.progress >= atLeast) {
           const { generation = 0 } = answer;
-          if (generation >= this.map.shards.length) await this.#fetchMap(node, limits);
+          if (generation >= this.map.shards.length) await this.#fetchMap(node, scope);
           this.#noteSplits();
           if (generation < this.map.shards.length) return answer;
         }
       } catch (error) {
-        if (limits.signal?.aborted === true) return undefined;
+        if (scope.signal?.aborted === true) return undefined;
         if (!(error instanceof KvError) || isLockTimeout(error)) throw error;
       }
     }

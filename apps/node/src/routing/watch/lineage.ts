@@ -6,7 +6,7 @@
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
-import type { ShardFollower } from "./shard-follower.js";
+import type { ShardWatchReader } from "./shard-watch-reader.js";
 
 /** The revision of the latest split that a shard took part in, or 0. */
 export function lastSplitOf(map: ClusterMap, shard: number): number {
@@ -34,7 +34,7 @@ export function ownershipOf(map: ClusterMap, owners: readonly number[]): Map<num
  */
 export function childStart(
   named: number | undefined,
-  parent: ShardFollower,
+  parent: ShardWatchReader,
   splitAt: number,
 ): number | undefined {
   if (named !== undefined) return Math.max(named, splitAt);

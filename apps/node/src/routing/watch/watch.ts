@@ -12,11 +12,11 @@ import type { ShardChange } from "../../shard/shard-replica.js";
 import { spanOf } from "../../shard/state/lock-index.js";
 import { toKeySpan } from "../scan-range.js";
 import type { ShardTable } from "../shard-table.js";
-import type { FeedSubscription, HistoryFeeds } from "./history-feed.js";
+import type { HistoryFeedSubscription, HistoryFeeds } from "./history-feed.js";
 import { type HistoryReader, NO_KEYS } from "./history-reader.js";
 import { childStart, lastSplitOf, ownershipOf } from "./lineage.js";
 import type { Polled } from "./polled.js";
-import { ShardFollower, type ShardFollowerDeps } from "./shard-follower.js";
+import { ShardWatchReader, type ShardWatchReaderDeps } from "./shard-watch-reader.js";
 
 export interface WatchRequest extends KeyBounds {
   readonly keyspace: number;
@@ -66,7 +66,7 @@ const PARENT_CHECK_MS = { min: 5, max: 500 } as const;
 
 /** A child that is not read until its parent has been delivered up to their split. */
 interface Waiting {
-  readonly parent: ShardFollower;
+  readonly parent: ShardWatchReader;
   readonly splitAt: number;
 }
 
@@ -75,19 +75,19 @@ export class ShardWatch implements Watch {
   isOver = false;
   readonly #deps: WatchDeps;
   readonly #intervalMs: number;
-  readonly #subscription: FeedSubscription;
+  readonly #subscription: HistoryFeedSubscription;
   readonly #request: WatchRequest;
   readonly #table: ShardTable;
-  readonly #each: ShardFollowerDeps;
+  readonly #each: ShardWatchReaderDeps;
   /** By shard. */
-  readonly #followers: ShardFollower[] = [];
+  readonly #shardReaders: ShardWatchReader[] = [];
   /** By shard, a revision from before the watch began there. */
   readonly #floors: number[] = [];
   /** Parents come before their children. */
-  readonly #waiting = new Map<ShardFollower, Waiting>();
+  readonly #waiting = new Map<ShardWatchReader, Waiting>();
   #parentCheckMs: number = PARENT_CHECK_MS.min;
-  /** The followers that have something to take, the earliest first. */
-  readonly #ready: ShardFollower[] = [];
+  /** The shard readers that have something to take, the earliest first. */
+  readonly #ready: ShardWatchReader[] = [];
   #failure: { readonly error: unknown } | undefined;
   readonly #end = sharedController();
   #startedMs: number | undefined;
@@ -113,19 +113,19 @@ export class ShardWatch implements Watch {
       memory: request.memory,
       isMeant: (change: ShardChange) =>
         change.keyspace === keyspace && span !== undefined && isWithin(span, change.key),
-      onNews: (follower: ShardFollower) => {
-        const isNew = follower.held !== undefined && !this.#ready.includes(follower);
-        if (isNew) this.#ready.push(follower);
+      onNews: (shardReader: ShardWatchReader) => {
+        const isNew = shardReader.held !== undefined && !this.#ready.includes(shardReader);
+        if (isNew) this.#ready.push(shardReader);
         this.onNews();
       },
     };
-    this.#subscription = { span: span && spanOf(range), members: this.#followers };
+    this.#subscription = { span: span && spanOf(range), members: this.#shardReaders };
   }
 
   poll(): WatchEvent | undefined {
     const nowMs = this.#deps.clock.monotonicMs();
     const startedMs = this.#startedMs ?? this.#start(nowMs);
-    if (this.#followers.length < this.#table.count) this.#addFollowers();
+    if (this.#shardReaders.length < this.#table.count) this.#addShardReaders();
     if (this.#waiting.size > 0) this.#startChildren(nowMs);
     if (this.#failure !== undefined) throw this.#failure.error;
     const oldest = this.#compacted();
@@ -155,36 +155,36 @@ export class ShardWatch implements Watch {
     if (this.#startedMs === undefined) return;
     this.#forgetSplits?.();
     this.#deps.feeds.unsubscribe(this.#subscription);
-    for (const follower of this.#followers) follower.stop();
+    for (const shardReader of this.#shardReaders) shardReader.stop();
   }
 
   #start(nowMs: number): number {
     this.#startedMs = nowMs;
     this.#deps.feeds.subscribe(this.#subscription);
     this.#forgetSplits = this.#deps.reader.onSplit(() => {
-      if (this.#followers.length < this.#table.count) this.onNews();
+      if (this.#shardReaders.length < this.#table.count) this.onNews();
     });
     return nowMs;
   }
 
   /** Follows the shards that are new to this watch. */
-  #addFollowers(): void {
+  #addShardReaders(): void {
     const { map } = this.#deps.reader;
     const ownership = ownershipOf(map, this.#table.shardsOf(this.#request));
-    for (const one of this.#followers) one.ownUntil = ownership.get(one.shard) ?? 0;
-    for (const { shard, origin } of map.shards.slice(this.#followers.length)) {
+    for (const one of this.#shardReaders) one.ownUntil = ownership.get(one.shard) ?? 0;
+    for (const { shard, origin } of map.shards.slice(this.#shardReaders.length)) {
       const named = this.#request.from.get(shard);
       const ownUntil = ownership.get(shard) ?? 0;
-      const parent = origin && ownUntil > 0 ? this.#followers[origin.parent] : undefined;
+      const parent = origin && ownUntil > 0 ? this.#shardReaders[origin.parent] : undefined;
       const splitAt = origin?.revision ?? 0;
       const from = parent === undefined ? named : childStart(named, parent, splitAt);
-      const follower = new ShardFollower(shard, from, this.#each);
-      follower.ownUntil = ownUntil;
-      this.#followers.push(follower);
+      const shardReader = new ShardWatchReader(shard, from, this.#each);
+      shardReader.ownUntil = ownUntil;
+      this.#shardReaders.push(shardReader);
       this.#floors.push(lastSplitOf(map, shard));
       if (parent?.start !== undefined && from === splitAt) {
-        this.#waiting.set(follower, { parent, splitAt });
-      } else this.#run(follower);
+        this.#waiting.set(shardReader, { parent, splitAt });
+      } else this.#run(shardReader);
     }
     this.#parentCheckMs = PARENT_CHECK_MS.min;
     this.#disarm();
@@ -207,17 +207,17 @@ export class ShardWatch implements Watch {
     return delayMs;
   }
 
-  #run(follower: ShardFollower): void {
-    follower.run(this.#end.signal).catch((error: unknown) => {
+  #run(shardReader: ShardWatchReader): void {
+    shardReader.run(this.#end.signal).catch((error: unknown) => {
       this.#failure ??= { error };
       this.onNews();
     });
   }
 
   #begins(nowMs: number, startedMs: number): boolean {
-    return this.#followers.every((follower) => {
-      const { shard, hasBegun, isBystander, progress } = follower;
-      if (hasBegun || this.#waiting.has(follower)) return true;
+    return this.#shardReaders.every((shardReader) => {
+      const { shard, hasBegun, isBystander, progress } = shardReader;
+      if (hasBegun || this.#waiting.has(shardReader)) return true;
       if (!isBystander) return nowMs - startedMs >= MAX_BEGIN_MS && progress !== undefined;
       const silentSinceMs = this.#deps.reader.silentSinceMs(shard) ?? startedMs;
       return nowMs - Math.min(startedMs, silentSinceMs) >= BYSTANDER_MS;
@@ -226,7 +226,7 @@ export class ShardWatch implements Watch {
 
   /** A silent bystander is at its floor, so that a watch of other keys from there misses nothing. */
   #progress(): ReadonlyMap<number, number> {
-    const running = this.#followers.filter((follower) => !this.#waiting.has(follower));
+    const running = this.#shardReaders.filter((shardReader) => !this.#waiting.has(shardReader));
     return new Map(
       running.map(({ shard, progress }) => [shard, progress ?? this.#floors[shard] ?? 0]),
     );
@@ -242,11 +242,11 @@ export class ShardWatch implements Watch {
 
   /** Takes what has waited for longest. */
   #next(): WatchEvent | undefined {
-    const follower = this.#ready.shift();
-    if (follower === undefined) return undefined;
-    const { shard, held } = follower;
+    const shardReader = this.#ready.shift();
+    if (shardReader === undefined) return undefined;
+    const { shard, held } = shardReader;
     if (held?.type !== "changes") throw new Error("assertion: a compacted answer comes first");
-    follower.release();
+    shardReader.release();
     return { type: "changes", shard, changes: held.changes, progress: held.progress };
   }
 
@@ -263,7 +263,7 @@ export class ShardWatch implements Watch {
   }
 }
 
-/** When to look again whether a watch begins: as long as it has not, its followers wake it. */
+/** When to look again whether a watch begins: as long as it has not, its shard readers wake it. */
 function nextBeginMs(nowMs: number, startedMs: number): number {
   const nextMs = [BYSTANDER_MS, MAX_BEGIN_MS].find((afterMs) => nowMs - startedMs < afterMs);
   return nextMs === undefined ? nowMs + MAX_BEGIN_MS : startedMs + nextMs;

@@ -16,7 +16,8 @@ export const MARK = storeCommand({
   startsTimer: () => false,
   apply({ state }, { type, forBackup }) {
     const [revision, nowMs] = [state.revision, state.nowMs()];
-    // Snapshots are not recorded, since they would displace the mark that a follower continues from.
+    // Snapshots are not recorded, since they would displace the mark that a backup follower
+    // continues from.
     if (forBackup === true) state.transactions.noteMark(state.term, revision, nowMs);
     return { type, revision, nowMs, prepared: state.prepared.all() };
   },

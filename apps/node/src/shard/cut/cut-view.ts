@@ -2,7 +2,7 @@
 
 import type { Clock } from "@titan/platform";
 import type { ReadMemory } from "../../model/memory-budget.js";
-import { checkLimits, type RequestScope } from "../../model/request-scope.js";
+import { checkScope, type RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import { toShardError } from "../replica-errors.js";
 import { readKeys, readPage } from "../shard-reads.js";
@@ -73,9 +73,9 @@ export class CutView {
   }
 
   /** @throws KvError as {@link CutView.read}; `OVERLOADED` without memory for the first value */
-  async scan(range: ShardRange, size: PageSize, limits: RequestScope): Promise<ShardPage> {
-    const pause = () => sleep(this.#clock, 0).then(() => checkLimits(limits));
-    const page = { ...size, freeOnly: false, memory: limits.memory };
+  async scan(range: ShardRange, size: PageSize, scope: RequestScope): Promise<ShardPage> {
+    const pause = () => sleep(this.#clock, 0).then(() => checkScope(scope));
+    const page = { ...size, freeOnly: false, memory: scope.memory };
     try {
       return await readPage(this.#state(), range, page, pause);
     } catch (error) {

@@ -70,7 +70,7 @@ export class ReplicaCuts {
   }
 
   /** Confirms that this replica leads a majority and is not sealed. It holds and writes nothing. */
-  async probe(generation: number, limits: RequestScope): Promise<Probed> {
+  async probe(generation: number, scope: RequestScope): Promise<Probed> {
     const { group, machine, barrier, shardClock, time, ports } = this.#deps;
     this.#assertLeader();
     if (!time.isAgreed) {
@@ -80,9 +80,9 @@ export class ReplicaCuts {
       });
     }
     const atMs = Math.floor(time.nowMs());
-    const deadline = new Deadline(ports.clock, limits);
+    const deadline = new Deadline(ports.clock, scope);
     const generations = new GenerationCheck(machine, ports.clock);
-    await barrier.pass(LINEARIZABLE, limits);
+    await barrier.pass(LINEARIZABLE, scope);
     await generations.beforeRead({ type: "linearizable", generation }, deadline);
     generations.assert(generation);
     this.#assertLeader();
@@ -96,7 +96,7 @@ export class ReplicaCuts {
   /** Proposes a mark, and holds all later commands. @returns also the cluster's time after it */
   async mark(
     { generation, id, holdMs, forBackup }: MarkRequest,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<Marked & { readonly atMs: number }> {
     const { machine, proposer, time } = this.#deps;
     this.#assertLeader();
@@ -106,7 +106,7 @@ export class ReplicaCuts {
     const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
     if (holdMs > 0) proposer.hold.begin(id, command, holdMs);
     try {
-      const result = decodeResult(await proposer.propose(command, limits));
+      const result = decodeResult(await proposer.propose(command, scope));
       if (result.type !== "mark") throw new Error("assertion: expected a mark result");
       machine.marks.find(result.revision);
       return { ...result, atMs: Math.ceil(time.nowMs()) };
@@ -123,7 +123,7 @@ export class ReplicaCuts {
    */
   async release(
     { id, revision, parts }: ReleaseRequest,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<{ verdicts: (Verdict | undefined)[]; delayMs: number }> {
     const { group, machine, barrier, proposer } = this.#deps;
     const hold = proposer.hold.release(id);
@@ -133,7 +133,7 @@ export class ReplicaCuts {
       throw new KvError({ code: "TIMED_OUT", message });
     }
     // A newer leader may have taken writes that this one has not heard of.
-    await barrier.pass(LINEARIZABLE, limits);
+    await barrier.pass(LINEARIZABLE, scope);
     if (group.term !== hold.term) throw notLeader(group.leader);
     const verdicts = this.#readStore(() => verdictsIn(machine.marks.find(revision).view, parts));
     return { verdicts, delayMs: hold.delayMs };
@@ -150,13 +150,13 @@ export class ReplicaCuts {
    *   have their final revisions in the view
    * @throws KvError `TOO_STALE`, `TIMED_OUT`, `OVERLOADED`, or one for which `isViewLost` holds
    */
-  async claim(cut: ShardCut, limits: RequestScope, awaitsFinishes = false): Promise<CutView> {
+  async claim(cut: ShardCut, scope: RequestScope, awaitsFinishes = false): Promise<CutView> {
     const { machine, barrier, ports } = this.#deps;
-    const deadline = new Deadline(ports.clock, limits);
+    const deadline = new Deadline(ports.clock, scope);
     if (machine.refusal !== undefined) throw viewLost(machine.refusal);
     // The barrier makes the leader announce its commits at once, which costs every write.
     if (machine.revision < cut.revision || barrier.isForked()) {
-      await barrier.pass({ type: "stale", maxStalenessMs: 0, atLeast: cut.revision }, limits);
+      await barrier.pass({ type: "stale", maxStalenessMs: 0, atLeast: cut.revision }, scope);
     }
     const { marked, release } = machine.marks.claim(cut.revision);
     try {

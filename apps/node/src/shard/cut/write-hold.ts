@@ -8,7 +8,7 @@ import type { RaftGroup } from "@titan/raft";
 import { type RequestScope, timedOut } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 
-interface Hold {
+interface ActiveWriteHold {
   readonly id: number;
   readonly term: number;
   readonly mark: Uint8Array;
@@ -23,7 +23,7 @@ interface Hold {
 export class WriteHold {
   readonly #group: RaftGroup;
   readonly #clock: Timers;
-  #hold: Hold | undefined;
+  #hold: ActiveWriteHold | undefined;
 
   constructor(group: RaftGroup, clock: Timers) {
     this.#group = group;
@@ -63,10 +63,10 @@ export class WriteHold {
    */
   wait<Result>(
     { timeoutMs }: RequestScope,
-    send: (limits: RequestScope) => Promise<Result>,
+    send: (scope: RequestScope) => Promise<Result>,
   ): Promise<Result> {
     const clock = this.#clock;
-    const hold = this.#hold as Hold;
+    const hold = this.#hold as ActiveWriteHold;
     const { waiters, endMs } = hold;
     hold.firstWaitMs ??= clock.monotonicMs();
     const deadlineMs = clock.monotonicMs() + timeoutMs;

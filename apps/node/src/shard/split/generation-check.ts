@@ -51,18 +51,18 @@ export class GenerationCheck {
   /**
    * Waits for the unseal while `mayWait` holds. It gives up well before the deadline, since a router
    * that times out first cannot know that the write was not applied.
-   * @returns the limits that are left
+   * @returns the scope with the time that is left
    * @throws KvError `WRONG_SHARD` if the shard is still sealed
    */
-  async beforeWrite(limits: RequestScope, mayWait: () => boolean): Promise<RequestScope> {
+  async beforeWrite(scope: RequestScope, mayWait: () => boolean): Promise<RequestScope> {
     const machine = this.#machine;
-    const deadline = new Deadline(this.#clock, limits);
-    const waitMs = Math.min(WRITE_WAIT.maxMs, limits.timeoutMs * WRITE_WAIT.share);
+    const deadline = new Deadline(this.#clock, scope);
+    const waitMs = Math.min(WRITE_WAIT.maxMs, scope.timeoutMs * WRITE_WAIT.share);
     const isReady = (): boolean => !machine.isSealed || !mayWait();
-    if (!(await this.#waitUntil(isReady, deadline, limits.timeoutMs - waitMs))) {
+    if (!(await this.#waitUntil(isReady, deadline, scope.timeoutMs - waitMs))) {
       throw wrongShard(machine.generation);
     }
-    return { ...limits, timeoutMs: deadline.leftMs };
+    return { ...scope, timeoutMs: deadline.leftMs };
   }
 
   async #wait(isReady: () => boolean, deadline: Deadline): Promise<void> {
@@ -77,7 +77,7 @@ export class GenerationCheck {
     const machine = this.#machine;
     while (!isReady()) {
       if (machine.refusal !== undefined) throw machine.refusal;
-      const { timeoutMs, signal } = deadline.limits();
+      const { timeoutMs, signal } = deadline.scope();
       if (timeoutMs <= earlyMs || signal?.aborted === true) return false;
       await machine.waitUntil(isReady, Math.min(POLL_MS, Math.ceil(timeoutMs - earlyMs)), signal);
     }

@@ -113,15 +113,15 @@ export class ReplicaSplit {
   }
 
   /** Resolves when this node has a durable clone of the state that was sealed at `revision`. */
-  async cloned(revision: number, limits: RequestScope): Promise<void> {
+  async cloned(revision: number, scope: RequestScope): Promise<void> {
     const machine = this.#machine;
-    this.#group.expectCommits(limits.timeoutMs);
+    this.#group.expectCommits(scope.timeoutMs);
     const isReached = (): boolean => machine.revision >= revision || machine.refusal !== undefined;
-    if (!isReached()) await machine.waitUntil(isReached, limits.timeoutMs, limits.signal);
+    if (!isReached()) await machine.waitUntil(isReached, scope.timeoutMs, scope.signal);
     if (machine.refusal !== undefined) throw machine.refusal;
     if (machine.layout?.seal?.revision !== revision) {
       throw new KvError({ code: "TOO_STALE", message: "the replica is not paused for this split" });
     }
-    await unlessCancelled(machine.clone(), limits, "not-applied");
+    await unlessCancelled(machine.clone(), scope, "not-applied");
   }
 }

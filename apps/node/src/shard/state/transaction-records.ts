@@ -30,7 +30,9 @@ const MAX_GATES = 16;
 const MAX_CUTS = 32;
 const FINISHES_PER_PAGE = 32;
 const FINISH_PAGES = 128;
-/** Enough for an hour in which a follower retries, or another one takes a cut each second. */
+/**
+ * Enough for an hour in which a backup follower retries, or another one takes a cut each second.
+ */
 const MARKS_PER_PAGE = 32;
 const MARK_PAGES = 128;
 

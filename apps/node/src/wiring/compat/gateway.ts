@@ -208,17 +208,17 @@ export class Gateway {
         return { ...(await call.serve(request, scope)), clock: EMPTY_CONTEXT };
       const deadline = new Deadline(this.path.ports.clock, scope);
       const write = async (r: number) => {
-        const seen = given.clock && (await this.#clamp(key, given.clock, r, deadline.limits()));
+        const seen = given.clock && (await this.#clamp(key, given.clock, r, deadline.scope()));
         // With R and W both 1, a write during a move would skip the new replicas, where reads at the
         // real R must find it. So the versions are read here, and the write keeps that R.
         const keepsR = r === 1 && r !== quorum.r;
-        const replaced = seen ?? (keepsR ? await this.#read(key, r, deadline.limits()) : undefined);
+        const replaced = seen ?? (keepsR ? await this.#read(key, r, deadline.scope()) : undefined);
         const options = {
           ...quorum,
           r: keepsR ? quorum.r : r,
           context: replaced && this.#seal(key, replaced),
         };
-        const response = await call.serve({ ...request, quorum: options }, deadline.limits());
+        const response = await call.serve({ ...request, quorum: options }, deadline.scope());
         // A write that leaves siblings gets no context, because its client has not seen them.
         const { context } = response.versions ?? {};
         return { ...response, clock: context ? this.#open(key, context) : (seen ?? EMPTY_CONTEXT) };

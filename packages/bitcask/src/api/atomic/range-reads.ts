@@ -1,6 +1,6 @@
 /** Reads the stored keys of a range: within a step, or ahead of it if the disk is slow. */
 import { AFTER_ALL_KEYS, type TextSpan } from "@titan/kv-common";
-import { ScanHistory } from "../../engine/read/read-ahead.js";
+import { ScanProgress } from "../../engine/read/read-ahead.js";
 import { toRange } from "../../engine/read/scan.js";
 import type { Store } from "../../engine/store.js";
 import { createLocation, type IndexCursor } from "../../index/key-index.js";
@@ -72,7 +72,7 @@ async function readRows(
 ): Promise<void> {
   const { bytes: maxBytes = Infinity, hiddenKeys: maxHiddenKeys = Infinity } = extent;
   const location = createLocation();
-  const history = new ScanHistory();
+  const history = new ScanProgress();
   try {
     for (let rows = 0, bytes = 0; rows < extent.rows && bytes < maxBytes; ) {
       await cursor.prefetch?.();

@@ -19,7 +19,7 @@ import {
   type TransactionLimits,
   TransactionRunner,
 } from "@titan/kv-common";
-import { ScanHistory } from "../../engine/read/read-ahead.js";
+import { ScanProgress } from "../../engine/read/read-ahead.js";
 import { FrozenView, toRange } from "../../engine/read/scan.js";
 import { plainBytes } from "../../engine/write/record-buffer.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
@@ -368,7 +368,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       onPrefetch: reader.prefetchValues,
     });
     const location = createLocation();
-    const history = new ScanHistory();
+    const history = new ScanProgress();
     // Only the first page is cached as a listing.
     if (limit > FIRST_PAGE_ROWS) history.rows = Number.POSITIVE_INFINITY;
     try {

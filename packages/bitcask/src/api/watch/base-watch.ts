@@ -1,6 +1,6 @@
 /** Turns the stored entries and the changes of a subscription into events. */
 import { type Clock, checkOptions, guardListener } from "@titan/platform";
-import type { StoredChange, Subscription } from "../../engine/change-feed.js";
+import type { StoredChange, Subscription } from "../../engine/watch-feed.js";
 import type { Coding } from "../../model/coding.js";
 import type { Key } from "../../model/entries.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";

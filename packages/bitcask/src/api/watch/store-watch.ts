@@ -1,8 +1,8 @@
 /** A watch of a store that this process has open. */
 import { AFTER_ALL_KEYS } from "@titan/kv-common";
 import { onAbort } from "@titan/platform";
-import type { Interest, StoredChange, Subscription } from "../../engine/change-feed.js";
 import type { Store } from "../../engine/store.js";
+import type { Interest, StoredChange, Subscription } from "../../engine/watch-feed.js";
 import { createLocation } from "../../index/key-index.js";
 import type { Coding } from "../../model/coding.js";
 import type { Key } from "../../model/entries.js";

@@ -2,7 +2,7 @@
 import { type TextSpan } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
 import { BOUNDS, checkDuration, checkLimits, toList } from "../../engine/call-arguments.js";
-import type { Interest } from "../../engine/change-feed.js";
+import type { Interest } from "../../engine/watch-feed.js";
 import { keyBytes } from "../../model/bytes.js";
 import { BitcaskError } from "../../model/errors.js";
 import { toKeyText } from "../atomic/latest-state.js";

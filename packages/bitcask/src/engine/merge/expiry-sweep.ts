@@ -7,7 +7,7 @@ import { toLatin1 } from "@titan/kv-common";
 import { type Clock, turnOfEventLoop } from "@titan/platform";
 import { bytesOfWords } from "../../index/keys/key-words.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import { expiryChange } from "../change-feed.js";
+import { expiryChange } from "../watch-feed.js";
 import type { MergeParts } from "./merge-step.js";
 
 /** The minimum pause between two sweeps, since each one visits every expiry. */

@@ -45,9 +45,9 @@ import { corruption, storeClosed } from "../../model/errors.js";
 import { notify } from "../../model/events.js";
 import { isOutOfSpace } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import { type ChangeFeed, expiryChange } from "../change-feed.js";
 import type { ValueCache } from "../read/value-cache.js";
 import type { StoreParts } from "../store-parts.js";
+import { expiryChange, type WatchFeed } from "../watch-feed.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import type { WriteThrottle } from "../write/write-throttle.js";
 import { LookupQueue } from "./lookup-queue.js";
@@ -56,7 +56,7 @@ import type { MergePace } from "./merge-pace.js";
 
 export interface MergeParts extends StoreParts {
   readonly queue: WriteQueue;
-  readonly feed: ChangeFeed;
+  readonly feed: WatchFeed;
   readonly flusher: Flusher | undefined;
   readonly cache: ValueCache | undefined;
 }

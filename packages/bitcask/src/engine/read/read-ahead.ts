@@ -16,7 +16,7 @@ const MAX_RECORD_BYTES = 4096;
 const MAX_GAP_BYTES = 512;
 
 /** What one scan has read so far. */
-export class ScanHistory {
+export class ScanProgress {
   rows = 0;
   /** The record that was read from the disk last. */
   fileId = -1;
@@ -29,14 +29,14 @@ export class ScanHistory {
 export class ReadAhead {
   #buffer: Buffer | undefined;
   /** Only this scan uses the buffer: a later one may see records that were written since. */
-  #owner: ScanHistory | undefined;
+  #owner: ScanProgress | undefined;
   #fileId = -1;
   #from = 0;
   #to = 0;
 
   /** @returns the record's bytes, valid until the next call; `undefined` to read it separately */
   find(
-    scan: ScanHistory,
+    scan: ScanProgress,
     location: Readonly<Location>,
     file: DataFile,
     handle: FileHandle,
@@ -61,12 +61,12 @@ export class ReadAhead {
     return new Uint8Array(buffer, byteOffset + position - this.#from, size);
   }
 
-  #holds(scan: ScanHistory): boolean {
+  #holds(scan: ScanProgress): boolean {
     if (this.#owner !== scan || this.#fileId !== scan.fileId) return false;
     return scan.start >= this.#from && scan.end <= this.#to;
   }
 
-  #fill(scan: ScanHistory, handle: FileHandle, from: number): void {
+  #fill(scan: ScanProgress, handle: FileHandle, from: number): void {
     this.#buffer ??= Buffer.allocUnsafeSlow(MAX_WINDOW_BYTES);
     this.#owner = scan;
     this.#fileId = scan.fileId;

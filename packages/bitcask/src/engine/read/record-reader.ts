@@ -35,7 +35,7 @@ import {
 } from "./adaptive-reader.js";
 import type { Address, CachedVersion } from "./cache-entries.js";
 import { DiskLatency } from "./disk-latency.js";
-import { ReadAhead, type ScanHistory } from "./read-ahead.js";
+import { ReadAhead, type ScanProgress } from "./read-ahead.js";
 import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
 import type { FrozenView } from "./scan.js";
 import type { ValueCache } from "./value-cache.js";
@@ -252,7 +252,7 @@ export class RecordReader {
     key: Uint8Array,
     location: Readonly<Location>,
     file: DataFile,
-    scan?: ScanHistory,
+    scan?: ScanProgress,
   ): Uint8Array {
     const cache = location.isNewest ? this.#cache : undefined;
     const isListed = scan !== undefined && scan.rows <= LISTING_ROWS;
@@ -284,7 +284,7 @@ export class RecordReader {
     key: Uint8Array,
     location: Readonly<Location>,
     file: DataFile,
-    scan: ScanHistory,
+    scan: ScanProgress,
   ): Uint8Array | Promise<Uint8Array> {
     if (location.size > BLOCKING_READ_BYTES) return this.#readRecord(key, location, file);
     if (this.#adaptive === undefined) return this.readSync(key, location, file, scan);
@@ -341,7 +341,7 @@ export class RecordReader {
     key: Key,
     location: Readonly<Location>,
     file: DataFile,
-    scan?: ScanHistory,
+    scan?: ScanProgress,
   ): Uint8Array {
     const { size, position } = location;
     const read = this.#placeFor(size);

@@ -19,7 +19,7 @@ import { WorkSlices } from "../../model/work-slices.js";
 import { checkCall, checkConsistent, SCAN_OPTIONS } from "../call-arguments.js";
 import { callAborted, hasLimits, limitWait } from "../call-deadline.js";
 import type { StoreParts } from "../store-parts.js";
-import { ScanHistory } from "./read-ahead.js";
+import { ScanProgress } from "./read-ahead.js";
 import { isLostValue, type RecordReader } from "./record-reader.js";
 import { AsyncScan, DecodedScan, END, SyncScan } from "./scan-iterators.js";
 
@@ -145,7 +145,7 @@ class Walk {
   #steps = 0;
   /** Concurrent calls all wait for this, so their rows stay in order. */
   #pause: Promise<void> | undefined;
-  readonly #history = new ScanHistory();
+  readonly #history = new ScanProgress();
   readonly isOnDisk: boolean;
   readonly location = createLocation();
   key: Uint8Array = NO_KEY;

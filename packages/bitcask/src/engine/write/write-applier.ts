@@ -19,9 +19,9 @@ import {
   type ExpiryCorrection,
   withCorrection,
 } from "../../model/time/time-record.js";
-import { type ChangeFeed, expiryChange } from "../change-feed.js";
 import type { ValueCache } from "../read/value-cache.js";
 import type { StoreParts } from "../store-parts.js";
+import { expiryChange, type WatchFeed } from "../watch-feed.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
 /** Prefetching fewer keys than this does not pay. */
@@ -31,7 +31,7 @@ export class WriteApplier {
   readonly #keydir: KeyIndex;
   readonly #files: FileSet;
   readonly #time: StoreTime;
-  readonly #feed: ChangeFeed;
+  readonly #feed: WatchFeed;
   readonly #cache: ValueCache | undefined;
   /** A disk index stores expiries as the records do, and corrects them on reading. */
   readonly #hasDiskIndex: boolean;
@@ -51,7 +51,7 @@ export class WriteApplier {
   /** Called for each record that is deleted or may have been overwritten. */
   onDisplaced: (() => void) | undefined;
 
-  constructor({ keydir, files, time }: StoreParts, feed: ChangeFeed, cache?: ValueCache) {
+  constructor({ keydir, files, time }: StoreParts, feed: WatchFeed, cache?: ValueCache) {
     this.#hasDiskIndex = keydir.persistent !== undefined;
     if (keydir.persistent !== undefined) keydir.persistent.isWatched = () => feed.isWatched;
     this.#keydir = keydir;

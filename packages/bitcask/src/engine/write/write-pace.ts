@@ -45,7 +45,7 @@ export class WritePace {
     this.#clock = clock;
   }
 
-  /** Also for a shared store's owner, whose followers would all wait for its thread pool. */
+  /** Also for a shared store's owner, whose other members would all wait for its thread pool. */
   noteLoop(): void {
     this.#arrivals = 0;
   }

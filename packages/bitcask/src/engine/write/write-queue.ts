@@ -219,8 +219,8 @@ export class WriteQueue {
   }
 
   /** Delays the next group by a turn of the event loop, for writes that are about to follow. */
-  gather(hasFollowers = false): void {
-    if (hasFollowers) this.#committer.pace.noteLoop();
+  gather(hasRemoteMembers = false): void {
+    if (hasRemoteMembers) this.#committer.pace.noteLoop();
     if (this.#isPumping) return;
     this.#isPumping = true;
     void turnOfEventLoop().then(this.#begin);

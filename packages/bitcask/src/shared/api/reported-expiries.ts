@@ -2,7 +2,7 @@
  * Expiries are not logged, so the next owner finds them again. A mark tells it those of completed
  * sweeps; a watch recognizes the later ones itself, as a second expiry without a put between them.
  */
-import type { StoredChange } from "../../engine/change-feed.js";
+import type { StoredChange } from "../../engine/watch-feed.js";
 import type { Mark } from "../wire/protocol.js";
 
 const MAX_BYTES = 16 * 1024 * 1024;

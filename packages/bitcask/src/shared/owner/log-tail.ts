@@ -8,8 +8,8 @@
  * records 101 and 102 are both found, and neither has a key that the scan has yet to reach.
  */
 import type { BoundedRange } from "../../api/atomic/range-walk.js";
-import { type Interest, type StoredChange, sizeOf } from "../../engine/change-feed.js";
 import type { Store } from "../../engine/store.js";
+import { type Interest, type StoredChange, sizeOf } from "../../engine/watch-feed.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import {
   COMPRESSED,

@@ -1,9 +1,9 @@
 /**
- * Lets the next owner tell each follower what became of the writes that this owner did not answer.
+ * Lets the next owner tell each member what became of the writes that this owner did not answer.
  *
  * A **receipt** has a write's result and its **end**: the sequence number that follows its records
  * and all that were queued before. A **ledger** has the receipts of one connection, until the
- * follower confirms the answers. The next opening **seals** the file with the end of the log.
+ * member confirms the answers. The next opening **seals** the file with the end of the log.
  *
  * 1. A receipt is in the file before any record that was queued with it or later is in the log.
  * 2. The receipts of refused writes leave the file before their sequence numbers are used again.
@@ -31,7 +31,7 @@ import { SideFile } from "./side-file.js";
 
 const MIN_REWRITE_BYTES = 512 * 1024;
 const MAX_UNWRITTEN_RECEIPTS = 4096;
-/** Bounds the sealed files, and the ledgers of followers that this owner has disconnected. */
+/** Bounds the sealed files, and the ledgers of members that this owner has disconnected. */
 const MAX_KEPT = 64;
 const KEPT_MS = 3_600_000;
 const TIDY_EVERY_MS = 60_000;
@@ -47,7 +47,7 @@ export class Receipts {
   readonly #ownerId: string;
   readonly #file: SideFile;
   readonly #ledgers = new Set<Ledger>();
-  /** The ledgers whose connections have ended before the follower had read everything. */
+  /** The ledgers whose connections have ended before the member had read everything. */
   readonly #unread: Ledger[] = [];
   #lastLedger = 0;
   #unwritten: Receipt[] = [];
@@ -55,7 +55,7 @@ export class Receipts {
   #rewriteAt = 0;
   #isClosed = false;
   #cancelTidying: () => void;
-  /** Whether receipts were confirmed, or their follower has left, since the last tidying. */
+  /** Whether receipts were confirmed, or their member has left, since the last tidying. */
   hasUnneeded = false;
 
   /** Also restores the holds that earlier owners have granted, and removes their oldest files. */

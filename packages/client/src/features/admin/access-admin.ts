@@ -3,7 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { AccessGrant } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
-import { REPEATABLE_WRITE } from "../../call/natures.js";
+import { REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import { boundToBytes, type Key } from "../../model/keys.js";
 import { CALL_OPTIONS, checkOptional, WRITE_OPTIONS } from "../../model/options.js";
 import type { CallOptions } from "../../model/requests.js";

@@ -3,7 +3,7 @@
 import { checkOptions } from "@titan/platform";
 import type { Keyspace } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
-import { REPEATABLE_WRITE } from "../../call/natures.js";
+import { REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import { isClientError, withOutcome } from "../../model/errors.js";
 import { checkOptional } from "../../model/options.js";
 import { checkCount } from "../../model/quorum-options.js";

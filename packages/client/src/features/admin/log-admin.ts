@@ -2,7 +2,7 @@
 import { checkOptions } from "@titan/platform";
 import type { GetLogLevelsResponse } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
-import { READ, REPEATABLE_WRITE } from "../../call/natures.js";
+import { READ, REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import { CALL_OPTIONS } from "../../model/options.js";
 import type { CallOptions } from "../../model/requests.js";
 

@@ -12,7 +12,7 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
 import { putAll } from "../../call/bulk-puts.js";
 import { forMany } from "../../call/many.js";
-import { READ, REPEATABLE_WRITE } from "../../call/natures.js";
+import { READ, REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import type { CallScope } from "../../model/call-scope.js";
 import { parseEndpoint } from "../../model/endpoint-address.js";
 import { checkKeysOption, type Key, keyToBytes, listKeys } from "../../model/keys.js";
@@ -28,8 +28,8 @@ import { type KeyLocation, locateKey } from "../admin/key-location.js";
 import type { LogAdmin } from "../admin/log-admin.js";
 import type { QuotaAdmin } from "../admin/quota-admin.js";
 import { createElection, type Election } from "../locks/election.js";
-import { leaseTtlOf } from "../locks/hold-timer.js";
 import { type Lease, type LeaseCalls, type LeaseOptions, RenewedLease } from "../locks/lease.js";
+import { leaseTtlOf } from "../locks/lease-timer.js";
 import {
   acquire,
   type Lock,
@@ -143,8 +143,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   async put(key: Key, value: V, options?: api.PutOptions): Promise<api.WriteResult> {
     checkOptions(options, PUT_OPTIONS, "put()");
     const request = this.codec.put(key, value, options?.ttlMs, writeQuorum(options));
-    const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
-    const { answer } = await this.shared.caller.call("put", request, options, nature);
+    const policy = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const { answer } = await this.shared.caller.call("put", request, options, policy);
     return { revision: answer.revision };
   }
 
@@ -210,8 +210,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     const { keyspace } = this.shared;
     const quorum = writeQuorum(options);
     const request = { key: keyToBytes(key), keyspace, writeId: undefined, quorum };
-    const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
-    const { answer } = await this.shared.caller.call("delete", request, options, nature);
+    const policy = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const { answer } = await this.shared.caller.call("delete", request, options, policy);
     return answer.existed;
   }
 
@@ -370,9 +370,9 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       put: async (key, value, call) => {
         checkOptions(call, { ...WRITE_OPTIONS, retryUnknown: true }, "put()");
         const retryUnknown = call?.retryUnknown === true;
-        const nature = { writes: true, retryUnknown, needsRaftFor: "a lease" };
+        const policy = { writes: true, retryUnknown, needsRaftFor: "a lease" };
         const request = bytes.codec.put(key, value, call?.ttlMs);
-        return (await this.shared.caller.call("put", request, call, nature)).answer;
+        return (await this.shared.caller.call("put", request, call, policy)).answer;
       },
     };
     return new RenewedLease<V>(leaseTtlOf(options), { calls, clock, holdings, encode });

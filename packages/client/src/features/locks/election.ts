@@ -7,7 +7,7 @@ import type { Key } from "../../model/keys.js";
 import { checkOptional, MAX_TIMER_MS } from "../../model/options.js";
 import type { CallOptions, Entry, ReadOptions } from "../../model/requests.js";
 import type { WatchEvent, WatchOptions } from "../watch/watch.js";
-import { leaseTtlOf } from "./hold-timer.js";
+import { leaseTtlOf } from "./lease-timer.js";
 import { acquire, type HeldLock, type LockDeps } from "./lock.js";
 
 interface ElectionCalls {

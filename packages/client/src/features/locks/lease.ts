@@ -7,7 +7,7 @@
  */
 import { setMaxListeners } from "node:events";
 import { outsideTransactions } from "@titan/platform";
-import type { Holding } from "../../call/caller.js";
+import type { HeldLease } from "../../call/caller.js";
 import { nothing, wholeMs } from "../../model/call-scope.js";
 import { isClientError, notApplied } from "../../model/errors.js";
 import { type Key, keyToBytes, toLatin1 } from "../../model/keys.js";
@@ -22,14 +22,14 @@ import type {
   WriteResult,
 } from "../../model/requests.js";
 import {
-  HoldTimer,
   hasPassedByWall,
+  LeaseTimer,
   type Moment,
   momentOf,
   RENEWALS,
   RETRY_MS,
   TRUSTED_SHARE,
-} from "./hold-timer.js";
+} from "./lease-timer.js";
 
 export interface LeaseOptions {
   /** How long the keys outlive their owner, from 1_000 ms to a day. @default 10_000 */
@@ -73,7 +73,7 @@ export interface LeaseCalls<V = Uint8Array> {
 export interface LeaseDeps<V> {
   readonly calls: LeaseCalls;
   readonly clock: Clock;
-  readonly holdings: Set<Holding>;
+  readonly holdings: Set<HeldLease>;
   encode(value: V): Uint8Array;
 }
 
@@ -102,11 +102,11 @@ interface LeasedKey {
   cancelRenewal: () => void;
 }
 
-export class RenewedLease<V> implements Lease<V>, Holding {
+export class RenewedLease<V> implements Lease<V>, HeldLease {
   readonly #deps: LeaseDeps<V>;
   readonly #held = new Map<string, LeasedKey>();
   readonly #over = new AbortController();
-  readonly #hold: HoldTimer;
+  readonly #hold: LeaseTimer;
   #revoking: Promise<void> | undefined;
 
   constructor(
@@ -116,7 +116,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     this.#deps = deps;
     // Every renewal that is in flight listens to this signal.
     setMaxListeners(0, this.#over.signal);
-    this.#hold = new HoldTimer(deps.clock, {
+    this.#hold = new LeaseTimer(deps.clock, {
       onDoubt: () => {
         for (const leased of this.#held.values()) this.#renewIn(leased, 0);
       },

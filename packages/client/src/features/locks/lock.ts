@@ -7,7 +7,7 @@
 
 import { OWNER_DIGITS, OWNER_MARK } from "@titan/kv-common";
 import { outsideTransactions, randomHex, waitFor } from "@titan/platform";
-import type { Holding } from "../../call/caller.js";
+import type { HeldLease } from "../../call/caller.js";
 import { type CallScope, nothing, wholeMs } from "../../model/call-scope.js";
 import { ClientError, closedError, isClientError } from "../../model/errors.js";
 import type { Key } from "../../model/keys.js";
@@ -17,13 +17,13 @@ import type { Clock, Random } from "../../model/ports.js";
 import type { CallOptions, CasRequest, CasResult } from "../../model/requests.js";
 import type { KeyWatchEvent, WatchOptions } from "../watch/watch.js";
 import {
-  HoldTimer,
+  LeaseTimer,
   type Moment,
   momentOf,
   RENEWALS,
   RETRY_MS,
   TRUSTED_SHARE,
-} from "./hold-timer.js";
+} from "./lease-timer.js";
 
 export interface LockOptions extends CallOptions {
   /** How soon the lock of a dead holder is free, from 1_000 ms to a day. @default 10_000 */
@@ -59,7 +59,7 @@ export interface LockDeps {
   readonly calls: LockCalls;
   readonly clock: Clock;
   readonly random: Random;
-  readonly holdings: Set<Holding>;
+  readonly holdings: Set<HeldLease>;
 }
 
 export interface LockRequest {
@@ -202,12 +202,12 @@ class Changes {
   }
 }
 
-export class HeldLock implements Lock, Holding {
+export class HeldLock implements Lock, HeldLease {
   readonly #claim: Claim;
   readonly #deps: LockDeps;
   readonly token: number;
   readonly #lost = new AbortController();
-  readonly #hold: HoldTimer;
+  readonly #hold: LeaseTimer;
   #cancelRenewal: () => void = nothing;
   #releasing: Promise<void> | undefined;
 
@@ -215,7 +215,7 @@ export class HeldLock implements Lock, Holding {
     this.#claim = claim;
     this.#deps = deps;
     this.token = token;
-    this.#hold = new HoldTimer(deps.clock, {
+    this.#hold = new LeaseTimer(deps.clock, {
       onDoubt: () => void this.#renew(),
       onEnd: () => this.#lose("it could not be renewed in time"),
     });

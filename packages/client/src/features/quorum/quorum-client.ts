@@ -4,7 +4,7 @@ import { type Change, completeUpdate } from "@titan/kv-common";
 import { checkOptions, randomBytes } from "@titan/platform";
 import type { PutRequest, QuorumOptions as QuorumMessage, Sibling, Versions } from "@titan/proto";
 import { notQuorumKeyspace } from "../../call/keyspace-kinds.js";
-import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "../../call/natures.js";
+import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import type { UpdateTarget } from "../../call/updater.js";
 import { isClientError, type Outcome } from "../../model/errors.js";
 import { type Key, keyToBytes, NO_BYTES } from "../../model/keys.js";
@@ -73,8 +73,8 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
     const request = { key: keyToBytes(key), keyspace, writeId: undefined, quorum };
     // A late copy of a delete with a context removes nothing that the first did not.
     const plain = this.#retries(options) ? REPEATABLE_WRITE : undefined;
-    const nature = quorum.context === undefined ? plain : RECOGNISED_WRITE;
-    const { answer } = await caller.call("delete", request, options, nature);
+    const policy = quorum.context === undefined ? plain : RECOGNISED_WRITE;
+    const { answer } = await caller.call("delete", request, options, policy);
     return { existed: answer.existed, ...this.#written(answer.versions, options) };
   }
 
@@ -152,8 +152,8 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
     if (!this.#retries(options)) return caller.call("put", request, options);
     quorum.requestId = randomBytes(caller.context.random, REQUEST_ID_BYTES);
     // Without a context, a late copy would replace newer values, so it is not hedged.
-    const nature = quorum.context === undefined ? REPEATABLE_WRITE : RECOGNISED_WRITE;
-    return caller.call("put", request, options, nature);
+    const policy = quorum.context === undefined ? REPEATABLE_WRITE : RECOGNISED_WRITE;
+    return caller.call("put", request, options, policy);
   }
 
   #retries({ retryUnknown }: api.QuorumDeleteOptions): boolean {

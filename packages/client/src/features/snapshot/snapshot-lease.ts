@@ -2,8 +2,8 @@
 
 import { reasonOf } from "@titan/platform";
 import type { OpenSnapshotResponse } from "@titan/proto";
-import type { Caller, Holding } from "../../call/caller.js";
-import { READ } from "../../call/natures.js";
+import type { Caller, HeldLease } from "../../call/caller.js";
+import { READ } from "../../call/retry-policies.js";
 import type { UnaryCalls } from "../../gen/unary-calls.js";
 import { nothing } from "../../model/call-scope.js";
 import { type ClientError, closedError, isClientError, notApplied } from "../../model/errors.js";
@@ -59,7 +59,7 @@ export class SnapshotHandle {
   }
 }
 
-export class SnapshotLease implements Holding {
+export class SnapshotLease implements HeldLease {
   readonly caller: Caller;
   readonly snapshotId: Uint8Array;
   readonly takenAtMs: number;

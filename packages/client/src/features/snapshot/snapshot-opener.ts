@@ -9,7 +9,7 @@ import { type CallScope, nothing, ScopeEnd, wholeMs } from "../../model/call-sco
 import { notApplied } from "../../model/errors.js";
 import type { CallOptions } from "../../model/requests.js";
 import { explainUnsupported } from "../../model/transaction-refusals.js";
-import type { CallNature } from "../../transport/failure-mapping.js";
+import type { RetryPolicy } from "../../transport/failure-mapping.js";
 import { type SnapshotHandle, SnapshotLease } from "./snapshot-lease.js";
 
 interface Waiter {
@@ -19,7 +19,7 @@ interface Waiter {
 }
 
 /** A second attempt at the same time would open a second snapshot. */
-const OPEN: CallNature = { writes: false, retryUnknown: false };
+const OPEN: RetryPolicy = { writes: false, retryUnknown: false };
 const OPENS_AT_ONCE = 4;
 
 export class SnapshotOpener {

@@ -18,7 +18,7 @@ import { Attempts } from "../../call/attempts.js";
 import type { CallLimiter } from "../../call/call-limiter.js";
 import type { Caller } from "../../call/caller.js";
 import { forMany } from "../../call/many.js";
-import { READ } from "../../call/natures.js";
+import { READ } from "../../call/retry-policies.js";
 import type { Scanner } from "../../call/scanner.js";
 import type { UnaryCalls } from "../../gen/unary-calls.js";
 import { wholeMs } from "../../model/call-scope.js";

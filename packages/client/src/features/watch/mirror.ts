@@ -9,7 +9,7 @@ import {
 } from "@titan/platform";
 import { Attempts } from "../../call/attempts.js";
 import type { Caller } from "../../call/caller.js";
-import { READ } from "../../call/natures.js";
+import { READ } from "../../call/retry-policies.js";
 import type { CallScope } from "../../model/call-scope.js";
 import { type ClientError, isClientError, notApplied } from "../../model/errors.js";
 import { BOUNDS, type RangeBounds } from "../../model/keys.js";
@@ -17,7 +17,7 @@ import { CALL_OPTIONS, checkInteger } from "../../model/options.js";
 import type { CallOptions } from "../../model/requests.js";
 import type { View } from "../view/view.js";
 import { type MirrorChange, MirrorContents, type MirrorNotice } from "./mirror-contents.js";
-import { MirrorFollower } from "./mirror-follower.js";
+import { MirrorUpdater } from "./mirror-updater.js";
 import { watchBounds, watchRequest } from "./watch.js";
 
 /** Which keys a mirror holds. Without a prefix or bound it holds the whole keyspace. */
@@ -91,7 +91,7 @@ const MIRROR_OPTIONS: OptionNames<MirrorOptions> = {
 export class LiveMirror<V> implements Mirror<V> {
   readonly #caller: Caller;
   readonly #contents: MirrorContents<V>;
-  readonly #follower: MirrorFollower<V>;
+  readonly #updater: MirrorUpdater<V>;
   readonly #listeners = new Set<(change: MirrorChange<V>) => unknown>();
   readonly #onError: (error: unknown) => unknown;
   /** Ends when the mirror or its client is closed, or the mirror fails. */
@@ -134,7 +134,7 @@ export class LiveMirror<V> implements Mirror<V> {
     this.#caller = view.caller;
     this.#onError = onError;
     this.#contents = new MirrorContents(view.codec, maxBytes);
-    this.#follower = new MirrorFollower({
+    this.#updater = new MirrorUpdater({
       ...view,
       request,
       bounds: watchBounds({ giveUpAfterMs: Number.POSITIVE_INFINITY }, request, view.caller),
@@ -149,7 +149,7 @@ export class LiveMirror<V> implements Mirror<V> {
   }
 
   get isCurrent(): boolean {
-    return this.#life.end === undefined && this.#follower.isCurrent;
+    return this.#life.end === undefined && this.#updater.isCurrent;
   }
 
   get invalid(): ReadonlyMap<string, ClientError> {
@@ -226,7 +226,7 @@ export class LiveMirror<V> implements Mirror<V> {
 
   async #run(): Promise<void> {
     try {
-      await this.#follower.run(this.#life.signal);
+      await this.#updater.run(this.#life.signal);
     } catch (error) {
       if (this.#life.end !== undefined) return;
       this.#failure = { error };
@@ -245,7 +245,7 @@ export class LiveMirror<V> implements Mirror<V> {
 
   async #syncWithin(scope: CallScope): Promise<void> {
     const forget = onAbort(this.#life.signal, () => scope.close());
-    await this.#follower.sync(scope.signal);
+    await this.#updater.sync(scope.signal);
     forget();
     if (this.#failure !== undefined) throw this.#failure.error;
     if (scope.end !== undefined) throw notSynced(this.#caller, scope);

@@ -48,7 +48,7 @@ export class FailureDetector {
     this.#callTimeoutMs = options.suspicionTimeoutMs;
     this.#onMap(deps.map.current);
     deps.map.onChange((map) => this.#onMap(map));
-    deps.calls.serve(GOSSIP, (message, _limits, from) => {
+    deps.calls.serve(GOSSIP, (message, _scope, from) => {
       // The sender has seen the feature level, even if this node's map is behind.
       this.#canGossip = true;
       return this.#receive(from, message);

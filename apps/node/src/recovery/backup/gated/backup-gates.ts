@@ -25,10 +25,10 @@ import { ShardRequests } from "../../../routing/shard-requests.js";
 export type LastCommits = readonly number[];
 
 /** Pins every shard at the cut. */
-type PinAll = (cut: LastCommits, limits: RequestScope) => Promise<void>;
+type PinAll = (cut: LastCommits, scope: RequestScope) => Promise<void>;
 
 /** Reads a shard's state linearizably. */
-type Probe = (shard: number, limits: RequestScope) => Promise<ShardPin>;
+type Probe = (shard: number, scope: RequestScope) => Promise<ShardPin>;
 
 interface Gates {
   readonly id: Uint8Array;
@@ -40,7 +40,7 @@ interface Gates {
 /** Stores the cuts of recent backups, so that any node can replace a lost pin. */
 const REGISTER_SHARD = 0;
 /** The gate opens by itself after this long. Each further attempt doubles it. */
-const FIRST_HOLD_MS = 2_000;
+const FIRST_CLOSE_MS = 2_000;
 const MAX_CLOSE_MS = 60_000;
 const MAX_ATTEMPTS = 3;
 const MAX_POLL_MS = 100;
@@ -57,9 +57,9 @@ export class BackupGates {
   }
 
   /** @returns an empty cut if none is recorded */
-  async find(backupId: string, limits: RequestScope): Promise<LastCommits> {
+  async find(backupId: string, scope: RequestScope): Promise<LastCommits> {
     try {
-      return await this.#record(backupId, [], limits);
+      return await this.#record(backupId, [], scope);
     } catch (error) {
       throw error instanceof KvError && error.code === "DISK_FULL" ? cutLost() : error;
     }
@@ -69,11 +69,11 @@ export class BackupGates {
   async observe(
     layout: ShardLayout,
     probe: Probe,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<LastCommits | undefined> {
-    const deadline = new Deadline(this.#deps.clock, limits);
+    const deadline = new Deadline(this.#deps.clock, scope);
     const round = () =>
-      Promise.all(shardsOf(layout).map((shard) => probe(shard, deadline.limits())));
+      Promise.all(shardsOf(layout).map((shard) => probe(shard, deadline.scope())));
     const cut = (await round()).map(({ lastCommit = 0 }) => lastCommit);
     const isQuiet = (one: ShardPin) =>
       one.hasPrepared === false && one.lastCommit === cut[one.shard];
@@ -88,21 +88,21 @@ export class BackupGates {
     backupId: string,
     shards: Pick<Gates, "layout" | "shardCount">,
     pinAll: PinAll,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<LastCommits> {
     const { layout } = shards;
-    const deadline = new Deadline(this.#deps.clock, limits);
+    const deadline = new Deadline(this.#deps.clock, scope);
     // A retry of this call must not open its gates.
     const gates = { id: Buffer.from(randomHex(this.#deps.random, 32), "hex"), ...shards };
-    let holdMs = Math.max(FIRST_HOLD_MS, 2 * (this.#deps.view.electionMs ?? 0));
+    let holdMs = Math.max(FIRST_CLOSE_MS, 2 * (this.#deps.view.electionMs ?? 0));
     for (let attempt = 1; ; attempt += 1, holdMs *= 2) {
       // While a shard has no majority, closing the other gates would only block transactions.
-      await Promise.all(this.#setGates(gates, 0, deadline.limits()));
-      const recorded = await this.#record(backupId, [], deadline.limits());
+      await Promise.all(this.#setGates(gates, 0, deadline.scope()));
+      const recorded = await this.#record(backupId, [], deadline.scope());
       if (recorded.length > 0) return recorded;
       try {
-        const cut = await this.#pinBehindGates(gates, pinAll, deadline.limits(holdMs));
-        return await this.#record(backupId, cut, deadline.limits());
+        const cut = await this.#pinBehindGates(gates, pinAll, deadline.scope(holdMs));
+        return await this.#record(backupId, cut, deadline.scope());
       } catch (error) {
         if (this.#deps.view.map.shards.length > layout.count) throw shardsChanged();
         if (!isTemporary(error)) throw error;
@@ -115,8 +115,8 @@ export class BackupGates {
     }
   }
 
-  async #pinBehindGates(gates: Gates, pinAll: PinAll, limits: RequestScope): Promise<LastCommits> {
-    const hold = new Deadline(this.#deps.clock, limits);
+  async #pinBehindGates(gates: Gates, pinAll: PinAll, scope: RequestScope): Promise<LastCommits> {
+    const hold = new Deadline(this.#deps.clock, scope);
     try {
       const { layout, shardCount } = gates;
       const commits = await this.#drain(gates, hold);
@@ -124,10 +124,10 @@ export class BackupGates {
         const newer = layout.descendantsOf(shard, shardCount - 1);
         return mergeCommits([own, ...newer.map((child) => commits[child] ?? 0)]);
       });
-      await pinAll(cut, hold.limits());
+      await pinAll(cut, hold.scope());
       return cut;
     } finally {
-      await Promise.allSettled(this.#setGates(gates, 0, hold.limits()));
+      await Promise.allSettled(this.#setGates(gates, 0, hold.scope()));
     }
   }
 
@@ -135,7 +135,7 @@ export class BackupGates {
     let cut: LastCommits = [];
     for (let round = 0; ; round += 1) {
       const holdMs = Math.max(1, Math.ceil(hold.leftMs));
-      const shards = await Promise.all(this.#setGates(gates, holdMs, hold.limits()));
+      const shards = await Promise.all(this.#setGates(gates, holdMs, hold.scope()));
       const busy = shards.find((one) => one.prepared > 0 || one.lastCommit !== cut[one.shard]);
       if (busy === undefined) return cut;
       cut = shards.map(({ lastCommit }) => lastCommit);
@@ -146,21 +146,17 @@ export class BackupGates {
   }
 
   /** A `holdMs` of 0 opens the gates, unless another backup holds them. */
-  #setGates({ id, layout }: Gates, holdMs: number, limits: RequestScope) {
+  #setGates({ id, layout }: Gates, holdMs: number, scope: RequestScope) {
     const body = { type: "gate", id, closeMs: Math.min(holdMs, MAX_CLOSE_MS) } as const;
     return shardsOf(layout).map((shard) => {
       const generation = holdMs === 0 ? undefined : layout.generationOf(shard);
-      return this.#requests.write(shard, body, undefined, limits, generation);
+      return this.#requests.write(shard, body, undefined, scope, generation);
     });
   }
 
-  async #record(
-    backupId: string,
-    commits: LastCommits,
-    limits: RequestScope,
-  ): Promise<LastCommits> {
+  async #record(backupId: string, commits: LastCommits, scope: RequestScope): Promise<LastCommits> {
     const body = { type: "backup-cut", id: Buffer.from(backupId, "hex"), commits } as const;
-    return (await this.#requests.write(REGISTER_SHARD, body, undefined, limits)).commits;
+    return (await this.#requests.write(REGISTER_SHARD, body, undefined, scope)).commits;
   }
 }
 

@@ -52,20 +52,20 @@ export class GatedPins {
       );
     };
     if (!this.#hasTransactions || shards.length < layout.count) {
-      const cut = await this.#findCut(request.backupId, deadline.limits());
+      const cut = await this.#findCut(request.backupId, deadline.scope());
       // Only its first call names all shards that the client knows.
       const isFirst = cut.length === 0 && isWholeLayout(shards, layout) && needsMerging(request);
       if (!isFirst || shards.length === layout.count) return pinAt(cut);
-      return pinAt(await this.#takeCut(layout, shards.length, request, deadline.limits()));
+      return pinAt(await this.#takeCut(layout, shards.length, request, deadline.scope()));
     }
-    const canProbe = featureLevelOf(map) >= FEATURE_LEVELS.corrections;
+    const canProbe = featureLevelOf(map) >= FEATURE_LEVELS.fullDiskBackups;
     if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
       const probe = (shard: number, { timeoutMs }: RequestScope) =>
         this.#pinCurrent({ shard, probe: true }, request, timeoutMs);
-      const cut = await this.#gates.observe(layout, probe, deadline.limits());
+      const cut = await this.#gates.observe(layout, probe, deadline.scope());
       if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
     }
-    return pinAt(await this.#takeCut(layout, layout.count, request, deadline.limits()));
+    return pinAt(await this.#takeCut(layout, layout.count, request, deadline.scope()));
   }
 
   /** Selects the held pins that a gated or stale backup may read. */
@@ -89,8 +89,8 @@ export class GatedPins {
   }
 
   /** The empty cut admits only snapshots without any cross-shard transaction. */
-  async #findCut(backupId: string, limits: RequestScope): Promise<LastCommits> {
-    return this.#hasTransactions ? this.#gates.find(backupId, limits) : [];
+  async #findCut(backupId: string, scope: RequestScope): Promise<LastCommits> {
+    return this.#hasTransactions ? this.#gates.find(backupId, scope) : [];
   }
 
   /** Pins every reachable replica, since a lost pin cannot be taken again after the next commit. */
@@ -98,7 +98,7 @@ export class GatedPins {
     layout: ShardLayout,
     shardCount: number,
     request: PinShardsRequest,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<LastCommits> {
     const started: Promise<ShardPin>[] = [];
     const pinReplicas = async (wanted: ShardToPin, left: RequestScope): Promise<void> => {
@@ -122,7 +122,7 @@ export class GatedPins {
       await Promise.all(wanted.map((one) => pinReplicas(one, left)));
     };
     try {
-      return await this.#gates.take(request.backupId, { layout, shardCount }, pinAll, limits);
+      return await this.#gates.take(request.backupId, { layout, shardCount }, pinAll, scope);
     } finally {
       // A pin that arrived after the backup's release would stay until its lease ends.
       await Promise.allSettled(started);
@@ -132,11 +132,11 @@ export class GatedPins {
   /** Any replica will do, because it first catches up with what its leader has committed. */
   async #pinCurrent(wanted: ShardToPin, request: PinShardsRequest, timeoutMs: number) {
     const nodes = rankHolders(this.#deps.view, wanted.shard, request.avoidNode);
-    const limits = { timeoutMs: timeoutMs / (nodes.length + 1) };
+    const scope = { timeoutMs: timeoutMs / (nodes.length + 1) };
     const errors: KvError[] = [];
     for (const node of nodes) {
       try {
-        return await pinOn(this.#deps.view, node, wanted, request, limits);
+        return await pinOn(this.#deps.view, node, wanted, request, scope);
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         errors.push(error);

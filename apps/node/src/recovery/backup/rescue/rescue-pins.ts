@@ -65,16 +65,16 @@ export class RescuePins {
 
   async reconcile(
     { backupId, pins }: ReconcilePinsRequest,
-    limits: RequestScope,
+    scope: RequestScope,
   ): Promise<ReconcilePinsResponse> {
     const { view, clock } = this.#deps;
-    if (featureLevelOf(view.map) < FEATURE_LEVELS.corrections) {
+    if (featureLevelOf(view.map) < FEATURE_LEVELS.transactionRecords) {
       const unproved = "the cluster is below feature level 7";
       return { pins, report: { ...NO_REPORT, unproved } };
     }
     const shardCount = this.#shardCountOf(pins);
-    const deadline = new Deadline(clock, limits);
-    const reservedMs = Math.max(limits.timeoutMs / 2, limits.timeoutMs - MAX_CATCH_UP_MS);
+    const deadline = new Deadline(clock, scope);
+    const reservedMs = Math.max(scope.timeoutMs / 2, scope.timeoutMs - MAX_CATCH_UP_MS);
     const byShard = new Map(pins.map((pin) => [pin.shard, pin]));
     const pinOf = (shard: number) => byShard.get(shard) as ShardPin;
     const report = await reconcile({
@@ -84,11 +84,11 @@ export class RescuePins {
       survey(shard, request) {
         const waitMs = Math.max(0, Math.floor(deadline.leftMs - reservedMs));
         const call = { backupId, pin: pinOf(shard), request, waitMs };
-        return view.peers.call(call.pin.node, SURVEY_PIN, call, deadline.limits()).catch(rethrow);
+        return view.peers.call(call.pin.node, SURVEY_PIN, call, deadline.scope()).catch(rethrow);
       },
       async settle(shard, request) {
         const call = { backupId, pin: pinOf(shard), request };
-        const settling = view.peers.call(call.pin.node, SETTLE_PIN, call, deadline.limits());
+        const settling = view.peers.call(call.pin.node, SETTLE_PIN, call, deadline.scope());
         const { pin, findings } = await settling.catch(rethrow);
         byShard.set(shard, pin);
         return findings;

@@ -17,7 +17,7 @@ import { CATCH_UP_PROGRESS_MS, initialChanges, ownRevisions } from "./initial-ch
 import type { MirrorContents, MirrorNotice } from "./mirror-contents.js";
 import { WatchedShards } from "./watched-shards.js";
 
-export interface MirrorFollowerDeps<V> extends Shared {
+export interface MirrorUpdaterDeps<V> extends Shared {
   readonly request: WatchSpec;
   readonly bounds: WatchBounds;
   readonly contents: MirrorContents<V>;
@@ -28,8 +28,8 @@ export interface MirrorFollowerDeps<V> extends Shared {
 
 const CHECK_INTERVAL_MS = 10_000;
 
-export class MirrorFollower<V> {
-  readonly #deps: MirrorFollowerDeps<V>;
+export class MirrorUpdater<V> {
+  readonly #deps: MirrorUpdaterDeps<V>;
   /** Checks are numbered from 1. This is the latest that was asked for. */
   #requested = 1;
   #passed = 0;
@@ -44,7 +44,7 @@ export class MirrorFollower<V> {
   #mostLoaded = 0;
   readonly #waiters = new Set<() => void>();
 
-  constructor(deps: MirrorFollowerDeps<V>) {
+  constructor(deps: MirrorUpdaterDeps<V>) {
     this.#deps = deps;
     this.#shards = new WatchedShards(deps.request);
   }

@@ -46,7 +46,7 @@ const FATAL = new Set([
   "CLIENT_PERMISSION_DENIED",
 ]);
 
-export class Follower {
+export class BackupFollower {
   readonly #calls: ClusterCalls;
   readonly #store: FeedStore;
   readonly #checkHeader: GuardedTarget["check"];

@@ -83,7 +83,7 @@ export class Subscription {
   }
 }
 
-export class ChangeFeed {
+export class WatchFeed {
   readonly #all = new Set<Subscription>();
   readonly #spans = new SpanTree<Subscription>();
   /** Publishers test this first, so that they do no work without watches. */

@@ -11,10 +11,15 @@ import {
   type ShardRange,
   untilGone,
 } from "../../shard/shard-replica.js";
-import { type FeedMember, type HistoryFeed, type HistoryFeeds, POLL_MS } from "./history-feed.js";
+import {
+  type HistoryFeed,
+  type HistoryFeedMember,
+  type HistoryFeeds,
+  POLL_MS,
+} from "./history-feed.js";
 import type { HistoryReader } from "./history-reader.js";
 
-export interface ShardFollowerDeps {
+export interface ShardWatchReaderDeps {
   readonly reader: HistoryReader;
   readonly feeds: HistoryFeeds;
   readonly range: ShardRange;
@@ -22,16 +27,16 @@ export interface ShardFollowerDeps {
   readonly isMeant: (change: ShardChange) => boolean;
   readonly keysOnly: boolean;
   readonly memory?: Reservation | undefined;
-  /** Called when there is something to take, or the follower has begun. */
-  readonly onNews: (follower: ShardFollower) => void;
+  /** Called when there is something to take, or the shard reader has begun. */
+  readonly onNews: (shardReader: ShardWatchReader) => void;
 }
 
-/** What waits to be taken may grow to this size before the follower leaves the feed. */
+/** What waits to be taken may grow to this size before the shard reader leaves the feed. */
 const HELD = { changes: 1_024, bytes: 256 * 1024 } as const;
 /** The first wait for a replica that has not yet applied the revision at which a watch began. */
 const LAG_WAIT_MS = 20;
 
-export class ShardFollower implements FeedMember {
+export class ShardWatchReader implements HistoryFeedMember {
   readonly shard: number;
   /** Whether the watch's position has no revision for the shard. */
   readonly beginsNow: boolean;
@@ -39,7 +44,7 @@ export class ShardFollower implements FeedMember {
   start: number | undefined;
   /** Up to this revision the shard has held some of the watch's keys. */
   ownUntil = Infinity;
-  readonly #deps: ShardFollowerDeps;
+  readonly #deps: ShardWatchReaderDeps;
   /** The revision up to which all is read and taken; undefined until "now" is known. */
   #at: number | undefined;
   #held: ShardHistory | undefined;
@@ -51,7 +56,7 @@ export class ShardFollower implements FeedMember {
   #failure: { readonly error: unknown } | undefined;
 
   /** @param from undefined means from now on */
-  constructor(shard: number, from: number | undefined, deps: ShardFollowerDeps) {
+  constructor(shard: number, from: number | undefined, deps: ShardWatchReaderDeps) {
     this.shard = shard;
     this.beginsNow = from === undefined;
     this.start = from;

@@ -17,7 +17,7 @@ export interface Moment {
   readonly wallMs: number | undefined;
 }
 
-export interface HoldTimerEvents {
+export interface LeaseTimerEvents {
   /** The wall clock says that the lease is over: renew it now. */
   readonly onDoubt: () => void;
   readonly onEnd: () => void;
@@ -49,16 +49,16 @@ export function hasPassedByWall(clock: Clock, asked: Moment, forMs: number): boo
   return asked.wallMs !== undefined && (clock.wallMs?.() ?? 0) - asked.wallMs >= forMs;
 }
 
-export class HoldTimer {
+export class LeaseTimer {
   readonly #clock: Clock;
-  readonly #events: HoldTimerEvents;
+  readonly #events: LeaseTimerEvents;
   #asked: Moment = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: undefined };
   #leaseMs = 0;
   /** The monotonic time by which a doubted lease must be confirmed; Infinity without a doubt. */
   #doubtEndsMs = Number.POSITIVE_INFINITY;
   #cancel: () => void = nothing;
 
-  constructor(clock: Clock, events: HoldTimerEvents) {
+  constructor(clock: Clock, events: LeaseTimerEvents) {
     this.#clock = clock;
     this.#events = events;
   }

@@ -2,12 +2,12 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { ShardFollower } from "./shard-follower.js";
+import { ShardWatchReader } from "./shard-watch-reader.js";
 
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
-test("a page that has been taken is not kept while the follower waits for the next", async () => {
+test("a page that has been taken is not kept while the reader waits for the next", async () => {
   let page: WeakRef<Uint8Array> | undefined;
   const waits: unknown[] = [];
   const read = async () => {
@@ -17,15 +17,15 @@ test("a page that has been taken is not kept while the follower waits for the ne
     const change = { kind: "put", keyspace: 1, key: Uint8Array.of(1), value, revision: 1 };
     return { type: "changes", changes: [change], progress: 1 };
   };
-  const follower = new ShardFollower(0, 0, {
+  const shardReader = new ShardWatchReader(0, 0, {
     reader: { now: async () => 2, read },
     isMeant: () => true,
     onNews: () => undefined,
   } as never);
-  void follower.run(new AbortController().signal);
+  void shardReader.run(new AbortController().signal);
   await setImmediate();
-  expect(follower.held?.type).toBe("changes");
-  follower.release();
+  expect(shardReader.held?.type).toBe("changes");
+  shardReader.release();
   await setImmediate();
   collectGarbage();
   expect([waits.length, page?.deref()]).toEqual([1, undefined]);

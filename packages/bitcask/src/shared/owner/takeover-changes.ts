@@ -3,14 +3,14 @@
  * than the first writes arrive, and would otherwise always have a gap.
  */
 import { AFTER_ALL_KEYS } from "@titan/kv-common";
-import { type StoredChange, type Subscription, sizeOf } from "../../engine/change-feed.js";
 import type { Store } from "../../engine/store.js";
+import { type StoredChange, type Subscription, sizeOf } from "../../engine/watch-feed.js";
 import { positionOf } from "./cursor.js";
 
 const KEPT_MS = 10_000;
 const KEPT_BYTES = 16 * 1024 * 1024;
 
-export class History {
+export class TakeoverChanges {
   readonly #store: Store;
   /** The position at the takeover. */
   readonly start: number;

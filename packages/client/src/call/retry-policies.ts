@@ -1,0 +1,16 @@
+/** The retry policies, which say whether a call may be sent again or to two nodes at once. */
+import type { CALLS } from "@titan/proto";
+import type { RetryPolicy } from "../transport/failure-mapping.js";
+
+export const READ: RetryPolicy = { writes: false, retryUnknown: false, mayOverlap: true };
+const WRITE: RetryPolicy = { writes: true, retryUnknown: false };
+/** A write that may safely happen twice. */
+export const REPEATABLE_WRITE: RetryPolicy = { writes: true, retryUnknown: true };
+/** A write that the cluster deduplicates, so that even two tries at once are safe. */
+export const RECOGNISED_WRITE: RetryPolicy = { writes: true, retryUnknown: true, mayOverlap: true };
+
+/** What the contract says about a method. */
+export function retryPolicyOf({ kind }: (typeof CALLS)[keyof typeof CALLS]): RetryPolicy {
+  if (kind === "read") return READ;
+  return kind === "write" ? WRITE : REPEATABLE_WRITE;
+}
