@@ -216,6 +216,27 @@ describe("a long import", () => {
     expect([code, JSON.parse(stderr)]).toMatchObject([5, { error: { soFar } }]);
   });
 
+  test.each([
+    ["PERMISSION_DENIED", "CLIENT_PERMISSION_DENIED", 0],
+    ["UNAUTHENTICATED", "CLIENT_PERMISSION_DENIED", 1],
+    ["DISK_FULL", "CLIENT_RESOURCE_EXHAUSTED", 1],
+  ] as const)(
+    "exits with 1 and misses no stored entry if %s begins within a group",
+    async (reason, kind, lateRetries) => {
+      const denial = { code: kind, reason, message: "?" };
+      const { client, sizes } = groupingClient(new ClientError({ ...denial, outcome: "unknown" }));
+      const put = client.put.bind(client);
+      let retries = 0;
+      client.put = (...args) =>
+        sizes.length < 3 || retries++ < lateRetries
+          ? put(...args)
+          : Promise.reject(new ClientError({ ...denial, outcome: "not-applied" }));
+      const { code, stderr } = await titan(["import", "--json"], { client, stdin: linesOf(5_000) });
+      const { applied, unknown } = JSON.parse(stderr).error.soFar;
+      expect([code, applied + unknown]).toEqual([1, (await client.stored()).size]);
+    },
+  );
+
   test("does not claim that a refused group stored nothing, if the retries fail", async () => {
     const refusal = { code: "CLIENT_PERMISSION_DENIED", outcome: "unknown", message: "?" } as const;
     const { client, sizes } = groupingClient(new ClientError(refusal));

@@ -29,6 +29,14 @@ const LEAD_DECAY = 0.999;
 const WRITTEN_BYTES = 16 * 1024 * 1024;
 const KEY_OVERHEAD_BYTES = 64;
 
+/** After these, single puts show where the import stops. The server has answered, so they are quick. */
+const REFUSALS: ReadonlySet<string> = new Set([
+  "CLIENT_INVALID_ARGUMENT",
+  "CLIENT_PERMISSION_DENIED",
+  "CLIENT_RESOURCE_EXHAUSTED",
+  "CLIENT_NOT_FOUND",
+  "CLIENT_FAILED_PRECONDITION",
+]);
 /** Refusals that concern single entries. An entry that gets one was not stored with its group either. */
 const ENTRY_REFUSALS: ReadonlySet<string | undefined> = new Set([
   "CLIENT_INVALID_ARGUMENT",
@@ -48,7 +56,8 @@ export function isUncertain(error: unknown): boolean {
 }
 
 function isEntryRefusal(error: unknown): boolean {
-  return isClientError(error) && [error.code, error.reason].some((is) => ENTRY_REFUSALS.has(is));
+  if (!isClientError(error) || error.reason === "UNAUTHENTICATED") return false;
+  return [error.code, error.reason].some((is) => ENTRY_REFUSALS.has(is));
 }
 
 export class PutWindow {
@@ -153,7 +162,7 @@ export class PutWindow {
       await this.#write({}, 0, () => this.#client.putMany(entries, options));
       this.applied += group.length;
     } catch (error) {
-      if (isEntryRefusal(error)) await Promise.all(group.map((put) => this.#sendAgain(put, error)));
+      if (isClientError(error) && REFUSALS.has(error.code)) await this.#sendSingly(group, error);
       else for (const put of group) this.failures.push({ at: put, error });
     }
     this.#groupsInFlight -= 1;
@@ -163,15 +172,24 @@ export class PutWindow {
     this.#sendSoon();
   }
 
-  /** @param ofGroup says whether the first attempt may have stored the entry */
-  async #sendAgain(put: ImportEntry, ofGroup: unknown): Promise<void> {
-    const { key, value, ttlMs } = put;
-    try {
-      await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
-      this.applied += 1;
-    } catch (error) {
-      const mayBeStored = isUncertain(ofGroup) && !isEntryRefusal(error);
-      this.failures.push({ at: put, error, mayBeStored });
+  /** @param ofGroup says whether the first attempt may have stored some entries */
+  async #sendSingly(group: readonly ImportEntry[], ofGroup: unknown): Promise<void> {
+    const failures: Failure[] = [];
+    const send = async (put: ImportEntry): Promise<void> => {
+      const { key, value, ttlMs } = put;
+      try {
+        await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
+        this.applied += 1;
+      } catch (error) {
+        failures.push({ at: put, error });
+      }
+    };
+    await Promise.all(group.map(send));
+    // If even the entries that were stored are refused now, the user has lost the permission.
+    const isAllRefused = failures.length === group.length;
+    for (const { at, error } of failures) {
+      const mayBeStored = isUncertain(ofGroup) && (isAllRefused || !isEntryRefusal(error));
+      this.failures.push({ at, error, mayBeStored });
     }
   }
 
