@@ -144,3 +144,8 @@ test.each([
   },
   60_000,
 );
+
+test("a key with further white space is refused, since what it adds could not be read", async () => {
+  const { header } = await Frames.create(KEY);
+  await expect(Frames.open(header, `${KEY}\n\n`, "it")).rejects.toThrow("another key");
+}, 60_000);

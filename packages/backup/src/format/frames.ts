@@ -193,13 +193,18 @@ function checkHeader(header: Buffer, name: string, { oldest, current }: Versions
   }
 }
 
-/** The CLI trims a key file, and a program that reads the same file usually does not. */
+/**
+ * The CLI trims a key file, and a program that reads the same file usually does not. Only forms that
+ * lead to each other are tried, because a follower writes its bases with the form that it was given.
+ */
 function* formsOf(secret: string | Uint8Array): Generator<string | Uint8Array> {
   yield secret;
   if (typeof secret !== "string" && !isUtf8(secret)) return;
   const given = typeof secret === "string" ? secret : Buffer.from(secret).toString();
   const text = given.replaceAll("\r\n", "\n").trim();
-  for (const form of [text, `${text}\n`, `${text}\n`.replaceAll("\n", "\r\n")])
+  const forms = [text, `${text}\n`, `${text}\n`.replaceAll("\n", "\r\n")];
+  if (!forms.includes(given)) return;
+  for (const form of forms)
     if (form !== given && Buffer.byteLength(form) >= MIN_SECRET_BYTES) yield form;
 }
 
