@@ -173,6 +173,13 @@ describe("join", () => {
 });
 
 describe("orders", () => {
+  test("leave allows for a node that has already left", async () => {
+    const client = clientOf();
+    vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });
+    const { stdout } = await titan(["leave", "n2"], { client });
+    expect(stdout).toBe("OK: n2 is leaving or has left; it keeps no replicas\n");
+  });
+
   test("leave is forced only with --force", async () => {
     const client = clientOf();
     const call = vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });

@@ -72,6 +72,11 @@ test("a follower continues after kill -9, and saves the last writes on SIGTERM",
   expect(restored).toMatch(/^0: /);
   const values = await client.keyspace("copy").getMany(["in-the-base", "while-away", "last"]);
   expect(values).toEqual(["1", "2", "3"]);
+
+  const undelete = () => titan("restore", feed, "--prefix", "last", "--only-missing", ...KEY);
+  expect(await undelete()).toMatch(/^0: OK: Restored 0 keys.*a time before it as --at/s);
+  await client.delete("last");
+  expect(await undelete()).toMatch(/^0: OK: Restored 1 key(?!.*--at)/s);
 });
 
 test("a follower whose output is closed does not exit with 0", async () => {

@@ -135,8 +135,11 @@ async function leave(
     return print.done(`${node} stays`, { node, leaves: false });
   }
   const { replicas } = await client.admin.leave(node, { ...call, force: flags.force });
-  const left = replicas === 0 ? "" : `; ${counted(replicas, "replica")} to move away first`;
-  await print.done(`${node} is leaving${left}`, { node, leaves: true, replicas });
+  const progress =
+    replicas === 0
+      ? "is leaving or has left; it keeps no replicas"
+      : `is leaving; ${counted(replicas, "replica")} to move away first`;
+  await print.done(`${node} ${progress}`, { node, leaves: true, replicas });
 }
 
 function parseShard(text: string): number {

@@ -163,7 +163,11 @@ function summarize(
     lines.push(...names.map((name) => row("", name)));
   }
   const { unchanged, kept, locks } = changes;
-  return [...lines, row("leave", formatCount(unchanged + kept + locks))];
+  lines.push(row("leave", formatCount(unchanged + kept + locks)));
+  if (restoredAt !== undefined && changes.created + changes.overwritten + changes.deleted === 0) {
+    lines.push("This moment changes nothing. To undo a mistake, pass a time before it as --at.");
+  }
+  return lines;
 }
 
 function row(label: string, text: string): string {

@@ -221,7 +221,7 @@ describe("bad input", () => {
     const world = new QuorumNodes();
     const facts = { grpcAddr: "a", raftAddr: "b", zone: "", weight: 1, joinToken: "new" };
     const join = () => world.change({ type: "add-node", id: "n1", ...facts });
-    expect(join).toThrow("(titan leave, or wait for --replace-after)");
+    expect(join).toThrow("(titan leave n1, or wait for --replace-after)");
     world.createKeyspace();
     expect(join).toThrow("titan leave n1 --force");
   });

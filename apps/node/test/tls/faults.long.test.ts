@@ -159,7 +159,7 @@ describe("a client", () => {
     [/not valid yet/, asClient(wrong.early)],
     [/self-signed/, asClient(wrong.selfSigned)],
     [/not signed by a CA/, asClient(wrong.foreign)],
-    [/requires TLS, but the connection is plaintext/, undefined],
+    [/requires TLS, but the connection is plaintext.*SDK: tls\.caFile/, undefined],
   ])("is refused with %s", async (message, tls) => {
     await expect(put(node.address, tls)).rejects.toMatchObject({
       code: "CLIENT_PERMISSION_DENIED",

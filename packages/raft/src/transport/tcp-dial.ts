@@ -25,6 +25,8 @@ export interface DialTarget {
 
 const UNAUTHORIZED =
   "the peer rejected this node: unauthorized; it requires TLS with a node certificate (see its log)";
+const HUNG_UP =
+  "the connection was closed during the handshake, as when the peer is stopping or only one end uses TLS";
 
 /** Ends an attempt unless it is over, and counts `fault` if there is one. */
 type Fail = (why: string, fault?: TcpFault, found?: number) => void;
@@ -89,7 +91,7 @@ export function dial(
       if (problem === undefined) fail(describe(error));
       else fail(problem, "unauthorized");
     });
-    socket.once("close", () => fail("the connection was closed during the handshake"));
+    socket.once("close", () => fail(HUNG_UP));
     socket.on("data", onData);
     signal.addEventListener("abort", giveUp, { once: true });
     if (signal.aborted) giveUp();

@@ -60,6 +60,16 @@ test("a member joins over TLS, and wrong settings are explained", async () => {
   expect(await (await open(2, { tls })).execute("a")).toBe(1);
 }, 200_000);
 
+test("a founder without the TLS of the others is told the likely cause", async () => {
+  const { first, second, open } = await setUp();
+  const peers = { 1: first, 2: second };
+  await open(1, { peers, tls: tlsOf("node1") });
+  const plain = await open(2, { peers, join: undefined });
+  await expect
+    .poll(() => plain.execute("a", { timeoutMs: 500 }).catch(String), { timeout: 60_000 })
+    .toContain("only one end uses TLS");
+}, 100_000);
+
 test("a port, a directory or an ID in use is refused, and nothing stays open", async () => {
   const { root, first, second, open } = await setUp();
   const one = await open(1);

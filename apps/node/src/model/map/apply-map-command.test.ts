@@ -86,6 +86,14 @@ describe("nodes", () => {
     });
   });
 
+  test.each([
+    ["ID", { ...add("bob"), joinToken: "another-token-0123456789" }],
+    ["address", { ...add("cleo"), raftAddr: "bob:7421" }],
+  ])("with the %s of a lost member are told how to remove it", (_, command) => {
+    const { result } = applyMapCommand(after(mapOf("ada"), add("bob")), command);
+    expect(result).toMatchObject({ message: expect.stringContaining("titan leave bob") });
+  });
+
   test("with an id or an address in use, or that left before, are refused", () => {
     const map = after(mapOf("ada"), add("bob"));
     const other = { joinToken: "another-token-0123456789" };

@@ -173,10 +173,10 @@ function addNode(
   if (nodeById(map, id) !== undefined) {
     const how = map.keyspaces.some(({ quorum }) => quorum !== undefined)
       ? `titan leave ${id} --force, which gives up the quorum writes that only it had`
-      : "titan leave, or wait for --replace-after";
+      : `titan leave ${id}, or wait for --replace-after`;
     const message =
       `there is a node ${id} already, with another data directory. If that one has lost its disk, remove it ` +
-      `first (${how}); or start this node with another --node-id`;
+      `first (${how}). Otherwise, start this node with another --node-id`;
     throw refuse("NODE_ID_IN_USE", message, { node_id: id });
   }
   requireFreeAddresses(map, undefined, facts);
@@ -216,8 +216,9 @@ function requireFreeAddresses(map: ClusterMap, self: number | undefined, facts: 
       throw refuse("PEER_UNREACHABLE", message, { node_id: node.id });
     }
     const message =
-      `node ${node.id} is at ${address} already: give each node an address of its own, and advertise one that ` +
-      "the others can dial (--advertise-grpc-addr, --advertise-raft-addr)";
+      `node ${node.id} is at ${address} already. If it is lost for good, remove it first (titan leave ${node.id}). ` +
+      "Otherwise, give each node an address of its own, and advertise one that the others can dial " +
+      "(--advertise-grpc-addr, --advertise-raft-addr)";
     throw refuse("CLUSTER_STATE", message, { node_id: node.id });
   }
 }

@@ -25,7 +25,7 @@ export interface ConnectionVerdict {
 
 const PLAINTEXT =
   "this port requires TLS, but the connection is plaintext: use an https:// endpoint or " +
-  "--tls-ca-file; a node needs a certificate and --tls-mode prefer or require";
+  "--tls-ca-file (SDK: tls.caFile); a node needs a certificate and --tls-mode prefer or require";
 const MISSING =
   "a TLS client certificate is required: give --tls-cert-file and --tls-key-file " +
   "(SDK: tls.certFile and tls.keyFile)";
