@@ -83,6 +83,7 @@ export function applyChange<V, W>(
   return isThenable(returned) ? Promise.resolve(returned).then(finish) : finish(returned);
 }
 
+/** Unlike `instanceof`, it works in a program that has replaced the global `Promise`. */
 export function isThenable<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
   return typeof (value as Partial<PromiseLike<T>> | undefined)?.then === "function";
 }

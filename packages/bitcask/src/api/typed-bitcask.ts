@@ -1,5 +1,6 @@
 import {
   type CallOptions,
+  isThenable,
   type KeyValueStore,
   type RawEntry,
   SKIPPED,
@@ -190,7 +191,7 @@ class TypedReads<V, K extends Key> {
     try {
       const reader = this.#access.readerFor(key);
       const found = (this.#isText ? reader.cachedText(key) : undefined) ?? reader.getSoon(key);
-      if (found instanceof Promise) return found.then((bytes) => this.#decode(bytes, key));
+      if (isThenable(found)) return found.then((bytes) => this.#decode(bytes, key));
       return Promise.resolve(this.#decode(found, key));
     } catch (error) {
       return rejection(error);

@@ -3,7 +3,7 @@
  * the queue, which is then "not-applied". A queued write cannot be withdrawn: the signal no longer
  * ends it, so that the caller learns the result, and a timeout has the outcome "unknown".
  */
-import type { CallOptions } from "@titan/kv-common";
+import { type CallOptions, isThenable } from "@titan/kv-common";
 import { type Clock, onAbort } from "@titan/platform";
 import { BitcaskError } from "../model/errors.js";
 import { checkLimits } from "./call-arguments.js";
@@ -58,7 +58,7 @@ function limitCall(clock: Clock, { timeoutMs, signal }: CallOptions, outcome?: "
       if (failure !== undefined) throw failure;
       hasBegun = true;
     });
-    if (!(work instanceof Promise)) return work;
+    if (!isThenable(work)) return work;
     const cancels: (() => void)[] = [];
     try {
       return await new Promise<T>((resolve, reject) => {

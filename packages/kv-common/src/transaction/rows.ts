@@ -2,6 +2,7 @@
  * The iterator of `tx.entries()`. It behaves as an async generator, which would cost each row
  * several more promises: calls are answered in order, and an error ends it.
  */
+import { isThenable } from "../update.js";
 
 /** The next row, or `undefined` at the end. */
 export type Step<T> = T | undefined | Promise<T | undefined>;
@@ -20,7 +21,7 @@ export class Rows<T extends object> implements AsyncIterableIterator<T> {
 
   readonly next = (): Promise<IteratorResult<T>> => {
     const row = this.#waiting?.then(() => this.#next()) ?? this.#next();
-    if (!(row instanceof Promise)) return this.#track(Promise.resolve(row));
+    if (!isThenable(row)) return this.#track(Promise.resolve(row));
     const forget = (): void => {
       if (this.#waiting === waiting) this.#waiting = undefined;
     };
@@ -51,7 +52,7 @@ export class Rows<T extends object> implements AsyncIterableIterator<T> {
     if (this.#isDone) return { done: true, value: undefined };
     try {
       const row = this.#step();
-      return row instanceof Promise ? row.then((read) => this.#result(read)) : this.#result(row);
+      return isThenable(row) ? row.then((read) => this.#result(read)) : this.#result(row);
     } catch (error) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- it is passed on as it came
       return Promise.reject(error);

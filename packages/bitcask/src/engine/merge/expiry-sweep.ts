@@ -3,7 +3,7 @@
  * count as dead, so that merges collect them. It does nothing while no key has an expiry.
  */
 
-import { toLatin1 } from "@titan/kv-common";
+import { isThenable, toLatin1 } from "@titan/kv-common";
 import { type Clock, turnOfEventLoop } from "@titan/platform";
 import { bytesOfWords } from "../../index/keys/key-words.js";
 import { WorkSlices } from "../../model/work-slices.js";
@@ -131,7 +131,7 @@ export class ExpirySweep {
     while (!this.#isStopped && !health.isPoisoned) {
       const step = steps.next();
       if (step.done === true) return step.value;
-      if (step.value instanceof Promise) await step.value;
+      if (isThenable(step.value)) await step.value;
       else if (flusher === undefined) await turnOfEventLoop();
       else await (flusher.isFull() ? flusher.flush() : slices.pause());
     }

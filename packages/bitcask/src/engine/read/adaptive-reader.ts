@@ -3,6 +3,7 @@
  * block while the page cache serves them, because that is faster, and use the thread pool otherwise.
  */
 
+import { isThenable } from "@titan/kv-common";
 import type { DataFile } from "../../files/data-file.js";
 import type { Location } from "../../index/key-index.js";
 import type { PersistentIndex } from "../../index/persistent-index.js";
@@ -85,7 +86,7 @@ export class AdaptiveReader {
       if (!this.latency.isSlow && !this.latency.isSampleDue()) continue;
       try {
         const value = get(key);
-        if (value instanceof Promise) reads.push(value.then(ignore, ignore));
+        if (isThenable(value)) reads.push(value.then(ignore, ignore));
       } catch {
         // As above.
       }

@@ -1,5 +1,6 @@
 /** Point reads: from the value cache, or else by the keydir and one checked read of the disk. */
 
+import { isThenable } from "@titan/kv-common";
 import type { DataFile } from "../../files/data-file.js";
 import type { FileSet } from "../../files/file-set.js";
 import { ByteView } from "../../files/format/byte-view.js";
@@ -190,7 +191,7 @@ export class RecordReader {
     for (const [index, key] of keys.entries()) {
       if (index % PREFETCH_KEYS === 0 && keys.length > 1) this.#prefetch(keys, index);
       const found = this.getSoon(key);
-      if (found instanceof Promise) {
+      if (isThenable(found)) {
         const read = found.then((value) => {
           values[index] = value;
         });
@@ -239,7 +240,7 @@ export class RecordReader {
     const read = this.#adaptive
       ? this.#adaptive.get(key, onFound)
       : this.#getUncached(key, onFound);
-    const value = read instanceof Promise ? await read : read;
+    const value = isThenable(read) ? await read : read;
     return value && { value, expiresAtMs };
   }
 

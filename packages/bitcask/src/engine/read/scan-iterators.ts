@@ -1,6 +1,6 @@
 /** The iterators of scans. They are written by hand: a generator costs each row two promises. */
 
-import { SKIPPED } from "@titan/kv-common";
+import { isThenable, SKIPPED } from "@titan/kv-common";
 import { rejection } from "../../model/errors.js";
 
 export const END: unique symbol = Symbol("end of the scan");
@@ -31,7 +31,7 @@ function takeRow<W extends Steps, T>(
         (error: unknown) => fail(walk, error),
       );
     const row = walk.step(toResult);
-    if (!(row instanceof Promise)) {
+    if (!isThenable(row)) {
       walk.endIfLast();
       return row;
     }
@@ -66,7 +66,7 @@ export class AsyncScan<W extends Steps, T> implements AsyncIterableIterator<T> {
   constructor(walk: W, toResult: ToResult<W, T>) {
     this.next = () => {
       const row = takeRow(walk, toResult);
-      if (row instanceof Promise) return row.then(toIteratorResult);
+      if (isThenable(row)) return row.then(toIteratorResult);
       return Promise.resolve(toIteratorResult(row));
     };
     this.return = () => {
@@ -126,7 +126,7 @@ export class DecodedScan<W extends Steps, Row, T> implements AsyncIterableIterat
   next(): Promise<IteratorResult<T>> {
     if (this.#waiting !== undefined) return this.#wait(this.#waiting.then(() => this.#next()));
     const result = this.#next();
-    return result instanceof Promise ? this.#wait(result) : Promise.resolve(result);
+    return isThenable(result) ? this.#wait(result) : Promise.resolve(result);
   }
 
   async return(value?: unknown): Promise<IteratorResult<T>> {
@@ -147,7 +147,7 @@ export class DecodedScan<W extends Steps, Row, T> implements AsyncIterableIterat
   #next(): IteratorResult<T> | Promise<IteratorResult<T>> {
     for (;;) {
       const row = takeRow(this.#walk, this.#toRow);
-      if (row instanceof Promise) return row.then((read) => this.#toResult(read) ?? this.#next());
+      if (isThenable(row)) return row.then((read) => this.#toResult(read) ?? this.#next());
       const result = this.#toResult(row);
       if (result !== undefined) return result;
     }
@@ -159,9 +159,9 @@ export class DecodedScan<W extends Steps, Row, T> implements AsyncIterableIterat
     try {
       const value = this.#decode(row);
       if (value === SKIPPED) return undefined;
-      if (!(value instanceof Promise)) return { done: false, value };
+      if (!isThenable(value)) return { done: false, value };
       // Like `yield`, it waits for a promise that a codec returns.
-      return (value as Promise<T>).then(toIteratorResult, (error: unknown) =>
+      return Promise.resolve(value as PromiseLike<T>).then(toIteratorResult, (error: unknown) =>
         fail(this.#walk, error),
       );
     } catch (error) {

@@ -1,6 +1,6 @@
 /** Ordered walks over a frozen view of the store. */
 
-import type { CallOptions, SKIPPED } from "@titan/kv-common";
+import { type CallOptions, isThenable, type SKIPPED } from "@titan/kv-common";
 import { turnOfEventLoop } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import type { FileView } from "../../files/file-set.js";
@@ -110,7 +110,7 @@ export class Scans {
 function toEntry(walk: Walk): KeyedEntry | Promise<KeyedEntry> {
   const { key, expiresAtMs } = walk;
   const value = walk.readSoon();
-  if (!(value instanceof Promise)) return { key, value, expiresAtMs };
+  if (!isThenable(value)) return { key, value, expiresAtMs };
   return value.then((bytes) => ({ key, value: bytes, expiresAtMs }));
 }
 

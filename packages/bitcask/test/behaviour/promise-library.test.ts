@@ -1,0 +1,22 @@
+/** Some programs replace the global `Promise`, as with Bluebird. Async functions do not use it. */
+import { afterEach, expect, test, vi } from "vitest";
+import { Bench, collect } from "./bench-store.js";
+
+afterEach(() => void vi.unstubAllGlobals());
+
+test("reads give their values, and not promises of them, under another global Promise", async () => {
+  const db = (await new Bench().open()).view({ values: "string" });
+  const large = "x".repeat(100_000);
+  const entries = [
+    { key: "large", value: large },
+    { key: "small", value: "v" },
+  ];
+  await db.putMany(entries);
+  vi.stubGlobal("Promise", class<T> extends Promise<T> {});
+  const first = await db.transaction((tx) => tx.entries({ reverse: true }).next());
+  expect(first.value).toEqual(entries[1]);
+  expect(await db.get("large")).toBe(large);
+  expect(await db.getEntry("large")).toEqual(entries[0]);
+  expect(await db.getMany(["large", "small"])).toEqual([large, "v"]);
+  expect(await collect(db.entries())).toEqual(entries);
+});
