@@ -43,7 +43,7 @@ async function putRate(store: Setup["store"], callers: number): Promise<number> 
   return (1_000 * puts) / Math.max(...results.map(({ ms }) => ms));
 }
 
-/** From `kill -9` of the owner to the answer of a follower's durable put. */
+/** From `kill -9` of the owner to the answer of another member's durable put. */
 async function takeoverMs(): Promise<number> {
   const directory = newDirectory();
   const owner = await startWriter({ store: "titan", directory, callers: 1024, name: "p" });
