@@ -73,7 +73,7 @@ export function registerPromote(program: CliCommand): void {
     .description(
       "Applies the rest of a continuous backup to a standby, and makes it an ordinary cluster, for good.",
     )
-    .argument("[path]", "the continuous backup (default: the one last followed, if it can be read)")
+    .argument("[path]", "the continuous backup; without it, the standby keeps what it has")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--force", "promote even if the backup shows that the primary is running")
     .option("--accept-partial", "promote even if keys are missing or transactions are partial")

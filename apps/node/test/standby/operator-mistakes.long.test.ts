@@ -38,27 +38,26 @@ async function withLateWrite(sites: Sites) {
   return { old, feed };
 }
 
-test.each(["no", "an earlier"])(
-  "a promotion with %s backup applies the one that was followed",
+test("a promotion with an earlier backup applies the one that was followed", async () => {
+  await using sites = await Sites.start({ shards: 1 });
+  const { old, feed } = await withLateWrite(sites);
+  const { warnings } = await promote(sites.to, old);
+  expect(await contents(sites.to)).toEqual({ first: "v", second: "v", late: "v" });
+  expect(warnings.slice(1)).toEqual([expect.stringContaining(`the rest of ${feed} is applied`)]);
+});
+
+test.each(["omitted", "lost", "forced"])(
+  "a promotion keeps the standby's moment, and names the backup that it has not read: %s",
   async (kind) => {
     await using sites = await Sites.start({ shards: 1 });
     const { old, feed } = await withLateWrite(sites);
-    const { warnings } = await promote(sites.to, kind === "no" ? undefined : old);
-    expect(await contents(sites.to)).toEqual({ first: "v", second: "v", late: "v" });
-    expect(warnings.slice(1)).toEqual([expect.stringContaining(`the rest of ${feed} is applied`)]);
-  },
-);
-
-test.each(["lost", "forced"])(
-  "a promotion names the backup that it has not read: %s",
-  async (kind) => {
-    await using sites = await Sites.start({ shards: 1 });
-    const { feed } = await withLateWrite(sites);
     if (kind === "lost") rmSync(feed, { recursive: true });
-    const { warnings } = await promote(sites.to, undefined, { force: kind === "forced" });
+    const location = kind === "omitted" ? undefined : old;
+    const { warnings } = await promote(sites.to, location, { force: kind === "forced" });
     expect(await contents(sites.to)).toEqual({ first: "v", second: "v" });
     expect(warnings).toContainEqual(expect.stringContaining(`has followed ${feed}, which`));
-    expect(warnings).toContainEqual(expect.stringContaining("are not applied"));
+    if (kind === "omitted")
+      expect(warnings).toContainEqual(expect.stringContaining("are not applied"));
   },
 );
 

@@ -110,7 +110,7 @@ async function run(
   if (options.force !== true) await job.warn(await checkSilent(calls, { clusterId, endpoints }));
   const given = feed && location !== undefined ? { feed, location } : undefined;
   const recorded = await openRecorded(job, first.progress, given);
-  const hasBackup = (given ?? recorded) !== undefined;
+  const hasBackup = given !== undefined;
   for (let attempt = 1; ; attempt += 1) {
     const state = hasBackup ? await readStandby(calls) : await betweenDeltas(calls);
     if (state.promotion !== undefined) return state.promotion;
@@ -125,7 +125,7 @@ async function run(
   }
 }
 
-/** An operator in a hurry may omit the backup, or name one that the standby has left. */
+/** An operator in a hurry may name a backup that the standby has left. */
 async function openRecorded(
   { calls, options, warn }: Job,
   progress: StandbyProgress | undefined,
@@ -138,6 +138,8 @@ async function openRecorded(
   const skip = async (reason: string): Promise<undefined> => {
     await warn(`the standby has followed ${location}, which ${reason}`);
   };
+  // The operator may have stopped the restorer to keep a mistake out of the standby.
+  if (given === undefined) return skip("is not read because no location was given");
   if (options.force === true) return skip("is not read because of --force");
   const late = new AbortController();
   const end = (): void => late.abort(new Error("it does not answer"));
@@ -158,7 +160,6 @@ async function openRecorded(
 
 async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
   const { calls, options, warn, given, recorded } = job;
-  let isDrained = given !== undefined;
   let progress = term.inherited;
   try {
     if (recorded !== undefined) {
@@ -168,9 +169,8 @@ async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
       );
       try {
         await drain(loader, recorded.feed, job);
-        isDrained = true;
       } catch (error) {
-        // The caller may have omitted it because it is damaged.
+        // The caller may have named another because it is damaged.
         if (!isBackupError(error)) throw error;
         await warn(`${recorded.feed.location} was not applied to its end: ${error.message}`);
       }
@@ -192,7 +192,7 @@ async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
   const { revision = 0, copy, applied, isRestoring } = positionOf(progress) ?? {};
   if (isRestoring) await warn(HALF_RESTORED);
   const { momentMs = 0 } = progress ?? {};
-  if (!isDrained && momentMs > 0)
+  if (given === undefined && momentMs > 0)
     await warn(
       `no backup was given, so any changes in it after ${toIso(momentMs)} are not applied`,
     );

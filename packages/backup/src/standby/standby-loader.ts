@@ -44,7 +44,7 @@ export interface Position {
   /** The primary's addresses, for a promotion without the backup. */
   readonly endpoints?: FeedCatalog["endpoints"];
   readonly isRestoring?: FeedCatalog["isRestoring"];
-  /** The backup's absolute path or URL, for a promotion that is not given it. */
+  /** The backup's absolute path or URL, for a promotion that is given another. */
   readonly location?: string | undefined;
 }
 

@@ -119,8 +119,7 @@ export async function followRestore(
  * Applies what is left of the continuous backup, stops all calls of `followRestore`, raises the
  * revisions above the primary's, and lets the cluster accept writes. Stop the primary first. After
  * a failure, call it again.
- * @param location undefined if the backup is lost. Unless `force` is set, the path or URL that the
- *   standby has followed is tried then. If that fails too, the cluster keeps what it has.
+ * @param location undefined if the backup is lost: the cluster keeps what it has
  * @throws BackupError `BACKUP_MISMATCH` if the primary seems alive or the standby is incomplete, and
  *   others for an unreadable backup; ClientError
  */
