@@ -1,5 +1,6 @@
 /** Sends one call: tries in sequence, and a parallel try when a server is slow. */
 
+import { isThenable } from "@titan/kv-common";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { type CallScope, takesScopes } from "../model/call-scope.js";
 import { isClientError, withOutcome } from "../model/errors.js";
@@ -34,7 +35,7 @@ export class Sending<M extends Method> {
     try {
       for (;;) {
         const routing = attempts.route();
-        const route = routing instanceof Promise ? await routing : routing;
+        const route = isThenable(routing) ? await routing : routing;
         try {
           const { connection } = route;
           const answer = await (takesScopes(connection)

@@ -26,7 +26,7 @@ export class PageRows<Item, Row> implements AsyncIterableIterator<Row> {
   next(): Promise<IteratorResult<Row>> {
     if (this.#waiting !== undefined) return this.#wait(this.#waiting.then(() => this.#next()));
     const result = this.#next();
-    return result instanceof Promise ? this.#wait(result) : Promise.resolve(result);
+    return isThenable(result) ? this.#wait(result) : Promise.resolve(result);
   }
 
   async return(value?: unknown): Promise<IteratorResult<Row>> {

@@ -1,6 +1,6 @@
 /** Implements {@link api.QuorumKeyspace} with the quorum options of the ordinary calls. */
 
-import { type Change, completeUpdate } from "@titan/kv-common";
+import { type Change, completeUpdate, isThenable } from "@titan/kv-common";
 import { checkOptions, randomBytes } from "@titan/platform";
 import type { PutRequest, QuorumOptions as QuorumMessage, Sibling, Versions } from "@titan/proto";
 import { notQuorumKeyspace } from "../../call/keyspace-kinds.js";
@@ -203,7 +203,7 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
       .map(({ value }) => value)
       .reduce((a, b) => {
         const merged = merge(decode(a), decode(b));
-        if (merged === undefined || merged instanceof Promise) {
+        if (merged === undefined || isThenable(merged)) {
           throw new TypeError("merge must return the merged value, and cannot be async");
         }
         const complete = completeUpdate(codec.values, a, codec.value(merged));
