@@ -1,5 +1,5 @@
 /** Four writers, two of them with an older definition, run through an index build and are killed. */
-import { fork } from "node:child_process";
+import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -10,7 +10,7 @@ import { openCollection } from "@titan/collections";
 import { TestCluster } from "@titan/node/testing";
 import { expect, onTestFinished, test } from "vitest";
 
-const RECORDS = 8000;
+const RECORDS = 5000;
 const MIN_KILLS = 8;
 
 const PLACES = {
@@ -65,7 +65,7 @@ test.each(Object.entries(PLACES))("the indexes stay exact on a %s", async (_, st
     })
       .on("message", (what: string) => (counts[what] = (counts[what] ?? 0) + 1))
       .on("exit", (code) => code !== null && crashes.push(code));
-  const writers = [0, 1].map(launch);
+  const writers: ChildProcess[] = [];
   const kill = async (at: number) => {
     if (writers[at]!.kill("SIGKILL")) await once(writers[at]!, "exit");
   };
@@ -79,16 +79,24 @@ test.each(Object.entries(PLACES))("the indexes stay exact on a %s", async (_, st
     expect(crashes).toEqual([]);
   };
 
+  // Writers pause while others start, so that the processor time goes to writes beside the build.
+  const startTogether = async (places: number[]) => {
+    for (const writer of writers) if (!writer.killed) writer.send("pause");
+    for (const at of places) writers[at] = launch(at);
+    await more("started", places.length);
+    for (const writer of writers) writer.send("resume");
+  };
+
+  await startTogether([0, 1]);
   await more("wrote old", 20);
-  writers.push(launch(2), launch(3));
-  // Two indexes take at least 32 steps, so these kills fall into the build.
+  await startTogether([2, 3]);
+  // Two indexes take at least 20 steps, so these kills fall into the build.
   for (let kills = 0; kills < MIN_KILLS; kills++) {
     await more("step", 1);
-    // A builder stops at once, since it could finish before another one has started.
     const victims = [kills % 2, 2, 3];
     await Promise.all(victims.map(kill));
     if (kills === 3) await restart();
-    for (const at of victims) writers[at] = launch(at);
+    await startTogether(victims);
   }
   await using db = await open();
   const users = await openCollection(db, "users", { key: "id" });

@@ -1,12 +1,14 @@
 /** A process of kills.test.ts. It writes until it is killed, and builds indexes if it is "new". */
-import { openShared } from "@titan/bitcask/shared";
-import { classifyError, TitanClient } from "@titan/client";
+import { once } from "node:events";
 import { openCollection } from "@titan/collections";
 
 const [version, place, records] = process.argv.slice(2);
-const db = place.startsWith("127.")
+// Starting processes is most of the test's cost, so each loads only its own backend.
+const isCluster = place.startsWith("127.");
+const { classifyError, TitanClient } = await import(isCluster ? "@titan/client" : "@titan/bitcask");
+const db = isCluster
   ? new TitanClient({ endpoints: place.split(",") })
-  : await openShared(place);
+  : await (await import("@titan/bitcask/shared")).openShared(place);
 const old = { email: { fields: ["email"], unique: true } };
 const added = { handle: { fields: ["handle"], unique: true }, tag: { fields: ["tags[]", "age"] } };
 const indexes = version === "old" ? old : { ...old, ...added };
@@ -16,11 +18,17 @@ const below = (bound) => Math.floor(Math.random() * bound);
 process.on("disconnect", () => process.exit());
 const options = { key: "id", indexes, build: false, timeoutMs: 120_000 };
 const users = await openCollection(db, "users", options);
+let isPaused = true;
+process.on("message", (order) => (isPaused = order === "pause"));
+const resumed = () => isPaused && once(process, "message").then(resumed);
+process.send("started");
+await resumed();
 if (version === "new")
   void users.build({ timeoutMs: 60_000, onProgress: () => process.send("step") });
 
 let isHandleUnique = false;
 for (let count = 0; count < 10_000_000; count++) {
+  await resumed();
   try {
     // Duplicates from before the index was registered would rightly fail its build.
     isHandleUnique ||= (await users.indexes()).some(({ name }) => name === "handle");
