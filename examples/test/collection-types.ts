@@ -3,7 +3,12 @@ import type { Bitcask, TypedBitcask } from "@titan/bitcask";
 import type { SharedBitcask } from "@titan/bitcask/shared";
 import type { TitanClient } from "@titan/client";
 import type { TitanClient as FetchClient } from "@titan/client/fetch";
-import { type Collection, openCollection, unchecked } from "@titan/collections";
+import {
+  type Collection,
+  openCollection,
+  type StandardSchema,
+  unchecked,
+} from "@titan/collections";
 import { z } from "zod";
 
 const City = z.object({
@@ -71,6 +76,27 @@ export async function recursive(db: Bitcask): Promise<Collection<{ id: string }>
   return openCollection(db, "b", { schema: unchecked<{ id: string }>(), key: "id" });
 }
 
+export async function generic<T extends { id: string; at: number; note?: string }>(
+  db: Bitcask,
+  schema: StandardSchema<unknown, T>,
+  record: T,
+): Promise<T | undefined> {
+  const plain = await openCollection(db, "a", { schema: unchecked<T>(), key: "id" });
+  await plain.put(record);
+  await plain.get(record.id);
+  // @ts-expect-error an optional field is no primary key
+  await openCollection(db, "a", { schema, key: "note" });
+  // @ts-expect-error there is no such field
+  await openCollection(db, "a", { schema, key: "id", indexes: { a: { fields: ["ta"] } } });
+  const indexes = { at: { fields: ["at"], unique: true } } as const;
+  return (await openCollection(db, "b", { schema, key: "id", indexes })).by.at.get(record.at);
+}
+
+export async function inferred(db: Bitcask): Promise<number | undefined> {
+  const first = async <T extends object>(from: Collection<T>) => (await from.list()).items[0];
+  return (await first(await openCollection(db, "a", { schema: City, key: "id" })))?.population;
+}
+
 export async function refused(db: TitanClient, zurich: z.input<typeof City>): Promise<void> {
   const cities = await openCollection(db, "cities", {
     schema: City,
@@ -92,12 +118,9 @@ export async function refused(db: TitanClient, zurich: z.input<typeof City>): Pr
   await openCollection(db, "a", { schema: City, key: "mayor.name" });
   // @ts-expect-error there is no such field
   await openCollection(db, "a", { schema: City, key: "id", indexes: { a: { fields: ["name"] } } });
-  await openCollection(db, "a", {
-    schema: City,
-    key: "id",
-    // @ts-expect-error an array needs "[]"
-    indexes: { a: { fields: ["sights"] } },
-  });
+  const sights = { a: { fields: ["sights"] } } as const;
+  // @ts-expect-error an array needs "[]"
+  await openCollection(db, "a", { schema: City, key: "id", indexes: sights });
   // @ts-expect-error there is no such index
   await cities.by.name.list();
   // @ts-expect-error the index is not unique

@@ -60,6 +60,14 @@ test("a default TTL stops changes of indexes at once, but no reader", async () =
   expect(await users.verify()).toMatchObject({ problems: [] });
 });
 
+test("reads within a transaction of another keyspace are refused", async () => {
+  await client.admin.createKeyspace("tenant");
+  const notes = await openCollection(client.view({ keyspace: "tenant" }), "notes", { key: "id" });
+  const refusal = { code: "COLLECTION_DEFINITION_CHANGED" };
+  await expect(client.transaction((tx) => notes.in(tx).get(1))).rejects.toMatchObject(refusal);
+  await expect(client.transaction((tx) => notes.in(tx).list())).rejects.toMatchObject(refusal);
+});
+
 test("putMany splits records that exceed one transaction", async () => {
   const files = await openCollection(client, "files", { key: "id" });
   await files.putMany(Array.from({ length: 30 }, (_, id) => ({ id, text: "x".repeat(100_000) })));

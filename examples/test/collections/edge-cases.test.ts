@@ -1,8 +1,9 @@
 /** Unusual queries, changing schemas and mistakes, whose handling does not depend on the backend. */
 import { Bitcask, type BitcaskOptions } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
+import { createTestServer } from "@titan/client/testing";
 import { openCollection } from "@titan/collections";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
@@ -19,6 +20,13 @@ async function openStore(options?: BitcaskOptions, fileSystem = new MemoryFileSy
   const db = await Bitcask.open("/db", { ...options, ports: { fileSystem } });
   onTestFinished(() => db.close());
   return db;
+}
+
+async function connect() {
+  const server = createTestServer({ maxKeyBytes: 100 });
+  const client = server.client();
+  onTestFinished(() => client.close().then(() => server.close()));
+  return client;
 }
 
 test("startsWith holds beside an equal bound, and infinite bounds select all numbers", async () => {
@@ -179,4 +187,81 @@ test("a store without key order is refused before anything is written", async ()
   const db = await openStore({ ordered: false });
   await expect(openCollection(db, "things", BY_A)).rejects.toMatchObject(code("UNSUPPORTED"));
   expect(db.has("things#definition")).toBe(false);
+});
+
+test("the largest safe integer is a limit", async () => {
+  const things = await openCollection(await openStore(), "things", BARE);
+  await things.put({ id: 1 });
+  expect((await things.list({ limit: Number.MAX_SAFE_INTEGER })).items).toEqual([{ id: 1 }]);
+});
+
+test("an abort ends an iteration within a page", async () => {
+  const things = await openCollection(await openStore(), "things", BARE);
+  await things.putMany(range(3).map((id) => ({ id })));
+  const controller = new AbortController();
+  const records = things.iterate({ signal: controller.signal });
+  await records.next();
+  controller.abort();
+  await expect(records.next()).rejects.toMatchObject({ code: "BITCASK_ABORTED" });
+});
+
+test("update drops an array that the schema has renamed", async () => {
+  const db = await openStore();
+  const old = await openCollection(db, "things", BARE);
+  await old.put({ id: 1, labels: ["a"], unknown: ["x"] });
+  const schema = z.preprocess(
+    (thing: { labels?: string[] }) => ({ ...thing, ...(thing.labels && { tags: thing.labels }) }),
+    z.object({ id: z.number(), tags: z.array(z.string()) }),
+  );
+  const things = await openCollection(db, "things", { ...BARE, schema });
+  await things.update(1, (thing) => ({ ...thing!, tags: ["b"] }));
+  expect(await old.get(1)).toEqual({ id: 1, tags: ["b"], unknown: ["x"] });
+});
+
+test("a failed build quotes records only in a key that expires", async () => {
+  const db = await openStore();
+  const things = await openCollection(db, "things", BARE);
+  await things.putMany([1, 2].map((id) => ({ id, a: "private" })));
+  await expect(openCollection(db, "things", UNIQUE_A)).rejects.toThrow("private");
+  for (const id of [1, 2]) await things.delete(id);
+  expect(await things.rebuild()).toMatchObject({ repaired: 0, problems: [] });
+  for await (const { value, ttlMs } of db.view({ values: "string" }).entries()) {
+    expect(value.includes("private")).toBe(ttlMs !== undefined);
+  }
+});
+
+test("putMany returns to large steps after some large records", async () => {
+  const db = await openStore({ maxBatchBytes: 100_000, maxValueBytes: 70_000 });
+  const view = db.view({ values: "string" });
+  const transactions = vi.spyOn(view, "transaction");
+  const things = await openCollection({ view: () => view } as never, "things", BARE);
+  await things.putMany(range(1000).map((id) => ({ id, a: "x".repeat(id < 2 ? 60_000 : 0) })));
+  expect(await things.count()).toBe(1000);
+  expect(transactions.mock.calls.length).toBeLessThan(50);
+});
+
+test("an entry that was stored under a higher key limit is not left behind", async () => {
+  const fileSystem = new MemoryFileSystem();
+  const db = await openStore({}, fileSystem);
+  await (await openCollection(db, "things", BY_A)).put({ id: 1, a: "x".repeat(100) });
+  await db.close();
+  const lowered = await openStore({ maxKeyBytes: 100 }, fileSystem);
+  const things = await openCollection(lowered, "things", BY_A);
+  await expect(things.delete(1)).rejects.toThrow("100 bytes");
+  expect(await things.count()).toBe(1);
+});
+
+test.each([
+  ["store", () => openStore({ maxKeyBytes: 100 })],
+  ["server", connect],
+])("a record whose entry exceeds the key limit of a %s can be corrected", async (_, open) => {
+  const db = await open();
+  const old = await openCollection(db, "things", BARE);
+  await old.putMany([1, 2].map((id) => ({ id, a: "é".repeat(50) })));
+  const indexes = { ...BY_A.indexes, unique: UNIQUE_A.indexes.a };
+  const things = await openCollection(db, "things", { ...BARE, indexes, build: false });
+  await things.put({ id: 1, a: "short" });
+  await things.delete(2);
+  await things.build();
+  expect(await things.verify()).toMatchObject({ records: 1, entries: 2, problems: [] });
 });

@@ -247,6 +247,66 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(await users.verify()).toMatchObject({ ...CLEAN, records: 1 });
   });
 
+  test("calls that are not awaited commit all or nothing", async () => {
+    const users = await open();
+    for (const turns of range(40)) {
+      const kind = await db
+        .transaction(async (tx) => {
+          // With these reads done, the calls take a fixed number of microtasks on every backend.
+          for (const id of range(2)) await users.in(tx).delete(id);
+          for (const id of range(2))
+            users
+              .in(tx)
+              .put({ id, age: turns })
+              .catch(() => {});
+          for (const _ of range(turns)) await tx.getMany([]);
+        })
+        .catch((error) => classifyError(error).kind);
+      expect([
+        [undefined, 2],
+        ["transaction-misused", 0],
+      ]).toContainEqual([kind, await users.count()]);
+    }
+  });
+
+  test("writes that overlap through two views give no unique value two owners", async () => {
+    const users = await open();
+    const claim = (emails: string[]) =>
+      db.transaction((tx) =>
+        Promise.allSettled(
+          emails.map((email, id) => users.in(tx.view({ values: "json" })).put({ id, email })),
+        ),
+      );
+    await claim(["a", "a"]).catch(() => {});
+    expect(await users.verify()).toMatchObject(CLEAN);
+    expect(await claim(["b", "c"])).toMatchObject([
+      { status: "fulfilled" },
+      { status: "fulfilled" },
+    ]);
+  });
+
+  test("a collection can be opened and built within a transaction", async () => {
+    await (await bare()).put({ id: 1, email: "a" });
+    await db.transaction(async (tx) => (await open()).in(tx).put({ id: 2, email: "b" }));
+    expect(await (await open()).by.email.count()).toBe(2);
+  });
+
+  test("a watch passes unreadable records to onError, or else ends", async () => {
+    await (await bare()).putMany([{ id: 1, age: "old" }, { id: 2 }]);
+    const users = await openCollection(db, "users", { schema: User, key: "id" });
+    const errors: unknown[] = [];
+    const keys: unknown[] = [];
+    for await (const event of users.watch({
+      initial: true,
+      onError: (error) => errors.push(error),
+    })) {
+      if (event.type === "progress") break;
+      keys.push(event.key);
+    }
+    expect([keys, errors]).toMatchObject([[2], [{ ...code("DECODE_FAILED"), key: 1 }]]);
+    await expect(all(users.watch({ initial: true }))).rejects.toMatchObject(code("DECODE_FAILED"));
+  });
+
   test("a watch yields the changes of records only", async () => {
     const users = await open();
     await users.put({ id: -1.5, email: "a" });

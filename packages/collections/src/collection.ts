@@ -45,7 +45,7 @@ export function createCollection(context: Context): Collection<unknown> {
       if (typeof tx?.view !== "function" || !("attempt" in tx)) {
         throw new TypeError("in() requires the argument of a transaction's callback");
       }
-      return records(transactionScope(tx, tx.view({ values: "string" })));
+      return records(transactionScope(context, tx, tx.view({ values: "string" })));
     },
     watch: (options) => watchRecords(context, options),
     async indexes(options) {

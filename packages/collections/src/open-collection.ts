@@ -6,13 +6,22 @@ import { isArrayPath, isFieldPath } from "./format/field-paths.js";
 import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { buildIndex, deleteDropped, registerIndexes } from "./maintenance/index-changes.js";
-import type { CheckedIndexes, Collection, CollectionOptions, IndexOptions } from "./model/api.js";
+import type {
+  CheckedIndexes,
+  Collection,
+  CollectionOptions,
+  GenericOptions,
+  IndexOptions,
+  LooseIndexes,
+} from "./model/api.js";
 import { CollectionError, messageOf, show } from "./model/errors.js";
 import type { Context } from "./records/context.js";
 import { DefaultTtlCheck } from "./records/default-ttl-check.js";
+import { KeyLimit } from "./records/key-limit.js";
 import { RecordCodec } from "./records/record-codec.js";
 
 type NoIndexes = { readonly [Name in never]: never };
+type Database = Pick<KeyValueStore<unknown, Key, never>, "view">;
 type AnyOptions = {
   readonly [Name in keyof CollectionOptions<unknown, unknown, string, unknown>]?: unknown;
 };
@@ -43,16 +52,44 @@ const MAX_FIELDS = 8;
  *   indexes: { email: { fields: ["email"], unique: true } },
  * });
  */
-export async function openCollection<
+export function openCollection<
   T = Record<string, unknown>,
   W = object,
   const K extends string = string,
   const I extends CheckedIndexes<T, I> = NoIndexes,
 >(
-  db: Pick<KeyValueStore<unknown, Key, never>, "view">,
+  db: Database,
   name: string,
   options: CollectionOptions<T, W, K, I>,
-): Promise<Collection<T, W, K, I>> {
+): Promise<Collection<T, W, K, I>>;
+/** For a function that is generic in its records. The types of keys and query values are not checked. */
+export function openCollection<
+  T,
+  W,
+  const K extends string,
+  const F extends string = never,
+  const I extends CheckedIndexes<unknown, I> = NoIndexes,
+>(
+  db: Database,
+  name: string,
+  options: GenericOptions<T, W, K, F, I>,
+): Promise<Collection<T, W, string, LooseIndexes<I>>>;
+// The first signature is repeated, because the compiler reports the errors of the last one.
+export function openCollection<
+  T = Record<string, unknown>,
+  W = object,
+  const K extends string = string,
+  const I extends CheckedIndexes<T, I> = NoIndexes,
+>(
+  db: Database,
+  name: string,
+  options: CollectionOptions<T, W, K, I>,
+): Promise<Collection<T, W, K, I>>;
+export async function openCollection(
+  db: Database,
+  name: string,
+  options: CollectionOptions<unknown, unknown, string, unknown>,
+): Promise<unknown> {
   if (typeof db?.view !== "function") {
     throw new TypeError(
       "openCollection() requires an open store or a client as its first argument",
@@ -74,6 +111,7 @@ export async function openCollection<
     definitions: new DefinitionParser(layout),
     codec: new RecordCodec(layout, schema),
     defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
+    keyLimit: new KeyLimit(store),
   };
   const call = { timeoutMs, signal };
   context.defaultTtl.observe(await store.getEntry(layout.definitionKey, call));
@@ -91,8 +129,7 @@ export async function openCollection<
       await buildIndex(context, index, { ...call, onProgress }).catch(unlessReadOnly);
     }
   }
-  // The implementation handles any record. The signature above narrows it to the declared types.
-  return createCollection(context) as unknown as Collection<T, W, K, I>;
+  return createCollection(context);
 }
 
 /** A program that may not write, or that reads a standby, leaves a build to the writers. */

@@ -3,7 +3,7 @@
  * indexes that it lists. A write that began before the definition changed therefore runs again.
  */
 import type { IndexStatus } from "../model/api.js";
-import { CollectionError, type CollectionErrorCode, show } from "../model/errors.js";
+import { CollectionError, show } from "../model/errors.js";
 import { dataOf, IndexLayout, type Layout, type StoredIndex } from "./layout.js";
 
 export const FORMAT_VERSION = 1;
@@ -16,10 +16,6 @@ export interface StoredDefinition {
   readonly lastIndex: number;
   /** The IDs of dropped indexes whose entries may not all be deleted yet. */
   readonly dropped: readonly string[];
-  /** Why the last failed build failed, for other processes that were waiting for it. */
-  readonly failure?:
-    | { readonly id: string; readonly code: CollectionErrorCode; readonly message: string }
-    | undefined;
 }
 
 export interface Definition {

@@ -5,7 +5,7 @@
  *   NAME#r ID                    a record, as JSON
  *   NAME#i#INDEX.N VALUES ID     an index entry, whose value is the ID
  *   NAME#i#INDEX.N VALUES        an entry of a unique index, whose value is the ID
- *   NAME#build#INDEX.N           how far the build of an index has come
+ *   NAME#build#INDEX.N           how far the build of an index has come, or why it has failed
  *
  * An index that is dropped and added again gets another number N, so old entries never count.
  */

@@ -8,7 +8,8 @@
  * 3. The index becomes "ready", and answers queries.
  *
  * Steps can be repeated, so any number of processes may build at once, and any of them may die. They
- * share a checkpoint with the last record that is done.
+ * share a checkpoint with the last record that is done. Steps are independent transactions, because a
+ * program may first open a collection within the callback of another.
  */
 import type { CallOptions } from "@titan/kv-common";
 import { type Definition, FORMAT_VERSION, type StoredDefinition } from "../format/definition.js";
@@ -22,6 +23,10 @@ import { countKeys, retrying, type Sweep, sweep } from "./sweep.js";
 
 const MAX_INDEXES = 64;
 const MAX_EXAMPLES = 10;
+/** Other builders read why a build has failed. Its examples quote records, so they must not stay. */
+const FAILURE_TTL_MS = 600_000;
+
+type Failure = Pick<CollectionError, "code" | "message">;
 
 interface Checkpoint {
   readonly after: string;
@@ -77,15 +82,17 @@ export async function buildIndex(
     onProgress && ((done, total) => onProgress({ index: name, done, total })),
   );
   const examples = problems.slice(0, MAX_EXAMPLES).map(({ message }) => `\n- ${message}`);
-  const failure: StoredDefinition["failure"] = problems[0] && {
-    id,
+  const failure: Failure | undefined = problems[0] && {
     code: problems[0].type === "duplicate" ? "COLLECTION_DUPLICATE" : "COLLECTION_NOT_INDEXABLE",
     message: `index "${name}" was not added to ${layout.name}. Open the collection without it, and correct records such as these:${examples.join("")}`,
   };
   const stored = await editDefinition(context, options, (old, tx) => {
     if (buildingIndex(old, id) === undefined) return old.stored;
+    if (failure !== undefined) {
+      tx.put(layout.buildKey(id), JSON.stringify(failure), { ttlMs: FAILURE_TTL_MS });
+      return withoutIndex(old.stored, id);
+    }
     tx.delete(layout.buildKey(id));
-    if (failure !== undefined) return { ...withoutIndex(old.stored, id), failure };
     const ready = (index: StoredIndex): StoredIndex =>
       index.id === id ? { ...index, state: "ready" } : index;
     return { ...old.stored, indexes: old.stored.indexes.map(ready) };
@@ -93,10 +100,12 @@ export async function buildIndex(
   if (stored.indexes.some((index) => index.id === id)) return;
   // If this fails, the next open deletes the entries. The reason for the drop matters more.
   await deleteDropped(context, stored, options).catch(() => undefined);
-  const { code, message } = (stored.failure?.id === id ? stored.failure : failure) ?? {
-    code: "COLLECTION_INDEX_NOT_READY",
-    message: `index "${name}" of ${layout.name} was dropped while it was being built`,
-  };
+  const saved = await context.store.get(layout.buildKey(id), options).catch(() => undefined);
+  const { code, message } = (dataOf(saved) as Failure | undefined) ??
+    failure ?? {
+      code: "COLLECTION_INDEX_NOT_READY",
+      message: `index "${name}" of ${layout.name} was dropped while it was being built`,
+    };
   throw new CollectionError(code, message, { index: name });
 }
 
@@ -138,7 +147,7 @@ async function fillIndex(
     if (examples.length > 0) continue;
     const reached = { after: job.after as string, done: done + keys.length };
     ({ after: job.after, done } = await retrying(() =>
-      store.transaction((tx) => save(tx, reached), options),
+      store.transaction((tx) => save(tx, reached), { ...options, independent: true }),
     ));
     report?.(done, Math.max(done, total));
   }
@@ -201,7 +210,7 @@ function editDefinition(
     tx.put(layout.definitionKey, JSON.stringify(next));
     return next;
   };
-  return retrying(() => store.transaction(work, options));
+  return retrying(() => store.transaction(work, { ...options, independent: true }));
 }
 
 function buildingIndex({ indexes }: Definition, id: string): IndexLayout | undefined {

@@ -12,6 +12,7 @@ import {
 import type { Problem } from "../model/api.js";
 import { messageOf, show } from "../model/errors.js";
 import { type Context, nextTurn, type TextTransaction } from "../records/context.js";
+import { isKeyTooLarge } from "../records/key-limit.js";
 
 const LARGEST_STEP = 500;
 const ATTEMPTS_PER_STEP = 3;
@@ -50,7 +51,7 @@ export async function* sweep(
     try {
       if (!readOnly) await context.defaultTtl.enforce(options);
       const maxAttempts = keys.length > 1 ? ATTEMPTS_PER_STEP : undefined;
-      const limits = { ...options, readOnly, maxAttempts };
+      const limits = { ...options, readOnly, maxAttempts, independent: true };
       problems = await context.store.transaction((tx) => job.step(tx, keys), limits);
     } catch (error) {
       if (keys.length > 1 || !exceedsLimit(error)) {
@@ -103,9 +104,7 @@ function isTransient(error: unknown): boolean {
 }
 
 function exceedsLimit(error: unknown): boolean {
-  const { code, reason } = Object(error) as { code?: string; reason?: string };
-  const isLongKey = code === "BITCASK_KEY_TOO_LARGE" || reason === "KEY_TOO_LARGE";
-  return isLongKey || classifyError(error).kind === "too-large";
+  return isKeyTooLarge(error) || classifyError(error).kind === "too-large";
 }
 
 /** Where a sweep ends. Without it, the sweep could follow inserts forever. */

@@ -55,14 +55,14 @@ export async function verify(
 
 /** One scan finds the TTLs of consecutive keys. In a transaction, it would conflict with inserts. */
 async function expiringKeys(
-  { store }: Context,
+  { store, layout }: Context,
   keys: readonly string[],
   options: CallOptions,
 ): Promise<string[]> {
   const range = { ...options, gte: keys[0], lte: keys.at(-1) };
   const found: string[] = [];
   for await (const { key, ttlMs } of store.view({ values: "bytes" }).entries(range)) {
-    if (ttlMs !== undefined) found.push(key);
+    if (ttlMs !== undefined && !key.startsWith(layout.buildKey(""))) found.push(key);
   }
   return found;
 }

@@ -13,7 +13,7 @@ import type {
   WatchOptions,
   WatchPosition,
 } from "@titan/kv-common";
-import type { FieldPath, FieldValue, KeyPath, KeyValue } from "./field-types.js";
+import type { FieldPath, FieldValue, KeyPath, KeyValue, Leaf } from "./field-types.js";
 
 export interface IndexOptions<Path = string> {
   /**
@@ -58,6 +58,35 @@ export interface CollectionOptions<T, W, K, I> extends BuildOptions {
   /** With `false`, new indexes are only registered, and `build()` completes them. @default true */
   readonly build?: boolean | undefined;
 }
+
+/**
+ * The options in a function that is generic in `T`. The compiler cannot follow a path in such a type,
+ * but it can check that the type's constraint has the top-level fields `K` and `F`.
+ */
+export type GenericOptions<T, W, K extends string, F extends string, I> = Omit<
+  CollectionOptions<T, W, K, I>,
+  "schema" | "key" | "indexes"
+> & {
+  readonly schema: StandardSchema<W, T> &
+    NoInfer<
+      StandardSchema<
+        unknown,
+        Record<K, string | number> &
+          Record<F, Leaf | null> &
+          Record<Extract<K | F, `${string}.${string}`>, never>
+      >
+    >;
+  readonly key: K;
+  readonly indexes?: (I & Record<string, IndexOptions<F>>) | undefined;
+};
+
+/** The indexes `I`, with queries that accept any value that can be indexed. */
+export type LooseIndexes<I> = {
+  readonly [Name in keyof I]: Omit<I[Name], "fields"> & {
+    readonly fields: I[Name] extends { readonly fields: infer Paths } ? AnyPaths<Paths> : never;
+  };
+};
+type AnyPaths<Paths> = { readonly [At in keyof Paths]: string };
 
 interface Bounds<Value> {
   readonly gt?: Value | undefined;
@@ -187,6 +216,8 @@ export interface CollectionWatchOptions<Id>
   > {
   /** Watches only the record with this primary key. */
   readonly key?: Id | undefined;
+  /** Receives the error of each record that cannot be read. @default the watch ends with it */
+  readonly onError?: ((error: Error) => unknown) | undefined;
 }
 
 export type CollectionEvent<T, Id> =
@@ -222,7 +253,8 @@ export interface CheckReport {
 }
 
 /** A collection holds no resources. It can be used as long as its store or client is open. */
-export interface Collection<T, W = T, K = string, I = unknown> extends Records<T, W, K, I> {
+export interface Collection<T, W = NoInfer<T>, K = string, I = unknown>
+  extends Records<T, W, K, I> {
   readonly name: string;
   /**
    * The collection within a transaction of its store or client. Await every call, including writes.

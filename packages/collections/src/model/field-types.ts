@@ -6,7 +6,7 @@
 /** An indexed value as it is stored. A date is its ISO string. */
 export type Scalar = string | number | boolean;
 
-type Leaf = Scalar | Date;
+export type Leaf = Scalar | Date;
 
 type Child<T, Step> = unknown extends T
   ? unknown
@@ -37,8 +37,11 @@ type Ending<T, IsNested> = T extends Leaf
       : `.${Suggested<T, true>}`;
 
 /** What a query may give for the field at `Path` of records that are read as `T` and written as `W`. */
-export type FieldValue<T, W, Path> =
-  unknown extends At<T, Path> ? Leaf : Extract<At<T, Path>, Leaf> | Extract<At<W, Path>, Date>;
+export type FieldValue<T, W, Path> = string extends Path
+  ? Leaf
+  : unknown extends At<T, Path>
+    ? Leaf
+    : Extract<At<T, Path>, Leaf> | Extract<At<W, Path>, Date>;
 
 /** `Path` if it leads to a value that can be indexed, and otherwise paths that do. */
 export type FieldPath<T, Path> = Path extends unknown

@@ -2,6 +2,7 @@ import { classifyError, type Key, type KeyValueStore, type Transaction } from "@
 import type { DeclaredIndex, Definition, DefinitionParser } from "../format/definition.js";
 import type { Layout } from "../format/layout.js";
 import type { DefaultTtlCheck } from "./default-ttl-check.js";
+import type { KeyLimit } from "./key-limit.js";
 import type { RecordCodec } from "./record-codec.js";
 
 /** A caller's transaction may return its keys as bytes. */
@@ -15,6 +16,7 @@ export interface Context {
   readonly definitions: DefinitionParser;
   readonly codec: RecordCodec;
   readonly defaultTtl: DefaultTtlCheck;
+  readonly keyLimit: KeyLimit;
 }
 
 export async function readDefinition(context: Context, tx: TextTransaction): Promise<Definition> {

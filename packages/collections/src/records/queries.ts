@@ -63,6 +63,8 @@ export function queryMethods(
         const [from, limit] = [after, Math.min(size, left)];
         const { rows, last } = await read(plan, (reading) => readRows(reading, from, limit));
         for (const row of rows) {
+          // The store refuses this read with its own error for an aborted call.
+          if (plan.options.signal?.aborted === true) await read(plan, async () => undefined);
           if (yielded?.has(row.id) === true) continue;
           if (yielded !== undefined && yielded.size < MAX_REMEMBERED) yielded.add(row.id);
           left -= 1;
@@ -92,7 +94,7 @@ export function queryMethods(
         const id = await tx.get(reading.start + plan.prefix);
         return id === undefined ? [] : rowsOf(reading, [[plan.prefix, id]]);
       };
-      const [row] = await scope.transaction((tx) => scope.exclusively(() => work(tx)), options);
+      const [row] = await scope.transaction((tx) => scope.exclusively(tx, work), options);
       return row && decode(row);
     },
   };
@@ -170,7 +172,7 @@ function storedRange(
     gt: reverse ? undefined : resumed,
     lt: (reverse ? resumed : undefined) ?? start + to,
     reverse,
-    limit: Number.isFinite(count) ? count : undefined,
+    limit: Number.isSafeInteger(count) ? count : undefined,
   };
 }
 

@@ -113,12 +113,17 @@ function withHiddenFields(
   // A value that affects what is read is not hidden: the schema takes it from an older field name.
   const next = JSON.parse(visible) as object;
   const fields = Object.entries(data).filter(
-    ([name, value]) => typeof value === "object" || readsAlike({ ...next, [name]: value }),
+    ([name, value]) => hasFields(value) || readsAlike({ ...next, [name]: value }),
   );
   if (readsAlike(Object.fromEntries(fields))) return Object.fromEntries(fields);
   throw new TypeError(
     "update() cannot keep the stored fields that the schema strips, as they would change the new record; use put() to replace the whole record",
   );
+}
+
+/** Some of these fields could be hidden, even if the schema reads the others. */
+function hasFields(value: unknown): boolean {
+  return Array.isArray(value) ? value.some(hasFields) : isRecord(value);
 }
 
 function hasJson(value: unknown, expected: string): boolean {

@@ -24,7 +24,7 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
     isWanted?: (replaced: Replaced) => boolean,
   ): Promise<Replaced> =>
     scope.transaction(
-      (tx) => scope.exclusively(() => writeRecords(context, tx, changes, isWanted)),
+      (tx) => scope.exclusively(tx, (own) => writeRecords(context, own, changes, isWanted)),
       options,
     );
   return {
@@ -117,6 +117,7 @@ async function writeInSteps(
     try {
       await write(step);
       written += step.length;
+      size = Math.min(size + (size >> 2) + 1, RECORDS_PER_TRANSACTION);
     } catch (cause) {
       const { kind, outcome } = classifyError(cause);
       size = step.length >> 1;
@@ -145,7 +146,7 @@ async function updateRecord(
   // Both keys are read together, which saves a cluster one round trip.
   const keys = [layout.recordPrefix + id, layout.definitionKey];
   for (let attempt = 0; attempt < UPDATE_ATTEMPTS; attempt++) {
-    const [text] = await scope.exclusively(() => tx.getMany(keys));
+    const [text] = await scope.exclusively(tx, (own) => own.getMany(keys));
     const old = text === undefined ? undefined : codec.decode(text, id);
     const before = JSON.stringify(old);
     const next = await change(old);
@@ -158,8 +159,8 @@ async function updateRecord(
       const message = `update() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
       throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: keyOf(id) });
     }
-    const [replaced] = await scope.exclusively(() =>
-      writeRecords(context, tx, [encoded ?? { id }], ([stored]) => stored === text),
+    const [replaced] = await scope.exclusively(tx, (own) =>
+      writeRecords(context, own, [encoded ?? { id }], ([stored]) => stored === text),
     );
     if (replaced === text) return encoded?.output;
   }

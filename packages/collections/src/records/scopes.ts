@@ -1,8 +1,8 @@
 /** Runs operations in transactions of their own, or in the caller's. */
-import { classifyError, type KeyValueStore } from "@titan/kv-common";
+import { classifyError, type Key, type KeyValueStore } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { RecordOptions } from "../model/api.js";
-import type { TextTransaction } from "./context.js";
+import type { Context, TextTransaction } from "./context.js";
 
 const SNAPSHOT_ATTEMPTS = 3;
 
@@ -29,7 +29,7 @@ export interface Scope {
   /** For writes, and for reads of a few keys. It may run `work` again. */
   transaction<R>(work: Work<R>, options: RecordOptions | undefined): Promise<R>;
   /** Keeps other calls on the transaction from running between the reads and writes of `work`. */
-  exclusively<R>(work: () => Promise<R>): Promise<R>;
+  exclusively<R>(tx: TextTransaction, work: Work<R>): Promise<R>;
 }
 
 export function storeScope(store: KeyValueStore<string>): Scope {
@@ -51,17 +51,16 @@ export function storeScope(store: KeyValueStore<string>): Scope {
       }
     },
     transaction: (work, options) => store.transaction(work, options),
-    exclusively: (work) => work(),
+    exclusively: (tx, work) => work(tx),
   };
 }
 
 /** The last call that each transaction has started and not finished. */
 const running = new WeakMap<object, Promise<unknown>>();
 
-/** @param given the caller's object, which identifies the transaction */
-export function transactionScope(given: object, tx: TextTransaction): Scope {
-  const exclusively = <R>(work: () => Promise<R>): Promise<R> => {
-    // The first call starts at once, so that the transaction notices if it is not awaited.
+/** @param given the caller's object, which identifies the transaction unless it is a view */
+export function transactionScope(context: Context, given: object, tx: TextTransaction): Scope {
+  const inTurn = <R>(work: () => Promise<R>): Promise<R> => {
     const result = running.get(given)?.then(work) ?? work();
     const forget = (): void => {
       if (running.get(given) === settled) running.delete(given);
@@ -70,12 +69,68 @@ export function transactionScope(given: object, tx: TextTransaction): Scope {
     running.set(given, settled);
     return result;
   };
+  /**
+   * A transaction fails if its callback returns during a read. This read of the definition lasts
+   * until `end`, since its value is that promise, so a call that is not awaited commits nothing.
+   */
+  const readUntil = (end: Promise<boolean>): Promise<unknown> => {
+    const values = { name: "pending", encode: () => new Uint8Array(), decode: () => end };
+    return tx.view({ values }).get(context.layout.definitionKey);
+  };
+  const call = async <R>(result: Promise<R>): Promise<R> => {
+    const ended = (): boolean => true;
+    // Without a definition, the transaction belongs to another store or keyspace.
+    if ((await readUntil(result.then(ended, ended))) === undefined)
+      context.definitions.parse(undefined);
+    return result;
+  };
+  const onOverlap = (): never => {
+    // The writes cannot be taken back, so the transaction must fail even if this error is caught.
+    void readUntil(new Promise(() => {})).catch(() => undefined);
+    throw new TypeError(
+      "writes of the same record or unique value overlapped in one transaction; await each, or pass the same tx to in() instead of different views",
+    );
+  };
   return {
     isShared: true,
-    get: (key) => exclusively(() => tx.get(key)),
-    getMany: (keys) => exclusively(() => tx.getMany(keys)),
-    snapshot: (work) => exclusively(() => work(tx)),
-    transaction: (work) => work(tx),
-    exclusively,
+    get: (key) => call(inTurn(() => tx.get(key))),
+    getMany: (keys) => call(inTurn(() => tx.getMany(keys))),
+    snapshot: (work) => call(inTurn(() => work(tx))),
+    transaction: (work) => call(work(tx)),
+    exclusively: (_, work) => inTurn(() => detectingOverlap(tx, work, onOverlap)),
   };
+}
+
+/**
+ * Calls through different views of a transaction cannot take turns, because nothing tells that the
+ * views belong together. So what `work` has read is read again at the moment of its first write.
+ */
+async function detectingOverlap<R>(
+  tx: TextTransaction,
+  work: Work<R>,
+  onOverlap: () => never,
+): Promise<R> {
+  const keys: Key[] = [];
+  const seen: (string | undefined)[] = [];
+  let current: Promise<(string | undefined)[]> | undefined;
+  const beforeWrite = (): TextTransaction => {
+    current ??= tx.getMany(keys);
+    return tx;
+  };
+  const getMany: TextTransaction["getMany"] = async (wanted) => {
+    const texts = await tx.getMany(wanted);
+    for (const key of wanted) keys.push(key);
+    for (const text of texts) seen.push(text);
+    return texts;
+  };
+  try {
+    return await work({
+      ...tx,
+      getMany,
+      put: (key, text) => beforeWrite().put(key, text),
+      delete: (key) => beforeWrite().delete(key),
+    });
+  } finally {
+    if ((await current)?.some((text, at) => text !== seen[at]) === true) onOverlap();
+  }
 }

@@ -13,6 +13,7 @@ const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = {
   giveUpAfterMs: true,
   timeoutMs: true,
   signal: true,
+  onError: true,
 };
 
 type Event = CollectionEvent<unknown, string | number>;
@@ -38,6 +39,15 @@ export function watchRecords(
     return { type: "put", key, record: codec.decode(event.value, id) };
   };
   const close = async (): Promise<void> => void (await source.return?.());
+  const report = async (error: Error): Promise<void> => {
+    try {
+      if (rest.onError === undefined) throw error;
+      await rest.onError(error);
+    } catch (cause) {
+      await close();
+      throw cause;
+    }
+  };
   const watch: Watch<Event> = {
     get position() {
       return source.position;
@@ -47,8 +57,8 @@ export function watchRecords(
       try {
         return result.done === true ? result : { done: false, value: toEvent(result.value) };
       } catch (error) {
-        await close();
-        throw error;
+        await report(error as Error);
+        return watch.next();
       }
     },
     return: () => close().then(() => ({ done: true, value: undefined })),

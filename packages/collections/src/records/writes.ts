@@ -39,7 +39,8 @@ export async function writeRecords(
   if (isWanted?.(replaced) === false) return replaced;
 
   const writes = changes.map(({ text }, at): Write => [keys[at] as string, replaced[at], text]);
-  const { removed, added } = changedEntries(indexes, changes, replaced);
+  const { removed: outdated, added } = changedEntries(indexes, changes, replaced);
+  const removed = await context.keyLimit.withoutImpossible(outdated);
   const unique = [...removed, ...added].filter(({ index }) => index.stored.unique);
   const owners = unique.length > 0 ? await readOwners(context, tx, unique) : undefined;
   for (const { key, id, index } of removed) {
@@ -54,11 +55,8 @@ export async function writeRecords(
     owners?.set(key, id);
     writes.push([key, undefined, id]);
   }
-  if (probe !== undefined) {
-    // The read keeps the transaction from ending meanwhile if the caller has not awaited this call.
-    const [refusal] = await Promise.all([probe, tx.get(layout.definitionKey)]);
-    if (refusal !== undefined && changes.some(({ text }) => text !== undefined)) throw refusal;
-  }
+  const refusal = probe && (await probe);
+  if (refusal !== undefined && changes.some(({ text }) => text !== undefined)) throw refusal;
   writeAllOrNone(tx, writes);
   return replaced;
 }
