@@ -167,7 +167,7 @@ test("the only listed node does not create a cluster after it has left one", () 
     const { logger, hears } = listen();
     const stop = new AbortController();
     const start = nodes.start({ ...listed, logger, signal: stop.signal });
-    await hears("only joins");
+    await hears("can only join");
     stop.abort();
     await expect(start).rejects.toMatchObject({ code: "NODE_STOPPED" });
   }));
