@@ -147,9 +147,7 @@ test("an entry of text as a condition requires both its revision and its value",
       current: { revision },
     });
   }
-  await expect(client.cas("other", { expected: entry, value: "c" })).rejects.toThrow(
-    "a different key",
-  );
+  await expect(client.cas("other", { expected: entry, value: "c" })).rejects.toThrow("another key");
   expect((await client.cas(key, { expected: entry, value: "c" })).applied).toBe(true);
 });
 

@@ -194,7 +194,7 @@ export class MessageCodec<V, K extends Key> {
     const expectations = parseCondition(casCondition(checked, context), context);
     const named = (request.expected as { readonly key?: Key }).key;
     if (named !== undefined && nameOf(named) !== nameOf(key)) {
-      throw new TypeError("the option expected is an entry of a different key");
+      throw new TypeError("the option expected is an entry of another key");
     }
     const message: CompareAndSetRequest = {
       key,
