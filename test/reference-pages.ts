@@ -68,28 +68,86 @@ export function settingsPage(): string {
   );
 }
 
+/** Matches an option in a command's help, with its continuation lines. */
+const OPTION = /^ {2}(--[\w-]+) .*\n(?: {20}.*\n)*/gm;
+/** An option that at least this many commands describe alike is printed once. */
+const SHARED_BY = 3;
+
+/** Maps each command to its help, without the global options. */
+function commandHelps(overview: string, helpOf: (name: string) => string): Map<string, string> {
+  const list = /^Commands:\n(.*?)\n\n/ms.exec(overview)?.[1] ?? "";
+  const global = /^Global Options:\n(?: .*\n)+\n?|^(?:Options:\n)? {2}-h, --help.*\n/gm;
+  return new Map(
+    Array.from(list.matchAll(/^ {2}(?!help )([\w-]+)/gm), ([, name = ""]) => [
+      name,
+      helpOf(name).replaceAll(global, ""),
+    ]),
+  );
+}
+
+/** Removes the arguments whose description adds nothing to the usage line, such as "the key". */
+function withoutObviousArguments(text: string): string {
+  const argument = /^ {2}(\w+) +the (\w+)(?: \(choices: ([^)]+)\))?\n(?! {20})/gm;
+  return text
+    .replaceAll(argument, (entry, name: string, noun: string, choices: string | undefined) => {
+      const placeholder = choices?.match(/[\w-]+/g)?.join("|") ?? (noun === name ? name : "");
+      return text.includes(`<${placeholder}>`) ? "" : entry;
+    })
+    .replace(/^Arguments:\n(?! )\n*/m, "");
+}
+
+/** Returns a section with the options that several commands share, and one for each command. */
+function commandSections(helps: Map<string, string>): string[] {
+  const unwrapped = (entry: string) => entry.replaceAll(/\s+/g, " ");
+  const commandsWith = (entry: string) =>
+    [...helps]
+      .filter(([, text]) => text.match(OPTION)?.map(unwrapped).includes(unwrapped(entry)))
+      .map(([name]) => name);
+  /** By the list of commands that share them, and then by flag. */
+  const shared = new Map<string, Map<string, string>>();
+  const sections = Array.from(helps, ([name, text]) => {
+    const flags: string[] = [];
+    const own = text.replaceAll(OPTION, (entry, flag: string) => {
+      const commands = commandsWith(entry);
+      if (commands.length < SHARED_BY) return entry;
+      const title = commands.join(", ");
+      const group = shared.get(title) ?? new Map<string, string>();
+      shared.set(title, group.set(flag, group.get(flag) ?? entry));
+      flags.push(`\`${flag}\``);
+      return "";
+    });
+    const section = verbatim(`### titan ${name}`, withoutObviousArguments(own));
+    if (flags.length === 0) return section;
+    return `${section}\n\n[Shared options](#shared-options): ${flags.join(", ")}`;
+  });
+  const groups = Array.from(
+    shared,
+    ([title, group]) => `${title}:\n${[...group.values()].join("")}`,
+  );
+  return [verbatim("### Shared options", groups.join("\n")), ...sections];
+}
+
 export async function cliPage(): Promise<string> {
   // Called in this process, because one process per subcommand would take several seconds.
   const parse =
     await importFunction<(words: string[], options: object) => { text: string }>("parseWords");
   const options = { audience: "command", version: "0" };
   const overview = parse(["--help"], options).text;
-  const list = /^Commands:\n(.*?)\n\n/ms.exec(overview)?.[1] ?? "";
-  const commands = Array.from(list.matchAll(/^ {2}(?!help )([\w-]+)/gm), ([, name = ""]) => {
-    const { text } = parse(["help", name], options);
-    const shared = /^Global Options:\n(?: .*\n)+\n?|^(?:Options:\n)? {2}-h, --help.*\n/gm;
-    return verbatim(`### titan ${name}`, text.replaceAll(shared, ""));
-  });
+  const helps = commandHelps(overview, (name) => parse(["help", name], options).text);
   const exits = textOf("^  lockNotFree: ").matchAll(/\/\*\* (.*) \*\/\n +\w+: (\d+)/g);
   return page(
     "Commands",
     "[titan](#titan), [titan-node](#titan-node), [bitcask](#bitcask), [titan-raft-wal](#titan-raft-wal)",
-    verbatim("## titan", overview.replace(/^Exit codes:\n(?: .*\n|\n)+/m, "")),
+    verbatim("## titan", overview.replaceAll(/^(?:Commands|Exit codes):\n(?: .*\n|\n)+/gm, "")),
+    `Commands: ${Array.from(helps.keys(), (name) => `[${name}](#titan-${name})`).join(", ")}`,
     table(
       ["Exit code", "Meaning"],
-      Array.from(exits, ([, text = "", code = ""]) => [code, text]),
+      Array.from(exits, ([, text = "", code = ""]) => [code, text]).filter(
+        ([, text]) => !text?.startsWith("`lock`:"),
+      ),
     ),
-    ...commands,
+    "[`titan lock`](#titan-lock) has further exit codes.",
+    ...commandSections(helps),
     verbatim("## titan-node", serverHelp.replaceAll(SETTINGS_GROUP, "")),
     "All other flags are listed in [Server settings](settings.md).",
     verbatim("### titan-node dev", help("titan-node", "dev")),
