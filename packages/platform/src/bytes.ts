@@ -149,7 +149,10 @@ export class ByteWriter {
 
   /** A varint of the length in bytes, then UTF-8. */
   text(text: string): void {
-    this.sizedBytes(Buffer.from(text, "utf8"));
+    const size = Buffer.byteLength(text);
+    this.varint(size);
+    this.reserve(size);
+    this.#length += this.#buffer.write(text, this.#length, size);
   }
 
   /** Writes over 4 bytes at `at`, which must have been written before. */

@@ -11,8 +11,8 @@ import {
   toExpiry,
   WRITE_OPTIONS,
 } from "../../engine/call-arguments.js";
-import { toBytes, valueBytes } from "../../model/bytes.js";
-import { copyOf } from "../wire/values.js";
+import { checkKey, checkText, checkValue, toBytes } from "../../model/bytes.js";
+import { copyOf, TextAsBytes } from "../wire/values.js";
 import { LOST, SharedBackend } from "./backend.js";
 import type { Handle } from "./handle.js";
 import { incrementChecked, update } from "./optimistic.js";
@@ -64,8 +64,9 @@ export function ownerBytes(handle: Handle): ByteStore {
     put: (key, value, options) =>
       handle.write(() => {
         checkCall(options, PUT_OPTIONS, "put()");
-        const bytes = valueBytes(value, handle.options.maxValueBytes);
-        const args = [handle.key(key), bytes, handle.syncOf(options)] as const;
+        checkValue(value, handle.options.maxValueBytes);
+        checkKey(key, handle.options.maxKeyBytes);
+        const args = [toSent(key, "key"), toSent(value, "value"), handle.syncOf(options)] as const;
         if (!options || toExpiry(options, ANY_TIME) === 0) return handle.call("put", args, options);
         return handle.call("put", [...args, options.ttlMs, options.expiresAtMs], options);
       }),
@@ -98,4 +99,10 @@ export function ownerBytes(handle: Handle): ByteStore {
       }),
     close: () => handle.close(),
   };
+}
+
+function toSent(input: Uint8Array | string, what: string): Uint8Array | TextAsBytes {
+  if (typeof input !== "string") return input;
+  checkText(input, what);
+  return new TextAsBytes(input);
 }

@@ -21,6 +21,7 @@ import type {
   WireRead,
   WireWrite,
 } from "./protocol.js";
+import type { TextAsBytes } from "./values.js";
 
 type Bytes = Uint8Array;
 type Keys = readonly Bytes[];
@@ -66,7 +67,12 @@ interface Calls {
   awaitEntry(from: string, to: string): void;
   merge(all: boolean): MergeResult;
   sync(): void;
-  put(key: Bytes, value: Bytes, sync: SyncMode, ...expiry: Expiry): void;
+  put(
+    key: Bytes | TextAsBytes,
+    value: Bytes | TextAsBytes,
+    sync: SyncMode,
+    ...expiry: Expiry
+  ): void;
   delete(key: Bytes, sync: SyncMode): boolean;
   batch(rows: (readonly [key: Bytes, value: Bytes | undefined, ...Expiry])[], sync: SyncMode): void;
   txn(request: TxnRequest<Bytes>, sync: SyncMode): ByteResult;

@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { openShared } from "../../src/shared/index.js";
+import { newDirectory, open, openPair } from "./rig.js";
+
+// The protocol has tags of its own for the names of the sync modes.
+const TEXTS = ["always", "größe 🙂", "ü".repeat(100_000)];
+
+test.each(["owner", "follower"] as const)("the %s stores text exactly", async (role) => {
+  const pair = await openPair();
+  for (const value of ["", ...TEXTS]) {
+    const key = value.slice(0, 100) || "empty";
+    await pair[role].put(key, value);
+    expect([await pair.owner.get(key), await pair.follower.get(key)]).toEqual([value, value]);
+  }
+});
+
+test.each(["owner", "follower"] as const)("the %s refuses a lone surrogate", async (role) => {
+  // Without a codec, which would refuse the value first.
+  const directory = newDirectory();
+  if (role === "follower") await open(directory);
+  await using db = await openShared(directory, { ports: {} });
+  const refusal = { code: "BITCASK_INVALID_STRING", outcome: "not-applied" };
+  await expect(db.put("\ud800", "v")).rejects.toMatchObject(refusal);
+  await expect(db.put("k", "\ud800")).rejects.toMatchObject(refusal);
+  expect(await db.has("k")).toBe(false);
+});
+
+test("a put keeps its own sync mode where the owner has another", async () => {
+  const directory = newDirectory();
+  const owner = await open(directory, { sync: "never" });
+  const follower = await open(directory, { sync: "always" });
+  await owner.put("a", "v");
+  const before = (await owner.stats()).writes.syncs;
+  await owner.put("b", "v");
+  expect((await owner.stats()).writes.syncs).toBe(before);
+  await follower.put("c", "v");
+  expect((await owner.stats()).writes.syncs).toBe(before + 1);
+});
