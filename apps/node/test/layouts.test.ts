@@ -9,11 +9,13 @@ import { expect, test } from "vitest";
 import { KvError } from "../src/model/kv/kv-error.js";
 import { toRevision } from "../src/model/kv/requests.js";
 import { decode, decodeStart, encode } from "../src/model/layout.js";
+import { WRITE_LEVELS } from "../src/model/map/feature-level.js";
 import { decodeError, encodeError } from "../src/peer/peer-record.js";
 import { WRITE_REQUEST } from "../src/quorum/replication/write-routing.js";
 import * as peer from "../src/routing/peer-bodies.js";
 import { decodeMemo, encodeMemo } from "../src/routing/transactions/votes.js";
 import * as codec from "../src/shard/commands/command-codec.js";
+import { KEY_WRITES } from "../src/shard/commands/key-writes.js";
 import { SESSION } from "../src/shard/commands/session-table.js";
 import { encodeHead, readShardHead } from "../src/shard/state/system-keys.js";
 import { VOTE } from "../src/shard/transaction-types.js";
@@ -77,6 +79,16 @@ const BODIES: codec.CommandBody[] = [
   { type: "increment", keyspace, key, delta: -200, ttlMs, keepTtl: true },
   { type: "txn", ...txn },
   { type: "set-ttl", keyspace, key, ttlMs },
+  {
+    type: "restore-write",
+    at: { restoreId: "r", run: 1, step: 2 },
+    keyspace,
+    onlyAbsent: true,
+    operations: [
+      { type: "put", key, value, expiresAtMs: 9 },
+      { type: "delete", key },
+    ],
+  },
   { type: "take", range, limit: 4, maxBytes: 5, holdMs: 6, ...stage, stopsAtLock: true },
   { type: "delete-range", range },
   { type: "prepare", id, home: 1, mayWait: true, skipIfFalse: false, patienceMs: 2.5, ...part },
@@ -111,6 +123,7 @@ const RESULTS: codec.ShardResult[] = [
   { type: "increment", value: -200, revision },
   { type: "txn", succeeded: true, revision, nowMs, results },
   { type: "set-ttl", existed: false, revision },
+  { type: "restore-write", kept: 2 },
   { type: "take", ...stage, nowMs, isUnfinished: true, isRepeated: false, entries },
   { type: "delete-range", deleted: 2, resumeAfter: key },
   { type: "prepare", status: "voted", ...ticket, vote },
@@ -228,5 +241,36 @@ function variantsOf(bytes: Uint8Array): Uint8Array[] {
 
 test.each(CASES)("%s keeps its bytes and its refusals", (name, bytes, read) => {
   const outcomes = variantsOf(bytes).map((variant) => outcomeOf(read, variant));
-  expect(hash("sha256", outcomes.join("\n")).slice(0, 16)).toBe(GOLDEN[`${name} ${hex(bytes)}`]);
+  const label = `${name} ${hex(bytes)}`;
+  const digest = hash("sha256", outcomes.join("\n")).slice(0, 16);
+  expect(digest, `"${label}": "${digest}"`).toBe(GOLDEN[label]);
+});
+
+test.each(Object.keys(KEY_WRITES))("the write %s has a body and a result above", (type) => {
+  expect(BODIES.map((body) => body.type)).toContain(type);
+  expect(RESULTS.map((result) => result.type)).toContain(type);
+});
+
+test("a new write waits for a feature level that no release has", () => {
+  const versions = readFileSync(
+    new URL("../../../docs/operate/upgrade.md", import.meta.url),
+    "utf8",
+  );
+  const levels = Array.from(versions.matchAll(/^\| [\d.]+ \| `\w+` \| (\d+) \|$/gm), ([, level]) =>
+    Number(level),
+  );
+  const lastReleased = Math.max(...levels);
+  // After a release, add the writes that it has brought.
+  expect(
+    Object.fromEntries(Object.entries(WRITE_LEVELS).filter(([, level]) => level <= lastReleased)),
+  ).toEqual({
+    put: 0,
+    delete: 0,
+    batch: 0,
+    "compare-and-set": 0,
+    increment: 0,
+    txn: 0,
+    "set-ttl": 2,
+    "restore-write": 7,
+  });
 });
