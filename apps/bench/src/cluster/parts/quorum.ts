@@ -86,15 +86,18 @@ async function measureRates(stage: Stage, works: Works): Promise<string> {
     ),
   );
   await stage.interleave(cells, rounds);
-  const rows = Object.keys(works).map((name) => [
-    name,
-    ...CALLERS.map((callers) => stage.describe(`${name}, ${callers}`)),
-  ]);
-  const ratios = CALLERS.map((callers) =>
-    stage.ratio(`Quorum put with a context, ${callers}`, `Raft put, ${callers}`),
-  );
+  // The rates of Raft keyspaces have a table of their own, so they appear here only in the ratios.
+  const rows = Object.keys(works)
+    .filter((name) => name.startsWith("Quorum"))
+    .map((name) => [name, ...CALLERS.map((callers) => stage.describe(`${name}, ${callers}`))]);
+  const ratios = (quorumWork: string, raftWork: string): string[] =>
+    CALLERS.map((callers) => stage.ratio(`${quorumWork}, ${callers}`, `${raftWork}, ${callers}`));
   const head = ["Calls per second (p50 / p99, ms)", ...CALLERS.map((count) => `${count} at once`)];
-  return table(head, [...rows, ["Put with a context, relative to Raft", ...ratios]]);
+  return table(head, [
+    ...rows,
+    ["Put with a context, relative to Raft", ...ratios("Quorum put with a context", "Raft put")],
+    ["Get, relative to Raft", ...ratios("Quorum get", "Raft get")],
+  ]);
 }
 
 /** Each fault hits the node that coordinates most calls. All works run at the same time. */
