@@ -73,6 +73,21 @@ const OPTION = /^ {2}(--[\w-]+) .*\n(?: {20}.*\n)*/gm;
 /** An option that at least this many commands describe alike is printed once. */
 const SHARED_BY = 3;
 
+/** The pages that show how to use a command, in place of the examples in its help. */
+const GUIDES: Record<string, string> = {
+  export: "guide/import-export.md",
+  import: "guide/import-export.md",
+  backup: "operate/backup.md",
+  restore: "operate/restore.md",
+  promote: "operate/standby.md#promote-it",
+  status: "operate/cluster.md#inspect-the-cluster",
+  doctor: "operate/cluster.md#restart-nodes",
+  shards: "operate/shards.md",
+  replication: "operate/cluster.md#change-the-replication-factor",
+  "scale-down": "operate/kubernetes.md#scale",
+  certs: "operate/tls.md#setup",
+};
+
 /** Maps each command to its help, without the global options. */
 function commandHelps(overview: string, helpOf: (name: string) => string): Map<string, string> {
   const list = /^Commands:\n(.*?)\n\n/ms.exec(overview)?.[1] ?? "";
@@ -116,9 +131,13 @@ function commandSections(helps: Map<string, string>): string[] {
       flags.push(`\`${flag}\``);
       return "";
     });
-    const section = verbatim(`### titan ${name}`, withoutObviousArguments(own));
-    if (flags.length === 0) return section;
-    return `${section}\n\n[Shared options](#shared-options): ${flags.join(", ")}`;
+    const guide = GUIDES[name];
+    const shown = guide === undefined ? own : own.replace(/^Examples?:\n(?: .*\n?)+/m, "");
+    return [
+      verbatim(`### titan ${name}`, withoutObviousArguments(shown)),
+      ...(flags.length > 0 ? [`[Shared options](#shared-options): ${flags.join(", ")}`] : []),
+      ...(guide === undefined ? [] : [`[Examples](../${guide})`]),
+    ].join("\n\n");
   });
   const groups = Array.from(
     shared,
