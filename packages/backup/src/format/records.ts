@@ -120,13 +120,8 @@ export class Tally {
 
   get rescue(): BackupRescue | undefined {
     const rescue = this.start?.rescue;
-    return (
-      rescue &&
-      verdictOf(
-        rescue,
-        this.shards.flatMap(({ pin }) => pin ?? []),
-      )
-    );
+    const pins = this.shards.map(({ pin }) => pin);
+    return rescue && verdictOf(rescue, pins);
   }
 
   /** Whether transactions other than those of `doubts` may be partial. */

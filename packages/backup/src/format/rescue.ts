@@ -34,6 +34,7 @@ const STATES = {
   [WriteState.MISSING]: "missing",
 } as const;
 const NOTHING_FOUND = { doubts: [], completedParts: 0, unconfirmedEntries: 0 };
+const FAILED = "the check failed";
 const REPLACED = "a snapshot was lost and replaced after the check";
 
 /** A failed check does not fail the backup, which may be the only copy that can still be made. */
@@ -53,9 +54,7 @@ export async function checkPins(
   } catch (error) {
     if (!isClientError(error) || calls.options.signal?.aborted === true) throw error;
     const isOlder = error.code === "CLIENT_UNIMPLEMENTED";
-    const unproved = isOlder
-      ? "the node runs an older release"
-      : `the check failed: ${error.message}`;
+    const unproved = isOlder ? "the node runs an older release" : `${FAILED}: ${error.message}`;
     return { ...NOTHING_FOUND, pins, unproved };
   }
 }
@@ -94,15 +93,21 @@ export function isSamePin(a: ShardPin, b: ShardPin): boolean {
   return fields.every((field) => a[field] === b[field]);
 }
 
-/** @param copied the pins that the backup was read from, in the order of their shards */
-export function verdictOf(rescue: StoredRescue, copied: readonly ShardPin[]): BackupRescue {
+/** @param shards the pin that each shard was read from, or `undefined` if it is missing */
+export function verdictOf(
+  rescue: StoredRescue,
+  shards: readonly (ShardPin | undefined)[],
+): BackupRescue {
+  const copied = shards.filter((pin) => pin !== undefined);
   const { pins, doubts, completedParts, unconfirmedEntries } = rescue;
   const checked = new Map(pins.map((pin) => [pin.shard, pin]));
   const isChecked = (pin: ShardPin): boolean => isSamePin(pin, checked.get(pin.shard) ?? NO_PIN);
   const isSame = copied.length === pins.length && copied.every(isChecked);
   // Without any write of a cross-shard transaction, there is nothing to prove.
   const hasCommits = copied.some(({ lastCommit }) => lastCommit !== undefined);
-  const reason = hasCommits ? rescue.unproved || (isSame ? "" : REPLACED) : "";
+  // A missing shard may have split off with half of a batch, which only the check would find.
+  const mayLackHalf = copied.length < shards.length && rescue.unproved.startsWith(FAILED);
+  const reason = hasCommits || mayLackHalf ? rescue.unproved || (isSame ? "" : REPLACED) : "";
   const counts = countDoubts(doubts);
   return {
     verdict: doubts.length > 0 ? "in-doubt" : reason === "" ? "proved" : "unproved",
