@@ -238,6 +238,8 @@ describe("cas", () => {
     expect(await txn('{"if":[{"key":"k","value":0.10}]}')).toBe(0);
     expect(await txn('{"if":[{"key":"k","value":0.10000000000000001}]}')).toBe(6);
     expect(await txn('{"if":[{"key":"k","exists":false}],"if":[]}')).toBe(2);
+    expect(await txn('{"then":[{"type":"delete","key":"k"}],"then":[]}')).toBe(2);
+    expect(await txn('{"then":[{"type":"delete","key":"k","key":"other"}]}')).toBe(2);
   });
 
   test("changes a key that is as expected, else says what it is and ends with 6", async () => {

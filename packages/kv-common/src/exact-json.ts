@@ -173,3 +173,44 @@ export function checkConditionText(
   });
   return values;
 }
+
+const OPERATION_FIELD = /^"(?:operations|then|otherwise|key|keyBase64)"$/;
+const EMPTY_FIELD = /^(?:null|\[\])$/;
+
+/**
+ * Finds operations that `JSON.parse` drops from the valid JSON of a batch or transaction, since it
+ * keeps only the last of repeated fields. Earlier ones that are empty or equal to it are no loss.
+ * @throws what `invalid` returns, for a repeated list of operations or a repeated key
+ */
+export function checkOperationText(
+  text: string,
+  invalid: (field: string, problem: string) => Error,
+): void {
+  /** For each open object, its fields so far. A value ends where the next field begins. */
+  const objects: { readonly name: string; readonly start: number; readonly end: number }[][] = [];
+  scan(text, (token, start, end) => {
+    if (token === "{") objects.push([]);
+    if (token === "name") {
+      objects.at(-1)?.push({ name: canonicalName(text.slice(start, end)), start, end });
+    }
+    if (token !== "}") return;
+    const fields = objects.pop() ?? [];
+    const values = new Map<string, string[]>();
+    for (const [at, { name, end: from }] of fields.entries()) {
+      if (!OPERATION_FIELD.test(name)) continue;
+      if (!values.has(name)) values.set(name, []);
+      values.get(name)?.push(text.slice(from, fields[at + 1]?.start ?? start));
+    }
+    for (const [name, all] of values) {
+      if (all.length === 1 || !losesValue(all)) continue;
+      if (name.startsWith('"key')) throw invalid("body", "has an operation with several keys");
+      throw invalid(name.slice(1, -1), "is given twice");
+    }
+  });
+}
+
+/** @param values of one repeated field, each with the comma that follows it */
+function losesValue(values: readonly string[]): boolean {
+  const all = values.map((value) => canonicalJson(value, false).replace(/,$/, ""));
+  return all.some((value) => value !== all.at(-1) && !EMPTY_FIELD.test(value));
+}

@@ -24,7 +24,7 @@ export {
   parseLimit,
   parseMeter,
 } from "./conditions.js";
-export { checkConditionText } from "./exact-json.js";
+export { checkConditionText, checkOperationText } from "./exact-json.js";
 export { HoldIndex } from "./hold-index.js";
 export { formatPath, type JsonPath } from "./json-path.js";
 export {

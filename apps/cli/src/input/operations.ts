@@ -9,7 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import type { TxnCompare, TxnOperation, TxnRequest } from "@titan/client";
-import { checkConditionText } from "@titan/kv-common";
+import { checkConditionText, checkOperationText } from "@titan/kv-common";
 import { checkJson } from "@titan/kv-common/import";
 import { isRecord, reasonOf } from "@titan/platform";
 import { checkKey, decodeArgument } from "../encoding.js";
@@ -58,7 +58,9 @@ export function parseBatchLine(line: Line): BatchLine {
 export function parseTxn(text: string): TxnRequest<Uint8Array> {
   const object = parseObject(text, TXN_EXAMPLE);
   checkFields(object, "a transaction", ["if", "then", "otherwise"]);
-  const numbers = checkConditionText(text, (field, why) => new UsageError(`${field} ${why}`));
+  const invalid = (field: string, why: string): Error => new UsageError(`${field} ${why}`);
+  const numbers = checkConditionText(text, invalid);
+  checkOperationText(text, invalid);
   const toStep = (step: JsonObject) => toOperation(step, ["put", "delete", "get"]);
   return {
     if: listOf(object, "if", (item, index) => toCompare(item, numbers.get(index))),

@@ -59,11 +59,18 @@ test("a long body is ignored", async () => {
 
 test("a list may be repeated if no operation is lost", async () => {
   const list = JSON.stringify([{ type: "delete", key: "twice" }]);
-  for (const first of ["[]", list]) {
+  for (const first of ["[]", "null", list]) {
     const body = `{"operations": ${first}, "operations": ${list}}`;
     const headers = { "content-type": "application/json" };
     expect((await api.send("POST /v1/batch", body, headers)).brief).toBe("200");
   }
+});
+
+test("a key may be repeated if it is the same, and the last value counts", async () => {
+  const put = '{"type": "put", "key": "\\u0061" , "value": "1", "value": "2", "key": "a"}';
+  const headers = { "content-type": "application/json" };
+  expect((await api.send("POST /v1/batch", `{"operations": [${put}]}`, headers)).brief).toBe("200");
+  expect(await client.get("a")).toBe("2");
 });
 
 test("keys and values may look like fields", async () => {

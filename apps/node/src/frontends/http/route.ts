@@ -1,8 +1,7 @@
 /** A route of the HTTP API. One declaration gives its validation and its OpenAPI description. */
 
 import { isUtf8 } from "node:buffer";
-import { isDeepStrictEqual } from "node:util";
-import { checkConditionText } from "@titan/kv-common";
+import { checkConditionText, checkOperationText } from "@titan/kv-common";
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
 import { HttpError, requestTooLarge } from "../../http-server/http-failure.js";
@@ -140,39 +139,8 @@ export async function readJson<Body, Request>(
   }
   const body = checked(schema, value, "body");
   if (Object.hasOwn(body as object, "if")) checkConditionText(text, invalidField);
-  const request = convert(body);
-  checkNothingDropped(text, body as object);
-  return request;
-}
-
-/** These cannot match within a JSON string, whose quotes are escaped. The bound protects the stack. */
-const LIST_FIELD = /[{,]\s*"(operations|then|otherwise)"\s*:/g;
-const KEY_FIELD = /[{,]\s*"key(?:Base64)?"\s*:\s*("[^"\\]*(?:\\.[^"\\]*){0,65536}")/g;
-
-/** `JSON.parse` keeps only the last of repeated fields, which can drop whole operations. */
-function checkNothingDropped(text: string, body: object): void {
-  const names = Array.from(text.matchAll(LIST_FIELD), ([, name]) => name);
-  if (new Set(names).size < names.length) checkRepeatedLists(text);
-  const items: Partial<Record<"key" | "keyBase64", string>>[] = Object.values(body).flat();
-  const keys = new Set(items.map((item) => item.key ?? item.keyBase64));
-  for (const [, key = ""] of text.matchAll(KEY_FIELD)) {
-    if (!keys.has(JSON.parse(key) as string))
-      throw invalidField("body", "has an operation with several keys");
-  }
-}
-
-/** A list may be repeated only if the earlier ones are empty or equal to the last. */
-function checkRepeatedLists(text: string): void {
-  const numbered = text.replace(LIST_FIELD, (field, name: string, at: number) =>
-    field.replace(name, `${name} ${at}`),
-  );
-  const kept = JSON.parse(text) as Record<string, unknown>;
-  for (const [field, list] of Object.entries(JSON.parse(numbered) as object)) {
-    const [name = ""] = field.split(" ");
-    if (!isDeepStrictEqual(list, []) && !isDeepStrictEqual(list, kept[name])) {
-      throw invalidField(name, "is given twice");
-    }
-  }
+  checkOperationText(text, invalidField);
+  return convert(body);
 }
 
 /** Enough for the largest operation in each of a transaction's three lists. */
