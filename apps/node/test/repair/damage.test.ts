@@ -1,8 +1,9 @@
+import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { Deadline } from "../../src/model/request-scope.js";
 import { listQuorum } from "../../src/quorum/replication/quorum-list.js";
-import { AREA } from "../../src/quorum/replication/store-keys.js";
-import { keyOf, PASS_MS, Rig, VALUE } from "./rig.js";
+import { AREA, userKeyOf } from "../../src/quorum/replication/store-keys.js";
+import { keyOf, manyKeys, PASS_MS, Rig, VALUE } from "./rig.js";
 
 const KEY = keyOf("damaged");
 const read = (rig: Rig) => rig.node(2).quorum.parts.local.read(KEY).siblings.length;
@@ -64,4 +65,30 @@ test("a damaged record that no other holder has is absent after a minute", async
   expect(read(rig)).toBe(0);
   await rig.run(100);
   expect(notes(rig)).toEqual([]);
+});
+
+test("no damaged record is absent, however many there are, and all notes end with the repair", async () => {
+  const rig = new Rig();
+  const keys = manyKeys(1_100);
+  rig.away.add(1);
+  await rig.store([1, 2], keys, VALUE);
+  for (const key of keys) {
+    rig.node(2).disk.damage(key);
+    rig.node(2).quorum.store.get(key);
+  }
+  const names = keys.map((key) => Buffer.from(userKeyOf(key)).toString()).sort();
+  for (const restarts of [false, true]) {
+    if (restarts) rig.crash(2);
+    await rig.run(100);
+    const { local } = rig.node(2).quorum.parts;
+    const range = { keyspace: 2, from: Buffer.of(), to: Buffer.of(), afterFrom: false };
+    const list = (reverse: boolean, limit: number) =>
+      local.keys({ ...range, reverse }, limit).map((key) => Buffer.from(key).toString());
+    expect(list(false, Infinity)).toEqual(names);
+    expect(list(true, 10)).toEqual(names.toReversed().slice(0, 10));
+    for (const key of keys) assert.throws(() => local.read(key), /awaits repair/);
+  }
+  rig.away.clear();
+  await rig.run(2 * PASS_MS);
+  expect([rig.counts()[1], notes(rig)]).toEqual([keys.length, []]);
 });

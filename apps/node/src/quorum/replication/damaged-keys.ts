@@ -9,14 +9,23 @@ import type { Stored, SyncedStore } from "./synced-store.js";
 
 /** A damaged record is reported as absent only after the other holders have had this long to repair it. */
 const DAMAGE_MEMORY_MS = 60_000;
-const MAX_DAMAGED_KEYS = 1024;
+/** So many notes are in memory. Further ones are read from the store. */
+const CACHED_NOTES = 1024;
+const PREFIX = Uint8Array.of(AREA.damaged);
 const NOTE: Stored = { record: EMPTY, incarnation: 0 };
+
+interface CachedNote {
+  readonly storeKey: Uint8Array;
+  /** Infinity until a read finds all holders reachable. */
+  untilMs: number;
+}
 
 export class DamagedKeys {
   readonly #disk: SyncedStore;
   readonly #clock: Timers;
-  /** `untilMs` is Infinity until a read finds all holders reachable. */
-  readonly #keys = new Map<string, { readonly storeKey: Uint8Array; untilMs: number }>();
+  readonly #keys = new Map<string, CachedNote>();
+  /** Whether the store may have notes that `#keys` lacks. */
+  #hasMore = false;
   #isLoaded = false;
 
   constructor(disk: SyncedStore, clock: Timers) {
@@ -26,21 +35,19 @@ export class DamagedKeys {
 
   add(storeKey: Uint8Array): void {
     this.#write(storeKey, NOTE);
-    const [oldest] = this.#keys.values();
-    if (oldest !== undefined && this.#keys.size >= MAX_DAMAGED_KEYS) this.delete(oldest.storeKey);
     this.#remember(storeKey);
   }
 
   /** Never throws. */
   delete(storeKey: Uint8Array): void {
-    if (this.#isLoaded && !(this.#keys.size > 0 && this.#keys.has(toMapKey(storeKey)))) return;
+    if (this.#isLoaded && !this.#mayHave(storeKey)) return;
     this.#write(storeKey, undefined);
     this.#keys.delete(toMapKey(storeKey));
   }
 
   awaitsRepair(storeKey: Uint8Array, canRepair: () => boolean): boolean {
     this.#load();
-    const entry = this.#keys.get(toMapKey(storeKey));
+    const entry = this.#keys.get(toMapKey(storeKey)) ?? this.#recall(storeKey);
     if (entry === undefined) return false;
     const nowMs = this.#clock.monotonicMs();
     if (entry.untilMs < nowMs) {
@@ -51,34 +58,59 @@ export class DamagedKeys {
     return true;
   }
 
-  /** The user keys in a range, in no order. */
-  within({ keyspace, from, afterFrom, to }: ShardRange): Uint8Array[] {
+  /** The user keys in a range, in pages, in no order and possibly twice. */
+  *within({ keyspace, from, afterFrom, to }: ShardRange): Iterable<Uint8Array[]> {
     this.#load();
-    return [...this.#keys.values()]
-      .filter(({ storeKey }) => keyspaceOfRecord(storeKey) === keyspace)
-      .map(({ storeKey }) => userKeyOf(storeKey))
-      .filter((key) => Buffer.compare(key, from) >= (afterFrom ? 1 : 0))
-      .filter((key) => to.length === 0 || Buffer.compare(key, to) < 0);
+    for (const page of this.#pages()) {
+      yield page
+        .filter((storeKey) => keyspaceOfRecord(storeKey) === keyspace)
+        .map(userKeyOf)
+        .filter((key) => Buffer.compare(key, from) >= (afterFrom ? 1 : 0))
+        .filter((key) => to.length === 0 || Buffer.compare(key, to) < 0);
+    }
   }
 
-  #remember(storeKey: Uint8Array): void {
-    this.#keys.set(toMapKey(storeKey), { storeKey: Buffer.from(storeKey), untilMs: Infinity });
+  *#pages(): Iterable<Uint8Array[]> {
+    yield Array.from(this.#keys.values(), ({ storeKey }) => storeKey);
+    for (let gt: Uint8Array | undefined = PREFIX; this.#hasMore && gt !== undefined; ) {
+      const keys = this.#disk.keys({ prefix: PREFIX, gt }, CACHED_NOTES);
+      yield keys.map((key) => key.subarray(1));
+      gt = keys[CACHED_NOTES - 1];
+    }
+  }
+
+  #mayHave(storeKey: Uint8Array): boolean {
+    return this.#hasMore || (this.#keys.size > 0 && this.#keys.has(toMapKey(storeKey)));
+  }
+
+  #recall(storeKey: Uint8Array): CachedNote | undefined {
+    const isNoted = this.#hasMore && this.#disk.latest(inArea(AREA.damaged, storeKey));
+    return isNoted ? this.#remember(storeKey) : undefined;
+  }
+
+  /** A note that leaves memory only starts its wait again. */
+  #remember(storeKey: Uint8Array): CachedNote {
+    const note = { storeKey: Buffer.from(storeKey), untilMs: Infinity };
+    this.#keys.set(toMapKey(storeKey), note);
+    const [oldest = ""] = this.#keys.keys();
+    if (this.#keys.size > CACHED_NOTES) this.#hasMore = this.#keys.delete(oldest);
+    return note;
   }
 
   #load(): void {
     if (this.#isLoaded) return;
-    const prefix = Uint8Array.of(AREA.damaged);
-    for (const key of this.#disk.keys({ prefix }, Infinity)) this.#remember(key.subarray(1));
+    const keys = this.#disk.keys({ prefix: PREFIX }, CACHED_NOTES + 1);
+    for (const key of keys) this.#remember(key.subarray(1));
     this.#isLoaded = true;
   }
 
   #write(storeKey: Uint8Array, note: Stored | undefined): void {
     try {
       this.#load();
-      if (note === undefined && !this.#keys.has(toMapKey(storeKey))) return;
+      if (note === undefined && !this.#mayHave(storeKey)) return;
       this.#disk.update(inArea(AREA.damaged, storeKey), () => note).catch(() => undefined);
     } catch {
-      // The store is closed or overloaded. The key is still known until the next restart.
+      // The store is closed or overloaded. The key is still known while its note is in memory.
     }
   }
 }

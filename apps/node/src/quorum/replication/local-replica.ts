@@ -47,12 +47,14 @@ export class LocalReplica {
 
   /** The first user keys of a range. Damaged ones are included, so that they do not seem absent. */
   keys(range: ShardRange, limit: number): Uint8Array[] {
-    const stored = this.#parts.store.userKeys(range, limit);
-    const damaged = this.#damaged.within(range);
-    if (damaged.length === 0) return stored;
-    const all = new Map([...stored, ...damaged].map((key) => [toMapKey(key), key]));
+    let keys = this.#parts.store.userKeys(range, limit);
     const direction = range.reverse ? -1 : 1;
-    return [...all.values()].sort((a, b) => direction * Buffer.compare(a, b)).slice(0, limit);
+    for (const damaged of this.#damaged.within(range)) {
+      if (damaged.length === 0) continue;
+      const all = new Map([...keys, ...damaged].map((key) => [toMapKey(key), key]));
+      keys = [...all.values()].sort((a, b) => direction * Buffer.compare(a, b)).slice(0, limit);
+    }
+    return keys;
   }
 
   /** A node that is not a holder answers from its hints. */
