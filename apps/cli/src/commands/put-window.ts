@@ -37,12 +37,6 @@ const REFUSALS: ReadonlySet<string> = new Set([
   "CLIENT_NOT_FOUND",
   "CLIENT_FAILED_PRECONDITION",
 ]);
-/** Refusals that concern single entries. An entry that gets one was not stored with its group either. */
-const ENTRY_REFUSALS: ReadonlySet<string | undefined> = new Set([
-  "CLIENT_INVALID_ARGUMENT",
-  "CLIENT_PERMISSION_DENIED",
-  "QUOTA_EXCEEDED",
-]);
 
 interface Failure {
   readonly at: Position;
@@ -53,11 +47,6 @@ interface Failure {
 
 export function isUncertain(error: unknown): boolean {
   return !isClientError(error) || error.outcome === "unknown";
-}
-
-function isEntryRefusal(error: unknown): boolean {
-  if (!isClientError(error) || error.reason === "UNAUTHENTICATED") return false;
-  return [error.code, error.reason].some((is) => ENTRY_REFUSALS.has(is));
 }
 
 export class PutWindow {
@@ -174,23 +163,18 @@ export class PutWindow {
 
   /** @param ofGroup says whether the first attempt may have stored some entries */
   async #sendSingly(group: readonly ImportEntry[], ofGroup: unknown): Promise<void> {
-    const failures: Failure[] = [];
     const send = async (put: ImportEntry): Promise<void> => {
       const { key, value, ttlMs } = put;
       try {
         await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
         this.applied += 1;
       } catch (error) {
-        failures.push({ at: put, error });
+        // Any other refusal, such as that of a revoked permission, may be newer than the first attempt.
+        const isInvalid = isClientError(error) && error.code === "CLIENT_INVALID_ARGUMENT";
+        this.failures.push({ at: put, error, mayBeStored: isUncertain(ofGroup) && !isInvalid });
       }
     };
     await Promise.all(group.map(send));
-    // If even the entries that were stored are refused now, the user has lost the permission.
-    const isAllRefused = failures.length === group.length;
-    for (const { at, error } of failures) {
-      const mayBeStored = isUncertain(ofGroup) && (isAllRefused || !isEntryRefusal(error));
-      this.failures.push({ at, error, mayBeStored });
-    }
   }
 
   get hasFailed(): boolean {
