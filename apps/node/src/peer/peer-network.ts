@@ -3,6 +3,7 @@
  * only the caller knows whether that is safe.
  */
 
+import { isThenable } from "@titan/kv-common";
 import { MalformedBytes, type Random, within } from "@titan/platform";
 import type { Transport, TransportHandler } from "@titan/raft/transport";
 import { endWith, type PeerMonitor } from "../model/call-trace.js";
@@ -234,8 +235,7 @@ export function withCodecs<Request, Answer>(
   return (from, body, scope) => {
     try {
       const answer = handler(decodeRequest(call, body), scope, from);
-      if (!(answer instanceof Promise))
-        return Promise.resolve(call.answer.encode(answer, scope.memory));
+      if (!isThenable(answer)) return Promise.resolve(call.answer.encode(answer, scope.memory));
       if (isEncoded) return answer as Promise<Uint8Array>;
       return answer.then((value) => call.answer.encode(value, scope.memory));
     } catch (error) {
