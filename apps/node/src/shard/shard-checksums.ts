@@ -45,7 +45,7 @@ export class ShardChecksums {
     return this.#byIndex.get(index)?.done;
   }
 
-  /** Releases all views, before the store is closed. */
+  /** Releases all views, so that the store can close or free their space. */
   forget(): void {
     for (const index of this.#byIndex.keys()) this.#drop(index);
   }

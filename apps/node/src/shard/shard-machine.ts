@@ -172,7 +172,10 @@ export class ShardMachine implements OnDiskStateMachine {
     await store.write();
     // Loading the history holds a view of the store, which keeps its files.
     await this.loadWatchHistory();
+    // So does an audit, for many seconds. A later one compares this replica instead.
+    this.#checksums.forget();
     await db.reclaim();
+    this.#checksums.forget();
   }
 
   /** Every command up to here shows in reads, and none after. */

@@ -109,6 +109,10 @@ class Replica {
     return (this.machine.stats()?.keys ?? 0) - this.machine.ownRecords;
   }
 
+  get hasFirstFile(): Promise<boolean> {
+    return this.#disk.stat("/shards/0/store-1/0000000001.data").then(Boolean);
+  }
+
   changesAfter(revision: number): string[] {
     const history = this.machine.changes(revision, { changes: 1e6, bytes: 1e9 });
     if (history.type !== "changes") throw new Error("the history is compacted");
@@ -252,6 +256,19 @@ test("a child without its clone counts as lost instead of replaying its log", as
   const child = await Replica.open("memory", new MemoryFileSystem(), 1);
   await child.runAll([{ body: put("x") }]);
   expect(child.machine.loss).toMatchObject({ code: "CORRUPT" });
+});
+
+test("an audit does not keep the files of trimmed keys", async () => {
+  const parent = await Replica.open("memory");
+  const keys = Array.from({ length: 600 }, (_, at) => `${at}`.padEnd(8_000, "k"));
+  await parent.runAll(keys.map((key) => ({ body: put(key) })));
+  await parent.split();
+  // The clock stands still, so a digest never gets past its first pause.
+  await parent.run({ type: "checksum" });
+  await parent.trim();
+  expect(await parent.hasFirstFile).toBe(true);
+  await parent.machine.reclaim();
+  await expect.poll(() => parent.hasFirstFile).toBe(false);
 });
 
 test("a trim is bounded, whether or not it finds foreign keys", async () => {
