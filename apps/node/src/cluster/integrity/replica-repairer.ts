@@ -1,6 +1,6 @@
 /**
  * Gets this node's damaged replicas replaced: it asks the shard's leader for an audit. That is
- * bounded, so a disk that keeps damaging data is not given new copies indefinitely.
+ * bounded, so a disk that keeps damaging data gets further copies only from the periodic audits.
  */
 
 import { isDamage } from "../../shard/replica-errors.js";
