@@ -4,7 +4,13 @@ import { backoffMs, onAbort, reasonOf, unlessAborted, waitFor } from "@titan/pla
 import { reportFeed } from "../create/status-report.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
-import { BackupError, isBackupError, isPermanent } from "../model/errors.js";
+import {
+  BackupError,
+  hasCode,
+  isBackupError,
+  isPermanent,
+  isStorageOutage,
+} from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
 import { anotherWriter, type BackupStorage } from "../model/storage.js";
 import { BaseKeeper } from "./base-keeper.js";
@@ -208,8 +214,7 @@ export class BackupFollower {
         await unlessAborted(this.#checkTarget(), signal);
         return last;
       } catch (error) {
-        const isOutage = isBackupError(error) && error.code === "BACKUP_IO" && !isFatal(error);
-        if (!isOutage || this.#spool.failure === undefined) throw error;
+        if (!isStorageOutage(error) || this.#spool.failure === undefined) throw error;
         await waitFor(this.#calls.clock, backoffMs(failures, BACKOFF), signal);
         if (signal.aborted) throw error;
       }
@@ -346,7 +351,7 @@ export class BackupFollower {
 }
 
 function isFull(error: unknown): boolean {
-  return isBackupError(error) && error.code === "BACKUP_DISK_FULL";
+  return hasCode(error, "BACKUP_DISK_FULL");
 }
 
 function isFatal(error: unknown): boolean {

@@ -17,7 +17,7 @@ import {
 } from "../format/feed-names.js";
 import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "../format/frames.js";
 import { bytesOf, DATA_FILE, MANIFEST_FILE } from "../format/sources.js";
-import { BackupError, corrupt, isBackupError } from "../model/errors.js";
+import { BackupError, corrupt, hasCode, isDamage } from "../model/errors.js";
 import type { BackupManifest } from "../model/manifest.js";
 import type { VerifyOptions } from "../model/options.js";
 import { type BackupStorage, listNames, locationOf } from "../model/storage.js";
@@ -276,10 +276,6 @@ export class FeedStore {
   }
 }
 
-export function isDamage(error: unknown): error is BackupError {
-  return isBackupError(error) && ["BACKUP_CORRUPT", "BACKUP_INCOMPLETE"].includes(error.code);
-}
-
 export function unlessDamaged<Result>(work: Promise<Result>): Promise<Result | undefined> {
   return work.catch((error: unknown) => {
     if (isDamage(error)) return undefined;
@@ -290,7 +286,6 @@ export function unlessDamaged<Result>(work: Promise<Result>): Promise<Result | u
 /** Objects appear whole, so one that ends early is damaged and not unfinished. */
 function decode(frames: Frames, read: ReadBytes, location: string): Promise<Buffer> {
   return frames.decode(read, location).catch((error: unknown) => {
-    const isShort = isBackupError(error) && error.code === "BACKUP_INCOMPLETE";
-    throw isShort ? corrupt(location, "it is truncated") : error;
+    throw hasCode(error, "BACKUP_INCOMPLETE") ? corrupt(location, "it is truncated") : error;
   });
 }

@@ -2,7 +2,7 @@
 
 import { reasonOf, waitFor } from "@titan/platform";
 import type { ClusterCalls } from "../model/cluster-calls.js";
-import { BackupError, isBackupError, isPermanent, permanent } from "../model/errors.js";
+import { BackupError, isStorageOutage, permanent } from "../model/errors.js";
 import { memoryStorage } from "../storage/memory-storage.js";
 import type { Timing } from "./backup-follower.js";
 import { CutWriter } from "./cut-writer.js";
@@ -44,8 +44,7 @@ export async function openWhileSpooling(
     );
     const { store, error } = state;
     if (store !== undefined) return store;
-    const isOutage = isBackupError(error) && error.code === "BACKUP_IO" && !isPermanent(error);
-    if (!isOutage || signal.aborted || clock.monotonicMs() >= endMs) throw error;
+    if (!isStorageOutage(error) || signal.aborted || clock.monotonicMs() >= endMs) throw error;
     if (round === 0) await warn(`cuts are only being spooled; retrying: ${reasonOf(error)}`);
     // The next round retries, and the follower reports a gap if one results.
     await cuts.advance("regular").catch(() => {});

@@ -4,7 +4,7 @@ import { throwIfAborted } from "@titan/platform";
 import { type KeyValue, ReadPinResponse, type ShardPin } from "@titan/proto";
 import type { ClusterSettings } from "../model/cluster-calls.js";
 import { hasValues, sizeOf } from "../model/entries.js";
-import { corrupt, isBackupError } from "../model/errors.js";
+import { corrupt, isDamage } from "../model/errors.js";
 import { IN_DOUBT_FILE, type StoredDoubt } from "../model/in-doubt.js";
 import {
   type BackupCounts,
@@ -182,8 +182,7 @@ export class BackupWriter {
           await onProgress?.({ phase: "verify", keys, bytes, fraction: undefined });
         }
       } catch (error) {
-        const code = isBackupError(error) ? error.code : undefined;
-        if (code !== "BACKUP_INCOMPLETE" && code !== "BACKUP_CORRUPT") throw error;
+        if (!isDamage(error)) throw error;
       }
       if (tally.start === undefined) frames = undefined;
       await sink.earlier.keep(frames?.offset ?? 0);

@@ -47,6 +47,19 @@ export function isBackupError(error: unknown): error is BackupError {
   return (error as Partial<Error> | undefined)?.name === "BackupError";
 }
 
+export function hasCode(error: unknown, ...codes: BackupErrorCode[]): error is BackupError {
+  return isBackupError(error) && codes.includes(error.code);
+}
+
+export function isDamage(error: unknown): error is BackupError {
+  return hasCode(error, "BACKUP_CORRUPT", "BACKUP_INCOMPLETE");
+}
+
+/** Whether the storage has failed for a reason that may pass. */
+export function isStorageOutage(error: unknown): boolean {
+  return hasCode(error, "BACKUP_IO") && !isPermanent(error);
+}
+
 /** Marks a failure of the storage that only an operator can correct. */
 export function permanent<Failure extends BackupError>(error: Failure): Failure {
   return Object.assign(error, { isPermanent: true });
@@ -56,6 +69,11 @@ export function permanent<Failure extends BackupError>(error: Failure): Failure 
 export function isPermanent(error: unknown): boolean {
   if (!isBackupError(error)) return false;
   return error.code === "BACKUP_KEY" || "isPermanent" in error || isPermanent(error.cause);
+}
+
+/** The storage or its settings cannot work as they are. */
+export function unusable(message: string): BackupError {
+  return permanent(new BackupError("BACKUP_IO", message));
 }
 
 export function corrupt(name: string, problem: string): BackupError {

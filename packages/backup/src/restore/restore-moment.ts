@@ -13,7 +13,7 @@ import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import type { Page } from "../format/verify.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { aged } from "../model/entries.js";
-import { BackupError, isBackupError, mismatch } from "../model/errors.js";
+import { BackupError, hasCode, mismatch } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import { type RestoreOptions, type RestoreResult, toSelection } from "../model/options.js";
 import { KeyTable, nameOf } from "./key-table.js";
@@ -29,7 +29,6 @@ const MAX_SKEW_MS = 1_000;
 const POLL_MS = 250;
 const DELETED = -1;
 const ATTEMPTS = 3;
-const UNREADABLE = ["BACKUP_IO", "BACKUP_INCOMPLETE", "BACKUP_CORRUPT"];
 const OVERTAKEN = "the follower's retention removed files that this restore was reading";
 
 /** If retention removes the base before `restore` has written anything, it plans again. */
@@ -50,7 +49,7 @@ export async function restoreMoment(
       const repeats = attempt > 1 ? [`${OVERTAKEN}, so it has started over`] : [];
       return await restore({ ...source, warnings: [...repeats, ...source.warnings] });
     } catch (cause) {
-      if (!isBackupError(cause) || !UNREADABLE.includes(cause.code)) throw cause;
+      if (!hasCode(cause, "BACKUP_IO", "BACKUP_INCOMPLETE", "BACKUP_CORRUPT")) throw cause;
       const { from = Infinity } = source ?? planner.entries.findLast(isEarlier) ?? {};
       const [oldest] = (await feed.planner(new Map()).catch(() => planner)).entries;
       if (oldest === undefined || oldest.from <= from) throw cause;

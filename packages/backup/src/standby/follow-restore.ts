@@ -3,11 +3,10 @@
 import { backoffMs, checkOptions, onTimeoutOrAbort, reasonOf } from "@titan/platform";
 import type { GetStandbyResponse } from "@titan/proto";
 import { type Feed, openFeed } from "../continuous/feed.js";
-import { isDamage } from "../continuous/feed-store.js";
 import { isFeed } from "../continuous/location.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import { type ClusterConnection, isClientError } from "../model/connection.js";
-import { isBackupError, isPermanent, mismatch } from "../model/errors.js";
+import { hasCode, isDamage, isPermanent, isStorageOutage, mismatch } from "../model/errors.js";
 import type { TransferOptions } from "../model/options.js";
 import type { BackupStorage } from "../model/storage.js";
 import { isSuperseded } from "../restore/stepped-writer.js";
@@ -286,20 +285,18 @@ class Restorer {
       await loader.copyQuorumKeyspaces();
     } catch (error) {
       if (isSuperseded(error) || this.#options.signal?.aborted === true) return;
-      if (isPermanent(error) || (isBackupError(error) && error.code === "BACKUP_MISMATCH"))
-        throw error;
+      if (isPermanent(error) || hasCode(error, "BACKUP_MISMATCH")) throw error;
       await this.#warn(`the quorum keyspaces were not updated: ${reasonOf(error)}`);
     }
   }
 }
 
 function isOutage(error: unknown): boolean {
-  if (isClientError(error)) return TRANSIENT.includes(error.code);
-  return isBackupError(error) && error.code === "BACKUP_IO" && !isPermanent(error);
+  return isClientError(error) ? TRANSIENT.includes(error.code) : isStorageOutage(error);
 }
 
 /** A backup that has vanished may be on a volume that is not mounted. */
 function isTransient(error: unknown): boolean {
-  const hasVanished = isBackupError(error) && error.code === "BACKUP_FORMAT";
+  const hasVanished = hasCode(error, "BACKUP_FORMAT");
   return isOutage(error) || (!isPermanent(error) && (isDamage(error) || hasVanished));
 }

@@ -4,10 +4,11 @@
  */
 
 import type { Feed } from "../continuous/feed.js";
-import { isDamage, unlessDamaged } from "../continuous/feed-store.js";
+import { unlessDamaged } from "../continuous/feed-store.js";
 import type { FeedBase, FeedCut } from "../continuous/types.js";
 import { startOfBase } from "../format/feed-names.js";
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
+import { isDamage } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import { deltaChanges } from "../restore/restore-changes.js";
 import type { SourcePage } from "../restore/restore-source.js";

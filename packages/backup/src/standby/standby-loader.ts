@@ -11,10 +11,10 @@ import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { StandbyProgress } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
-import { isDamage, unlessDamaged } from "../continuous/feed-store.js";
+import { unlessDamaged } from "../continuous/feed-store.js";
 import type { Delta, FeedCatalog, FeedCut, FeedPlan, FeedStep } from "../continuous/types.js";
 import type { Chain } from "../format/verify.js";
-import { isBackupError } from "../model/errors.js";
+import { hasCode, isDamage } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import type { BackupStorage } from "../model/storage.js";
 import { deltaChanges } from "../restore/restore-changes.js";
@@ -255,7 +255,7 @@ export class StandbyLoader {
     const planner = await feed.planner(new Map());
     const plan = await planner.plan("latest").catch(async (error: unknown) => {
       if (this.#momentMs > 0 && isDamage(error)) await warn(error.message);
-      else if (!isBackupError(error) || error.code !== "BACKUP_MISMATCH") throw error;
+      else if (!hasCode(error, "BACKUP_MISMATCH")) throw error;
     });
     if (plan === undefined || !(await this.#gainsFrom(plan))) return "blocked";
     const isFirst = this.#position === undefined;

@@ -1,7 +1,7 @@
 /** Turns a path or an `s3://` URL into its storage. */
 
 import { checkOptions, SystemClock, SystemRandom } from "@titan/platform";
-import { BackupError, permanent } from "../model/errors.js";
+import { unusable } from "../model/errors.js";
 import type { BackupStorage } from "../model/storage.js";
 import { DirectoryStorage } from "./directory-storage.js";
 import { S3Client } from "./s3-client.js";
@@ -33,8 +33,7 @@ export function isUrl(location: string): boolean {
 export function openStorage(location: string, options: StorageOptions = {}): BackupStorage {
   checkOptions(options, OPTIONS, "openStorage()");
   // An unset variable in a script must not mean the working directory.
-  if (location === "")
-    throw permanent(new BackupError("BACKUP_IO", "the path of the backup is empty"));
+  if (location === "") throw unusable("the path of the backup is empty");
   if (!isUrl(location)) return new DirectoryStorage(location);
   const { signal, env = process.env, idleTimeoutMs: idleMs = 30_000 } = options;
   if (!Number.isInteger(idleMs) || idleMs < 1 || idleMs >= 2 ** 31) {

@@ -6,7 +6,7 @@
 import { readFile } from "node:fs/promises";
 import { globalAgent } from "node:https";
 import { posixCode, reasonOf } from "@titan/platform";
-import { BackupError, io, permanent } from "../model/errors.js";
+import { BackupError, io, unusable } from "../model/errors.js";
 import { RequestFailure } from "./s3-http.js";
 import { type Credentials, NO_CREDENTIALS, type S3Settings } from "./s3-settings.js";
 
@@ -108,12 +108,11 @@ export class S3Credentials {
     const { kind } = this.#settings.identity;
     const [reason = ""] = reasonOf(error).split("\n");
     const problem = `getting the ${kind}'s credentials failed: ${reason}`;
-    const refuse = (message: string): Error => permanent(new BackupError("BACKUP_IO", message));
     if (posixCode(error)?.endsWith("MODULE_NOT_FOUND"))
-      return refuse(`${problem}; install @titan/client with its optional dependencies`);
+      return unusable(`${problem}; install @titan/client with its optional dependencies`);
     if (kind === "profile" && error.name === "CredentialsProviderError") {
-      if (reason.includes("sso login")) return refuse(problem);
-      if (this.#current === undefined) return refuse(`${NO_CREDENTIALS} (${problem})`);
+      if (reason.includes("sso login")) return unusable(problem);
+      if (this.#current === undefined) return unusable(`${NO_CREDENTIALS} (${problem})`);
     }
     const response = { statusCode: error.$metadata?.httpStatusCode, headers: {} };
     return new RequestFailure(problem, error.Code ?? "NoCredentials", response);

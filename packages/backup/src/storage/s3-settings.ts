@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { BackupError, permanent } from "../model/errors.js";
+import { unusable } from "../model/errors.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -41,32 +41,30 @@ export const NO_CREDENTIALS =
   "s3:// needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or " +
   "AWS_EC2_METADATA_DISABLED=false to use the role of an EC2 instance";
 
-const refusal = (message: string) => permanent(new BackupError("BACKUP_IO", message));
-
 /** The path is taken literally, as by the AWS CLI. @returns a path without outer slashes */
 export function parseS3Url(url: string): { bucket: string; path: string } {
   const [, bucket, rest = ""] = /^s3:\/\/([^/]*)(.*)$/is.exec(url) ?? [];
   if (bucket === undefined) {
     const scheme = url.slice(0, url.indexOf(":"));
-    throw refusal(
+    throw unusable(
       `cannot use this ${scheme}: URL; specify a directory or s3://bucket/path, and set AWS_ENDPOINT_URL for a store other than AWS`,
     );
   }
   if (/[:@]/.test(bucket) || /\?.*=/s.test(url)) {
-    throw refusal(
+    throw unusable(
       "an s3:// URL takes only a bucket and a path: put credentials and the endpoint in the AWS_* variables",
     );
   }
   if (!/^[a-z\d][\w.-]{1,253}[a-z\d]$/i.test(bucket)) {
-    throw refusal(`${url} has no valid bucket name: specify s3://bucket/path`);
+    throw unusable(`${url} has no valid bucket name: specify s3://bucket/path`);
   }
   const segments = rest.split("/").filter((segment) => segment !== "");
   const path = segments.join("/");
   if (segments.some((one) => one === "." || one === "..") || /[\p{Cc}\p{Cs}]/u.test(path)) {
-    throw refusal(`the path of an s3:// URL cannot contain ".", ".." or control characters`);
+    throw unusable(`the path of an s3:// URL cannot contain ".", ".." or control characters`);
   }
   if (Buffer.byteLength(path) > MAX_PATH_BYTES) {
-    throw refusal(`the path of an s3:// URL may have at most ${MAX_PATH_BYTES} bytes`);
+    throw unusable(`the path of an s3:// URL may have at most ${MAX_PATH_BYTES} bytes`);
   }
   return { bucket, path };
 }
@@ -75,13 +73,13 @@ export function readS3Settings(environment: Environment, bucket: string): S3Sett
   // A Kubernetes secret that was made from a file often ends in a line break.
   const get = (name: string) => environment[name]?.trim() || undefined;
   const region = get("AWS_REGION") ?? get("AWS_DEFAULT_REGION") ?? "us-east-1";
-  if (!REGION.test(region)) throw refusal("AWS_REGION must be a region, such as eu-west-1");
+  if (!REGION.test(region)) throw unusable("AWS_REGION must be a region, such as eu-west-1");
   const attempts = get("AWS_MAX_ATTEMPTS") ?? String(DEFAULT_ATTEMPTS);
-  if (!/^([1-9]\d?|100)$/.test(attempts)) throw refusal("AWS_MAX_ATTEMPTS must be from 1 to 100");
+  if (!/^([1-9]\d?|100)$/.test(attempts)) throw unusable("AWS_MAX_ATTEMPTS must be from 1 to 100");
   const endpoint = endpointOf(get, "AWS_ENDPOINT_URL_S3");
   const style = get("AWS_S3_FORCE_PATH_STYLE")?.toLowerCase();
   if (style !== undefined && style !== "true" && style !== "false") {
-    throw refusal("AWS_S3_FORCE_PATH_STYLE must be true or false");
+    throw unusable("AWS_S3_FORCE_PATH_STYLE must be true or false");
   }
   const prefersPath = style === undefined ? endpoint !== undefined : style === "true";
   const isAddress = /^(\[.*|[\d.]+)$/.test(endpoint?.hostname ?? "");
@@ -118,7 +116,7 @@ function endpointOf(get: Get, specific: string): URL | undefined {
   const text = get(name);
   if (text === undefined) return undefined;
   if (/^https?:\/\/[^@?#]+$/i.test(text) && URL.canParse(text)) return new URL(text);
-  throw refusal(`${name} must be a URL such as https://s3.example.com, without credentials`);
+  throw unusable(`${name} must be a URL such as https://s3.example.com, without credentials`);
 }
 
 function identityOf(get: Get, region: string): Identity {
@@ -126,7 +124,7 @@ function identityOf(get: Get, region: string): Identity {
     const [a, b] = [get(first), get(second)];
     if (a !== undefined && b !== undefined) return [a, b];
     if (a === b) return undefined;
-    throw refusal(
+    throw unusable(
       a ? `${first} is set, but ${second} is not` : `${second} is set, but ${first} is not`,
     );
   };
@@ -134,7 +132,7 @@ function identityOf(get: Get, region: string): Identity {
   if (keys !== undefined) {
     // These go into headers, whose own error would quote them.
     for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN"]) {
-      if (/[^!-~]/.test(get(name) ?? "")) throw refusal(`${name} contains an invalid character`);
+      if (/[^!-~]/.test(get(name) ?? "")) throw unusable(`${name} contains an invalid character`);
     }
     const sessionToken = get("AWS_SESSION_TOKEN");
     return {
@@ -176,9 +174,9 @@ function ambientIdentityOf(get: Get): Identity {
     // This provider takes its address from the process, and must not ask another than was given.
     const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
     if ([undefined, process.env[name]?.trim()].includes(get(name))) return { kind: "instance" };
-    throw refusal(`${name} must be set for the process, not only in the option env`);
+    throw unusable(`${name} must be set for the process, not only in the option env`);
   }
-  if (!Object.values(files).some((file) => existsSync(file))) throw refusal(NO_CREDENTIALS);
+  if (!Object.values(files).some((file) => existsSync(file))) throw unusable(NO_CREDENTIALS);
   return { kind: "profile", profile: "default", ...files };
 }
 
@@ -188,9 +186,9 @@ function encryptionOf(get: Get): Record<string, string> {
   const method = get("AWS_SERVER_SIDE_ENCRYPTION") ?? (key && "aws:kms");
   if (method === undefined) return {};
   if (!["AES256", "aws:kms", "aws:kms:dsse"].includes(method))
-    throw refusal("AWS_SERVER_SIDE_ENCRYPTION must be AES256, aws:kms or aws:kms:dsse");
+    throw unusable("AWS_SERVER_SIDE_ENCRYPTION must be AES256, aws:kms or aws:kms:dsse");
   if (key === undefined) return { [header]: method };
-  if (method === "AES256") throw refusal("AWS_SSE_KMS_KEY_ID cannot be used with AES256");
-  if (/[^!-~]/.test(key)) throw refusal("AWS_SSE_KMS_KEY_ID contains an invalid character");
+  if (method === "AES256") throw unusable("AWS_SSE_KMS_KEY_ID cannot be used with AES256");
+  if (/[^!-~]/.test(key)) throw unusable("AWS_SSE_KMS_KEY_ID contains an invalid character");
   return { [header]: method, [`${header}-aws-kms-key-id`]: key };
 }

@@ -1,7 +1,7 @@
 /** Storage below a path in an S3 bucket, with the same layout as in a directory. */
 
 import { randomUUID } from "node:crypto";
-import { BackupError, permanent } from "../model/errors.js";
+import { BackupError, unusable } from "../model/errors.js";
 import {
   type BackupStorage,
   compareNames,
@@ -49,8 +49,7 @@ export class S3Storage implements BackupStorage {
       const xml = await this.#client.xml(request, "ListBucketResult");
       for (const entry of this.#entriesOf(xml)) {
         if (!shallow && start !== after && compareNames(entry.name, start) < 0) {
-          const message = `cannot list ${this.location}: the store does not sort its listings`;
-          throw permanent(new BackupError("BACKUP_IO", message));
+          throw unusable(`cannot list ${this.location}: the store does not sort its listings`);
         }
         // A directory is repeated if the listing starts inside it.
         if (compareNames(entry.name, start) <= 0) continue;
@@ -140,6 +139,6 @@ export class S3Storage implements BackupStorage {
     const message =
       `the store of ${this.location} does not support conditional writes (If-None-Match), so two ` +
       "writers could overwrite each other: use another store, or take backups without --follow";
-    return permanent(new BackupError("BACKUP_IO", message));
+    return unusable(message);
   }
 }
