@@ -1,6 +1,6 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
-import { sleep } from "@titan/platform";
+import { sleep, waitFor } from "@titan/platform";
 import type { GetStatusResponse, KeyspaceQuota } from "@titan/proto";
 import {
   type CallOptions,
@@ -51,6 +51,12 @@ export class ClusterCalls {
   /** The cluster map as it is, without waiting for a newer one. */
   readMap(): Promise<ResponseOf<"getClusterMap">> {
     return this.read("getClusterMap", { knownEpoch: 0, waitMs: 0 });
+  }
+
+  /** Resolves after `delayMs`. @throws the signal's reason */
+  async pause(delayMs: number): Promise<void> {
+    await waitFor(this.clock, delayMs, this.options.signal);
+    this.options.signal?.throwIfAborted();
   }
 
   /** Repeats a call while it reaches nodes that have not heard of its keyspace yet. */

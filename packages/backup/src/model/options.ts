@@ -190,6 +190,13 @@ export const TRANSFER_OPTIONS = {
   onWarning: true,
 } as const;
 
+export function checkBooleans<Options>(options: Options, names: (keyof Options & string)[]): void {
+  for (const name of names) {
+    if (options[name] === undefined || typeof options[name] === "boolean") continue;
+    throw new TypeError(`${name} must be true or false`);
+  }
+}
+
 /** The part of a cluster that a backup or a restore covers. */
 export type Selection = BackupPlan["selection"];
 

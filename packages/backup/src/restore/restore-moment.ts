@@ -10,7 +10,7 @@ import type { Planner } from "../continuous/planner.js";
 import { HALF_RESTORED, isoOf, MAX_LAG_MS } from "../continuous/timeline.js";
 import type { DeltaPage, FeedPlan } from "../continuous/types.js";
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
-import type { Page } from "../format/verify.js";
+import type { Chain, Page } from "../format/verify.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { aged } from "../model/entries.js";
 import { BackupError, hasCode, mismatch } from "../model/errors.js";
@@ -69,7 +69,7 @@ async function momentSource(
   options: RestoreOptions,
 ): Promise<RestoreSource> {
   const { cut, catalog, base } = await planner.plan(atMs ?? "latest");
-  const restoredAt = new Date(cut.timeMs).toISOString();
+  const restoredAt = isoOf(cut.timeMs);
   checkKeyspaces(catalog.keyspaces, options, restoredAt);
   const chosen = choose({ manifest: base.manifest, keyspaces: catalog.keyspaces }, options);
   await options.onMoment?.(restoredAt);
@@ -77,7 +77,6 @@ async function momentSource(
   const { plan, chain } = await feed.open(atMs ?? "latest", planner);
   const { manifest } = plan.base;
   const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
-  const parts = { base: () => chain.pages(), deltas: () => deltaPages(feed, plan) };
   // Before level 8, quorum writes cause no cuts, so the cut's time would understate a copy's age.
   const askedMs = atMs ?? plan.throughMs;
   const lags = lagWarnings(plan, askedMs);
@@ -109,7 +108,7 @@ async function momentSource(
     uncopied,
     cut: cut.sequence,
     from: plan.base.from,
-    pages: () => fold(parts, chosen, plan.asOfMs),
+    pages: () => fold(partsOf(feed, plan, chain), chosen, plan.asOfMs),
     close: () => chain.close(),
   };
 }
@@ -142,7 +141,7 @@ async function awaitMoment(calls: ClusterCalls, feed: Feed, atMs: number): Promi
 
 function lagWarnings({ throughMs }: FeedPlan, atMs: number): string[] {
   if (atMs - throughMs <= MAX_LAG_MS) return [];
-  const [from, to] = [throughMs, atMs].map((ms) => new Date(ms).toISOString());
+  const [from, to] = [isoOf(throughMs), isoOf(atMs)];
   return [
     `the follower took no cut from ${from} to ${to}, so writes of that time are not restored`,
   ];
@@ -151,7 +150,7 @@ function lagWarnings({ throughMs }: FeedPlan, atMs: number): string[] {
 /** A follower whose clock is slow dates its cuts too early, so they may have the unwanted write. */
 function clockWarnings({ asOfMs }: FeedPlan, atMs: number): string[] {
   if (asOfMs - atMs <= MAX_SKEW_MS) return [];
-  const [time, seconds] = [new Date(asOfMs).toISOString(), Math.ceil((asOfMs - atMs) / 1000)];
+  const [time, seconds] = [isoOf(asOfMs), Math.ceil((asOfMs - atMs) / 1000)];
   return [
     `the follower's clock was behind: by a node's clock, this moment is ${time}, ${seconds} s later than requested`,
   ];
@@ -169,13 +168,21 @@ function quorumWarning(
   return `quorum keyspace "${name}" comes from the copy of ${isoOf(copiedMs)}, ${seconds} s before the requested time`;
 }
 
-async function* deltaPages(feed: Feed, { base, cut }: FeedPlan): AsyncGenerator<DeltaPage> {
-  for await (const delta of feed.deltas(base.from, cut.sequence)) yield* delta.pages();
-}
-
-interface Parts {
+export interface Parts {
   base(): AsyncIterable<Page>;
   deltas(): AsyncIterable<DeltaPage>;
+}
+
+/** What leads to a cut. @param chain the opened base */
+export function partsOf(
+  feed: Feed,
+  { base, cut }: Pick<FeedPlan, "base" | "cut">,
+  chain: Chain,
+): Parts {
+  async function* deltas(): AsyncGenerator<DeltaPage> {
+    for await (const delta of feed.deltas(base.from, cut.sequence)) yield* delta.pages();
+  }
+  return { base: () => chain.pages(), deltas };
 }
 
 /** Yields the chosen keys as they were at `timeMs`, from which their times to live then count. */

@@ -15,7 +15,12 @@ const ADVICE = "reset the highest token that each fenced resource remembers";
 /** The clocks of the old cluster may be this far ahead without a warning. */
 const TOLERANCE_MS = 60_000;
 /** The server's limit on revisions, less one. */
-export const MAX_MIN_TOKEN: number = 8e15 - 1;
+const MAX_MIN_TOKEN = 8e15 - 1;
+
+export function checkMinToken(minToken = 0): void {
+  if (Number.isInteger(minToken) && minToken >= 0 && minToken <= MAX_MIN_TOKEN) return;
+  throw new RangeError(`minToken must be an integer from 0 to ${MAX_MIN_TOKEN}`);
+}
 
 /** The latest time on any node. One clock that is behind must not lower the tokens. */
 export function latestNodeTime({ cluster }: GetStatusResponse, ownMs = 0): number {

@@ -10,6 +10,7 @@ import type { ClusterConnection } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import {
   type BackupInput,
+  checkBooleans,
   type RestoreOptions,
   type RestoreResult,
   TRANSFER_OPTIONS,
@@ -19,7 +20,7 @@ import { isStorage } from "../model/storage.js";
 import { restoreIntoEmpty } from "./empty-restore.js";
 import { restoreLive } from "./live-restore.js";
 import { restoreMoment } from "./restore-moment.js";
-import { MAX_MIN_TOKEN } from "./restore-revisions.js";
+import { checkMinToken } from "./restore-revisions.js";
 import { backupSource, type RestoreSource } from "./restore-source.js";
 import { loadCheckpoint, progressKeyspaceOf } from "./restore-target.js";
 
@@ -85,20 +86,15 @@ function isLive({ existing, into }: RestoreOptions): boolean {
 
 function checkRestoreOptions(options: RestoreOptions): void {
   checkOptions(options, OPTIONS, "restore()");
-  const { minToken = 0, at, agoMs, into } = options;
+  const { at, agoMs, into } = options;
   if (![undefined, "deadline", "remaining"].includes(options.ttl)) {
     throw new TypeError('ttl must be "deadline" or "remaining"');
   }
   if (![undefined, "keep", "replace"].includes(options.existing)) {
     throw new TypeError('existing must be "keep" or "replace"');
   }
-  for (const name of ["spaceCheck", "dryRun", "acceptInDoubt", "force"] as const) {
-    if ([undefined, true, false].includes(options[name])) continue;
-    throw new TypeError(`${name} must be true or false`);
-  }
-  if (!Number.isInteger(minToken) || minToken < 0 || minToken > MAX_MIN_TOKEN) {
-    throw new RangeError(`minToken must be an integer from 0 to ${MAX_MIN_TOKEN}`);
-  }
+  checkBooleans(options, ["spaceCheck", "dryRun", "acceptInDoubt", "force"]);
+  checkMinToken(options.minToken);
   if (at !== undefined && (typeof at === "string" || !(new Date(at).getTime() > 0))) {
     throw new TypeError("at must be a valid Date, or milliseconds since the Unix epoch");
   }

@@ -1,6 +1,6 @@
 /** Keeps a standby up to date with a continuous backup. */
 
-import { backoffMs, checkOptions, onTimeoutOrAbort, reasonOf } from "@titan/platform";
+import { backoffMs, checkOptions, reasonOf } from "@titan/platform";
 import type { GetStandbyResponse } from "@titan/proto";
 import { type Feed, openFeed } from "../continuous/feed.js";
 import { isFeed } from "../continuous/location.js";
@@ -93,16 +93,6 @@ export async function followRestore(
   }
 }
 
-/** Resolves after `delayMs`. @throws the signal's reason */
-export async function pause({ clock, options }: ClusterCalls, delayMs: number): Promise<void> {
-  let cancel = (): void => {};
-  await new Promise<void>((resolve) => {
-    cancel = onTimeoutOrAbort(clock, delayMs, options.signal, resolve);
-  });
-  cancel();
-  options.signal?.throwIfAborted();
-}
-
 export function toIso(timeMs: number | undefined): string | undefined {
   return timeMs ? new Date(timeMs).toISOString() : undefined;
 }
@@ -145,7 +135,7 @@ class Restorer {
         await this.#warn(
           "the standby is being promoted: repeat titan promote if it was interrupted",
         );
-        await pause(calls, this.#pollMs);
+        await calls.pause(this.#pollMs);
       } else if (mayTakeOver || state.holder === "") heldTerm = await this.#hold(state, feed);
       else throw mismatch("another restorer has taken over this standby: run only one");
       state = await this.#persist(() => readStandby(calls));
@@ -223,7 +213,7 @@ class Restorer {
       const slowMs = idlePolls < IDLE.polls ? 0 : Math.min(IDLE.factor * this.#pollMs, IDLE.maxMs);
       const pollMs = Math.max(slowMs, Math.min(blocked + 1, 10) * this.#pollMs);
       const idleMs = result === "behind" ? 0 : pollMs;
-      await pause(this.#calls, Math.max(idleMs, Math.min(TURN.share * workedMs, TURN.maxMs)));
+      await this.#calls.pause(Math.max(idleMs, Math.min(TURN.share * workedMs, TURN.maxMs)));
       restedMs = clock.monotonicMs();
     }
   }
@@ -241,7 +231,7 @@ class Restorer {
         await this.#warn(`trying again after a failure: ${reasonOf(error)}`);
         await this.#report("waiting");
       }
-      await pause(this.#calls, backoffMs(failures + 1, BACKOFF));
+      await this.#calls.pause(backoffMs(failures + 1, BACKOFF));
     }
   }
 
@@ -253,7 +243,7 @@ class Restorer {
       clock.monotonicMs() < endMs &&
       !(await isFeed(this.#location, { signal: options.signal }))
     )
-      await pause(this.#calls, this.#pollMs);
+      await this.#calls.pause(this.#pollMs);
     return this.#openFeed();
   }
 

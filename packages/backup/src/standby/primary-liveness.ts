@@ -8,7 +8,6 @@ import type { ClusterCalls } from "../model/cluster-calls.js";
 import type { Probe } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import { readObject } from "../model/storage.js";
-import { pause } from "./follow-restore.js";
 
 /** A follower may still be storing its last cut, so what it writes at first does not count. */
 const SETTLE_MS = 500;
@@ -97,10 +96,10 @@ export async function checkStopped(
     const idle = await readObject(storage, IDLE_FILE);
     return `${after} ${idle && Buffer.from(idle).toString("hex")}`;
   };
-  await pause(calls, SETTLE_MS);
+  await calls.pause(SETTLE_MS);
   const before = await look();
   for (let leftMs = isWatchable ? quietMs : QUIET.minMs; leftMs > 0; leftMs -= POLL_MS) {
-    await pause(calls, POLL_MS);
+    await calls.pause(POLL_MS);
     if ((await look()) === before) continue;
     throw mismatch(
       `the backup is still growing, so the primary is running, and both clusters would accept writes: ${ADVICE}`,

@@ -9,10 +9,11 @@ import { needsQuorumBase } from "../format/quorum-state.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, isBackupError, mismatch } from "../model/errors.js";
+import { checkBooleans } from "../model/options.js";
 import type { BackupStorage } from "../model/storage.js";
-import { latestNodeTime, MAX_MIN_TOKEN, revisionFloorOf } from "../restore/restore-revisions.js";
+import { checkMinToken, latestNodeTime, revisionFloorOf } from "../restore/restore-revisions.js";
 import { isSuperseded } from "../restore/stepped-writer.js";
-import { pause, STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
+import { STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
 import { checkSilent, checkStopped } from "./primary-liveness.js";
 import { positionOf, StandbyLoader, toRecorded } from "./standby-loader.js";
 import { checkPrimary, readStandby, StandbyTerm, selectionWarning } from "./standby-term.js";
@@ -70,13 +71,8 @@ export async function promote(
   options: PromoteOptions = {},
 ): Promise<PromoteResult> {
   checkOptions(options, OPTIONS, "promote()");
-  const { minToken = 0 } = options;
-  if (!Number.isInteger(minToken) || minToken < 0 || minToken > MAX_MIN_TOKEN)
-    throw new RangeError(`minToken must be an integer from 0 to ${MAX_MIN_TOKEN}`);
-  for (const name of ["force", "acceptPartial"] as const) {
-    if (![undefined, true, false].includes(options[name]))
-      throw new TypeError(`${name} must be true or false`);
-  }
+  checkMinToken(options.minToken);
+  checkBooleans(options, ["force", "acceptPartial"]);
   const calls = new ClusterCalls(connection, options);
   const warnings: string[] = [];
   const warn = async (message: string): Promise<void> => {
@@ -268,7 +264,7 @@ async function betweenDeltas(calls: ClusterCalls): Promise<GetStandbyResponse> {
   for (;;) {
     const state = await readStandby(calls);
     if (state.standby?.state !== "applying" || calls.clock.monotonicMs() >= endMs) return state;
-    await pause(calls, FINISH.pollMs);
+    await calls.pause(FINISH.pollMs);
   }
 }
 

@@ -11,6 +11,7 @@ import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import { isDamage } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import { deltaChanges } from "../restore/restore-changes.js";
+import { partsOf } from "../restore/restore-moment.js";
 import type { SourcePage } from "../restore/restore-source.js";
 import type { KeyChanges } from "../restore/stepped-writer.js";
 import { pagesAt, standbyDifferences } from "./standby-differences.js";
@@ -113,7 +114,7 @@ async function load(
     ({ id }) => isWhole || base.manifest.keyspaces.some((one) => one.id === id),
   );
   async function* pages(): AsyncGenerator<SourcePage> {
-    for await (const page of pagesAt(feed, { base, cut }, chain, keyspaces)) {
+    for await (const page of pagesAt(partsOf(feed, { base, cut }, chain), keyspaces)) {
       signal.throwIfAborted();
       yield page;
     }

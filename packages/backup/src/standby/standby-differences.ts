@@ -1,27 +1,19 @@
 /** Finds what a standby must write to have the state of a backup. It writes nothing. */
 
-import type { Feed } from "../continuous/feed.js";
-import type { FeedPlan } from "../continuous/types.js";
-import type { Chain } from "../format/verify.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import { differences } from "../restore/live-comparison.js";
-import { fold } from "../restore/restore-moment.js";
+import { fold, type Parts } from "../restore/restore-moment.js";
 import type { RestoreSource, SourcePage } from "../restore/restore-source.js";
 import type { KeyChanges } from "../restore/stepped-writer.js";
 import type { StandbyTerm } from "./standby-term.js";
 
-/** The state at a cut. @param chain the opened base */
+/** The state at a cut. */
 export function pagesAt(
-  feed: Feed,
-  { base, cut }: Pick<FeedPlan, "base" | "cut">,
-  chain: Chain,
+  parts: Parts,
   keyspaces: readonly BackupKeyspace[],
 ): AsyncIterable<SourcePage> {
-  async function* deltas() {
-    for await (const delta of feed.deltas(base.from, cut.sequence)) yield* delta.pages();
-  }
   // As of time 0, no key has expired: only the primary decides that.
-  return fold({ base: () => chain.pages(), deltas }, { keyspaces, prefix: Buffer.alloc(0) }, 0);
+  return fold(parts, { keyspaces, prefix: Buffer.alloc(0) }, 0);
 }
 
 /**

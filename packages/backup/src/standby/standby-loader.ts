@@ -18,6 +18,7 @@ import { hasCode, isDamage } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import type { BackupStorage } from "../model/storage.js";
 import { deltaChanges } from "../restore/restore-changes.js";
+import { partsOf } from "../restore/restore-moment.js";
 import { isUrl } from "../storage/open-storage.js";
 import { copyOf, type QuorumCopy, updateQuorumCopy } from "./quorum-copies.js";
 import { type Changes, withStaged } from "./staged-changes.js";
@@ -277,7 +278,7 @@ export class StandbyLoader {
 
   async #load({ base, cut, catalog: saved }: FeedPlan, chain: Chain): Promise<void> {
     const [feed, term, { keyspaces }] = [this.#feed, this.#term, saved];
-    const pages = () => pagesAt(feed, { base, cut }, chain, keyspaces);
+    const pages = () => pagesAt(partsOf(feed, { base, cut }, chain), keyspaces);
     const position = {
       feedId: feed.identity.id,
       load: `${term.number}/${base.name}`,
