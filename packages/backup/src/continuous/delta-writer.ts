@@ -12,6 +12,8 @@ const FRAME_BYTES = 1024 * 1024;
 const PART_BYTES = 8 * 1024 * 1024;
 const NOTHING = new Uint8Array(0);
 
+type Page = Pick<ListChangesResponse, "changes" | "count" | "bytes">;
+
 /** Until {@link DeltaWriter.close} has succeeded, no reader knows of the delta. */
 export class DeltaWriter {
   changes = 0;
@@ -98,11 +100,7 @@ export class DeltaWriter {
     this.bytes = 0;
   }
 
-  async add({
-    changes,
-    count,
-    bytes,
-  }: Pick<ListChangesResponse, "changes" | "count" | "bytes">): Promise<void> {
+  async add({ changes, count, bytes }: Page): Promise<void> {
     if (count === 0) return;
     this.changes += count;
     this.bytes += bytes;

@@ -1,6 +1,6 @@
 /** Checks, at a bounded rate, that the latest moment of a follower's feed can be restored. */
 
-import type { ClusterCalls } from "../model/cluster-calls.js";
+import type { Timers } from "@titan/platform";
 import type { VerifyOptions } from "../model/options.js";
 import { saveFindings, toDamage } from "./damage.js";
 import { Feed } from "./feed.js";
@@ -24,17 +24,13 @@ export class FeedChecker {
   /** Whether a check has read every byte. */
   hasRead = false;
   readonly #store: FeedStore;
-  readonly #clock: ClusterCalls["clock"];
+  readonly #clock: Timers;
   readonly #feed: Feed;
   /** By the monotonic clock. */
   #checkAtMs = -Infinity;
   #readAtMs = -Infinity;
 
-  constructor(
-    store: FeedStore,
-    clock: ClusterCalls["clock"],
-    { encryptionKey, signal }: VerifyOptions,
-  ) {
+  constructor(store: FeedStore, clock: Timers, { encryptionKey, signal }: VerifyOptions) {
     this.#store = store;
     this.#clock = clock;
     this.#feed = new Feed(store, { encryptionKey, signal });

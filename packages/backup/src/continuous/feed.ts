@@ -65,7 +65,6 @@ export async function openStore(
 export class Feed {
   readonly location: string;
   readonly identity: FeedIdentity;
-  readonly isEncrypted: boolean;
   readonly #store: FeedStore;
   readonly #options: VerifyOptions;
   #emptyPolls = 0;
@@ -74,7 +73,6 @@ export class Feed {
   constructor(store: FeedStore, options: VerifyOptions) {
     this.location = store.storage.location;
     this.identity = store.identity;
-    this.isEncrypted = store.isEncrypted;
     this.#store = store;
     this.#options = options;
   }

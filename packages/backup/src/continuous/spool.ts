@@ -14,16 +14,15 @@
  * killed. The next one spools cut 10 after them. It finds that 7 did arrive, and uploads 8 to 10.
  */
 
-import { backoffMs, reasonOf, unlessAborted, waitFor } from "@titan/platform";
+import { backoffMs, reasonOf, type Timers, unlessAborted, waitFor } from "@titan/platform";
 import { DELTAS, deltaName, parseDeltaName, partName } from "../format/feed-names.js";
-import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isPermanent } from "../model/errors.js";
 import { type BackupStorage, readObject, type StoredObject } from "../model/storage.js";
 import { memoryStorage } from "../storage/memory-storage.js";
 import { type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
 
 export interface SpoolDeps {
-  readonly clock: ClusterCalls["clock"];
+  readonly clock: Timers;
   readonly target: FeedStore;
   readonly local: BackupStorage;
   readonly maxBytes: number;

@@ -6,8 +6,8 @@
  * writable one in its place. For a while, that counts as an outage, so the follower spools.
  */
 
+import type { Timers } from "@titan/platform";
 import { FEED_FILE } from "../format/feed-names.js";
-import type { ClusterCalls } from "../model/cluster-calls.js";
 import { BackupError, mismatch, permanent } from "../model/errors.js";
 import { locationOf } from "../model/storage.js";
 import { DirectoryStorage } from "../storage/directory-storage.js";
@@ -21,7 +21,7 @@ export interface GuardedTarget {
   readonly check: () => Promise<void>;
 }
 
-export function guardTarget(store: FeedStore, clock: ClusterCalls["clock"]): GuardedTarget {
+export function guardTarget(store: FeedStore, clock: Timers): GuardedTarget {
   const { storage } = store;
   const isDirectory = storage instanceof DirectoryStorage;
   const header = locationOf(storage, FEED_FILE);

@@ -1,9 +1,9 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
+import type { CallOptions } from "@titan/kv-common";
 import { sleep, waitFor } from "@titan/platform";
 import type { GetStatusResponse, KeyspaceQuota } from "@titan/proto";
 import {
-  type CallOptions,
   type ClusterConnection,
   isClientError,
   type Method,

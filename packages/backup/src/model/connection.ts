@@ -1,7 +1,7 @@
 /** All that this package needs from a client of the cluster. `@titan/client/backup` supplies it. */
 
-import { CLIENT_ERROR_MARK } from "@titan/kv-common";
-import type { Random } from "@titan/platform";
+import { type CallOptions, CLIENT_ERROR_MARK } from "@titan/kv-common";
+import type { Random, Timers } from "@titan/platform";
 import type { Methods } from "@titan/proto";
 
 export type Method = keyof Methods;
@@ -9,18 +9,9 @@ export type RequestOf<M extends Method> = ReturnType<Methods[M]["requestType"]["
 export type ResponseOf<M extends Method> = ReturnType<Methods[M]["responseType"]["decode"]>;
 export type QuorumLevel = "one" | "quorum" | "all";
 
-export interface CallOptions {
-  readonly timeoutMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-
 /** Its calls retry until their deadline, and then fail with a {@link ClientError}. */
 export interface ClusterConnection {
-  readonly clock: {
-    monotonicMs(): number;
-    wallMs?(): number;
-    schedule(delayMs: number, callback: () => void): () => void;
-  };
+  readonly clock: Timers & { wallMs?(): number };
   readonly random: Pick<Random, "nextInt">;
   /** The addresses that the user gave. */
   readonly endpoints: readonly string[];

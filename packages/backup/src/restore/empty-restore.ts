@@ -29,6 +29,7 @@ import {
   RestoreTarget,
 } from "./restore-target.js";
 import {
+  BATCH,
   BATCHES_IN_FLIGHT,
   type KeyChanges,
   type Scope,
@@ -37,8 +38,6 @@ import {
   type Write,
 } from "./stepped-writer.js";
 
-const BATCH_BYTES = 512 * 1024;
-const BATCH_KEYS = 2048;
 const BATCHES_PER_CHECKPOINT = 16;
 
 interface Job extends Pick<RestorePipeline, "calls" | "source" | "options" | "cluster"> {
@@ -61,9 +60,8 @@ export async function restoreIntoEmpty(
     ...choose(source, options),
     isWholeCluster: isEverything(toSelection(options)) && isEverything(manifest.selection),
     ttl: options.ttl ?? "deadline",
-    ...(progressKeyspace !== undefined && { progressKeyspace }),
   };
-  const target = new RestoreTarget(calls, plan);
+  const target = new RestoreTarget(calls, plan, progressKeyspace);
   const cluster = await inspectTarget(calls, false);
   const pipeline = new RestorePipeline(calls, source, options, cluster);
   const saved = await target.check(options.resume === true, cluster);
@@ -216,8 +214,8 @@ async function* checkpointed(job: Job, progress: Checkpoint) {
 /** The writes that are left. At each yield, `progress` covers that batch and those before it. */
 async function* batches({ calls, source, plan, cluster }: Job, progress: Checkpoint) {
   const [{ limits }, { aheadMs }] = [cluster.status, cluster];
-  const maxBytes = Math.min(BATCH_BYTES, limits?.batchBytes ?? BATCH_BYTES);
-  const maxKeys = Math.min(BATCH_KEYS, limits?.batchOperations ?? BATCH_KEYS);
+  const maxBytes = Math.min(BATCH.batchBytes, limits?.batchBytes ?? Infinity);
+  const maxKeys = Math.min(BATCH.batchOperations, limits?.batchOperations ?? Infinity);
   const names = new Map(plan.keyspaces.map(({ id, name }) => [id, name]));
   const { prefix } = plan;
   let toSkip = progress.position;

@@ -14,8 +14,6 @@ export interface RestorePlan {
   readonly prefix: Buffer;
   readonly isWholeCluster: boolean;
   readonly ttl: "deadline" | "remaining";
-  /** The keyspace for the progress. @default named after the other fields */
-  readonly progressKeyspace?: string;
 }
 
 export interface Checkpoint {
@@ -45,6 +43,9 @@ export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 
 const DEFAULT_KEYSPACE = "default";
 const CHECKPOINT_KEY = "checkpoint";
 const MAX_KEYSPACES = 1024;
+const NOT_EMPTY_ADVICE =
+  ": put back the missing keys with --only-missing, restore beside them with " +
+  "--into KEYSPACE, overwrite and delete them with --replace, or restore into a new cluster";
 
 /**
  * Prepares a cluster for a restore, and keeps the progress there, in a keyspace that is named
@@ -58,10 +59,11 @@ export class RestoreTarget {
   readonly #plan: RestorePlan;
   readonly #name: string;
 
-  constructor(calls: ClusterCalls, plan: RestorePlan) {
+  /** @param name the keyspace for the progress, by default named after the plan */
+  constructor(calls: ClusterCalls, plan: RestorePlan, name: string = progressKeyspaceOf(plan)) {
     this.#calls = calls;
     this.#plan = plan;
-    this.#name = plan.progressKeyspace ?? progressKeyspaceOf(plan);
+    this.#name = name;
   }
 
   /**
@@ -88,7 +90,7 @@ export class RestoreTarget {
       const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
       if (!isResumed && saved && quorum && down !== undefined) throw holderDown(down, name);
       if (!isResumed && (saved || this.#plan.isWholeCluster))
-        await this.#checkEmpty(name, quorum && level);
+        await checkEmpty(this.#calls, name, this.#plan.prefix, quorum && level, NOT_EMPTY_ADVICE);
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
       const difference = `keyspace "${name}" has a different default TTL than in the backup`;
       if (!isResumed && this.#plan.prefix.length === 0) {
@@ -174,13 +176,6 @@ export class RestoreTarget {
   async finish(): Promise<void> {
     const { connection, options } = this.#calls;
     await connection.dropKeyspace(this.#name, options).catch(unless("KEYSPACE_UNKNOWN"));
-  }
-
-  async #checkEmpty(keyspace: string, consistency: QuorumLevel | undefined): Promise<void> {
-    const advice =
-      ": put back the missing keys with --only-missing, restore beside them with " +
-      "--into KEYSPACE, overwrite and delete them with --replace, or restore into a new cluster";
-    await checkEmpty(this.#calls, keyspace, this.#plan.prefix, consistency, advice);
   }
 }
 

@@ -19,7 +19,7 @@ interface BatchLimits {
   readonly batchOperations: number;
 }
 
-const BATCH: BatchLimits = { batchBytes: 512 * 1024, batchOperations: 2048 };
+export const BATCH: BatchLimits = { batchBytes: 512 * 1024, batchOperations: 2048 };
 export const BATCHES_IN_FLIGHT = 4;
 const FENCES_IN_FLIGHT = 16;
 /** A fence at this position only reads. */
