@@ -4,6 +4,7 @@ import { ascending, quantile } from "./figures.js";
 
 export const VALUE = Buffer.alloc(100, "v");
 export const KEYS: readonly Buffer[] = Array.from({ length: 3_000 }, (_, at) => keyOf(at, 3_000));
+export const BATCH_PUTS = 1_000;
 
 const RETRY_PAUSE_MS = 5;
 const PROBE_DEADLINE_MS = 250;
@@ -19,11 +20,26 @@ export interface Store {
   get(key: Buffer): Promise<unknown>;
 }
 
+/** The further calls with which Titan and etcd are compared. */
+export interface Client extends Store {
+  putMany(entries: readonly { key: Buffer; value: Buffer }[]): Promise<unknown>;
+  /** Reads keys and values, and returns their number. */
+  readonly list: (prefix: string, limit?: number) => Promise<number>;
+  /** Resolves once the watch has started. It ends with its client. */
+  watch(prefix: string, onPut: () => void): Promise<void>;
+}
+
 export type Measurement = Readonly<Record<"calls" | "opsPerSecond" | "p50Ms" | "p99Ms", number>>;
 
 /** Gives each of `count` keys of 16 bytes once, out of order. */
 export function keyOf(number: number, count: number): Buffer {
   return Buffer.from(`key-${String((number * 7919) % count).padStart(12, "0")}`);
+}
+
+/** The puts of one of the batches that load `count` keys. */
+export function batchOf(batch: number, count: number) {
+  const putOf = (at: number) => ({ type: "put", key: keyOf(at, count), value: VALUE }) as const;
+  return Array.from({ length: BATCH_PUTS }, (_, at) => putOf(batch * BATCH_PUTS + at));
 }
 
 /** Takes the items of a list in turn. */

@@ -2,6 +2,7 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type * as bitcask from "@titan/bitcask";
+import type { NodeSqlite } from "../embedded/engines/sqlite-engine.js";
 
 export interface User {
   readonly name: string;
@@ -50,16 +51,6 @@ interface Level {
   getSync(key: string): User;
   iterator(range: object): AsyncIterable<unknown> & { all(): Promise<unknown[]> };
   close(): unknown;
-}
-
-interface Sqlite {
-  exec(source: string): void;
-  prepare(source: string): {
-    run(...values: string[]): unknown;
-    get(...values: string[]): { v: string };
-    all(...values: string[]): { v: string }[];
-  };
-  close(): void;
 }
 
 const endOf = (prefix: string): string => `${prefix.slice(0, -1)};`;
@@ -125,16 +116,14 @@ async function openLevel(location: Location): Promise<Store> {
 }
 
 function openSqlite(location: Location): Store {
-  const { DatabaseSync } = load(location, "node:sqlite") as {
-    DatabaseSync: new (path: string) => Sqlite;
-  };
+  const { DatabaseSync } = load(location, "node:sqlite") as NodeSqlite;
   const db = new DatabaseSync(join(location.directory, "data.db"));
   db.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL");
   db.exec("CREATE TABLE IF NOT EXISTS kv (k TEXT PRIMARY KEY, v TEXT) WITHOUT ROWID");
   const upsert = db.prepare("INSERT OR REPLACE INTO kv VALUES (?, ?)");
   const select = db.prepare("SELECT v FROM kv WHERE k = ?");
   const range = db.prepare("SELECT k, v FROM kv WHERE k >= ? AND k < ?");
-  const decode = ({ v }: { v: string }) => JSON.parse(v) as User;
+  const decode = (row: unknown) => JSON.parse((row as { v: string }).v) as User;
   const get = (key: string): User => decode(select.get(key));
   const put = (key: string, value: User): unknown => upsert.run(key, JSON.stringify(value));
   return {

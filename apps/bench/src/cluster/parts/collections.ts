@@ -2,9 +2,11 @@
  * GeoNames' cities with two indexes. Embedded, `@titan/collections` is compared with node:sqlite, and
  * in a cluster with the same indexes maintained by hand.
  */
+
 import { join } from "node:path";
 import { Bitcask, type KeyValueStore } from "@titan/bitcask";
 import { openCollection, unchecked } from "@titan/collections";
+import type { NodeSqlite, SqliteDatabase } from "../../embedded/engines/sqlite-engine.js";
 import { loadPeer, preparePeers } from "../../embedded/peers.js";
 import { fixed, table } from "../../figures.js";
 import { measure, pick } from "../../load.js";
@@ -21,12 +23,7 @@ interface Subject {
   top(country: string): unknown;
 }
 
-interface Sqlite {
-  exec(sql: string): void;
-  prepare(sql: string): Record<"run" | "all", (...values: unknown[]) => { v: string }[]>;
-}
-
-function sqlite(db: Sqlite, name: string): Subject {
+function sqlite(db: SqliteDatabase, name: string): Subject {
   db.exec(`pragma journal_mode = wal; pragma synchronous = full;
     create table ${name}(id integer primary key, country, population, name, v);
     create index ${name}_size on ${name}(country, population); create index ${name}_name on ${name}(name)`);
@@ -41,7 +38,7 @@ function sqlite(db: Sqlite, name: string): Subject {
         insert.run(one.cityId, one.country, one.population, one.name, JSON.stringify(one));
       db.exec("commit");
     },
-    top: (country) => top.all(country).map(({ v }): unknown => JSON.parse(v)),
+    top: (country) => (top.all(country) as { v: string }[]).map(({ v }): unknown => JSON.parse(v)),
   };
 }
 
@@ -66,11 +63,8 @@ function byHand(db: KeyValueStore<unknown>, name: string): Subject {
   return {
     save: (cities) =>
       db.transaction(async (tx) => {
-        const old = (await tx.getMany(cities.map((one) => keyOf(one.cityId)))) as (
-          | City
-          | undefined
-        )[];
-        for (const one of old) if (one) for (const key of entriesOf(one)) tx.delete(key);
+        const old = await tx.getMany(cities.map((one) => keyOf(one.cityId)));
+        for (const one of old) if (one) for (const key of entriesOf(one as City)) tx.delete(key);
         for (const one of cities) {
           tx.put(keyOf(one.cityId), one);
           for (const key of entriesOf(one)) tx.put(key, one.cityId);
@@ -138,18 +132,12 @@ export const collections: Part = async (stage) => {
   const all = { cities, callers: [1], ms };
   let theirs: Cell[][] | undefined;
   if (hasSqlite) {
-    const { DatabaseSync } = loadPeer("node:sqlite") as {
-      DatabaseSync: new (file: string) => Sqlite;
-    };
+    const { DatabaseSync } = loadPeer("node:sqlite") as NodeSqlite;
     const db = new DatabaseSync(join(directory, "sqlite"));
     theirs = cellsOf("node:sqlite", (name) => sqlite(db, name), all);
   }
-  await compare(
-    "Embedded",
-    "node:sqlite",
-    cellsOf("store", (name) => collection(store, name), all),
-    theirs,
-  );
+  const embedded = cellsOf("store", (name) => collection(store, name), all);
+  await compare("Embedded", "node:sqlite", embedded, theirs);
   await store.close();
 
   const titan = await Titan.start(stage);
@@ -157,12 +145,8 @@ export const collections: Part = async (stage) => {
   const client = (await titan.connect()).view<unknown>({ values: "json" });
   const some = { cities: cities.slice(0, CLUSTER_CITIES), callers: [1, 16], ms };
   const ours = cellsOf("cluster", (name) => collection(client, name), some);
-  await compare(
-    "Cluster",
-    "by hand",
-    ours,
-    cellsOf("by hand", (name) => byHand(client, name), some),
-  );
+  const manual = cellsOf("by hand", (name) => byHand(client, name), some);
+  await compare("Cluster", "by hand", ours, manual);
   return table(
     ["Records or queries per second", "Titan", "Peer", "Peer's name", "Titan ÷ peer"],
     rows,

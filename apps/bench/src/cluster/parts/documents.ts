@@ -1,7 +1,7 @@
 /** A bulk load of 1 KiB values and then calls at a fixed rate, compared with etcd. */
 import { randomBytes } from "node:crypto";
 import { fixed, table } from "../../figures.js";
-import { type Call, keyOf, measureOpen, pick, repeat, type Store } from "../../load.js";
+import { type Call, type Client, keyOf, measureOpen, pick, repeat } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { connectEtcd3 } from "../servers/npm-clients.js";
 import { cpuPerCall } from "../servers/process-cost.js";
@@ -13,9 +13,7 @@ const VALUES = Array.from({ length: 512 }, () => randomBytes(1_024));
 const LOAD = { keys: 60_000, perCall: 100, callers: 4 };
 const STEADY = { perSecond: 400, warmUpMs: 10_000, durationFactor: 20 };
 
-interface Subject extends Store {
-  putMany(entries: readonly { key: Buffer; value: Buffer }[]): Promise<unknown>;
-}
+type Subject = Pick<Client, "put" | "get" | "putMany">;
 
 export const documents: Part = async (stage) => {
   const titan = await Titan.start(stage);

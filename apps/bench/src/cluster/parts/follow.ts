@@ -2,7 +2,16 @@
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { fixed, table } from "../../figures.js";
-import { type Call, keyOf, measure, measureOpen, repeat, VALUE } from "../../load.js";
+import {
+  BATCH_PUTS,
+  batchOf,
+  type Call,
+  keyOf,
+  measure,
+  measureOpen,
+  repeat,
+  VALUE,
+} from "../../load.js";
 import { startWorker } from "../../processes.js";
 import { cpuMicros } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
@@ -10,7 +19,6 @@ import type { Part } from "../stage.js";
 import type { startBackupFollower } from "../workers/follower.js";
 
 const PEAK_CALLERS = 1024;
-const BATCH_PUTS = 1_000;
 /** An open loop keeps every latency, so a long one runs in steps. */
 const STEP_MS = 10_000;
 const MAX_PLAIN_MS = 60_000;
@@ -23,10 +31,7 @@ export function follow(keys: number): Part {
     const titan = await Titan.start(stage);
     await titan.leaders();
     const client = await titan.connect();
-    const putOf = (at: number) => ({ type: "put", key: keyOf(at, keys), value: VALUE }) as const;
-    const load = (batch: number) =>
-      client.batch(Array.from({ length: BATCH_PUTS }, (_, at) => putOf(batch * BATCH_PUTS + at)));
-    await repeat(load, 1, keys / BATCH_PUTS);
+    await repeat((batch) => client.batch(batchOf(batch, keys)), 1, keys / BATCH_PUTS);
     // A delta has a key once, so no key is written twice within one.
     let puts = 0;
     const put: Call = () => client.put(keyOf(puts++, keys), VALUE);

@@ -1,5 +1,5 @@
 /** Listings by prefix through the SDK, compared with the etcd3 package. */
-import { measure, repeat, type Store, VALUE } from "../../load.js";
+import { type Client, measure, repeat, VALUE } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { connectEtcd3 } from "../servers/npm-clients.js";
 import type { Servers } from "../servers/process-cost.js";
@@ -12,9 +12,6 @@ const KEYS_PER_USER = 10;
 const WARM_UP_MS = 5_000;
 /** The SDK changes its node after 64 scans, and each node must have run the code. */
 const WARM_UP_CALLS = 3 * 64;
-
-/** Reads keys and values, and returns their number. */
-type List = (prefix: string, limit?: number) => Promise<number>;
 
 const userOf = (sequence: number): string =>
   `user:${String((sequence * 7919) % USERS).padStart(4, "0")}:`;
@@ -29,12 +26,12 @@ export const listings: Part = async (stage) => {
   const titan = await Titan.start(stage);
   await titan.leaders();
   const db = await titan.connect();
-  const list: List = async (prefix, limit) => {
+  const list: Client["list"] = async (prefix, limit) => {
     let rows = 0;
     for await (const { value } of db.entries({ prefix, limit })) if (value.length > 0) rows += 1;
     return rows;
   };
-  const put: Store["put"] = (key, value) => db.put(key, value);
+  const put: Client["put"] = (key, value) => db.put(key, value);
   const subjects = [{ store: "Titan", pids: titan.pids, list, put }];
   const etcd = await Etcd.start(stage);
   if (etcd !== undefined) {

@@ -4,7 +4,7 @@ import { KvServiceDefinition } from "@titan/proto";
 import { type Channel, createChannel, createClient, waitForChannelReady } from "nice-grpc";
 import { syncDirectory } from "../../embedded/disk.js";
 import { fixed, table } from "../../figures.js";
-import { keyOf, repeat, untilAnswered, VALUE } from "../../load.js";
+import { BATCH_PUTS, batchOf, keyOf, repeat, untilAnswered, VALUE } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { etcdKv } from "../servers/etcd-rpc.js";
 import { cpuMicros } from "../servers/process-cost.js";
@@ -13,7 +13,6 @@ import type { Part, Stage } from "../stage.js";
 
 /** The last keys are put one by one, which fills the Raft log. Batches load the others faster. */
 const SINGLE_PUTS = 100_000;
-const BATCH_PUTS = 1_000;
 const ETCD_TXN_PUTS = 100;
 
 type End = "kill" | "terminate";
@@ -36,12 +35,8 @@ async function sampleTitan(stage: Stage, count: number): Promise<void> {
   const keys = await titan.keyOfEachShard();
   const client = await titan.connect();
   const batched = count - SINGLE_PUTS;
-  const loadBatch = (batch: number) => {
-    const puts = Array.from({ length: BATCH_PUTS }, (_, at) => {
-      return { type: "put", key: keyOf(batch * BATCH_PUTS + at, count), value: VALUE } as const;
-    });
-    return untilAnswered(() => client.batch(puts, { allowNonAtomic: true }));
-  };
+  const loadBatch = (batch: number) =>
+    untilAnswered(() => client.batch(batchOf(batch, count), { allowNonAtomic: true }));
   await repeat(loadBatch, 4, batched / BATCH_PUTS);
   const load = (at: number) => {
     const put = () => client.put(keyOf(batched + at, count), VALUE);

@@ -4,12 +4,20 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "@titan/testkit";
 import { fixed, table } from "../../figures.js";
-import { type Call, keyOf, observe, repeat, untilAnswered, VALUE } from "../../load.js";
+import {
+  BATCH_PUTS,
+  batchOf,
+  type Call,
+  keyOf,
+  observe,
+  repeat,
+  untilAnswered,
+  VALUE,
+} from "../../load.js";
 import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
 const INDEXES = ["memory", "disk"] as const;
-const BATCH_PUTS = 1_000;
 const CALLERS = 8;
 /** Callers pause, so that their overwrites add little to the disk use. */
 const THINK_MS = 20;
@@ -42,12 +50,7 @@ async function sampleSplit(stage: Stage, index: string, count: number): Promise<
   const titan = await Titan.start(stage, ["--shards", "1", "--index", index]);
   await titan.leaders();
   const client = await titan.connect();
-  const loadBatch = (batch: number) => {
-    const puts = Array.from({ length: BATCH_PUTS }, (_, at) => {
-      return { type: "put", key: keyOf(batch * BATCH_PUTS + at, count), value: VALUE } as const;
-    });
-    return untilAnswered(() => client.batch(puts));
-  };
+  const loadBatch = (batch: number) => untilAnswered(() => client.batch(batchOf(batch, count)));
   await repeat(loadBatch, 4, count / BATCH_PUTS);
   let longestMs = 0;
   const call: Call = async (sequence) => {

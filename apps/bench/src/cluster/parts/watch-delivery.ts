@@ -1,6 +1,6 @@
 /** Puts that many watches receive, compared with the etcd3 package. */
 import { fixed } from "../../figures.js";
-import { measure, type Store, VALUE } from "../../load.js";
+import { type Client, measure, VALUE } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { connectEtcd3 } from "../servers/npm-clients.js";
 import { residentBytes, type Servers } from "../servers/process-cost.js";
@@ -11,10 +11,7 @@ import { versusEtcd } from "../versus.js";
 const WATCHES_PER_CLIENT = 100;
 const WARM_UP_MS = 8_000;
 
-interface Watcher extends Pick<Store, "put"> {
-  /** Resolves once the watch has started. It ends with its client. */
-  watch(prefix: string, onPut: () => void): Promise<unknown>;
-}
+type Watcher = Pick<Client, "put" | "watch">;
 
 interface Subject {
   readonly pids: readonly number[];

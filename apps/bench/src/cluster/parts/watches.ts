@@ -1,7 +1,7 @@
 /** What writes cost beside watches of other keys. */
 import { fixed, table } from "../../figures.js";
 import { measure } from "../../load.js";
-import { cpuMicros } from "../servers/process-cost.js";
+import { cpuPerCall } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part } from "../stage.js";
 
@@ -13,10 +13,10 @@ export const watches: Part = async (stage) => {
   const titan = await Titan.start(stage);
   const [writer, watcher] = [await titan.connect(), await titan.connect()];
   const write = async (ms = stage.settings.ms) => {
-    const before = cpuMicros(titan.pids);
     const put = (sequence: number) => writer.put(`written/${sequence % 10_000}`, VALUE);
-    const { calls, opsPerSecond } = await measure(put, CALLERS, ms);
-    return { opsPerSecond, cpuMicros: (cpuMicros(titan.pids) - before) / calls };
+    const run = () => measure(put, CALLERS, ms);
+    const { opsPerSecond, cpuMicros } = await cpuPerCall({ pids: titan.pids, run });
+    return { opsPerSecond, cpuMicros };
   };
   const writeWatched = async () => {
     const all = Array.from({ length: WATCHES }, (_, at) =>

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { freeAddress } from "@titan/testkit";
 import { plus, type Transfer } from "../../bank.js";
 import { PEERS_DIRECTORY } from "../../checkout.js";
-import type { Store } from "../../load.js";
+import type { Client, Store } from "../../load.js";
 import { adopt } from "../../processes.js";
 import type { Stage } from "../stage.js";
 
@@ -63,12 +63,7 @@ function load<Name extends keyof Clients>(name: Name): Clients[Name] {
   return createRequire(join(cwd, "package.json"))(name) as Clients[Name];
 }
 
-interface EtcdClient extends Store {
-  readonly transfer: Transfer;
-  putMany(entries: readonly { key: Buffer; value: Buffer }[]): Promise<unknown>;
-  readonly list: (prefix: string, limit?: number) => Promise<number>;
-  watch(prefix: string, onPut: () => void): Promise<void>;
-}
+type EtcdClient = Client & { readonly transfer: Transfer };
 
 export function connectEtcd3(stage: Stage, addresses: readonly string[]): EtcdClient {
   const hosts = addresses.map((address) => `http://${address}`);

@@ -7,7 +7,7 @@ import { TurnBatcher } from "./turn-batcher.js";
 
 type Driver<Statement> = new (file: string) => SqliteDatabase<Statement>;
 
-interface SqliteDatabase<Statement = unknown> {
+export interface SqliteDatabase<Statement = unknown> {
   exec(source: string): unknown;
   prepare(source: string): SqliteStatement & Statement;
   close(): void;
@@ -17,6 +17,10 @@ interface SqliteStatement {
   get(...values: readonly unknown[]): unknown;
   run(...values: readonly unknown[]): unknown;
   all(...values: readonly unknown[]): unknown[];
+}
+
+export interface NodeSqlite {
+  readonly DatabaseSync: Driver<{ setReturnArrays(isOn: boolean): void }>;
 }
 
 /** Each driver has its own way to return rows without their column names, which is faster. */
@@ -39,9 +43,7 @@ export function openBetterSqlite(settings: EngineSettings): Engine {
 }
 
 export function openNodeSqlite(settings: EngineSettings): Engine {
-  const { DatabaseSync } = loadPeer("node:sqlite") as {
-    DatabaseSync: Driver<{ setReturnArrays(isOn: boolean): void }>;
-  };
+  const { DatabaseSync } = loadPeer("node:sqlite") as NodeSqlite;
   const db = open(DatabaseSync, settings);
   const [select, range] = [db.prepare(SELECT), db.prepare(RANGE)];
   for (const statement of [select, range]) statement.setReturnArrays(true);
