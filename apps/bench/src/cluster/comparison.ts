@@ -6,8 +6,8 @@ import type { Figures, Sampler } from "./stage.js";
 const RATES = ["opsPerSecond", "perCpuSecond", "perSync"];
 /** Counts of failed calls. They are summed, since a median would hide rare ones. */
 const FAILURES = ["failed", "failures"];
-/** Calls grow with a sample's duration, and a busier core is neither better nor worse. */
-const UNCOMPARED = ["calls", "node", "mainThread", "client"];
+/** Calls grow with a sample's duration. */
+const UNCOMPARED = ["calls"];
 
 const SIDES = ["before", "now"] as const;
 type Side = (typeof SIDES)[number];

@@ -29,8 +29,8 @@ export interface Row {
   readonly unit: Unit;
   /** The only peers that are run for it. @default all */
   readonly peers?: readonly PeerName[];
-  /** Its position in a separate table that shows only Titan. */
-  readonly grid?: { readonly title: string; readonly line: string; readonly column: string };
+  /** Its position in the table of latencies during a merge, which shows only Titan. */
+  readonly grid?: { readonly line: string; readonly column: string };
 }
 
 const SMALL: Dataset = { name: "100 B", suffix: "", keysFactor: 1, valueBytes: 100 };
@@ -90,7 +90,7 @@ function mergeLatencies(call: "put" | "get", unit: "ms" | "times"): Row[] {
     const metric = `${call} ${column}${unit === "ms" ? " ms" : ""}`;
     const id = `merge-${metric.toLowerCase().replaceAll(" ", "-")}`;
     const label = `${call} during a merge, ${column}${unit === "ms" ? "" : ", relative to no merge"}`;
-    const grid = { title: "Latency during a merge", line, column };
+    const grid = { line, column };
     return row(id, label, { kind: "merge-latency" }, { ...TITAN_ONLY, metric, unit, grid });
   });
 }

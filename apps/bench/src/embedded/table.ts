@@ -27,27 +27,25 @@ export function toMarkdown(options: Arguments, outcome: Outcome): string {
     return [
       `### ${fixed(options.keys * dataset.keysFactor)} keys, values of ${dataset.valueBytes} B`,
       table(head, rows.filter((row) => isPaired || row.grid === undefined).map(toLine)),
-      ...(isPaired ? [] : gridTables(rows, outcome)),
+      ...(isPaired ? [] : mergeTable(rows, outcome)),
     ];
   });
   return [...sections, ...outcome.failures].join("\n\n");
 }
 
-/** The titles of these tables state the units, so the cells omit them. */
-function gridTables(rows: readonly Row[], outcome: Outcome): string[] {
+/** The titles of its lines state the units, so the cells omit them. @returns at most one table */
+function mergeTable(rows: readonly Row[], outcome: Outcome): string[] {
   const cells = rows.flatMap((row) => (row.grid === undefined ? [] : [{ ...row.grid, row }]));
-  return [...new Set(cells.map((cell) => cell.title))].map((title) => {
-    const own = cells.filter((cell) => cell.title === title);
-    const columns = [...new Set(own.map((cell) => cell.column))];
-    const lines = [...new Set(own.map((cell) => cell.line))].map((line) => [
-      line,
-      ...columns.map((column) => {
-        const row = own.find((cell) => cell.line === line && cell.column === column)?.row;
-        return row === undefined ? "–" : cellOf(row, "titan", outcome).replace(/×| .*/, "");
-      }),
-    ]);
-    return table([title, ...columns], lines);
-  });
+  if (cells.length === 0) return [];
+  const columns = [...new Set(cells.map((cell) => cell.column))];
+  const lines = [...new Set(cells.map((cell) => cell.line))].map((line) => [
+    line,
+    ...columns.map((column) => {
+      const row = cells.find((cell) => cell.line === line && cell.column === column)?.row;
+      return row === undefined ? "–" : cellOf(row, "titan", outcome).replace(/×| .*/, "");
+    }),
+  ]);
+  return [table(["Latency during a merge", ...columns], lines)];
 }
 
 function cellOf(row: Row, store: StoreName, { figures }: Outcome): string {
