@@ -71,16 +71,12 @@ export function registerIndexes(context: Context, options: CallOptions): Promise
 /** @throws CollectionError with examples if records do not fit the index, which is then dropped */
 export async function buildIndex(
   context: Context,
-  { id, name }: StoredIndex,
+  building: StoredIndex,
   { onProgress, ...options }: BuildOptions,
 ): Promise<void> {
   const { layout } = context;
-  const problems = await fillIndex(
-    context,
-    id,
-    options,
-    onProgress && ((done, total) => onProgress({ index: name, done, total })),
-  );
+  const { id, name } = building;
+  const problems = await fillIndex(context, building, options, onProgress);
   const examples = problems.slice(0, MAX_EXAMPLES).map(({ message }) => `\n- ${message}`);
   const failure: Failure | undefined = problems[0] && {
     code: problems[0].type === "duplicate" ? "COLLECTION_DUPLICATE" : "COLLECTION_NOT_INDEXABLE",
@@ -112,9 +108,9 @@ export async function buildIndex(
 /** Adds the entries of the existing records, and returns examples of those that do not fit. */
 async function fillIndex(
   context: Context,
-  id: string,
+  { id, name }: StoredIndex,
   options: CallOptions,
-  report: ((done: number, total: number) => void) | undefined,
+  onProgress: BuildOptions["onProgress"],
 ): Promise<Problem[]> {
   const { store, layout } = context;
   const key = layout.buildKey(id);
@@ -138,7 +134,7 @@ async function fillIndex(
     return reached;
   };
   let done = saved?.done ?? 0;
-  const total = done + (report === undefined ? 0 : await countKeys(context, job));
+  const total = done + (onProgress === undefined ? 0 : await countKeys(context, job));
   let examples: Problem[] = [];
   for await (const { keys, problems } of sweep(context, job)) {
     examples = examples.concat(problems);
@@ -149,7 +145,7 @@ async function fillIndex(
     ({ after: job.after, done } = await retrying(() =>
       store.transaction((tx) => save(tx, reached), { ...options, independent: true }),
     ));
-    report?.(done, Math.max(done, total));
+    onProgress?.({ index: name, done, total: Math.max(done, total) });
   }
   return examples;
 }
