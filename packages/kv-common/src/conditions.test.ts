@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { expect, test, vi } from "vitest";
 import { parseCondition } from "./condition-arguments.js";
 import { ComparedValue, conditionHolds, conditionTest } from "./conditions.js";
-import { checkConditionText } from "./exact-json.js";
+import { checkConditionText, checkOperationText } from "./exact-json.js";
 import { resolveValues } from "./values.js";
 
 function compare(stored: string, operand: string, rounds = false): number {
@@ -85,6 +85,16 @@ test("the text of a transaction loses no condition and no digit", () => {
   expect(() => check('{"if":[{"revision":7.00000000000000001}]}')).toThrow("if[0].revision!");
   const text = '{"then":[{"value":1}],"if":[{"key":{"hex":"00"}},{"value":0.10000000000000001}]}';
   expect([...check(text)]).toEqual([[1, "0.10000000000000001"]]);
+});
+
+test("the check of repeated operations compares no fields within a value", () => {
+  const check = (text: string) => checkOperationText(text, (field) => new Error(`${field}!`));
+  const withDropped = (value: string) => `{"then":[{"key":"a","value":${value},"value":"v"}]}`;
+  expect(() => check(withDropped('{"key":1,"key":2}'))).not.toThrow();
+  // Comparing each level would take minutes.
+  const nested = `${'{"key":null,"key":'.repeat(20_000)}1${"}".repeat(20_000)}`;
+  expect(() => check(withDropped(nested))).not.toThrow();
+  expect(() => check(`{"then":[{"key":${nested},"key":"a"}]}`)).toThrow("body!");
 });
 
 test("beside its revision, a number that is given with all its digits is not rounded", () => {

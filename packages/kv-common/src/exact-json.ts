@@ -195,6 +195,8 @@ export function checkOperationText(
     }
     if (token !== "}") return;
     const fields = objects.pop() ?? [];
+    // Deeper objects are no operations, and comparing at every level would take quadratic time.
+    if (objects.length > 1) return;
     const values = new Map<string, string[]>();
     for (const [at, { name, end: from }] of fields.entries()) {
       if (!OPERATION_FIELD.test(name)) continue;
@@ -211,6 +213,6 @@ export function checkOperationText(
 
 /** @param values of one repeated field, each with the comma that follows it */
 function losesValue(values: readonly string[]): boolean {
-  const all = values.map((value) => canonicalJson(value, false).replace(/,$/, ""));
+  const all = values.map((value) => canonicalJson(value, true).replace(/,$/, ""));
   return all.some((value) => value !== all.at(-1) && !EMPTY_FIELD.test(value));
 }
