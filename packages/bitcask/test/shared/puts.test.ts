@@ -1,16 +1,20 @@
 import { expect, test } from "vitest";
 import { openShared } from "../../src/shared/index.js";
-import { newDirectory, open, openPair } from "./rig.js";
+import { newDirectory, open } from "./rig.js";
 
 // The protocol has tags of its own for the names of the sync modes.
 const TEXTS = ["always", "größe 🙂", "ü".repeat(100_000)];
 
 test.each(["owner", "follower"] as const)("the %s stores text exactly", async (role) => {
-  const pair = await openPair();
+  const directory = newDirectory();
+  if (role === "follower") await open(directory);
+  // Without a codec, which would encode the value first.
+  await using db = await openShared(directory, { ports: {} });
+  const reader = await open(directory);
   for (const value of ["", ...TEXTS]) {
     const key = value.slice(0, 100) || "empty";
-    await pair[role].put(key, value);
-    expect([await pair.owner.get(key), await pair.follower.get(key)]).toEqual([value, value]);
+    await db.put(key, value);
+    expect(await reader.get(key)).toBe(value);
   }
 });
 
