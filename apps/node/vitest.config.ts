@@ -21,6 +21,7 @@ export default preset({
     "test/process.test.ts",
     "test/releases/released-data.test.ts",
     "test/releases/rolling-upgrade.test.ts",
+    "test/rescue/soundness.test.ts",
     "test/shard/restore.test.ts",
     "test/testing/compaction.test.ts",
     "test/testing/damage.test.ts",

@@ -7,6 +7,7 @@ export default preset({
     "src/index/memory/leaf-sort.test.ts",
     "src/index/memory/renumbering.test.ts",
     "test/behaviour/cached-reads.test.ts",
+    "test/behaviour/event-loop.test.ts",
     "test/behaviour/full-of-small-values.test.ts",
     "test/behaviour/image-kept.test.ts",
     "test/behaviour/image-read-later.test.ts",

@@ -2,6 +2,7 @@ import { preset } from "../../scripts/vitest-preset.js";
 
 export default preset({
   long: [
+    "test/host/forks.test.ts",
     "test/host/lease.test.ts",
     "test/host/random-faults.test.ts",
     "test/host/snapshots.test.ts",
