@@ -246,8 +246,8 @@ export interface ImagedIndex {
   restore(image: TableReader): boolean;
   /** The approximate size of an image made by `freeze`. */
   savedBytes(): number;
-  /** Frees the old versions that were kept for snapshots that have closed. */
-  freeVersions(): void;
+  /** Frees some of the versions that were kept for closed snapshots. @returns whether more are due */
+  freeVersions(): boolean;
   /** Shortens a following `shrink`, in steps. */
   sweep(): Generator<void>;
   /**

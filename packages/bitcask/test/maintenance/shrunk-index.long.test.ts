@@ -8,7 +8,7 @@ const KEYS = 100_000;
 const keyOf = (at: number): string => `${(at * 7919) % KEYS}`.padEnd(at % 3 === 0 ? 24 : 8, "-");
 const isKept = (at: number): boolean => at % 5 < 2;
 
-async function thinnedStore(): Promise<Bitcask> {
+async function thinnedStore(isUnderSnapshot = false): Promise<Bitcask> {
   const fileSystem = new MemoryFileSystem();
   const ports = { fileSystem, clock: new ManualClock(), random: new SeededRandom(1) };
   const db = await Bitcask.open("/store", { ports, sync: "never", autoMerge: false });
@@ -19,7 +19,9 @@ async function thinnedStore(): Promise<Bitcask> {
   };
   const ttlOf = (at: number) => (at % 7 === 0 ? 1_000_000 : undefined);
   await inBatches((at) => [{ type: "put", key: keyOf(at), value: `${at}`, ttlMs: ttlOf(at) }]);
+  const snapshot = isUnderSnapshot ? db.snapshot() : undefined;
   await inBatches((at) => (isKept(at) ? [] : [{ type: "delete", key: keyOf(at) }]));
+  snapshot?.release();
   return db;
 }
 
@@ -46,5 +48,16 @@ test("the index shrinks, also under a snapshot, and keeps every key", async () =
   expect(db.stats().keydirBytes).toBeLessThan(0.8 * before);
   expect(Array.from(snapshot.entriesSync())).toHaveLength(0.4 * KEYS);
   snapshot.release();
+  assertContents(db);
+}, 300_000);
+
+test("the versions that a closed snapshot kept are freed in steps", async () => {
+  await using db = await thinnedStore(true);
+  const merging = db.merge({ all: true });
+  // Reading the statistics frees some of them too.
+  const atStart = db.stats();
+  await merging;
+  expect(db.stats().keydirUsedBytes).toBeLessThan(0.5 * atStart.keydirUsedBytes);
+  expect(db.stats().keydirBytes).toBeLessThan(0.8 * atStart.keydirBytes);
   assertContents(db);
 }, 300_000);

@@ -155,7 +155,8 @@ export class ImageSaver {
    */
   shrinkIndex(): Promise<void> | undefined {
     const { keydir } = this.#parts;
-    keydir.image?.freeVersions();
+    if (keydir.image?.freeVersions() === true)
+      return turnOfEventLoop().then(() => (this.#mayChange ? this.shrinkIndex() : undefined));
     const savedBytes = keydir.image?.savedBytes() ?? 0;
     const vacantBytes = savedBytes - keydir.usedBytes;
     this.#owesShrink = vacantBytes >= Math.max(SHRINK.bytes, SHRINK.share * savedBytes);
@@ -163,13 +164,15 @@ export class ImageSaver {
     return keydir.image && this.#shrink(keydir.image);
   }
 
+  get #mayChange(): boolean {
+    return !this.#isClosing && !this.#parts.health.isPoisoned;
+  }
+
   async #shrink(index: ImagedIndex): Promise<void> {
-    const { image, health } = this.#parts;
-    const mayChange = (): boolean => !this.#isClosing && !health.isPoisoned;
-    await image.readAll();
+    await this.#parts.image.readAll();
     const steps = index.sweep();
-    while (mayChange() && steps.next().done !== true) await turnOfEventLoop();
-    if (mayChange()) this.#owesShrink = !index.shrink();
+    while (this.#mayChange && steps.next().done !== true) await turnOfEventLoop();
+    if (this.#mayChange) this.#owesShrink = !index.shrink();
   }
 
   /** Cancels the save in flight. Never rejects. */

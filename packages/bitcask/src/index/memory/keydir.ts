@@ -86,7 +86,7 @@ export class Keydir implements MemoryIndex {
     save: (writer) => this.save(writer),
     restore: (reader) => this.restore(reader),
     savedBytes: () => this.#records.savedBytes,
-    freeVersions: () => void this.#history.trim(Infinity),
+    freeVersions: () => this.#history.trim(),
     sweep: () => this.tables.sweep(),
     shrink: () => this.#shrink(true),
     freeze: (writer, maxCopiedBytes) => {

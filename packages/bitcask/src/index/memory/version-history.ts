@@ -150,7 +150,7 @@ export class VersionHistory {
   }
 
   /** Frees up to `limit` versions that no snapshot sees. @returns whether more are due */
-  trim(limit: number): boolean {
+  trim(limit = STEP_VERSIONS): boolean {
     const oldest = this.#snapshots.oldest;
     for (let done = 0; done < limit; done++) {
       if (this.#front === 0) return false;
@@ -194,7 +194,7 @@ export class VersionHistory {
   /** Gives up all snapshots and what was kept for them, in steps. */
   *giveUpAll(): Generator<void> {
     while (this.#snapshots.giveUpOldest());
-    while (this.trim(STEP_VERSIONS)) yield;
+    while (this.trim()) yield;
   }
 
   /** @returns false at the end of the pass */
