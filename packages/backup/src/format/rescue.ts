@@ -46,7 +46,8 @@ export async function checkPins(
   try {
     const answer = await calls.read("reconcilePins", { backupId: plan.id, pins });
     const { report } = answer;
-    if (report === undefined) return { ...NOTHING_FOUND, pins, unproved: "no report was made" };
+    if (report === undefined)
+      return { ...NOTHING_FOUND, pins, unproved: `${FAILED}: no report was made` };
     const { unproved, completedParts, unconfirmedEntries } = report;
     const names = raftKeyspaces(plan.keyspaces);
     const doubts = within(doubtsOf(report, plan.keyspaces), names, plan.selection.prefix);
