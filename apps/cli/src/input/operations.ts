@@ -58,7 +58,8 @@ export function parseBatchLine(line: Line): BatchLine {
 export function parseTxn(text: string): TxnRequest<Uint8Array> {
   const object = parseObject(text, TXN_EXAMPLE);
   checkFields(object, "a transaction", ["if", "then", "otherwise"]);
-  const invalid = (field: string, why: string): Error => new UsageError(`${field} ${why}`);
+  const invalid = (field: string, why: string): Error =>
+    new UsageError(`${field === "body" ? "the transaction" : field} ${why}`);
   const numbers = checkConditionText(text, invalid);
   checkOperationText(text, invalid);
   const toStep = (step: JsonObject) => toOperation(step, ["put", "delete", "get"]);
