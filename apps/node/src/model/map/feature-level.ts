@@ -72,6 +72,8 @@ export const FEATURE_LEVELS = {
   writeClaims: 8,
   /** A shard tells a cut's coordinator whether it has changed, and how long its writes waited. */
   pacedCuts: 8,
+  /** A full session table ends the session nearest its expiry, not the least recently used one. */
+  evictionByExpiry: 9,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
