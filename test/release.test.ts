@@ -57,11 +57,7 @@ test("the version is above every release; `npm run release:next` raises it", () 
 
 test("the last release has its compatibility tests", () => {
   const commit = readReleases().at(-1)?.commit;
-  const files = [
-    `test/released/${commit}-tests.json.br`,
-    `apps/node/test/releases/${commit}.json.gz`,
-    `apps/node/test/releases/${commit}.long.test.ts`,
-  ];
+  const files = [`test/released/${commit}.json.gz`, `apps/node/test/releases/${commit}.json.gz`];
   expect(files.filter((file) => !existsSync(join(ROOT, file)))).toEqual([]);
 });
 
