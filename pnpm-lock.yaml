@@ -449,6 +449,9 @@ importers:
       '@opentelemetry/sdk-trace-base':
         specifier: 'catalog:'
         version: 2.12.2(@opentelemetry/api@1.10.0)
+      '@titan/collections':
+        specifier: workspace:^
+        version: link:../../packages/collections
       '@titan/console':
         specifier: workspace:^
         version: link:../console

@@ -2,11 +2,13 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { findStaleFiles, PLACEHOLDER, readProject, readReleases } from "../scripts/project.mjs";
 import { installCommands, PUBLISHED } from "../scripts/published.mjs";
 import { releaseProblems } from "../scripts/release-checks.mjs";
 import { ROOT } from "../scripts/toolchain.mjs";
+import { canBuildRelease } from "./released/build-release.mjs";
+import { EXCLUSIONS } from "./released/exclusions.mjs";
 
 const WORKFLOW = { GITHUB_REPOSITORY: "Example/kv", GITHUB_REF: "refs/tags/v1.2.0" };
 
@@ -57,8 +59,27 @@ test("the version is above every release; `npm run release:next` raises it", () 
 
 test("the last release has its compatibility tests", () => {
   const commit = readReleases().at(-1)?.commit;
-  const files = [`test/released/${commit}.json.gz`, `apps/node/test/releases/${commit}.json.gz`];
+  expect(Object.keys(EXCLUSIONS).at(-1)).toBe(commit);
+  const files = [
+    `test/released/${commit}.json.gz`,
+    `apps/node/test/releases/${commit}.json.gz`,
+    `apps/node/test/releases/${commit}.long.test.ts`,
+  ];
   expect(files.filter((file) => !existsSync(join(ROOT, file)))).toEqual([]);
+});
+
+test("without a release's commit, its tests are skipped with the reason, but fail in CI", () => {
+  const missing = "0".repeat(40);
+  const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  onTestFinished(() => {
+    write.mockRestore();
+    vi.unstubAllEnvs();
+  });
+  vi.stubEnv("CI", "");
+  expect(canBuildRelease(missing)).toBe(false);
+  expect(write.mock.calls).toEqual([[expect.stringContaining("git fetch --unshallow")]]);
+  vi.stubEnv("CI", "true");
+  expect(() => canBuildRelease(missing)).toThrow("which this checkout lacks");
 });
 
 test("published packages name one version of each dependency, in a form that npm reads", () => {

@@ -134,4 +134,5 @@ export const EXCLUSIONS = {
         "A dry run failed before its keyspace was created, which broke scripts for 9eb556e5.",
     },
   ],
+  "2d6265e2": [],
 };

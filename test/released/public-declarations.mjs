@@ -14,6 +14,7 @@ export const FOLDERS = [
   "packages/proto",
   "packages/versions",
   "packages/client",
+  "packages/collections",
   "apps/node",
 ];
 

@@ -1,12 +1,13 @@
 /**
- * Runs each release's own tests of the public API, as `write-tests.mjs` has packed them, against
+ * Runs each release's own tests of the public API, as `select-tests.mjs` chooses them, against
  * today's build. Arguments select files by a part of their path.
  *
  * A test file is left out while this checkout has all of it and its support files unchanged, because
- * `npm test` or `test:long` runs it. Only the quick tests of the oldest release always run, to cover
- * the build as well as the source. `--all` runs everything, and `--release` selects one release.
+ * `npm test` or `test:long` runs it. It is also left out if it has just run unchanged for a later
+ * release. Only the quick tests of the oldest release always run, to cover the build as well as the
+ * source. `--all` runs everything, and `--release` selects one release.
  */
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   existsSync,
   mkdirSync,
@@ -22,6 +23,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { brotliDecompressSync } from "node:zlib";
+import { canBuildRelease } from "./build-release.mjs";
 import { EXCLUSIONS } from "./exclusions.mjs";
 
 const ROOT = join(import.meta.dirname, "..", "..");
@@ -76,13 +78,39 @@ const blocksOf = (text) =>
     .trim()
     .split(/\n\n+(?= {0,2}\S)/);
 
+function readToday(path) {
+  return existsSync(join(ROOT, path)) ? readFileSync(join(ROOT, path), "latin1") : undefined;
+}
+
 /** Tests and functions that were added to a file do not count as a change. */
-function isUnchanged(paths, files) {
+function isUnchanged(paths, files, readLater) {
   return paths.every((path) => {
-    if (!existsSync(join(ROOT, path))) return false;
-    const today = new Set(blocksOf(readFileSync(join(ROOT, path), "latin1")));
-    return blocksOf(files[path]).every((block) => today.has(block));
+    const text = readLater(path);
+    if (text === undefined) return false;
+    const later = new Set(blocksOf(text));
+    return blocksOf(files[path]).every((block) => later.has(block));
   });
+}
+
+/** The later releases that were checked, each with its files and the test files that ran. */
+const checked = [];
+
+function isCovered(test, { tests, files }) {
+  const readers = checked
+    .filter(({ ran }) => ran.has(test))
+    .map((later) => (path) => later.files[path]);
+  return [readToday, ...readers].some((read) => isUnchanged(tests[test], files, read));
+}
+
+const archiveOf = (release) => join(import.meta.dirname, `${release}-tests.json.br`);
+
+/** A release's tests come from its archive, if this folder has one, or else from its commit. */
+function testsOf(release) {
+  if (existsSync(archiveOf(release)))
+    return JSON.parse(brotliDecompressSync(readFileSync(archiveOf(release))));
+  const args = [join(import.meta.dirname, "select-tests.mjs"), release];
+  const options = { stdio: ["ignore", "pipe", "inherit"], maxBuffer: 256 * 1024 * 1024 };
+  return JSON.parse(execFileSync(process.execPath, args, options));
 }
 
 function passes(cwd, mode, tests, exclusions) {
@@ -96,8 +124,7 @@ function passes(cwd, mode, tests, exclusions) {
 
 /** @returns the number of test files that the arguments select */
 function check(release, root) {
-  const file = join(import.meta.dirname, `${release}-tests.json.br`);
-  const packed = JSON.parse(brotliDecompressSync(readFileSync(file)));
+  const packed = testsOf(release);
   for (const [before, today] of Object.entries(MOVED_SOURCES)) {
     for (const test of Object.keys(packed.tests))
       packed.files[test] = packed.files[test].replaceAll(before, today);
@@ -106,12 +133,12 @@ function check(release, root) {
   const selected = Object.keys(packed.tests).filter(
     (test) => filters.length === 0 || filters.some((part) => test.includes(part)),
   );
+  const ran = new Set();
   for (const folder of packed.folders) {
     const own = selected.filter((test) => test.startsWith(`${folder}/`));
-    const changed = own.filter(
-      (test) => flags.all || !isUnchanged(packed.tests[test], packed.files),
-    );
-    const exclusions = EXCLUSIONS[release].filter((one) => own.includes(one.file));
+    const changed = own.filter((test) => flags.all || !isCovered(test, packed));
+    const exclusions = (EXCLUSIONS[release] ?? []).filter((one) => own.includes(one.file));
+    for (const test of changed) ran.add(test);
     const hasModes = packed.files[`${folder}/vitest.config.ts`].includes("preset(");
     const quick = release === RELEASES[0] ? own : changed;
     for (const [mode, tests] of Object.entries({ quick, long: hasModes ? changed : [] })) {
@@ -121,11 +148,15 @@ function check(release, root) {
       process.exitCode = 1;
     }
   }
+  checked.push({ files: packed.files, ran });
   return selected.length;
 }
 
+const releases = (flags.release ? [flags.release] : RELEASES.toReversed()).filter(
+  (release) => existsSync(archiveOf(release)) || canBuildRelease(release),
+);
 let matches = 0;
-for (const release of flags.release ? [flags.release] : RELEASES) {
+for (const release of releases) {
   const root = realpathSync(mkdtempSync(join(tmpdir(), "titan-released-tests-")));
   try {
     matches += check(release, root);
@@ -133,4 +164,5 @@ for (const release of flags.release ? [flags.release] : RELEASES) {
     rmSync(root, { recursive: true, force: true });
   }
 }
-if (matches === 0) throw new Error(`no release has a test of ${filters.join(", ")}`);
+if (matches === 0 && releases.length > 0)
+  throw new Error(`no release has a test of ${filters.join(", ")}`);

@@ -1,7 +1,6 @@
 /** Release 9c69d673 runs here itself, and writes the formats that 9eb556e5 did not have. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import * as shared from "@titan/bitcask/shared";
 import { TitanClient } from "@titan/client";
 import * as backups from "@titan/client/backup";
 import { withTemporaryDirectory } from "@titan/testkit";
@@ -89,18 +88,3 @@ test("its continuous backup is continued and restored", () =>
       expect(await client.getMany(["old", "new"])).toEqual(["after the base", "after the base"]);
     }),
   ));
-
-test.each(["old", "new"])("a store is shared with it while the %s release owns it", (first) =>
-  withTemporaryDirectory("titan-release", async (directory) => {
-    const { store } = installRelease(from, directory);
-    const old = (await import(join(store, "../shared/index.js"))) as typeof shared;
-    const open = (release: typeof shared) =>
-      release.openShared<number>(join(directory, "store"), { values: "json", timeoutMs: 60_000 });
-    await using owner = await open(first === "old" ? old : shared);
-    await using member = await open(first === "old" ? shared : old);
-    for (const db of [owner, member]) await db.update("count", (count = 0) => count + 1);
-    expect(await owner.get("count")).toBe(2);
-    await owner.close();
-    expect(await member.get("count")).toBe(2);
-  }),
-);

@@ -1,4 +1,4 @@
-/** A process of release 9c69d673 shares a store with this one. */
+/** A process of an earlier release shares a store with this one. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -7,26 +7,26 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { openShared } from "@titan/bitcask/shared";
-import { afterAll, expect, onTestFinished, test } from "vitest";
-import { installRelease } from "./install-release.mjs";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { canInstallRelease, installRelease } from "./install-release.mjs";
 
 const root = mkdtempSync(join(tmpdir(), "titan-shared-release-"));
 afterAll(() => rmSync(root, { recursive: true }));
-const entry = pathToFileURL(join(installRelease("9c69d673", root).store, "../shared/index.js"));
 const OPTIONS = { values: "string", sync: "never", timeoutMs: 60_000 } as const;
 const PROGRAM = `
   import { createInterface } from "node:readline";
-  import { openShared } from ${JSON.stringify(entry.href)};
-  const db = await openShared(process.argv[1], ${JSON.stringify(OPTIONS)});
+  const { openShared } = await import(process.argv[1]);
+  const db = await openShared(process.argv[2], ${JSON.stringify(OPTIONS)});
   for await (const line of createInterface({ input: process.stdin })) {
     const [method, ...args] = JSON.parse(line);
     console.log(JSON.stringify((await db[method](...args)) ?? null));
   }`;
 
-async function startReleased(directory: string) {
-  const child = spawn(process.execPath, ["--input-type=module", "-e", PROGRAM, directory], {
-    stdio: ["pipe", "pipe", "inherit"],
-  });
+async function startReleased(release: string, directory: string) {
+  const { store } = installRelease(release, join(root, release));
+  const entry = pathToFileURL(join(store, "../shared/index.js")).href;
+  const args = ["--input-type=module", "-e", PROGRAM, entry, directory];
+  const child = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "inherit"] });
   const exited = once(child, "exit");
   onTestFinished(async () => void (child.kill("SIGKILL"), await exited));
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
@@ -38,23 +38,28 @@ async function startReleased(directory: string) {
   return ask;
 }
 
-test.each(["released", "new"])("the %s process is the owner, and hands over", async (owner) => {
-  const directory = join(root, owner);
-  const first = owner === "released" ? await startReleased(directory) : undefined;
-  await using db = await openShared(directory, OPTIONS);
-  const ask = first ?? (await startReleased(directory));
-  expect(db.isOwner).toBe(owner === "new");
-  // Enough writes to be confirmed, which a released owner would not understand.
-  await Promise.all(Array.from({ length: 600 }, () => db.increment("n")));
-  expect(await ask("increment", "n")).toEqual({ value: 601 });
-  await db.transaction(async (tx) => {
-    for (const key of ["job1", "job2", "job3"]) tx.put(key, `${await tx.get("n")}`);
-  });
-  const hold = { prefix: "job", holdMs: 600_000 };
-  expect(await ask("take", hold)).toEqual([{ key: "job1", value: "601" }]);
-  expect(await db.take(hold)).toEqual([{ key: "job2", value: "601" }]);
-  await (first ? ask("close") : db.close());
-  expect(await (first ? db.take(hold) : ask("take", hold))).toEqual([
-    { key: "job3", value: "601" },
-  ]);
+describe.each(["9c69d673", "2d6265e2"])("with release %s", (release) => {
+  test.runIf(canInstallRelease(release)).each(["released", "new"])(
+    "the %s process is the owner, and hands over",
+    async (owner) => {
+      const directory = join(root, `${release}-${owner}`);
+      const first = owner === "released" ? await startReleased(release, directory) : undefined;
+      await using db = await openShared(directory, OPTIONS);
+      const ask = first ?? (await startReleased(release, directory));
+      expect(db.isOwner).toBe(owner === "new");
+      // Enough writes to be confirmed, which a released owner would not understand.
+      await Promise.all(Array.from({ length: 600 }, () => db.increment("n")));
+      expect(await ask("increment", "n")).toEqual({ value: 601 });
+      await db.transaction(async (tx) => {
+        for (const key of ["job1", "job2", "job3"]) tx.put(key, `${await tx.get("n")}`);
+      });
+      const hold = { prefix: "job", holdMs: 600_000 };
+      expect(await ask("take", hold)).toEqual([{ key: "job1", value: "601" }]);
+      expect(await db.take(hold)).toEqual([{ key: "job2", value: "601" }]);
+      await (first ? ask("close") : db.close());
+      expect(await (first ? db.take(hold) : ask("take", hold))).toEqual([
+        { key: "job3", value: "601" },
+      ]);
+    },
+  );
 });

@@ -13,6 +13,7 @@ test.each([
   ["2b353c36", "memory"],
   ["9eb556e5", "memory"],
   ["9c69d673", "disk"],
+  ["2d6265e2", "memory"],
 ] as const)(
   "the data of release %s survives a split with a %s index",
   (release, index) =>

@@ -1,13 +1,13 @@
-/** A primary, its follower, a restorer and a standby of release 9c69d673 are upgraded one by one. */
+/** A primary, its follower, a restorer and a standby of an earlier release are upgraded one by one. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { TitanClient } from "@titan/client";
 import * as backups from "@titan/client/backup";
 import { ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testkit";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { contents } from "../standby/sites.js";
-import { installRelease } from "./install-release.mjs";
+import { canInstallRelease, installRelease } from "./install-release.mjs";
 
 const TODAY = join(import.meta.dirname, "..", "..", "bin", "titan-node.js");
 const WAIT = { timeoutMs: 120_000 };
@@ -46,66 +46,70 @@ function run(
   return () => (stopping.abort(), ended);
 }
 
-test.each(["standby, restorer, primary, follower", "follower, primary, restorer, standby"])(
-  "a standby follows without a reload when they are upgraded as: %s",
-  (order) =>
-    withTemporaryDirectory("titan-release", async (directory) => {
-      const { sdk, server } = installRelease("9c69d673", directory);
-      const old = {
-        ...((await import(sdk)) as { TitanClient: typeof TitanClient }),
-        ...((await import(join(sdk, "../backup/index.js"))) as typeof backups),
-      };
-      const today = { TitanClient, ...backups };
-      await using primary = await startSite(join(directory, "primary"), server, ["--shards=2"]);
-      await using standby = await startSite(join(directory, "standby"), server, [
-        "--shards=1",
-        "--standby",
-      ]);
-      const [feed, from, to] = [join(directory, "feed"), primary.client, standby.client];
-      const warnings: string[] = [];
-      const onWarning = (message: string) => warnings.push(message);
-      const follow = (release: typeof today, more = {}) =>
-        run(new release.TitanClient(primary.options), (client, signal) =>
-          release.followBackup(client, feed, { intervalMs: 200, signal, onWarning, ...more }),
-        );
-      const restore = (release: typeof today) =>
-        run(new release.TitanClient(standby.options), (client, signal) =>
-          release.followRestore(client, feed, { signal, onWarning }),
-        );
-      const write = async (key: string): Promise<void> => {
-        await from.keyspace("carts").put(key, "1");
-        await from.put(key, "1", { ttlMs: 3_600_000 });
-      };
-      await from.admin.createKeyspace("carts", { quorum: true });
-      await write("first");
-      let stopFollower = follow(old);
-      await waitUntil(() => backups.isFeed(feed), { what: "the backup", ...WAIT });
-      let stopRestorer = restore(old);
-      const upgrades: Record<string, () => Promise<unknown>> = {
-        none: async () => {},
-        primary: primary.upgrade,
-        standby: standby.upgrade,
-        follower: () =>
-          stopFollower().then(
-            () => (stopFollower = follow(today, { spool: join(directory, "spool") })),
-          ),
-        restorer: () => stopRestorer().then(() => (stopRestorer = restore(today))),
-      };
-      for (const part of ["none", ...order.split(", ")]) {
-        await upgrades[part]?.();
-        await write(part);
-        await waitUntil(async () => (await to.get(part)) === "1", { what: part, ...WAIT });
-      }
-      await from.keyspace("carts").delete("first");
-      const all = (client: TitanClient) =>
-        Promise.all([client, client.keyspace("carts")].map(contents));
-      const expected = await all(from);
-      expect(await stopFollower()).toMatchObject({ gaps: 0, isRestorable: true });
-      await primary.close();
-      await backups.promote(to, feed);
-      await stopRestorer();
-      expect(await all(to)).toEqual(expected);
-      expect(warnings.filter((one) => /gap|damage/.test(one))).toEqual([]);
-      await backups.verifyFeed(feed);
-    }),
-);
+describe.each(["9c69d673", "2d6265e2"])("from release %s", (commit) => {
+  test
+    .runIf(canInstallRelease(commit))
+    .each(["standby, restorer, primary, follower", "follower, primary, restorer, standby"])(
+    "a standby follows without a reload when they are upgraded as: %s",
+    (order) =>
+      withTemporaryDirectory("titan-release", async (directory) => {
+        const { sdk, server } = installRelease(commit, directory);
+        const old = {
+          ...((await import(sdk)) as { TitanClient: typeof TitanClient }),
+          ...((await import(join(sdk, "../backup/index.js"))) as typeof backups),
+        };
+        const today = { TitanClient, ...backups };
+        await using primary = await startSite(join(directory, "primary"), server, ["--shards=2"]);
+        await using standby = await startSite(join(directory, "standby"), server, [
+          "--shards=1",
+          "--standby",
+        ]);
+        const [feed, from, to] = [join(directory, "feed"), primary.client, standby.client];
+        const warnings: string[] = [];
+        const onWarning = (message: string) => warnings.push(message);
+        const follow = (release: typeof today, more = {}) =>
+          run(new release.TitanClient(primary.options), (client, signal) =>
+            release.followBackup(client, feed, { intervalMs: 200, signal, onWarning, ...more }),
+          );
+        const restore = (release: typeof today) =>
+          run(new release.TitanClient(standby.options), (client, signal) =>
+            release.followRestore(client, feed, { signal, onWarning }),
+          );
+        const write = async (key: string): Promise<void> => {
+          await from.keyspace("carts").put(key, "1");
+          await from.put(key, "1", { ttlMs: 3_600_000 });
+        };
+        await from.admin.createKeyspace("carts", { quorum: true });
+        await write("first");
+        let stopFollower = follow(old);
+        await waitUntil(() => backups.isFeed(feed), { what: "the backup", ...WAIT });
+        let stopRestorer = restore(old);
+        const upgrades: Record<string, () => Promise<unknown>> = {
+          none: async () => {},
+          primary: primary.upgrade,
+          standby: standby.upgrade,
+          follower: () =>
+            stopFollower().then(
+              () => (stopFollower = follow(today, { spool: join(directory, "spool") })),
+            ),
+          restorer: () => stopRestorer().then(() => (stopRestorer = restore(today))),
+        };
+        for (const part of ["none", ...order.split(", ")]) {
+          await upgrades[part]?.();
+          await write(part);
+          await waitUntil(async () => (await to.get(part)) === "1", { what: part, ...WAIT });
+        }
+        await from.keyspace("carts").delete("first");
+        const all = (client: TitanClient) =>
+          Promise.all([client, client.keyspace("carts")].map(contents));
+        const expected = await all(from);
+        expect(await stopFollower()).toMatchObject({ gaps: 0, isRestorable: true });
+        await primary.close();
+        await backups.promote(to, feed);
+        await stopRestorer();
+        expect(await all(to)).toEqual(expected);
+        expect(warnings.filter((one) => /gap|damage/.test(one))).toEqual([]);
+        await backups.verifyFeed(feed);
+      }),
+  );
+});

@@ -12,7 +12,7 @@ import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
-import { installRelease } from "../releases/install-release.mjs";
+import { canInstallRelease, installRelease } from "../releases/install-release.mjs";
 import { duringTransfers, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
 
 const WAIT_MS = 120_000;
@@ -37,6 +37,7 @@ const [first, second, third, fourth] = [
   await load("9eb556e5"),
   await load("9c69d673"),
 ];
+const later = canInstallRelease("2d6265e2") ? [await load("2d6265e2")] : [];
 const KEYS = Array.from({ length: 48 }, (_, number) => `key/${String(number).padStart(2, "0")}`);
 
 function start(nodes = 3): Promise<TestCluster> {
@@ -99,7 +100,9 @@ async function valuesOf(watch: ReturnType<TitanClient["watch"]>, keys = KEYS.len
 
 test("live and resumed watches of every release see each change of a key once and in order", async () => {
   await using cluster = await start();
-  const clients = [today, first, second, third, fourth].map((sdk) => connect(cluster, sdk));
+  const clients = [today, first, second, third, fourth, ...later].map((sdk) =>
+    connect(cluster, sdk),
+  );
   const [client = connect(cluster)] = clients;
   const watches = clients.map((one) => one.watch({ prefix: "key/" }));
   const single = KEYS.slice(0, 8).map((key) => client.watch({ key }));

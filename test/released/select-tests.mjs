@@ -1,27 +1,27 @@
 /**
- * Packs a release's tests of the public API, for `run-tests.mjs`. Run it once per release:
+ * Prints a release's tests of the public API and the files that they need as JSON, for
+ * `run-tests.mjs`. It is a program because it loads the release's packages.
  *
- *     node test/released/write-tests.mjs <built checkout of the release> <file to write>
+ *     node test/released/select-tests.mjs COMMIT
  *
  * A test qualifies if it and its support files import only names that the packages export. The
  * source files that they import are replaced by modules that re-export those names from the build.
  */
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join, posix, resolve } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
 import { pathToFileURL } from "node:url";
-import { brotliCompressSync } from "node:zlib";
 import ts from "typescript";
+import { buildRelease } from "./build-release.mjs";
 
-const [checkout = "", target = ""] = process.argv.slice(2).map((path) => resolve(path));
+const { folder: checkout, files: tracked } = buildRelease(process.argv[2]);
 
-const LIBRARIES = ["bitcask", "client", "proto", "raft", "ring", "versions"];
+const LIBRARIES = ["bitcask", "client", "collections", "proto", "raft", "ring", "versions"];
 const FOLDERS = [
   ...LIBRARIES.map((name) => `packages/${name}`),
   "apps/node",
   "apps/cli",
   "examples",
-];
+].filter((folder) => tracked.includes(`${folder}/package.json`));
 /** The private packages that tests use as tools. */
 const TOOLS = ["packages/platform", "packages/testkit"];
 /** The command line's tests run it in their own process, through these modules of today's source. */
@@ -30,7 +30,6 @@ const CLI_SOURCES = ["apps/cli/src/cli.ts", "apps/cli/src/system/files.ts"];
 const NOT_API =
   /^(apps\/node\/test\/(releases|chart|monitoring\/promtool)|packages\/bitcask\/test\/planted|packages\/raft\/test\/(mutants|purity))\b/;
 
-const tracked = execFileSync("git", ["ls-files"], { cwd: checkout, encoding: "utf8" }).split("\n");
 const read = (path) => readFileSync(join(checkout, path));
 const folderOf = (path) => FOLDERS.find((folder) => path.startsWith(`${folder}/`));
 const isTest = (path) => path.endsWith(".test.ts");
@@ -136,7 +135,7 @@ const isPacked = (path) => {
     )
   );
 };
-// Latin-1 keeps every byte, and compresses better than base64.
+// Latin-1 keeps every byte.
 const files = tracked.filter(isPacked).map((path) => [path, read(path).toString("latin1")]);
 const content = {
   folders: FOLDERS,
@@ -145,4 +144,4 @@ const content = {
   standIns,
   files: Object.fromEntries(files),
 };
-writeFileSync(target, brotliCompressSync(JSON.stringify(content)));
+process.stdout.write(JSON.stringify(content));

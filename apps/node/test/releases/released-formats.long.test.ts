@@ -1,0 +1,114 @@
+/** The data that `write-formats.mjs` has stored is read whole, and its users go on where they were. */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { Bitcask } from "@titan/bitcask";
+import { TitanClient } from "@titan/client";
+import { followBackup, restore } from "@titan/client/backup";
+import { openCollection } from "@titan/collections";
+import { freeAddress } from "@titan/testkit";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
+import { type TestNodes, withNodes } from "../cluster/support/nodes.js";
+
+interface Stored {
+  readonly writtenAtMs: number;
+  readonly session: string;
+  readonly answer: object;
+  readonly cursor: string;
+  readonly files: Readonly<Record<string, string>>;
+}
+
+const USERS = {
+  schema: z.object({ id: z.number(), email: z.string(), tags: z.array(z.string()) }),
+  key: "id",
+  indexes: { email: { fields: ["email"], unique: true }, tag: { fields: ["tags[]", "email"] } },
+} as const;
+
+/** Also sets the clock to just after the data was written, since sessions and journals expire. */
+function unpack(release: string, nodes: TestNodes): Stored {
+  const bytes = readFileSync(join(import.meta.dirname, `${release}-formats.json.gz`));
+  const stored = JSON.parse(gunzipSync(bytes).toString()) as Stored;
+  for (const [path, content] of Object.entries(stored.files)) {
+    mkdirSync(dirname(nodes.dataDir(path)), { recursive: true });
+    writeFileSync(nodes.dataDir(path), Buffer.from(content, "base64"));
+  }
+  const now = Date.now.bind(Date);
+  const offsetMs = stored.writtenAtMs + 1_000 - now();
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);
+  onTestFinished(() => clock.mockRestore());
+  return stored;
+}
+
+async function connect(nodes: TestNodes, nodeId: string): Promise<TitanClient> {
+  const { address } = await nodes.start({ nodeId });
+  return new TitanClient({ endpoints: [address], timeoutMs: 60_000 });
+}
+
+async function expectCollection(db: Bitcask | TitanClient): Promise<void> {
+  const users = await openCollection(db, "users", USERS);
+  expect(await users.by.email.get("2@example.com")).toMatchObject({ id: 2, tags: ["b"] });
+  expect(await users.by.email.get("3@example.com")).toBeUndefined();
+  const tagged = async (tag: string) =>
+    (await users.by.tag.list({ prefix: [tag] })).items.map(({ id }) => id);
+  expect([await tagged("a"), await tagged("b")]).toEqual([[1], [1, 2]]);
+  await expect(users.insert({ id: 4, email: "1@example.com", tags: [] })).rejects.toThrow("email");
+}
+
+describe.each(["2d6265e2"])("the data of release %s", (release) => {
+  test("has its collection in an embedded store", () =>
+    withNodes(async (nodes) => {
+      unpack(release, nodes);
+      await using db = await Bitcask.open(nodes.dataDir("store"));
+      await expectCollection(db);
+    }));
+
+  test("answers a repeated write from its session, and continues a listing", () =>
+    withNodes(async (nodes) => {
+      const { session, answer, cursor } = unpack(release, nodes);
+      const node = await nodes.start({ nodeId: "n1", apiAddr: await freeAddress() });
+      await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
+      await expectCollection(client);
+      const url = `http://${node.apiAddress}/v1`;
+      const headers = { "Idempotency-Key": `${session}:1`, "If-None-Match": "*" };
+      const repeat = (body: string) => fetch(`${url}/kv/order`, { method: "PUT", headers, body });
+      expect(await (await repeat("paid")).json()).toEqual(answer);
+      expect((await repeat("another request")).status).toBe(422);
+      expect(await client.get("order")).toBe("paid");
+      expect(await (await fetch(`${url}/kv?cursor=${cursor}`)).json()).toMatchObject({
+        entries: [{ key: "page/3" }, { key: "page/4" }],
+      });
+    }));
+
+  test("has a backup that restores", () =>
+    withNodes(async (nodes) => {
+      unpack(release, nodes);
+      await using client = await connect(nodes, "restored");
+      await restore(client, nodes.dataDir("backup"));
+      await expectCollection(client);
+      expect(await client.keyspace("carts").get("base")).toBe("in the base");
+    }));
+
+  test("has journals from which its continuous backup goes on without a gap", () =>
+    withNodes(async (nodes) => {
+      const { writtenAtMs } = unpack(release, nodes);
+      await using source = await connect(nodes, "n1");
+      const stop = new AbortController();
+      const last = await followBackup(source, nodes.dataDir("feed"), {
+        intervalMs: 100,
+        spoolBytes: 0,
+        signal: stop.signal,
+        onProgress: ({ throughMs, isRestorable }) =>
+          isRestorable && throughMs > writtenAtMs && stop.abort(),
+      });
+      expect(last.gaps).toBe(0);
+      expect(last.lastBaseMs).toBeLessThan(writtenAtMs);
+      await using client = await connect(nodes, "restored");
+      await restore(client, nodes.dataDir("feed"));
+      await expectCollection(client);
+      const values = await client.getMany(["delta", "page/4", "expired"]);
+      expect(values).toEqual(["in a delta", "changed", undefined]);
+      const carts = await client.keyspace("carts").getMany(["base", "delta", "journal"]);
+      expect(carts).toEqual(["in the base", "in a delta", "in the journal"]);
+    }));
+});
