@@ -36,7 +36,8 @@ const OPTIONS: OptionNames<AnyOptions> = {
   signal: true,
 };
 const INDEX_OPTIONS: OptionNames<IndexOptions> = { fields: true, unique: true };
-const COLLECTION_NAME = /^[\p{L}\p{N}_.:/@-]{1,128}$/u;
+/** Every key begins with the name, so a leading hash tag puts all keys and ranges on one shard. */
+const COLLECTION_NAME = /^(\{[\p{L}\p{N}_.:/@-]{1,128}\})?[\p{L}\p{N}_.:/@-]{1,128}$/u;
 const INDEX_NAME = /^[\p{L}\p{N}_-]{1,64}$/u;
 const MAX_FIELDS = 8;
 
@@ -45,6 +46,8 @@ const MAX_FIELDS = 8;
  * the call returns. Stored indexes that are not declared stay, and are maintained by every write.
  *
  * @param db a store, shared store or client, with any type of values
+ * @param name may begin with a hash tag, as in `"{shop}users"`. A cluster keeps all collections with
+ *   the same tag on one shard, which makes their writes and queries several times faster.
  * @example
  * const users = await openCollection(db, "users", {
  *   schema: unchecked<{ id: number; email: string }>(),
@@ -97,7 +100,7 @@ export async function openCollection(
   }
   if (typeof name !== "string" || !COLLECTION_NAME.test(name)) {
     throw new TypeError(
-      `a collection's name has 1 to 128 letters, digits or any of _.:/@-, unlike ${kindOf(name)}`,
+      `a collection's name has 1 to 128 letters, digits or any of _.:/@-, and may begin with as many in braces, as in "{shop}orders", unlike ${kindOf(name)}`,
     );
   }
   const declared = checkDeclaration(options);

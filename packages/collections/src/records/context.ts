@@ -40,8 +40,19 @@ export async function readLeniently(
   }
 }
 
-/** Lets timers and requests run. An embedded store can answer reads without ever yielding to them. */
+/** Captured before a test can replace it. */
+const { setTimeout } = globalThis;
+
+/**
+ * Lets timers and requests run. An embedded store can answer reads without ever yielding to them.
+ * Unlike a timer, a message is neither faked by test runners nor delayed by browsers.
+ */
 export function nextTurn(): Promise<void> {
-  const schedule = "setImmediate" in globalThis ? setImmediate : setTimeout;
-  return new Promise((resolve) => void schedule(() => resolve()));
+  return new Promise((resolve) => {
+    if (typeof MessageChannel !== "function") return void setTimeout(resolve);
+    const { port1, port2 } = new MessageChannel();
+    port1.addEventListener("message", () => resolve(port1.close()));
+    port1.start();
+    port2.postMessage(undefined);
+  });
 }
