@@ -512,6 +512,9 @@ importers:
       '@titan/client':
         specifier: workspace:^
         version: link:../../packages/client
+      '@titan/collections':
+        specifier: workspace:^
+        version: link:../../packages/collections
       '@titan/node':
         specifier: workspace:^
         version: link:../node

@@ -20,6 +20,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --splits                  the same for shard splits, under all kinds of workloads
   --recovery                the same for snapshots, continuous backups, standbys and rescues
   --forks                   the same for rollbacks of a majority's disks
+  --collections             the same for collections, with index builds and splits
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -51,6 +52,7 @@ const OPTIONS = {
   splits: SWITCH,
   recovery: SWITCH,
   forks: SWITCH,
+  collections: SWITCH,
   planted: SWITCH,
   record: SWITCH,
   history: SWITCH,

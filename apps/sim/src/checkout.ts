@@ -1,5 +1,6 @@
 /** The entry for this checkout: what the checks need beyond the exports of the first release. */
 export * as backups from "@titan/client/backup";
+export { openCollection } from "@titan/collections";
 export { openFeed } from "../../../packages/backup/src/continuous/feed.js";
 export { backup as backUpOver } from "../../../packages/backup/src/create/backup.js";
 export { connectionOf } from "../../../packages/client/src/backup/connection.js";

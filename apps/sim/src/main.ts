@@ -96,8 +96,9 @@ async function main(args: Arguments): Promise<boolean> {
   }
   if (args.sizes) return measureSizes(args, [await bundleCheckout(), ""]);
   const bug = args.planted ? undefined : args.bug;
-  // No quorum or recovery scenario starts on the first release.
-  const first = args.mode === "quorum" || args.mode === "recovery" ? "" : bundleFirstRelease();
+  // No scenario of these modes starts on the first release.
+  const hasNoUpgrades = ["quorum", "recovery", "collections"].includes(args.mode ?? "");
+  const first = hasNoUpgrades ? "" : bundleFirstRelease();
   const bundles = await Promise.all([bundleCheckout(bug), first]);
   return args.planted ? huntPlantedBugs(args, bundles) : runSeeds(args, bundles);
 }

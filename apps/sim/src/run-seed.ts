@@ -3,6 +3,7 @@ import { Dice } from "@titan/testkit/world";
 import { internalsOf, META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
 import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
+import { createCollections } from "./collections/workload.js";
 import { describeGroups, unsettled } from "./placement-check.js";
 import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
 import { SCRIPTS } from "./quorum/scripts.js";
@@ -30,6 +31,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (!scenario.startsEarly) await settle(cluster);
     if (scenario.rollback) await runRollback(cluster, scenario.rollback);
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
+    if (scenario.collections) await createCollections(cluster, scenario.collections);
     if (transactions) await prepareTransactions(cluster);
     if (splits?.isAuto) await turnOnAutoSplit(cluster);
     if (recovery) await startRecovery(cluster, recovery);

@@ -6,6 +6,7 @@
 import { sample } from "@titan/testkit/transactions";
 import { Dice } from "@titan/testkit/world";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
+import { COLLECTION_FAULTS, collectionPlanOf } from "./collections/plan.js";
 import { FAULTS } from "./faults.js";
 import { QUORUM_FAULTS } from "./quorum/faults.js";
 import { SCRIPTS } from "./quorum/scripts.js";
@@ -30,7 +31,14 @@ export const ALL_FAULTS = {
 export type FaultName = keyof typeof ALL_FAULTS;
 
 /** In each mode, a seed stands for a different scenario. */
-export const MODES = ["quorum", "transactions", "splits", "recovery", "forks"] as const;
+export const MODES = [
+  "quorum",
+  "transactions",
+  "splits",
+  "recovery",
+  "forks",
+  "collections",
+] as const;
 export type Mode = (typeof MODES)[number];
 
 export interface PlannedFault {
@@ -133,6 +141,7 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     quorum: quorumScenario,
     transactions: transactionScenario,
     recovery: recoveryScenario,
+    collections: collectionScenario,
   };
   const family = mode === "splits" ? dice.pick(SPLIT_FAMILIES) : (mode ?? "raft");
   const base = makers[family](seed, dice);
@@ -155,7 +164,7 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   const whole = changesFactor ? withNewFactor(indexed, dice) : indexed;
   return {
     ...whole,
-    ...(family === "transactions" && {
+    ...((family === "transactions" || family === "collections") && {
       transactions: {
         turns: turnsOf(whole, dice),
         hasLateCopies: dice.chance(0.3),
@@ -382,6 +391,20 @@ function transactionScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs
     workloads,
     faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000]).slice(0, 3),
   };
+}
+
+function collectionScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
+  const { settings, ...base } = raftScenario(seed, dice);
+  const names = [...some(dice, COLLECTION_FAULTS, 3), ...some(dice, [...USUAL, ...FAVOURED], 2)];
+  const plain = {
+    ...base,
+    ...PLAIN_RUN,
+    ...collectionPlanOf(seed, dice, { ...settings, ...LONG_SETTINGS }),
+    ticks: LONG_TICKS,
+    workloads: ["collections"] as const,
+    faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000]).slice(0, 3),
+  };
+  return seed % 3 === 0 ? withSplits(plain, dice) : plain;
 }
 
 function recoveryScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {

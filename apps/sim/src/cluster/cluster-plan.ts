@@ -31,6 +31,8 @@ export interface ClusterPlan {
     /** Whether copies of protocol messages reach the shards seconds later. */
     readonly hasLateCopies: boolean;
   };
+  /** Set if the workload uses collections, to their two names. */
+  readonly collections?: readonly string[];
   /** Set if the operator splits shards. */
   readonly splits?: {
     readonly mostShards: number;

@@ -37,6 +37,8 @@ export class SimClient {
     this.name = name;
     this.options = options;
     this.process = new Machine(cluster.world, name).spawn();
+    // Collections run in browsers too, and have no clock port.
+    this.process.hasGlobalClock = cluster.scenario.collections !== undefined;
     this.dice = this.process.machine.dice.fork();
   }
 

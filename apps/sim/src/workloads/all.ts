@@ -1,3 +1,4 @@
+import { collections } from "../collections/workload.js";
 import { sets } from "../quorum/sets.js";
 import { contexts, expiring, ordinary } from "../quorum/siblings.js";
 import { RECOVERY_WORKLOADS } from "../recovery/workloads.js";
@@ -28,6 +29,7 @@ export const WORKLOADS = {
   ...QUORUM_WORKLOADS,
   ...CROSS_SHARD_WORKLOADS,
   ...RECOVERY_WORKLOADS,
+  collections,
 };
 
 export type WorkloadName = keyof typeof WORKLOADS;

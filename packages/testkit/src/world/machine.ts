@@ -122,6 +122,8 @@ export class Process {
   readonly endpoints = new Set<Endpoint>();
   isAlive = true;
   timers = 0;
+  /** Whether `performance.now()` reads its clock. Otherwise that call fails the run. */
+  hasGlobalClock = false;
   /** The true time since which it has run without a pause; Infinity while it does not run. */
   runningSinceMs: number;
   /** Set while it is frozen. */

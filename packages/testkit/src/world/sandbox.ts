@@ -101,6 +101,12 @@ function clockAtLoad<Value>(name: string, value: Value): () => Value {
   return () => (currentWorld() === undefined ? value : trip(name));
 }
 
+function performanceNow(): number {
+  if (currentWorld() === undefined) return 0;
+  const { hasGlobalClock, ports } = currentProcess();
+  return hasGlobalClock ? ports.clock.monotonicMs() : trip("performance.now");
+}
+
 /** A copy of a module in which functions trip the guard, unless they are known to be pure. */
 function guarded(name: string, real: object): object {
   const copy: Record<string, unknown> = {};
@@ -160,7 +166,9 @@ function globals(): Record<string, unknown> {
     },
     crypto: tripwire("crypto"),
     fetch: tripwire("fetch"),
-    performance: { now: clockAtLoad("performance.now", 0) },
+    // Its messages would arrive through the real event loop.
+    MessageChannel: undefined,
+    performance: { now: performanceNow },
     process: {
       ...guarded("process", process),
       env: {},

@@ -1,0 +1,256 @@
+/** The calls of the collections workload, each beside a model of what it must answer and change. */
+import type { CallOptions } from "@titan/client";
+import type { Records } from "@titan/collections";
+import type { Dice } from "@titan/testkit/world";
+
+export interface Item {
+  readonly id: number;
+  /** No other write has this one. */
+  readonly version: string;
+  readonly email: string;
+  readonly group: number;
+  readonly rank: number;
+}
+
+/** The model of one collection. */
+export interface Table {
+  /** By primary key. */
+  readonly items: readonly (Item | undefined)[];
+  /** Whether the index `rank`, which is added and dropped during a run, answers queries. */
+  readonly hasRank: boolean;
+}
+
+export const FIRST_INDEXES = {
+  email: { fields: ["email"], unique: true },
+  group: { fields: ["group", "rank"] },
+} as const;
+export const ALL_INDEXES = { ...FIRST_INDEXES, rank: { fields: ["rank"] } } as const;
+export type Items = Records<Item, Item, "id", typeof ALL_INDEXES>;
+
+export interface Action {
+  readonly text: string;
+  readonly isWrite?: true;
+  readonly needsRank?: boolean;
+  run(items: Items, options: CallOptions): Promise<string>;
+  model(table: Table): readonly [answer: string, next: Table];
+}
+
+export interface Query {
+  /** Without one, the query is by primary key. */
+  readonly index: "group" | "rank" | undefined;
+  readonly group: number;
+  readonly reverse: boolean;
+  readonly limit: number;
+  /** The last record of the previous page, and that page's cursor. */
+  readonly after?: { readonly item: Item; readonly cursor: string };
+}
+
+/** So few that the calls collide. */
+export const IDS = 7;
+const EMAILS = 12;
+const GROUPS = 2;
+const RANKS = 5;
+const REMOVE = Symbol.for("titan.remove") as never;
+const NOT_READY = "not ready";
+
+/** What a callback throws. Its message says what the callback has read. */
+export class Refusal extends Error {}
+
+export function anyItem(dice: Dice, version: string): Item {
+  const [id, email] = [dice.nextInt(IDS), `e${dice.nextInt(EMAILS)}`];
+  return { id, version, email, group: dice.nextInt(GROUPS), rank: dice.nextInt(RANKS) };
+}
+
+export function anyQuery(dice: Dice, mayUseRank: boolean): Query {
+  return {
+    index: dice.pick([undefined, "group", "group", mayUseRank ? "rank" : "group"]),
+    group: dice.nextInt(GROUPS),
+    reverse: dice.chance(0.5),
+    limit: dice.pick([1, 2, 2, 3, IDS, IDS]),
+  };
+}
+
+export function anyWrite(dice: Dice, unique: () => string): Action {
+  const item = anyItem(dice, unique());
+  return dice.pick([
+    () => insert(item),
+    () => insert(item),
+    () => insert(item),
+    () => put(item),
+    () => putMany([item, anyItem(dice, unique())]),
+    () => remove(item.id),
+    () => remove(item.id),
+    () => update(item, "replace"),
+    () => update(item, dice.pick(["replace", "remove", "keep", "throw"])),
+  ])();
+}
+
+export function anyRead(dice: Dice, mayUseRank: boolean): Action {
+  const item = anyItem(dice, "");
+  return dice.pick([
+    () => get(item.id),
+    () => lookUp(item.email),
+    () => lookUp(item.email),
+    () => update(item, dice.pick(["keep", "throw"])),
+    () => page(anyQuery(dice, mayUseRank)),
+    () => count(anyQuery(dice, mayUseRank)),
+  ])();
+}
+
+/** Turns the errors that are answers into the text that the model gives. */
+export function answerOf(error: unknown): string {
+  if (error instanceof Refusal) return error.message;
+  const { code, index = "id" } = Object(error) as { code?: string; index?: string };
+  if (code === "COLLECTION_DUPLICATE") return `duplicate ${index}`;
+  if (code === "COLLECTION_INDEX_NOT_READY" && index === "rank") return NOT_READY;
+  throw error;
+}
+
+export function versionOf(item: Item | undefined): string {
+  return item?.version ?? "none";
+}
+
+function show({ id, version, email, group, rank }: Item): string {
+  return `${id}=${version}(${email} g${group} r${rank})`;
+}
+
+function stored(table: Table, added: readonly Item[], answer = "ok"): readonly [string, Table] {
+  const items = table.items.map((old, id) => added.findLast((item) => item.id === id) ?? old);
+  const emails = items.flatMap((item) => item?.email ?? []);
+  if (new Set(emails).size < emails.length) return ["duplicate email", table];
+  return [answer, { ...table, items }];
+}
+
+function without(table: Table, id: number): Table {
+  return table.items[id] ? { ...table, items: table.items.with(id, undefined) } : table;
+}
+
+function insert(item: Item): Action {
+  return {
+    text: `insert ${show(item)}`,
+    isWrite: true,
+    run: (items, options) => items.insert(item, options).then(() => "ok"),
+    model: (table) => (table.items[item.id] ? ["duplicate id", table] : stored(table, [item])),
+  };
+}
+
+function put(item: Item): Action {
+  return {
+    text: `put ${show(item)}`,
+    isWrite: true,
+    run: (items, options) => items.put(item, options).then(() => "ok"),
+    model: (table) => stored(table, [item]),
+  };
+}
+
+function putMany(added: readonly Item[]): Action {
+  return {
+    text: `put ${added.map(show).join(" and ")}`,
+    isWrite: true,
+    run: (items, options) => items.putMany(added, options).then(() => "ok"),
+    model: (table) => stored(table, added),
+  };
+}
+
+function remove(id: number): Action {
+  return {
+    text: `delete ${id}`,
+    isWrite: true,
+    run: async (items, options) => String(await items.delete(id, options)),
+    model: (table) => [String(table.items[id] !== undefined), without(table, id)],
+  };
+}
+
+function update(item: Item, how: "replace" | "remove" | "keep" | "throw"): Action {
+  return {
+    text: `update to ${how} ${how === "replace" ? show(item) : item.id}`,
+    ...((how === "replace" || how === "remove") && { isWrite: true }),
+    async run(items, options) {
+      let seen = "";
+      const change = (old: Item | undefined): Item | undefined => {
+        seen = versionOf(old);
+        if (how === "throw") throw new Refusal(seen);
+        return { replace: item, remove: REMOVE, keep: undefined }[how];
+      };
+      const result = await items.update(item.id, change, options);
+      return how === "keep" ? versionOf(result) : seen;
+    },
+    model(table) {
+      const seen = versionOf(table.items[item.id]);
+      if (how === "replace") return stored(table, [item], seen);
+      return [seen, how === "remove" ? without(table, item.id) : table];
+    },
+  };
+}
+
+function get(id: number): Action {
+  return {
+    text: `get ${id}`,
+    run: async (items, options) => versionOf(await items.get(id, options)),
+    model: (table) => [versionOf(table.items[id]), table],
+  };
+}
+
+export function lookUp(email: string): Action {
+  return {
+    text: `look up ${email}`,
+    run: async (items, options) => versionOf(await items.by.email.get(email, options)),
+    model: (table) => [versionOf(table.items.find((item) => item?.email === email)), table],
+  };
+}
+
+/** @param onNext receives the query of the next page, if there is one */
+export function page(query: Query, onNext?: (next: Query) => void): Action {
+  const render = (items: readonly Item[], hasMore: boolean): string =>
+    `[${items.map(versionOf).join(" ")}${hasMore ? " ..." : ""}]`;
+  return {
+    ...querying("list", query, (all) =>
+      render(all.slice(0, query.limit), all.length > query.limit),
+    ),
+    async run(items, options) {
+      const { items: found, cursor } = await indexOf(items, query).list(argumentOf(query, options));
+      const item = found.at(-1);
+      if (cursor !== undefined && item) onNext?.({ ...query, after: { item, cursor } });
+      return render(found, cursor !== undefined);
+    },
+  };
+}
+
+function count(query: Query): Action {
+  return {
+    ...querying("count", query, (all) => String(Math.min(all.length, query.limit))),
+    run: async (items, options) =>
+      String(await indexOf(items, query).count(argumentOf(query, options))),
+  };
+}
+
+function indexOf(items: Items, { index }: Query): Pick<Items, "list" | "count"> {
+  return index === undefined ? items : items.by[index];
+}
+
+function argumentOf({ index, group, reverse, limit, after }: Query, options: CallOptions): object {
+  const prefix = index === "group" ? [group] : [];
+  return { ...options, prefix, reverse, limit, cursor: after?.cursor };
+}
+
+function querying(
+  verb: string,
+  { index, group, reverse, limit, after }: Query,
+  answer: (matches: readonly Item[]) => string,
+): Omit<Action, "run"> {
+  const position = ({ id, rank }: Item): number =>
+    (reverse ? -1 : 1) * (index === undefined ? id : rank * IDS + id);
+  const matches = (item: Item | undefined): item is Item =>
+    item !== undefined &&
+    (index !== "group" || item.group === group) &&
+    (after === undefined || position(item) > position(after.item));
+  const source = index === "group" ? `group ${group}` : (index ?? "id");
+  return {
+    text: `${verb} ${limit} by ${source}${reverse ? " down" : ""}${after ? ` after ${show(after.item)}` : ""}`,
+    needsRank: index === "rank",
+    model(table) {
+      if (index === "rank" && !table.hasRank) return [NOT_READY, table];
+      return [answer(table.items.filter(matches).sort((a, b) => position(a) - position(b))), table];
+    },
+  };
+}

@@ -1,0 +1,40 @@
+/** What a seed stands for in a run with collections. */
+import type { Dice } from "@titan/testkit/world";
+import type { ClusterPlan } from "../cluster/cluster-plan.js";
+
+/** These leave stale replicas that clients still reach, or locks. */
+export const COLLECTION_FAULTS = [
+  "isolation",
+  "isolation",
+  "frozen leader",
+  "interrupted prepare",
+  "interrupted decision",
+  "interrupted finish",
+] as const;
+
+const UNTAGGED = ["orders", "users"];
+const TAGGED = [
+  ["{shop}orders", "{shop}users"],
+  ["{shop}orders", "{shop}users"],
+  ["{shop}orders", "{crm}users"],
+  ["{shop}orders", "users"],
+];
+
+/** Even seeds have no tags. In most runs, each node has all shards and leads only some of them. */
+export function collectionPlanOf(
+  seed: number,
+  dice: Dice,
+  settings: ClusterPlan["settings"],
+): Pick<ClusterPlan, "collections" | "nodes" | "settings"> {
+  return {
+    collections: seed % 2 === 0 ? UNTAGGED : dice.pick(TAGGED),
+    nodes: dice.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 4]),
+    settings: {
+      ...settings,
+      maxConcurrentRequests: dice.chance(0.1) ? 8 : 1_024,
+      shards: dice.pick([2, 2, 2, 3]),
+      replicationFactor: dice.pick([2, 3, 3, 3, 3, 3, 3, 3]),
+      ...(dice.chance(0.8) && { leaderPlacement: "even" }),
+    },
+  };
+}

@@ -1,0 +1,310 @@
+/**
+ * Clients use two collections while one of them adds and drops an index. All answers, including the
+ * errors of collections and callbacks, must fit one serial order of a model.
+ */
+import type { CallOptions, TitanClient } from "@titan/client";
+import type { Collection } from "@titan/collections";
+import { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import { runClient } from "../quorum/phases.js";
+import type { Workload } from "../workloads/workload.js";
+import {
+  type Action,
+  ALL_INDEXES,
+  answerOf,
+  anyQuery,
+  anyRead,
+  anyWrite,
+  FIRST_INDEXES,
+  IDS,
+  type Item,
+  lookUp,
+  page,
+  type Query,
+  Refusal,
+  type Table,
+  versionOf,
+} from "./actions.js";
+import { findContradiction, type Operation } from "./serial-order.js";
+
+type Handle = Collection<Item, Item, "id", typeof ALL_INDEXES>;
+type State = readonly Table[];
+/** An action on the collection with this number. */
+type Step = readonly [at: number, action: Action];
+type Entry = { -readonly [Field in keyof Operation<State>]: Operation<State>[Field] };
+
+const STEPS_PER_BURST = 2;
+/** Ends a build or a check, whose `timeoutMs` bounds only each step. */
+const MAINTENANCE_MS = 10_000;
+const FIRST_ITEMS = Array.from({ length: IDS }, (_, id): Item | undefined =>
+  id % 2 === 0 ? { id, version: `v${id}`, email: `e${id}`, group: id >> 2, rank: 2 } : undefined,
+);
+
+function open(cluster: SimCluster, sdk: TitanClient, name: string, options: object) {
+  const { openCollection } = cluster.releases.checkout;
+  return openCollection(sdk, name, {
+    key: "id",
+    ...options,
+  }) as Promise<unknown> as Promise<Handle>;
+}
+
+export function createCollections(cluster: SimCluster, names: readonly string[]): Promise<void> {
+  const operator = new SimClient(cluster, "operator");
+  return runClient(operator, async () => {
+    for (const name of names) {
+      await operator.insist(`create ${name}`, async (sdk) => {
+        const items = await open(cluster, sdk, name, { indexes: FIRST_INDEXES });
+        await items.putMany(FIRST_ITEMS.filter((item) => item !== undefined));
+      });
+    }
+  });
+}
+
+class Application {
+  readonly #cluster: SimCluster;
+  readonly #names: readonly string[];
+  readonly #history = new Set<Entry>();
+  /** They stay open, so that whatever they cache becomes outdated. */
+  readonly #handles = new Map<TitanClient, Map<string, Handle>>();
+  /** Only the first collection gets the index `rank`. No client declares it before its first build. */
+  #isRankDeclared = false;
+
+  constructor(cluster: SimCluster, names: readonly string[]) {
+    this.#cluster = cluster;
+    this.#names = names;
+  }
+
+  async step(client: SimClient): Promise<void> {
+    const { dice } = client;
+    const at = dice.pick([0, 0, 0, 1]);
+    const write = (): Promise<void> => this.#call(client, [at, this.#anyWrite(client)]);
+    const read = (): Promise<void> => this.#call(client, [at, anyRead(dice, this.#mayRank(at))]);
+    const pages = (): Promise<void> => this.#pages(client, at, anyQuery(dice, this.#mayRank(at)));
+    await dice.pick([
+      // The next call often reaches a replica that has not applied the write.
+      () => write().then(pages),
+      () => write().then(read),
+      () => write().then(write),
+      () => Promise.all([write(), write(), write()]),
+      () => Promise.all([pages(), write().then(write)]),
+      () => Promise.all([pages(), read()]),
+      () => this.#transaction(client),
+      () => this.#transaction(client).then(pages),
+    ])();
+  }
+
+  /** Repeats the change until it succeeds. It takes effect at some instant in between. */
+  async changeIndex(client: SimClient, hasRank: boolean): Promise<void> {
+    const text = hasRank ? "build the index rank" : "drop the index rank";
+    const entry = this.#begin(client, text);
+    entry.apply = (state) => state.with(0, { ...(state[0] as Table), hasRank });
+    this.#isRankDeclared = true;
+    const change = async (sdk: TitanClient, options: CallOptions): Promise<unknown> => {
+      const items = await this.#handle(sdk, 0, hasRank, options);
+      return hasRank ? items.build(options) : items.dropIndex("rank", options);
+    };
+    while ((await this.#maintain(client, text, change)) === undefined) await client.sleep(500);
+    entry.returnedAt = client.nowMs;
+    this.#cluster.count(`collections: ${text}`);
+  }
+
+  /** @returns false if a fault has interrupted it */
+  async verify(client: SimClient, at: number): Promise<boolean> {
+    const report = await this.#maintain(client, `verify ${this.#names[at]}`, async (sdk, options) =>
+      (await this.#handle(sdk, at, false, options)).verify(options),
+    );
+    for (const { message } of report?.answer.problems ?? []) client.fail("indexes match", message);
+    if (report) this.#cluster.count("collections: verified");
+    return report !== undefined;
+  }
+
+  async judge(judge: SimClient): Promise<void> {
+    for (const at of this.#names.keys()) {
+      while (!(await this.verify(judge, at))) await judge.sleep(500);
+      const all = { index: undefined, group: 0, reverse: false, limit: IDS };
+      for (const action of [page(all), lookUp("e0")]) {
+        const answered = this.#answered;
+        while (this.#answered === answered) await this.#call(judge, [at, action]);
+      }
+    }
+    const initial = this.#names.map((): Table => ({ items: FIRST_ITEMS, hasRank: false }));
+    const render = (state: State): string =>
+      state
+        .map(
+          ({ items, hasRank }) =>
+            `[${items.map(versionOf).join(" ")}]${hasRank ? " with rank" : ""}`,
+        )
+        .join(" ");
+    const problem = findContradiction<State>(initial, [...this.#history], render);
+    if (problem !== undefined) this.#cluster.world.fail("strictly serializable", problem);
+  }
+
+  get #answered(): number {
+    return this.#cluster.counts["collections: answers checked"] ?? 0;
+  }
+
+  #mayRank(at: number): boolean {
+    return at === 0 && this.#isRankDeclared;
+  }
+
+  #anyWrite(client: SimClient): Action {
+    return anyWrite(client.dice, () => client.unique());
+  }
+
+  async #pages(client: SimClient, at: number, first: Query): Promise<void> {
+    const queries = [first];
+    for (const query of queries) {
+      if (query.after) this.#cluster.count("collections: pages with a cursor");
+      await this.#call(client, [
+        at,
+        page(query, (next) => queries.length < 3 && queries.push(next)),
+      ]);
+    }
+  }
+
+  /** A call outside a transaction. */
+  #call(client: SimClient, step: Step): Promise<void> {
+    const [at, action] = step;
+    return this.#record(client, [step], true, async (sdk, options, mayCommit) => {
+      const items = await this.#handle(sdk, at, action.needsRank === true, options);
+      mayCommit(undefined);
+      return [await action.run(items, options).catch(answerOf)];
+    });
+  }
+
+  #transaction(client: SimClient): Promise<void> {
+    const { dice } = client;
+    const kind = dice.pick(["commit", "commit", "commit", "throw", "read", "snapshot"]);
+    const mayWrite = kind === "commit" || kind === "throw";
+    const steps = [0, 1, dice.nextInt(2)].map((at): Step => {
+      const isWrite = mayWrite && dice.chance(0.7);
+      return [at, isWrite ? this.#anyWrite(client) : anyRead(dice, this.#mayRank(at))];
+    });
+    return this.#record(client, steps, kind === "commit", async (sdk, options, mayCommit) => {
+      const handles: Handle[] = [];
+      for (const [at, { needsRank = false }] of steps) {
+        handles.push(await this.#handle(sdk, at, needsRank, options));
+      }
+      const work = async (tx: Parameters<Handle["in"]>[0]): Promise<string[]> => {
+        const answers: string[] = [];
+        for (const [number, [, action]] of steps.entries()) {
+          answers.push(await action.run((handles[number] as Handle).in(tx), {}).catch(answerOf));
+        }
+        if (kind === "throw") throw new Refusal(answers.join("\n"));
+        mayCommit(answers);
+        return answers;
+      };
+      return sdk
+        .transaction(work, { ...options, readOnly: kind === "snapshot" })
+        .catch((error: unknown) => answerOf(error).split("\n"));
+    });
+  }
+
+  /** @param run calls `mayCommit` before each possible commit, with the answers if it has them */
+  async #record(
+    client: SimClient,
+    steps: readonly Step[],
+    commits: boolean,
+    run: (
+      sdk: TitanClient,
+      options: CallOptions,
+      mayCommit: (answers: readonly string[] | undefined) => void,
+    ) => Promise<string[]>,
+  ): Promise<void> {
+    const text = steps.map(([at, action]) => `${this.#names[at]} ${action.text}`).join(", ");
+    const entry = this.#begin(client, `${text}${commits ? "" : ", without a commit"}`);
+    entry.isReadOnly = !commits || !steps.some(([, { isWrite }]) => isWrite);
+    const expect = (answers: readonly string[] | undefined): void => {
+      entry.apply = (state) => {
+        const next = applySteps(state, steps, answers);
+        return next && (commits ? next : state);
+      };
+    };
+    const result = await client.call(text, (sdk, options) =>
+      run(sdk, options, entry.isReadOnly ? () => undefined : expect),
+    );
+    if (result.outcome === "not-applied") this.#history.delete(entry);
+    if (result.outcome !== "ok") return;
+    expect(result.answer);
+    entry.returnedAt = client.nowMs;
+    entry.text += `: ${result.answer.join(", ")}`;
+    this.#cluster.count("collections: answers checked");
+  }
+
+  /** The entry exists from the start, since the client may die during its call. */
+  #begin(client: SimClient, text: string): Entry {
+    const entry = {
+      text: `${client.name} at ${(client.nowMs / 1_000).toFixed(3)} s: ${text}`,
+      invokedAt: client.nowMs,
+      returnedAt: Infinity,
+      isReadOnly: false,
+      apply: () => undefined,
+    };
+    this.#history.add(entry);
+    return entry;
+  }
+
+  async #maintain<Answer>(
+    client: SimClient,
+    text: string,
+    work: (sdk: TitanClient, options: CallOptions) => Promise<Answer>,
+  ): Promise<{ readonly answer: Answer } | undefined> {
+    const controller = new AbortController();
+    const cancel = client.process.schedule(MAINTENANCE_MS, () => controller.abort());
+    const options = { timeoutMs: 3_000, signal: controller.signal };
+    const result = await client.call(text, (sdk) => work(sdk, options));
+    cancel();
+    return result.outcome === "ok" ? result : undefined;
+  }
+
+  async #handle(sdk: TitanClient, at: number, hasRank: boolean, options: CallOptions) {
+    const handles = this.#handles.get(sdk) ?? new Map<string, Handle>();
+    this.#handles.set(sdk, handles);
+    const key = `${at} ${hasRank}`;
+    const declared = { ...options, indexes: hasRank ? ALL_INDEXES : FIRST_INDEXES, build: false };
+    const handle =
+      handles.get(key) ?? (await open(this.#cluster, sdk, this.#names[at] as string, declared));
+    if (!handles.has(key)) handles.set(key, handle);
+    return handles.get(key) as Handle;
+  }
+}
+
+/** @returns nothing if the model gives other answers than these */
+function applySteps(
+  state: State,
+  steps: readonly Step[],
+  answers: readonly string[] | undefined,
+): State | undefined {
+  let current = state;
+  for (const [number, [at, action]] of steps.entries()) {
+    const [answer, table] = action.model(current[at] as Table);
+    if (answers !== undefined && answer !== answers[number]) return undefined;
+    current = current.with(at, table);
+  }
+  return current;
+}
+
+export const collections: Workload = (cluster) => {
+  const { clients, scenario, world } = cluster;
+  const application = new Application(cluster, scenario.collections ?? []);
+  const times = (scenario.transactions?.turns ?? []).map(({ atMs }) => atMs).sort((a, b) => a - b);
+  for (const client of clients) {
+    const burst = (atMs: number): Promise<void> =>
+      client.burst(atMs, STEPS_PER_BURST, () => application.step(client));
+    for (const atMs of times) client.run(() => burst(atMs));
+    client.onRoused(() => client.burst(0, 1, () => application.step(client)));
+  }
+  const builder = world.dice.pick(clients);
+  builder.run(async () => {
+    // The other clients have used the first definition by then, and write again afterwards.
+    const changes = builder.dice.pick([[true], [true], [true, false, true]]);
+    for (const [number, hasRank] of changes.entries()) {
+      const atMs = cluster.beganMs + (times[number + 1] ?? 0);
+      await builder.sleep(Math.max(0, atMs - builder.nowMs));
+      await application.changeIndex(builder, hasRank);
+      // A later write of the record would hide an entry that is missing.
+      if (hasRank) await application.verify(builder, 0);
+    }
+  });
+  return (judge) => application.judge(judge);
+};
