@@ -1,3 +1,3 @@
 import { preset } from "../../scripts/vitest-preset.js";
 
-export default preset();
+export default preset({ isolated: ["src/directory/held-directory.test.ts"] });

@@ -37,6 +37,24 @@ test.skipIf(process.platform === "win32")(
     }),
 );
 
+// Windows cannot move or delete a directory that is in use.
+test.skipIf(process.platform === "win32")(
+  "a node acknowledges no write after its log has left the data directory",
+  () =>
+    withDirectory(async (folder) => {
+      const dataDir = join(folder, "data");
+      const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
+      const node = await startNode({ ...addresses, shards: 1, dataDir });
+      await rename(join(dataDir, "raft"), join(folder, "raft"));
+      const put = withKv(node.address, (kv) => kv.put({ key: bytes("a"), value: bytes("1") }));
+      await expect(put).rejects.toThrow();
+      expect((await node.storeFailed).message).toContain(
+        "log was moved or deleted while it was open",
+      );
+      await node.close().catch(() => undefined);
+    }),
+);
+
 // Windows has no file modes.
 test.skipIf(process.platform === "win32")(
   "only its owner can read a node's log, stores and other files",

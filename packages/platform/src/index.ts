@@ -4,6 +4,7 @@ export { type BackoffBounds, backoffMs, equalJitterMs, fullJitterMs } from "./ba
 export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
+export { findDisplacement } from "./directory/directory-watch.js";
 export { HeldDirectory } from "./directory/held-directory.js";
 export {
   counted,

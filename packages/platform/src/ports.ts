@@ -63,6 +63,8 @@ export interface BasicFileHandle {
    * Earlier writes may stay unsynced. A failure counts as that of a sync: never retry.
    */
   writeDurably?(chunk: Uint8Array, position: number): Promise<void>;
+  /** Whether `path`, a path of the operating system, leads to this very file. */
+  isAt?(path: string): boolean;
   /** Current size in bytes. */
   size(): Promise<number>;
   /** Releases the descriptor. Idempotent. Does not sync. */
@@ -95,6 +97,8 @@ export interface DirectoryHold {
   readonly systemPath: string;
   /** Set where `systemPath` cannot follow a rename. */
   readonly isGoneIfMoved?: boolean;
+  /** Changes when a name in the directory does; `undefined` if it has left the path it was held by. */
+  stamp?(): bigint | undefined;
   /** Whether it was deleted. */
   isGone(): boolean;
   /** Idempotent. */

@@ -16,7 +16,7 @@ import type { ShardOptions } from "../shard/shard-options.js";
 import { RecentValues } from "../shard/state/change-history.js";
 import { discardDepartedData } from "./departed-node.js";
 import { adoptIndexMode } from "./index-mode.js";
-import { openLog } from "./open-log.js";
+import { type OpenLogDeps, openLog } from "./open-log.js";
 import { reencrypt } from "./reencrypt.js";
 import { nodeDirectory } from "./sealed-directory.js";
 
@@ -50,9 +50,8 @@ export async function openData(
   }
   // The directory is checked first, since opening the log would add files to an unusable one.
   await unlocked.read();
-  const { wal: log, logs } = await openLog(unlocked.logPath, logDeps);
-  let held: HeldDirectory<StorePorts["fileSystem"]> | undefined;
-  const close = () => log.close().finally(() => held?.release());
+  const { held, log, logs } = await holdWithLog(path, unlocked.logPath, logDeps);
+  const close = () => log.close().finally(() => held.release());
   try {
     // Another process may have changed the key before this one got the lock.
     await checkKeysInUse(ports.fileSystem, path, keys);
@@ -64,7 +63,6 @@ export async function openData(
           "itself, a power failure can lose new files and the writes in them. A process crash loses nothing",
       );
     }
-    held = new HeldDirectory(ports.fileSystem, path);
     const fileSystem = keys ? withSealedFiles(held.fileSystem, keys) : held.fileSystem;
     const directory = nodeDirectory(fileSystem, path, keys);
     if (keys !== undefined) await directory.raiseLayout();
@@ -81,6 +79,21 @@ export async function openData(
     };
   } catch (error) {
     await close();
+    throw error;
+  }
+}
+
+/** The log is opened through the held directory, so that its appends fail if it is moved out. */
+async function holdWithLog(path: string, logPath: string, deps: OpenLogDeps) {
+  const { ports } = deps;
+  if (ports.fileSystem.holdDirectory !== undefined) await ports.fileSystem.makeDirectory(path);
+  const held = new HeldDirectory(ports.fileSystem, path);
+  try {
+    const inside = { ...ports, fileSystem: held.fileSystem };
+    const { wal: log, logs } = await openLog(logPath, { ...deps, ports: inside });
+    return { held, log, logs };
+  } catch (error) {
+    held.release();
     throw error;
   }
 }

@@ -1,37 +1,151 @@
-import { expect, onTestFinished, test, vi } from "vitest";
-import type { FileSystem } from "../ports.js";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { NodeFileSystem } from "../node/node-file-system.js";
+import type { FileHandle, FileSystem } from "../ports.js";
 import { HeldDirectory } from "./held-directory.js";
 
-const SYNC_MS = 0.25;
+const disk = vi.hoisted(() => ({ isApfs: false }));
+vi.mock("node:fs", async (original) => {
+  const actual = await original<typeof fs>();
+  // APFS never lowers the link count of a directory below 2.
+  const fstatSync = (descriptor: number, options?: fs.StatOptions) => {
+    const found = actual.fstatSync(descriptor, options);
+    return disk.isApfs && found.isDirectory() ? Object.assign(found, { nlink: 2 }) : found;
+  };
+  return { ...actual, fstatSync };
+});
 
-/** How often the directory is looked for in 40 durable writes. */
-async function looksWith(slowCall: "writeSync" | "syncSync", pauseMs: number): Promise<number> {
-  let nowMs = 1000;
-  const now = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
-  onTestFinished(() => now.mockRestore());
-  const isGone = vi.fn(() => false);
-  const handle = { sync: async () => {}, syncSync: () => {}, writeSync: () => {} };
-  handle[slowCall] = () => {
-    nowMs += SYNC_MS;
-  };
-  const files = {
-    holdDirectory: () => ({ systemPath: "/held", isGone, release: () => {} }),
-    open: async () => handle,
-  };
-  const held = new HeldDirectory(files as unknown as FileSystem, "/store");
-  const file = await held.fileSystem.open("/store/data", "read-write");
-  for (let write = 0; write < 40; write++) {
-    file.writeSync(new Uint8Array(1), write, true);
-    file.syncSync();
-    nowMs += pauseMs;
+const RECORD_BYTES = 32;
+const SYNC_MS = 0.0625;
+const GAP_MS = 1 / 128;
+let folder = "";
+let directory = "";
+let path = "";
+let held: HeldDirectory<FileSystem>;
+let file: FileHandle;
+let end = 0;
+let nowMs = 0;
+
+beforeEach(async () => {
+  nowMs = 1000;
+  vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  folder = fs.mkdtempSync(join(tmpdir(), "held-"));
+  directory = join(folder, "store");
+  path = join(directory, "data");
+  fs.mkdirSync(directory);
+  held = new HeldDirectory<FileSystem>(new NodeFileSystem(), directory);
+  file = await held.fileSystem.open(path, "create-exclusive");
+  end = 0;
+});
+afterEach(async () => {
+  disk.isApfs = false;
+  vi.restoreAllMocks();
+  await file.close();
+  held.release();
+  fs.rmSync(folder, { recursive: true });
+});
+
+/** Appends as a caller does that never pauses. */
+function append(count = 1): void {
+  for (let left = count; left > 0; left--) {
+    nowMs += GAP_MS;
+    file.writeSync(Buffer.alloc(RECORD_BYTES, 1 + (end % 251)), end);
+    end += RECORD_BYTES;
   }
-  return isGone.mock.calls.length;
 }
 
-test.each(["syncSync", "writeSync"] as const)(
-  "durable writes that take their time in %s share a look per millisecond, unless they pause",
-  async (slowCall) => {
-    expect(await looksWith(slowCall, 0)).toBe(40 * SYNC_MS);
-    expect(await looksWith(slowCall, 0.125)).toBe(40);
-  },
-);
+test("writes without a pause share one check per millisecond, and a pause causes one", () => {
+  append(1000);
+  const reads = vi.spyOn(file, "readSync");
+  append(10 / GAP_MS);
+  expect(reads).toHaveBeenCalledTimes(10);
+  reads.mockClear();
+  for (let write = 0; write < 10; write++) {
+    nowMs += 2 * SYNC_MS;
+    append();
+    file.syncSync();
+  }
+  expect(reads).toHaveBeenCalledTimes(10);
+});
+
+test("a change is found after a pause that is much shorter than a millisecond", () => {
+  append(1000);
+  fs.unlinkSync(path);
+  nowMs += 2 * GAP_MS;
+  expect(append).toThrow(`${path} was removed or renamed while it was open`);
+});
+
+test("a truncation is found although unchecked writes have restored the size", () => {
+  append(1000);
+  fs.truncateSync(path, 0);
+  expect(() => append(1 / GAP_MS + 1)).toThrow(/truncated/);
+});
+
+test("a preallocated file must keep its size and its latest write", async () => {
+  await file.write(Buffer.alloc(4096), 0);
+  append();
+  const older = fs.readFileSync(path);
+  append();
+  fs.truncateSync(path, 2048);
+  expect(append).toThrow(`${path} was truncated while it was open`);
+  await file.close();
+  file = await held.fileSystem.open(path, "read-write");
+  append();
+  fs.writeFileSync(path, older);
+  expect(append).toThrow(`${path} was truncated or overwritten while it was open`);
+  expect(fs.readFileSync(path)).toEqual(older);
+});
+
+test("a sync fails if its file goes while it waits for the disk", async () => {
+  append();
+  const syncing = file.sync();
+  fs.unlinkSync(path);
+  nowMs += 1;
+  await expect(syncing).rejects.toThrow("was removed");
+});
+
+test("harmless changes, and those of this process, stop nothing", async () => {
+  append(2);
+  fs.linkSync(path, join(folder, "link"));
+  fs.chmodSync(path, 0o640);
+  fs.utimesSync(path, 1, 1);
+  fs.writeFileSync(path, fs.readFileSync(path).fill(0xff, RECORD_BYTES, RECORD_BYTES + 1));
+  append();
+  const renaming = held.fileSystem.rename(path, `${path}.2`);
+  while (fs.existsSync(path)) await new Promise(setImmediate);
+  append();
+  await renaming;
+  end = RECORD_BYTES;
+  await file.truncate(end);
+  append(2);
+  await held.fileSystem.unlink(`${path}.2`);
+  append();
+  await expect(file.sync()).resolves.toBeUndefined();
+});
+
+// Windows cannot move or delete a directory that is in use.
+describe.skipIf(process.platform === "win32")("a directory", () => {
+  test.each([false, true])("that is deleted is reported as such (APFS: %s)", async (isApfs) => {
+    disk.isApfs = isApfs;
+    append();
+    fs.rmSync(directory, { recursive: true });
+    const reason = `${directory} was deleted while it was open`;
+    expect(append).toThrow(reason);
+    await expect(held.fileSystem.open(path, "read")).rejects.toThrow(reason);
+  });
+
+  test("inside a held one may move with it, but not out of it", async () => {
+    const inner = join(directory, "log");
+    fs.mkdirSync(inner);
+    const nested = new HeldDirectory(held.fileSystem, inner);
+    onTestFinished(() => nested.release());
+    await file.close();
+    file = await nested.fileSystem.open(join(inner, "data"), "create-exclusive");
+    fs.renameSync(directory, join(folder, "moved"));
+    append();
+    fs.renameSync(join(folder, "moved", "log"), join(folder, "log"));
+    expect(append).toThrow(`${inner} was moved or deleted while it was open`);
+  });
+});

@@ -3,24 +3,18 @@
  * `process.chdir`, and when another one has taken its path.
  */
 
-import * as fs from "node:fs";
-import { sep } from "node:path";
 import { posixCode } from "../any-realm.js";
-import type { BasicFileHandle, BasicFileSystem, DirectoryHold, FileHandle } from "../ports.js";
-
-/**
- * Checking that the directory still exists costs a twentieth of a fast disk's sync. So syncs that
- * are less than `PAUSE_MS` apart share one check per `LOOK_MS`.
- */
-const LOOK_MS = 1;
-const PAUSE_MS = 0.1;
+import type { BasicFileHandle, BasicFileSystem, DirectoryHold } from "../ports.js";
+import { DirectoryWatch, type IdentityFile, isWithin } from "./directory-watch.js";
+import { unlessRefused } from "./disk-hold.js";
 
 /** These methods only compute paths, so their arguments are not redirected. */
 const PURE = new Set<PropertyKey>(["join", "resolve"]);
 
 /**
  * Offers a file system that redirects paths below `path` to the held directory. Errors still name
- * the original paths.
+ * the original paths. Writes and syncs fail with `ENOENT` once another program has removed, replaced
+ * or truncated their file, or deleted the directory.
  */
 export class HeldDirectory<Files extends BasicFileSystem> {
   readonly path: string;
@@ -28,18 +22,23 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   readonly systemPath: string;
   readonly fileSystem: Files;
   readonly #hold: DirectoryHold | undefined;
+  readonly #watch: DirectoryWatch | undefined;
   /** Release waits for calls under way: a closed descriptor's number may be used again. */
   #callCount = 0;
   #isReleased = false;
-  #lookedAtMs = 0;
-  #syncedAtMs = 0;
 
   /** @param path absolute, as `resolve` of the file system makes it */
   constructor(fileSystem: Files, path: string) {
     this.path = path;
     this.#hold = fileSystem.holdDirectory?.(path);
     this.systemPath = this.#hold?.systemPath ?? path;
-    this.fileSystem = this.#hold === undefined ? fileSystem : this.#redirected(fileSystem);
+    this.#watch = this.#hold && new DirectoryWatch(this.#hold, path);
+    this.fileSystem = this.#watch ? this.#redirected(fileSystem, this.#watch) : fileSystem;
+  }
+
+  /** From now on, writes also fail if a copy takes the directory's path, or a manifest is changed. */
+  identify(identity: IdentityFile): void {
+    this.#watch?.identify(identity);
   }
 
   /** To be called when no file of the directory is used any more. */
@@ -49,24 +48,32 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   }
 
   /** A proxy covers every method, optional ones too, since all take paths as strings. */
-  #redirected(fileSystem: Files): Files {
+  #redirected(fileSystem: Files, watch: DirectoryWatch): Files {
     return new Proxy(fileSystem, {
       get: (target, name) => {
         const member: unknown = Reflect.get(target, name, target);
         if (typeof member !== "function") return member;
         if (PURE.has(name)) return member.bind(target) as unknown;
-        return (...args: readonly unknown[]) =>
-          this.#isReleased
-            ? this.#refuse(name)
-            : this.#call(() => Reflect.apply(member, target, args.map(this.#toSystem)), args);
+        return (...args: readonly unknown[]) => {
+          if (this.#isReleased) return this.#refuse(name);
+          const redirected = args.map(this.#toSystem);
+          const run = (): unknown => Reflect.apply(member, target, redirected);
+          if (!this.#isInside(args[0])) return this.#call(run);
+          const [path, second] = redirected as [string, string | undefined];
+          if (name === "rename" || name === "unlink")
+            return this.#call(() => watch.move(path, second, run));
+          if (name === "holdDirectory") return this.#call(run, keptInPlace);
+          if (second !== "read-write" && second !== "create-exclusive") return this.#call(run);
+          return this.#call(run, (file) => {
+            watch.add(file as BasicFileHandle, path);
+            return file;
+          });
+        };
       },
     });
   }
 
-  #call(run: () => unknown, [path, mode]: readonly unknown[]): unknown {
-    const isWritten = mode === "read-write" || mode === "create-exclusive";
-    const complete = (result: unknown) =>
-      isWritten ? this.#watched(result as BasicFileHandle, path) : result;
+  #call(run: () => unknown, complete = (result: unknown): unknown => result): unknown {
     this.#callCount += 1;
     let result: unknown;
     try {
@@ -88,7 +95,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   }
 
   #refuse(name: PropertyKey): unknown {
-    const error = failure("EBADF", `${this.path} is no longer held`);
+    const error = Object.assign(new Error(`${this.path} is no longer held`), { code: "EBADF" });
     if (/Sync$|^hold/.test(String(name))) throw error;
     return Promise.reject(error);
   }
@@ -99,62 +106,14 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   }
 
   #isInside(path: unknown): path is string {
-    return typeof path === "string" && (path === this.path || path.startsWith(this.path + sep));
+    return typeof path === "string" && isWithin(path, this.path);
   }
 
   readonly #toSystem = (argument: unknown): unknown =>
     this.#isInside(argument) ? this.systemPath + argument.slice(this.path.length) : argument;
 
-  /** Makes syncs fail once the directory is deleted: data in a nameless file is not durable. */
-  #watched(file: BasicFileHandle, path: unknown): BasicFileHandle {
-    if (!this.#isInside(path)) return file;
-    const sync = file.sync.bind(file);
-    const syncSync = file.syncSync.bind(file);
-    const writeSync: FileHandle["writeSync"] = file.writeSync.bind(file);
-    const writeDurably = file.writeDurably?.bind(file);
-    if (writeDurably !== undefined) {
-      file.writeDurably = async (chunk, position) => {
-        const beganAtMs = performance.now();
-        await writeDurably(chunk, position);
-        this.#assertThere(beganAtMs);
-      };
-    }
-    file.sync = async () => {
-      const beganAtMs = performance.now();
-      await sync();
-      this.#assertThere(beganAtMs);
-    };
-    // A write with `isSyncNext` may do the sync's work, so the sync counts as begun with it.
-    let writeBeganAtMs: number | undefined;
-    file.writeSync = (chunk, position, isSyncNext?: boolean) => {
-      writeBeganAtMs = isSyncNext === true ? performance.now() : undefined;
-      writeSync(chunk, position, isSyncNext);
-    };
-    file.syncSync = () => {
-      const beganAtMs = writeBeganAtMs ?? performance.now();
-      writeBeganAtMs = undefined;
-      syncSync();
-      this.#assertThere(beganAtMs);
-    };
-    return file;
-  }
-
-  #assertThere(beganAtMs: number): void {
-    const nowMs = performance.now();
-    const hasPaused = beganAtMs - this.#syncedAtMs >= PAUSE_MS;
-    this.#syncedAtMs = nowMs;
-    if (!hasPaused && nowMs - this.#lookedAtMs < LOOK_MS) return;
-    this.#lookedAtMs = nowMs;
-    if (this.#hold?.isGone() === true) throw this.#deleted();
-  }
-
-  #deleted(): Error {
-    const what = this.#hold?.isGoneIfMoved === true ? "moved or deleted" : "deleted";
-    return failure("ENOENT", `${this.path} was ${what} while it was open`);
-  }
-
   #named(error: unknown): unknown {
-    if (posixCode(error) === "ENOENT" && this.#hold?.isGone() === true) return this.#deleted();
+    if (posixCode(error) === "ENOENT" && this.#hold?.isGone() === true) return this.#watch?.gone();
     const { message } = error as { message?: unknown };
     if (typeof message !== "string" || this.#hold === undefined) return error;
     // The next character is matched too, because descriptor 1 is a prefix of descriptor 12.
@@ -172,56 +131,16 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
   return typeof value === "object" && value !== null && "then" in value;
 }
 
-function failure(code: string, message: string): Error {
-  return Object.assign(new Error(message), { code });
-}
-
-/** What leads to an open directory by its descriptor, or its inode, where the system has such paths. */
-function pathOf(descriptor: number, { dev, ino }: fs.BigIntStats): string | undefined {
-  if (process.platform === "linux") return `/proc/self/fd/${descriptor}`;
-  return process.platform === "darwin" ? `/.vol/${dev}/${ino}` : undefined;
-}
-
-function leadsTo(path: string, held: fs.BigIntStats): boolean {
-  const found = fs.statSync(path, { bigint: true, throwIfNoEntry: false });
-  return found?.ino === held.ino && found.dev === held.dev;
-}
-
-/** Deno opens nothing under `/proc` without `--allow-all`. */
-function mayOpen(path: string): boolean {
-  if (!("deno" in process.versions)) return true;
-  try {
-    fs.closeSync(fs.openSync(path, "r"));
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-/**
- * Holds a directory of this machine's disk.
- * @returns `undefined` where no path leads to a directory that was moved
- */
-export function holdOnDisk(directory: string): DirectoryHold | undefined {
-  if (process.platform === "win32") return undefined; // Nobody moves a directory with open files there.
-  const descriptor = fs.openSync(directory, "r");
-  const held = fs.fstatSync(descriptor, { bigint: true });
-  const systemPath = pathOf(descriptor, held);
-  if (systemPath === undefined || !leadsTo(systemPath, held)) {
-    fs.closeSync(descriptor);
-    return undefined;
-  }
-  const isGoneIfMoved = !mayOpen(systemPath);
-  const path = isGoneIfMoved ? fs.realpathSync(directory) : systemPath;
-  const isMoved = (): boolean => isGoneIfMoved && !leadsTo(path, held);
-  let isOpen = true;
+/** A directory inside a held one is only found again at its path, so it must not move. */
+function keptInPlace(result: unknown): DirectoryHold | undefined {
+  const hold = result as DirectoryHold | undefined;
+  const stamp = hold?.stamp?.bind(hold);
+  if (hold === undefined || stamp === undefined) return hold;
   return {
-    systemPath: path,
-    isGoneIfMoved,
-    isGone: () => isOpen && (fs.fstatSync(descriptor).nlink === 0 || isMoved()),
-    release: () => {
-      if (isOpen) fs.closeSync(descriptor);
-      isOpen = false;
-    },
+    systemPath: hold.systemPath,
+    isGoneIfMoved: true,
+    stamp,
+    isGone: () => unlessRefused(() => stamp() === undefined) ?? false,
+    release: () => hold.release(),
   };
 }

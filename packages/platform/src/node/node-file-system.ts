@@ -8,7 +8,7 @@ import { readSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { posixCode } from "../any-realm.js";
-import { holdOnDisk } from "../directory/held-directory.js";
+import { holdOnDisk, statusOf } from "../directory/disk-hold.js";
 import type { DirectoryHold, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
 import { availableBytes, isHeldOpen, isUnableToSync } from "../system/disk-limits.js";
 import { pause } from "../system/timers.js";
@@ -290,6 +290,12 @@ class NodeFileHandle implements FileHandle {
     this.#closeDurable();
     await ftruncateAsync(this.#descriptor, size);
     this.#state = "dirty";
+  }
+
+  /** Devices are not compared, because Windows reports different ones for a path and a handle. */
+  isAt(path: string): boolean {
+    this.#assertOpen();
+    return statusOf(path)?.ino === fs.fstatSync(this.#descriptor, { bigint: true }).ino;
   }
 
   async size(): Promise<number> {

@@ -1,6 +1,6 @@
 /** Whether the log may still be written. Once poisoned it stays so until it is opened anew. */
 
-import { reasonOf } from "@titan/platform";
+import { findDisplacement, reasonOf } from "@titan/platform";
 import { RaftWalError } from "./errors.js";
 import type { WalObserver } from "./options.js";
 
@@ -26,9 +26,11 @@ export class WalHealth {
 
   /** Poisons the log. @returns the typed failure; whatever was in flight has an unknown outcome */
   poison(action: "write" | "sync", file: string, cause: unknown): RaftWalError {
+    // A file that is gone has one code, whether a write or a sync has noticed it.
+    const isNotDurable = action === "sync" || findDisplacement(cause) !== undefined;
     const failure = new RaftWalError(
       {
-        code: action === "sync" ? "RAFT_WAL_SYNC_FAILED" : "RAFT_WAL_WRITE_FAILED",
+        code: isNotDurable ? "RAFT_WAL_SYNC_FAILED" : "RAFT_WAL_WRITE_FAILED",
         message: `cannot ${action} ${file}: ${reasonOf(cause)}`,
         outcome: "unknown",
       },

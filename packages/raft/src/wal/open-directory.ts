@@ -3,12 +3,16 @@
 import { DirectoryInUse, DirectoryLock, HeldDirectory, reasonOf, syncNames } from "@titan/platform";
 import { RaftWalError, toShortage } from "./errors.js";
 import type { FileSystem, WalPorts } from "./ports.js";
+import { encodeIdentity, IDENTITY_NAME } from "./recovery/log-identity.js";
+import type { LogId } from "./segment-header.js";
 
 const MAX_ANCESTORS = 64;
 
 export interface LockedDirectory {
   /** Its paths below the directory lead to this very directory, wherever that is moved. */
   readonly fileSystem: FileSystem;
+  /** Makes appends fail once a copy of this log has taken the directory's path. */
+  watchPath(logId: LogId): void;
   release(): Promise<void>;
 }
 
@@ -39,7 +43,12 @@ async function lockDirectory(ports: WalPorts, directory: string): Promise<Locked
     const subject = { directory, systemPath, noun: "log", isChecked: false };
     const lock = await DirectoryLock.acquire({ ...ports, fileSystem }, subject);
     await lock.removeLeftovers(await fileSystem.list(directory));
-    return { fileSystem, release: () => lock.release().finally(() => held.release()) };
+    return {
+      fileSystem,
+      watchPath: (logId) =>
+        held.identify({ name: IDENTITY_NAME, id: encodeIdentity(logId), isManifest: false }),
+      release: () => lock.release().finally(() => held.release()),
+    };
   } catch (error) {
     held.release();
     throw error;

@@ -99,7 +99,9 @@ export class RaftWal {
     const health = new WalHealth(resolved.observer);
     const context = { ...ports, fileSystem, directory, options: resolved, files, logs, health };
     try {
-      const wal = new RaftWal(context, lock, await recover(context));
+      const recovered = await recover(context);
+      lock.watchPath(recovered.logId);
+      const wal = new RaftWal(context, lock, recovered);
       try {
         await wal.#vouch();
       } catch (error) {

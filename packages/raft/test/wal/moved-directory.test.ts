@@ -1,5 +1,5 @@
 /** A log is its directory, not its path. On a real disk. */
-import { cp, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
+import { cp, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -65,6 +65,34 @@ test.skipIf(process.platform === "win32")(
     await other.close();
   },
 );
+
+const SEGMENT = "raft-0000000001.wal";
+const at = (name: string): string => join(directory, name);
+
+// Windows does not give the name of an open file to another.
+test.skipIf(process.platform === "win32").each<[string, (older: Buffer) => Promise<void>]>([
+  [`${SEGMENT} was removed or renamed`, () => rm(at(SEGMENT))],
+  [`${SEGMENT} was truncated`, () => truncate(at(SEGMENT), OPTIONS.segmentBytes / 2)],
+  [`${SEGMENT} was truncated or overwritten`, (older) => writeFile(at(SEGMENT), older)],
+  [`${SEGMENT} was replaced`, (older) => rm(at(SEGMENT)).then(() => writeFile(at(SEGMENT), older))],
+  [
+    "log was replaced by a copy",
+    async () => {
+      await rename(directory, join(folder, "old"));
+      await cp(join(folder, "old"), directory, { recursive: true });
+    },
+  ],
+])("an append fails if %s", async (reason, change) => {
+  const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
+  const older = await readFile(at(SEGMENT));
+  await log.append(vote(1));
+  await change(older);
+  await expect(log.append(vote(2))).rejects.toMatchObject({
+    code: "RAFT_WAL_SYNC_FAILED",
+    message: expect.stringContaining(`${reason} while it was open`) as string,
+  });
+  await log.close();
+});
 
 test.runIf(process.platform === "linux")(
   "its lock names the holder as releases expect that know the record only",

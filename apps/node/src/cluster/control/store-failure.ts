@@ -1,4 +1,5 @@
 /** A failed write or sync ends the node, and so does a disk error in the meta group. */
+import { findDisplacement } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
@@ -6,6 +7,10 @@ import { isFatalWrite } from "../../shard/store/store-errors.js";
 
 type Admission = { stop(refusal: KvError, admitsBackups?: boolean): void };
 type HealthState = { set(state: "not-serving"): void };
+
+const DISPLACED =
+  "another program has removed, replaced or truncated files of the running node. No further writes " +
+  "are acknowledged, and earlier ones may be missing here: replace the node, or restore a backup if it is the only one";
 
 export class StoreFailure {
   /** Resolves when the disk has failed or the node has withdrawn. Never rejects. */
@@ -40,8 +45,13 @@ export class StoreFailure {
     outlook = "every acknowledged write is kept",
   ): void {
     if (this.#hasFailed) return;
-    const message = `${what}. No further writes are acknowledged; check the disk, then restart: ${outlook}`;
-    const error = new NodeError("NODE_STORE_FAILED", message, { cause });
+    const displacement = findDisplacement(cause);
+    const message = displacement
+      ? DISPLACED
+      : `${what}. No further writes are acknowledged; check the disk, then restart: ${outlook}`;
+    // Only the operator is told where the node keeps its files.
+    const detailed = displacement ? `${displacement.message}: ${message}` : message;
+    const error = new NodeError("NODE_STORE_FAILED", detailed, { cause });
     this.#end(error, new KvError({ code: "STORE_FAILED", message }));
   }
 

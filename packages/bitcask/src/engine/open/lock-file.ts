@@ -7,6 +7,7 @@ import {
   HeldDirectory,
   waitFor,
 } from "@titan/platform";
+import { MANIFEST_NAME } from "../../files/format/manifest.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import type { BitcaskPorts, ResolvedOptions } from "../../model/options.js";
 import { writeFailure } from "../../model/system/io-errors.js";
@@ -20,6 +21,8 @@ export interface StoreLock {
   /** Its paths below the directory lead to this very directory, wherever it is moved. */
   readonly fileSystem: FileSystem;
   readonly directoryLock: DirectoryLock;
+  /** Makes writes fail once another program has changed the manifest of this store. */
+  watchManifest(storeId: string): void;
   release(): Promise<void>;
 }
 
@@ -40,7 +43,9 @@ export async function lockStore(ports: BitcaskPorts, directory: string): Promise
         held?.release();
       }
     };
-    return { fileSystem, directoryLock, release };
+    const watchManifest = (storeId: string): void =>
+      held?.identify({ name: MANIFEST_NAME, id: Buffer.from(storeId), isManifest: true });
+    return { fileSystem, directoryLock, watchManifest, release };
   } catch (error) {
     held?.release();
     throw lockFailure(error, "lock", directory);

@@ -75,6 +75,7 @@ async function openLocked(
   const context = { fileSystem: options.fileSystem, directory };
   const keys = await KeyRing.open(options.encryption, options.random);
   const { manifest: found, names } = await prepareDirectory(context, lock, options);
+  lock.watchManifest(found.storeId);
   await options.onLocked();
   const target = { directory, options, files, keys };
   const state = await new Recovery(target, found).run();

@@ -6,7 +6,7 @@
  * records only ever go to a file that a durable manifest names.
  */
 
-import type { FileHandle } from "@titan/platform";
+import { type FileHandle, findDisplacement } from "@titan/platform";
 import { DataFile, dataFileName } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES, encodeDataFileHeader } from "../../files/format/data-file-header.js";
 import type { LogParts } from "../../files/log-parts.js";
@@ -305,7 +305,9 @@ export class ActiveLog {
   /** A shortage of space or descriptors refuses the write; any other failure poisons the store. */
   #writeFailure(error: unknown, action = "write to", path = this.file.path): BitcaskError {
     if (isShortage(error)) return writeFailure(error, action, path, "not-applied");
-    return this.#parts.health.poisonByIo("BITCASK_WRITE_FAILED", action, path, error);
+    // A file that is gone has one code, whether a write or a sync has noticed it.
+    const code = findDisplacement(error) ? "BITCASK_SYNC_FAILED" : "BITCASK_WRITE_FAILED";
+    return this.#parts.health.poisonByIo(code, action, path, error);
   }
 
   /**

@@ -32,9 +32,12 @@ export async function writeIdentity(
   directory: string,
   logId: LogId,
 ): Promise<void> {
-  const bytes = encodeIdFile(MAGIC, (id) => {
+  await replaceFile(fileSystem, directory, IDENTITY_NAME, encodeIdentity(logId));
+}
+
+export function encodeIdentity(logId: LogId): Buffer {
+  return encodeIdFile(MAGIC, (id) => {
     id.writeUInt32LE(logId[0], 0);
     id.writeUInt32LE(logId[1], 4);
   });
-  await replaceFile(fileSystem, directory, IDENTITY_NAME, bytes);
 }

@@ -30,6 +30,7 @@ export interface RecoveryReport {
 }
 
 export interface Recovered {
+  readonly logId: LogId;
   readonly active: ActiveSegment;
   readonly preparer: SegmentPreparer;
   readonly report: RecoveryReport;
@@ -67,6 +68,7 @@ async function create(context: WalContext, logId: LogId): Promise<Recovered> {
   context.files.add(prepared.segment);
   const start = { offset: SEGMENT_HEADER_BYTES, sequence: 1, digest: 0, framesBefore: 0 };
   return {
+    logId,
     active: new ActiveSegment(context, prepared, { ...start, firstSegment: 1 }),
     preparer,
     report: { segments: 1, frames: 0, groups: 0, entries: 0, tornBytes: 0, segmentsRemoved: 0 },
@@ -104,6 +106,7 @@ async function reopen(context: WalContext, set: SegmentSet, logId: LogId): Promi
   }
   const position = { ...tail, firstSegment: scan.firstSegment };
   return {
+    logId,
     active: new ActiveSegment(context, prepared, position),
     preparer: new SegmentPreparer(context, logId, tail.segment + 1),
     report: {

@@ -1,0 +1,104 @@
+/** Another program changes the files of an open store. On a real disk. */
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { Bitcask } from "../../src/index.js";
+import { openShared } from "../../src/shared/index.js";
+
+const DATA = "0000000001.data";
+let folder = "";
+let directory = "";
+let seed = "";
+beforeEach(async () => {
+  folder = fs.mkdtempSync(join(tmpdir(), "bitcask-replaced-"));
+  [directory, seed] = [join(folder, "store"), join(folder, "seed")];
+  const db = await Bitcask.open(directory);
+  await db.put("seed", "1");
+  await db.close();
+  fs.cpSync(directory, seed, { recursive: true });
+});
+afterEach(() => fs.rmSync(folder, { recursive: true }));
+
+const at = (name: string): string => join(directory, name);
+const overwrite = (name: string) => fs.writeFileSync(at(name), fs.readFileSync(join(seed, name)));
+function replace(name: string): void {
+  fs.rmSync(at(name), { force: true });
+  overwrite(name);
+}
+const restoreBy = (put: (name: string) => void) => () => fs.readdirSync(seed).forEach(put);
+
+// Windows does not give the name of an open file to another.
+describe.skipIf(process.platform === "win32")("a write fails and says why", () => {
+  test.each([
+    [`${DATA} was removed or renamed`, () => fs.rmSync(at(DATA))],
+    [`${DATA} was removed or renamed`, () => fs.renameSync(at(DATA), at("aside"))],
+    [`${DATA} was replaced`, () => replace(DATA)],
+    [`${DATA} was truncated`, () => fs.truncateSync(at(DATA), 0)],
+    [`${DATA} was truncated`, () => overwrite(DATA)],
+    ["manifest was removed or renamed", () => fs.rmSync(at("manifest"))],
+    ["manifest was replaced or overwritten", () => replace("manifest")],
+    ["manifest was replaced or overwritten", () => overwrite("manifest")],
+    [
+      "store was replaced by a copy",
+      () => {
+        fs.renameSync(directory, join(folder, "old"));
+        fs.cpSync(seed, directory, { recursive: true });
+      },
+    ],
+  ])("%#: %s", async (reason, change) => {
+    const db = await Bitcask.open(directory);
+    await db.put("before", "1");
+    change();
+    const message = expect.stringContaining(`${reason} while it was open`) as string;
+    const failure = { code: "BITCASK_SYNC_FAILED", message };
+    await expect(db.put("after", "1")).rejects.toMatchObject(failure);
+    await expect(db.close()).rejects.toMatchObject(failure);
+  });
+
+  const NEXT_STEPS: Record<string, (db: Bitcask) => Promise<unknown>> = {
+    put: (db) => db.put("after", "1"),
+    "unsynced put": (db) => db.put("after", "1", { sync: "never" }),
+    rotation: (db) => db.put("after", "x".repeat(4096)),
+    merge: (db) => db.merge({ all: true }),
+    close: (db) => db.close(),
+  };
+  describe.each(Object.entries({ replace, overwrite }))("after a restore by %s", (_, put) => {
+    test.each(Object.entries(NEXT_STEPS))(
+      "the next %s leaves the restored store whole",
+      async (_, step) => {
+        const db = await Bitcask.open(directory, { dataFileMaxBytes: 4096 });
+        await db.put("before", "1");
+        restoreBy(put)();
+        await expect(step(db)).rejects.toThrow("while it was open");
+        await db.close().catch(() => undefined);
+        const again = await Bitcask.open(directory, { values: "string" });
+        expect(await again.getMany(["seed", "before", "after"])).toEqual([
+          "1",
+          undefined,
+          undefined,
+        ]);
+        await again.close();
+      },
+    );
+  });
+
+  test("in a shared store too", async () => {
+    const db = await openShared(directory);
+    await db.put("before", "1");
+    restoreBy(replace)();
+    await expect(db.put("after", "1")).rejects.toThrow("while it was open");
+    await db.close().catch(() => undefined);
+  });
+});
+
+test("a manifest that is touched, or replaced by the same text, stops nothing", async () => {
+  const db = await Bitcask.open(directory);
+  await db.put("before", "1");
+  fs.copyFileSync(at("manifest"), join(folder, "same"));
+  fs.renameSync(join(folder, "same"), at("manifest"));
+  await db.put("between", "1");
+  fs.utimesSync(at("manifest"), 1, 1);
+  await db.put("after", "1");
+  await expect(db.close()).resolves.toBeUndefined();
+});

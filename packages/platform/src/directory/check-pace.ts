@@ -1,0 +1,55 @@
+/**
+ * Decides which writes check their file. A check costs a tenth of a fast disk's sync, so a caller
+ * that writes without a pause gets one per millisecond, after a burst in which every write does.
+ * Changing a file takes longer than preparing the next write, so a caller that does it pauses.
+ */
+
+const CHECK_MS = 1;
+const BURST_CHECKS = 64;
+/** A gap is a pause if it is this long, or twice as long as usual. */
+const PAUSE_MS = 0.1;
+/** The weight of the latest gap in the usual one. */
+const GAP_WEIGHT = 1 / 8;
+
+/** A brief check leaves out what the next full one, within a millisecond, finds in time. */
+export type CheckDepth = "full" | "brief";
+
+export class CheckPace {
+  /** Each full check adds `CHECK_MS`. None is made while this lies in the future. */
+  #paidUntilMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = 0;
+  #endedAtMs = 0;
+  #usualGapMs = 0;
+
+  beforeWrite(): CheckDepth | undefined {
+    const nowMs = performance.now();
+    const gapMs = Math.min(nowMs - this.#endedAtMs, PAUSE_MS);
+    const hasPaused = gapMs === PAUSE_MS || gapMs > 2 * this.#usualGapMs;
+    this.#usualGapMs += (gapMs - this.#usualGapMs) * GAP_WEIGHT;
+    if (nowMs >= this.#paidUntilMs) return this.#full(nowMs);
+    return hasPaused ? "brief" : undefined;
+  }
+
+  /** A sync relies on the check of its write, unless it is slow or was asked for separately. */
+  afterSync(followsWrite: boolean): CheckDepth | undefined {
+    const nowMs = performance.now();
+    this.#endedAtMs = nowMs;
+    if (followsWrite && nowMs - this.#checkedAtMs < CHECK_MS) return undefined;
+    return nowMs >= this.#paidUntilMs ? this.#full(nowMs) : "brief";
+  }
+
+  afterWrite(): void {
+    this.#endedAtMs = performance.now();
+  }
+
+  /** Whether a sync that begins now belongs to the last write. */
+  get hasJustWritten(): boolean {
+    return performance.now() - this.#endedAtMs < PAUSE_MS / 10;
+  }
+
+  #full(nowMs: number): CheckDepth {
+    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - BURST_CHECKS * CHECK_MS) + CHECK_MS;
+    this.#checkedAtMs = nowMs;
+    return "full";
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Checks that the next opening of a held directory will find what is being written there. Usually
+ * one `stat` of the directory shows that no name has changed, so the names are rarely looked up.
+ */
+
+import { readFileSync } from "node:fs";
+import { dirname, sep } from "node:path";
+import { isError } from "../any-realm.js";
+import type { BasicFileHandle, DirectoryHold } from "../ports.js";
+import type { CheckDepth } from "./check-pace.js";
+import { stampOf, statusOf, unlessRefused } from "./disk-hold.js";
+import { type FileWatcher, WatchedFile } from "./watched-file.js";
+
+/**
+ * Timestamps are coarse, and some file systems cache them. So an unchanged one is trusted only
+ * when it is this old, and only for this long.
+ */
+const TRUST_MS = 25;
+
+/** Libraries have their own copies of this class, so it is recognized by its name. */
+class DisplacedFile extends Error {
+  override readonly name = "DisplacedFile";
+  readonly code = "ENOENT";
+}
+
+/** The error among `error` and its causes that says what was done to a file in use, if any. */
+export function findDisplacement(error: unknown): Error | undefined {
+  if (!isError(error)) return undefined;
+  return error.name === "DisplacedFile" ? error : findDisplacement(error.cause);
+}
+
+/** The file that tells which store or log a directory holds. */
+export interface IdentityFile {
+  readonly name: string;
+  /** Bytes that it contains in every copy of the directory, and in no other directory. */
+  readonly id: Buffer;
+  /** Whether it lists the other files, so that they are not found without it. */
+  readonly isManifest: boolean;
+}
+
+interface Manifest {
+  readonly path: string;
+  /** `undefined` if it could not be read. The next check then accepts what it finds. */
+  bytes: Buffer | undefined;
+  stamp?: bigint;
+  isBeingReplaced?: boolean;
+}
+
+export class DirectoryWatch implements FileWatcher {
+  readonly #hold: DirectoryHold;
+  readonly #path: string;
+  readonly #files = new Set<WatchedFile>();
+  #identity: IdentityFile | undefined;
+  #manifest: Manifest | undefined;
+  #stamp: bigint | undefined;
+  #changedAtMs = 0;
+  #countedAtMs = 0;
+  /** Grows whenever a name may have changed. */
+  #changeCount = 0;
+
+  /** @param path the directory's path when it was opened, which messages show */
+  constructor(hold: DirectoryHold, path: string) {
+    this.#hold = hold;
+    this.#path = path;
+  }
+
+  identify(identity: IdentityFile): void {
+    this.#identity = identity;
+    const path = this.#hold.systemPath + sep + identity.name;
+    if (identity.isManifest) this.#manifest = { path, bytes: contentOf(path) };
+  }
+
+  /** Paths, here and below, are the operating system's. */
+  add(file: BasicFileHandle, path: string): void {
+    this.#files.add(new WatchedFile(file, path, this));
+  }
+
+  onClosed(file: WatchedFile): void {
+    this.#files.delete(file);
+  }
+
+  /**
+   * Runs a rename by this process, or a removal if there is no `to`. A manifest must not describe
+   * files that were replaced, so all are checked before it is renewed.
+   */
+  async move(from: string, to: string | undefined, run: () => unknown): Promise<void> {
+    const manifest = to === this.#manifest?.path ? this.#manifest : undefined;
+    if (manifest !== undefined) {
+      this.#checkDirectory("full");
+      for (const file of this.#files) this.#checkFile(file, "full", true);
+      manifest.isBeingReplaced = true;
+    }
+    const next = manifest && { path: manifest.path, bytes: contentOf(from) };
+    const moved = [...this.#files].filter(({ path }) => isWithin(path, from) || path === to);
+    for (const file of moved) file.moveCount += 1;
+    try {
+      await run();
+      if (next !== undefined) this.#manifest = next;
+      for (const file of moved) {
+        if (to === undefined || file.path === to) file.hasName = false;
+        else file.path = to + file.path.slice(from.length);
+      }
+    } finally {
+      if (manifest !== undefined) manifest.isBeingReplaced = false;
+      for (const file of moved) file.moveCount -= 1;
+    }
+  }
+
+  check(file: WatchedFile, depth: CheckDepth): void {
+    this.#checkDirectory(depth);
+    const mayHaveChanged = file.checkedChange !== this.#changeCount;
+    file.checkedChange = this.#changeCount;
+    this.#checkFile(file, depth, mayHaveChanged || dirname(file.path) !== this.#hold.systemPath);
+  }
+
+  /** The error for a directory that is gone. */
+  gone(): Error {
+    const what = this.#hold.isGoneIfMoved === true ? "moved or deleted" : "deleted";
+    return this.#changed(this.#hold.systemPath, what);
+  }
+
+  #checkFile(file: WatchedFile, depth: CheckDepth, withName: boolean): void {
+    const change = file.findChange(depth, withName);
+    if (change !== undefined) throw this.#changed(file.path, change);
+  }
+
+  #checkDirectory(depth: CheckDepth): void {
+    const stamp = unlessRefused(() => this.#hold.stamp?.());
+    const nowMs = performance.now();
+    if (stamp === undefined || stamp !== this.#stamp) this.#changedAtMs = nowMs;
+    this.#stamp = stamp;
+    const isTrusted = nowMs - this.#changedAtMs >= TRUST_MS && nowMs - this.#countedAtMs < TRUST_MS;
+    if (!isTrusted) {
+      this.#changeCount += 1;
+      this.#countedAtMs = nowMs;
+    }
+    if (stamp === undefined) this.#checkMoved();
+    const manifest = this.#manifest;
+    if (manifest === undefined || (isTrusted && depth === "brief")) return;
+    const change = unlessRefused(() => findChange(manifest));
+    if (change !== undefined) throw this.#changed(manifest.path, change);
+  }
+
+  /** A directory may move. But if a copy takes its path, the next opening there misses later writes. */
+  #checkMoved(): void {
+    if (this.#hold.isGone()) throw this.gone();
+    if (this.#identity === undefined || this.#hold.stamp === undefined) return;
+    const { name, id } = this.#identity;
+    if (contentOf(this.#path + sep + name)?.includes(id) !== true) return;
+    // The directory itself may be back, or the first attempt to look at it may have failed.
+    if (unlessRefused(() => this.#hold.stamp?.() === undefined) !== true) return;
+    throw this.#changed(this.#hold.systemPath, "replaced by a copy");
+  }
+
+  #changed(systemPath: string, what: string): Error {
+    const path = this.#path + systemPath.slice(this.#hold.systemPath.length);
+    return new DisplacedFile(`${path} was ${what} while it was open`);
+  }
+}
+
+/** Only its content counts, so that `touch`, `chmod` or an identical copy stop nothing. */
+function findChange(manifest: Manifest): string | undefined {
+  if (manifest.isBeingReplaced === true) return undefined;
+  const found = statusOf(manifest.path);
+  if (found === undefined) return "removed or renamed";
+  if (stampOf(found) === manifest.stamp) return undefined;
+  const bytes = readFileSync(manifest.path);
+  manifest.bytes ??= bytes;
+  if (!bytes.equals(manifest.bytes)) return "replaced or overwritten";
+  manifest.stamp = stampOf(found);
+  return undefined;
+}
+
+function contentOf(path: string): Buffer | undefined {
+  return unlessRefused(() => readFileSync(path));
+}
+
+export function isWithin(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(directory + sep);
+}

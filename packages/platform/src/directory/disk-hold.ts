@@ -1,0 +1,99 @@
+/** Holds a directory of this machine's disk. Nothing here depends on a directory's link count alone. */
+
+import * as fs from "node:fs";
+import { posixCode } from "../any-realm.js";
+import type { DirectoryHold } from "../ports.js";
+
+/** The status of what `path` leads to, or `undefined` if it leads nowhere. */
+export function statusOf(path: string): fs.BigIntStats | undefined {
+  try {
+    return fs.statSync(path, { bigint: true, throwIfNoEntry: false });
+  } catch (error) {
+    if (posixCode(error) === "ENOTDIR") return undefined;
+    throw error;
+  }
+}
+
+/** Changes when the file is replaced or written, or when a name in the directory changes. */
+export function stampOf({ ino, size, mtimeNs, ctimeNs }: fs.BigIntStats): bigint {
+  return ino + size + mtimeNs + ctimeNs;
+}
+
+export function holdOnDisk(directory: string): DirectoryHold {
+  if (process.platform === "win32") return holdByPath(directory);
+  const descriptor = fs.openSync(directory, "r");
+  const held = fs.fstatSync(descriptor, { bigint: true });
+  const stampAt = (path: string): bigint | undefined => {
+    const found = statusOf(path);
+    return found?.ino === held.ino && found.dev === held.dev ? stampOf(found) : undefined;
+  };
+  const systemPath = pathOf(descriptor, held);
+  if (systemPath === undefined || stampAt(systemPath) === undefined) {
+    fs.closeSync(descriptor);
+    return holdByPath(directory);
+  }
+  const isGoneIfMoved = !mayOpen(systemPath);
+  const path = isGoneIfMoved ? fs.realpathSync(directory) : systemPath;
+  // APFS keeps the link count of a deleted directory at 2. One in use has at least its lock file.
+  const isDeleted = (): boolean =>
+    fs.fstatSync(descriptor).nlink === 0 || stampAt(path) === undefined || isEmpty(path);
+  let isOpen = true;
+  return {
+    systemPath: path,
+    isGoneIfMoved,
+    stamp: () => stampAt(directory),
+    isGone: () =>
+      isOpen &&
+      unlessRefused(() => stampAt(directory)) === undefined &&
+      unlessRefused(isDeleted) === true,
+    release: () => {
+      if (isOpen) fs.closeSync(descriptor);
+      isOpen = false;
+    },
+  };
+}
+
+/** For systems on which no path follows a directory that is moved. */
+function holdByPath(directory: string): DirectoryHold {
+  const stamp = (): bigint | undefined => {
+    const found = statusOf(directory);
+    return found && stampOf(found);
+  };
+  return {
+    systemPath: directory,
+    isGoneIfMoved: true,
+    stamp,
+    isGone: () => !fs.existsSync(directory),
+    release: () => undefined,
+  };
+}
+
+/** A check that cannot be made, as for lack of a permission or a descriptor, finds nothing. */
+export function unlessRefused<T>(check: () => T): T | undefined {
+  try {
+    return check();
+  } catch {
+    return undefined;
+  }
+}
+
+function isEmpty(directory: string): boolean {
+  return unlessRefused(() => fs.readdirSync(directory).length === 0) === true;
+}
+
+/** What leads to an open directory by its descriptor, or its inode, where the system has such paths. */
+function pathOf(descriptor: number, { dev, ino }: fs.BigIntStats): string | undefined {
+  if (process.platform === "linux") return `/proc/self/fd/${descriptor}`;
+  return process.platform === "darwin" ? `/.vol/${dev}/${ino}` : undefined;
+}
+
+/** Deno opens nothing under `/proc` without `--allow-all`. */
+function mayOpen(path: string): boolean {
+  if (!("deno" in process.versions)) return true;
+  try {
+    fs.closeSync(fs.openSync(path, "r"));
+    return true;
+  } catch {
+    return false;
+  }
+}

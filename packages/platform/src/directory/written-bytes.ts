@@ -1,0 +1,98 @@
+/**
+ * Notices that another program has truncated a file, or copied an older one over it, by reading
+ * back a little of what was written. The size alone does not tell: logs are preallocated, and a
+ * write behind a cut restores the size. And on Linux, a `stat` makes the next write update the inode.
+ */
+
+import type { BasicFileHandle } from "../ports.js";
+
+/** Records and frames begin with a checksum, so this many bytes identify a write. */
+const SAMPLE_BYTES = 16;
+/** Samples within this distance are read in one call. */
+const SPAN_BYTES = 16 * 1024;
+const TRUNCATED = "truncated";
+const OVERWRITTEN = "truncated or overwritten";
+
+let span: Uint8Array | undefined;
+
+/** The first bytes of a write. */
+class Sample {
+  readonly bytes = new Uint8Array(SAMPLE_BYTES);
+  /** Negative if there is no sample. */
+  position = -1;
+  /** Where the write ended. */
+  end = 0;
+
+  /** A single wrong byte is damage to one record, which the reader of that record reports. */
+  isIn(found: Uint8Array, at: number): boolean {
+    let wrong = 0;
+    for (let index = 0; index < SAMPLE_BYTES; index++) {
+      if (found[at + index] !== this.bytes[index]) wrong += 1;
+    }
+    return wrong <= 1;
+  }
+}
+
+export class WrittenBytes {
+  readonly #file: Pick<BasicFileHandle, "readSync">;
+  /** The file is at least this long. */
+  #size: number;
+  readonly #latest = new Sample();
+  /** The latest sample at the last check. It finds a change that later writes have followed. */
+  readonly #checked = new Sample();
+
+  constructor(file: Pick<BasicFileHandle, "readSync">, size: number) {
+    this.#file = file;
+    this.#size = size;
+  }
+
+  /** Called before the bytes in `[from, to)` are changed. An infinite `to` cuts the file. */
+  forget(from: number, to: number): void {
+    if (to === Number.POSITIVE_INFINITY) this.#size = Math.min(this.#size, from);
+    const [latest, checked] = [this.#latest, this.#checked];
+    if (from < latest.position + SAMPLE_BYTES && to > latest.position) latest.position = -1;
+    if (from < checked.position + SAMPLE_BYTES && to > checked.position) checked.position = -1;
+  }
+
+  /** Called after a write has succeeded. Zeros give no sample, since a hole reads the same. */
+  note(chunk: Uint8Array, position: number): void {
+    if (chunk.length > 0) this.#size = Math.max(this.#size, position + chunk.length);
+    if (chunk.length < SAMPLE_BYTES) return;
+    let bits = 0;
+    for (let index = 0; index < SAMPLE_BYTES; index++) bits |= chunk[index] as number;
+    if (bits === 0) return;
+    const latest = this.#latest;
+    for (let index = 0; index < SAMPLE_BYTES; index++) latest.bytes[index] = chunk[index] as number;
+    latest.position = position;
+    latest.end = position + chunk.length;
+  }
+
+  /** What has happened to the file, if anything. @param withEnd also look behind the last write */
+  findChange(withEnd: boolean): string | undefined {
+    span ??= new Uint8Array(SPAN_BYTES);
+    const [latest, checked] = [this.#latest, this.#checked];
+    const end = Math.min(latest.end, this.#size);
+    const from = checked.position < 0 ? latest.position : checked.position;
+    const isNear = from >= 0 && from <= latest.position && end - from <= SPAN_BYTES;
+    if (isNear) {
+      if (this.#file.readSync(span.subarray(0, end - from), from) < end - from) return TRUNCATED;
+      if (!latest.isIn(span, latest.position - from)) return OVERWRITTEN;
+      if (checked.position >= 0 && !checked.isIn(span, 0)) return OVERWRITTEN;
+    } else if (!this.#has(latest, span) || !this.#has(checked, span)) {
+      return OVERWRITTEN;
+    }
+    const isEndKnown = this.#size === 0 || (isNear && (!withEnd || end === this.#size));
+    if (!isEndKnown && this.#file.readSync(span.subarray(0, 1), this.#size - 1) === 0) {
+      return TRUNCATED;
+    }
+    checked.bytes.set(latest.bytes);
+    checked.position = latest.position;
+    return undefined;
+  }
+
+  #has(sample: Sample, buffer: Uint8Array): boolean {
+    if (sample.position < 0) return true;
+    const count = this.#file.readSync(buffer.subarray(0, SAMPLE_BYTES), sample.position);
+    return count === SAMPLE_BYTES && sample.isIn(buffer, 0);
+  }
+}
