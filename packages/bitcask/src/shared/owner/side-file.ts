@@ -3,7 +3,7 @@
  * is never synced, because it serves only processes, and they do not outlive the machine.
  */
 import { createHmac } from "node:crypto";
-import { readFileSync, renameSync } from "node:fs";
+import { readFileSync, renameSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import {
@@ -36,6 +36,9 @@ export class SideFile {
   readonly #secrets: readonly (Uint8Array | undefined)[];
   readonly #random = new SystemRandom();
   #file: FileHandle | undefined;
+  /** The inode and the size of the open file, as this process has left it. */
+  #inode = 0;
+  #size = 0;
   bytes = 0;
 
   /**
@@ -73,12 +76,14 @@ export class SideFile {
       // Windows cannot replace an open file.
       this.close();
       renameSync(aside, this.path);
+      this.#inode = statSync(this.path).ino;
     } catch (error) {
       removeQuietly(aside);
       file?.closeSync();
       throw error;
     }
     this.#file = file;
+    this.#size = record.length;
     this.bytes = record.length;
   }
 
@@ -89,6 +94,7 @@ export class SideFile {
   overwrite(fields: Fields): void {
     const file = this.#file;
     if (file === undefined) throw new Error(`${this.path} is not open`);
+    this.#assertInPlace();
     const record = this.#encode(fields);
     const content = Buffer.alloc(Math.max(record.length, this.bytes), PADDING);
     content.set(record);
@@ -97,13 +103,23 @@ export class SideFile {
       file.writeSync(content.subarray(PAGE_BYTES), PAGE_BYTES);
     }
     file.writeSync(content.subarray(0, PAGE_BYTES), 0);
+    this.#size = Math.max(this.#size, content.length);
     this.bytes = record.length;
   }
 
   append(fields: Fields): void {
     const record = this.#encode(fields);
+    if (this.#file !== undefined) this.#assertInPlace();
     this.#file?.writeSync(record, this.bytes);
     this.bytes += record.length;
+    this.#size = Math.max(this.#size, this.bytes);
+  }
+
+  /** The next owner would take a shorter or older file for the whole truth. */
+  #assertInPlace(): void {
+    const { ino, size } = statSync(this.path);
+    if (ino === this.#inode && size >= this.#size) return;
+    throw new Error(`${this.path} was replaced or truncated while it was open`);
   }
 
   #encode(fields: Fields): Uint8Array {
