@@ -1,6 +1,10 @@
+import { setImmediate } from "node:timers/promises";
 import { Status } from "nice-grpc";
 import { expect, test } from "vitest";
+import { putAll } from "../src/call/many.js";
+import { KeyvTitan } from "../src/keyv/index.js";
 import { createTestServer } from "../src/testing/index.js";
+import titanDriver from "../src/unstorage/index.js";
 import { clientOf, failureOf, startNode } from "./fakes/harness.js";
 import { titanError } from "./fakes/titan-error.js";
 
@@ -55,6 +59,70 @@ test("one deadline is for all", async () => {
     { code: "CLIENT_TIMEOUT", outcome: "not-applied" },
   );
   expect(node.count("get")).toBeLessThan(COUNT / 10);
+});
+
+test("the client's timeout starts again after 5,000 puts, but the call's own does not", async () => {
+  const clock = { nowMs: 0, monotonicMs: () => clock.nowMs };
+  const timeouts: number[] = [];
+  const caller = {
+    context: { clock },
+    options: { timeoutMs: 6_000, maxConcurrentCalls: 1 },
+    checkCallable() {},
+    async call(_method: string, _put: unknown, { timeoutMs }: { timeoutMs: number }) {
+      timeouts.push(timeoutMs);
+      clock.nowMs += 1;
+    },
+  };
+  const puts = Array.from({ length: 5_001 }, (_, n) => ({ key: Buffer.from(`k${n}`) }));
+  await putAll(caller as never, puts as never, {});
+  expect(timeouts.slice(-2)).toEqual([1_001, 6_000]);
+  await putAll(caller as never, puts as never, { timeoutMs: 6_000 });
+  expect(timeouts.slice(-2)).toEqual([1_001, 1_000]);
+});
+
+test("the last entry of a key wins, however slow earlier puts are", async () => {
+  const node = await startNode();
+  const client = clientOf([node.endpoint]);
+  node.misbehave = () => (node.count("put") === 1 ? setImmediate() : undefined);
+  await client.putMany([
+    ["a", "first"],
+    ["b", "only"],
+    [Buffer.from("a"), "last"],
+  ]);
+  expect([await client.getMany(["a", "b"]), node.count("put")]).toEqual([["last", "only"], 2]);
+});
+
+test("lists may be sets, or generators that reuse what they yield", async () => {
+  await using server = createTestServer();
+  const client = server.client();
+  function* reusing<Item>(make: (key: Buffer) => Item): Generator<Item> {
+    const key = Buffer.alloc(1);
+    for (const name of "ab") yield make(key.fill(name));
+  }
+  await client.putMany(reusing((key) => [key, `${key}!`] as const));
+  await using snapshot = await client.snapshot();
+  for (const list of [() => new Set(["a", "b"]), () => reusing((key) => key)]) {
+    const keys = list as unknown as () => string[];
+    expect(await client.getMany(keys())).toEqual(["a!", "b!"]);
+    expect(await client.getMany(keys(), { consistent: true })).toEqual(["a!", "b!"]);
+    expect(await snapshot.getMany(keys())).toEqual(["a!", "b!"]);
+  }
+  const deletes = new Set([{ type: "delete", key: "a" }]) as never;
+  await expect(client.batch(deletes)).rejects.toThrow("must be an array");
+  await expect(client.txn({ then: deletes })).rejects.toThrow("must be an array");
+});
+
+test("the adapters read an iterator once", async () => {
+  await using server = createTestServer();
+  const once = <Item>(...items: Item[]) => items.values() as unknown as Item[];
+  const keyv = new KeyvTitan(server.client());
+  expect(await keyv.setMany(once({ key: "a", value: "1" }))).toEqual([true]);
+  expect(await keyv.getMany(once("a", "b"))).toEqual(["1", undefined]);
+  expect(await keyv.deleteMany(once("a"))).toBe(true);
+  expect(await keyv.hasMany(once("a"))).toEqual([false]);
+  const driver = titanDriver({ client: server.client() });
+  await driver.setItems(once({ key: "a", value: "1" }));
+  expect(await driver.getItems(once({ key: "a" }))).toEqual([{ key: "a", value: "1" }]);
 });
 
 test("what is no list is refused, and so is all once the client is closed", async () => {

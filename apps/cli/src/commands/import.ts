@@ -14,6 +14,7 @@ import {
 import { reasonOf } from "@titan/platform";
 import { checkKey } from "../encoding.js";
 import { StoppedMidway, UsageError } from "../errors.js";
+import { isClientError } from "../failure.js";
 import { readChunks } from "../input/read.js";
 import type { TableOptions } from "../input/table.js";
 import { formatCount, keyCount } from "../output/format.js";
@@ -21,7 +22,7 @@ import { ProgressMeter } from "../output/progress.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { toLevels, withWriteLevels } from "../parse/consistency.js";
 import { ImportLimits } from "./import-limits.js";
-import { isUncertain, PutWindow } from "./put-window.js";
+import { PutWindow } from "./put-window.js";
 import { SiblingLines } from "./sibling-lines.js";
 
 interface ImportFlags extends ImportOptions, TableOptions, QuorumOptions {
@@ -158,7 +159,7 @@ function stopped(
   lastLine: number,
 ): StoppedMidway {
   const unknown = failures.filter(
-    ({ error, mayBeStored }) => mayBeStored === true || isUncertain(error),
+    ({ error }) => !isClientError(error) || error.outcome === "unknown",
   ).length;
   const [first] = failures.toSorted(
     (a, b) => a.at.line - b.at.line || (a.at.item ?? 0) - (b.at.item ?? 0),

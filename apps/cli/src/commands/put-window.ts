@@ -2,21 +2,18 @@
  * Runs the puts of an import concurrently, within bounds of count and bytes. Puts of one key keep
  * the order of their lines.
  *
- * After the first `MAX_PUTS`, entries without a deadline or siblings travel in groups, by `putMany`.
- * That cannot say which entry was refused, so the entries of a refused group are sent again singly.
+ * It does not use `putMany`, which cannot say which entry failed. The SDK still sends the puts of
+ * one turn together.
  */
 
 import type { QuorumOptions } from "@titan/client";
 import type { ImportEntry, Position } from "@titan/kv-common/import";
-import { turnOfEventLoop } from "@titan/platform";
 import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient, Clock } from "../ports.js";
 import type { SiblingLines } from "./sibling-lines.js";
 
 const MAX_PUTS = 512;
-/** One group is read while the other is written. */
-const GROUP_PUTS = MAX_PUTS / 2;
 /** Most bytes of keys and values in flight. A larger entry is sent alone. */
 const MAX_BYTES = 8 * 1024 * 1024;
 /** A deadline that may be later than this is corrected. */
@@ -29,26 +26,6 @@ const LEAD_DECAY = 0.999;
 const WRITTEN_BYTES = 16 * 1024 * 1024;
 const KEY_OVERHEAD_BYTES = 64;
 
-/** After these, single puts show where the import stops. The server has answered, so they are quick. */
-const REFUSALS: ReadonlySet<string> = new Set([
-  "CLIENT_INVALID_ARGUMENT",
-  "CLIENT_PERMISSION_DENIED",
-  "CLIENT_RESOURCE_EXHAUSTED",
-  "CLIENT_NOT_FOUND",
-  "CLIENT_FAILED_PRECONDITION",
-]);
-
-interface Failure {
-  readonly at: Position;
-  readonly error: unknown;
-  /** Whether an earlier attempt may have stored the entry. */
-  readonly mayBeStored?: boolean;
-}
-
-export function isUncertain(error: unknown): boolean {
-  return !isClientError(error) || error.outcome === "unknown";
-}
-
 export class PutWindow {
   /** The number of puts that were acknowledged. */
   applied = 0;
@@ -57,15 +34,12 @@ export class PutWindow {
   /** The number of entries that expired while they waited for room, and were not sent. */
   expired = 0;
   /** Stays short, because no put is begun after the first failure. */
-  readonly failures: Failure[] = [];
+  readonly failures: { readonly at: Position; readonly error: unknown }[] = [];
   // Invariant: `bytes` is the sum of the entries whose keys are in `inFlight`.
   readonly #inFlight = new Set<string>();
   #bytes = 0;
   readonly #written = new Set<string>();
   #writtenBytes = 0;
-  /** The group that is still taking entries. */
-  #open: ImportEntry[] = [];
-  #groupsInFlight = 0;
   /** The delay that is expected of the next put. */
   #leadMs = 0;
   #wake: () => void = () => {};
@@ -96,14 +70,7 @@ export class PutWindow {
       this.#written.add(name);
       this.#writtenBytes += name.length + KEY_OVERHEAD_BYTES;
     }
-    if (this.applied < MAX_PUTS || siblings !== undefined || put.expiresAtMs !== undefined) {
-      return this.#track(name, bytes, this.#send(put, siblings));
-    }
-    this.#inFlight.add(name);
-    this.#bytes += bytes;
-    this.#open.push(put);
-    if (this.#open.length >= GROUP_PUTS) void this.#sendGroup();
-    else if (this.#open.length === 1) this.#sendSoon();
+    this.#track(name, bytes, this.#send(put, siblings));
   }
 
   /**
@@ -124,57 +91,11 @@ export class PutWindow {
   #track(name: string, bytes: number, write: Promise<unknown>): void {
     this.#inFlight.add(name);
     this.#bytes += bytes;
-    void write.then(() => this.#release(name, bytes));
-  }
-
-  #release(name: string, bytes: number): void {
-    this.#inFlight.delete(name);
-    this.#bytes -= bytes;
-    this.#wake();
-  }
-
-  /** An incomplete group waits only while another is in flight, so slow input is not held back. */
-  #sendSoon(): void {
-    void turnOfEventLoop().then(() => {
-      if (this.#groupsInFlight === 0 && this.#open.length > 0) void this.#sendGroup();
+    void write.then(() => {
+      this.#inFlight.delete(name);
+      this.#bytes -= bytes;
+      this.#wake();
     });
-  }
-
-  /** Never rejects. */
-  async #sendGroup(): Promise<void> {
-    const group = this.#open;
-    this.#open = [];
-    this.#groupsInFlight += 1;
-    const entries = group.map(({ key, value, ttlMs }) => ({ key, value, ttlMs }));
-    try {
-      const options = { ...this.#call, retryUnknown: true };
-      await this.#write({}, 0, () => this.#client.putMany(entries, options));
-      this.applied += group.length;
-    } catch (error) {
-      if (isClientError(error) && REFUSALS.has(error.code)) await this.#sendSingly(group, error);
-      else for (const put of group) this.failures.push({ at: put, error });
-    }
-    this.#groupsInFlight -= 1;
-    for (const { key, value } of group) {
-      this.#release(key.toString("latin1"), key.length + value.length);
-    }
-    this.#sendSoon();
-  }
-
-  /** @param ofGroup says whether the first attempt may have stored some entries */
-  async #sendSingly(group: readonly ImportEntry[], ofGroup: unknown): Promise<void> {
-    const send = async (put: ImportEntry): Promise<void> => {
-      const { key, value, ttlMs } = put;
-      try {
-        await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
-        this.applied += 1;
-      } catch (error) {
-        // Any other refusal, such as that of a revoked permission, may be newer than the first attempt.
-        const isInvalid = isClientError(error) && error.code === "CLIENT_INVALID_ARGUMENT";
-        this.failures.push({ at: put, error, mayBeStored: isUncertain(ofGroup) && !isInvalid });
-      }
-    };
-    await Promise.all(group.map(send));
   }
 
   get hasFailed(): boolean {
@@ -222,7 +143,7 @@ export class PutWindow {
    * @returns whether the entry is certain to expire in time
    */
   async #write(
-    { expiresAtMs, ttlMs }: Pick<ImportEntry, "expiresAtMs" | "ttlMs">,
+    { expiresAtMs, ttlMs }: ImportEntry,
     leadMs: number,
     send: (ttlMs: number | undefined) => Promise<unknown>,
   ): Promise<boolean> {

@@ -128,10 +128,6 @@ export class Caller {
     ).run();
   }
 
-  isKnownAsRaft({ keyspace, quorum }: KeyspaceRequest): boolean {
-    return quorum === undefined && (keyspace === "" || this.#kinds.isKnownAsRaft(keyspace));
-  }
-
   #dispatch<M extends Method>(
     method: M,
     request: UnaryCalls[M][0],
@@ -175,7 +171,7 @@ export class Caller {
     // A commit has a write id even without `exactlyOnce`, unless it only validates reads.
     const wantsId = method === "commit" ? policy !== READ : this.options.exactlyOnce;
     const isOnce = wantsId && call.hasWriteId && !isQuorum;
-    const isRouted = isQuorum || policy?.isOnOneShard === true || !isForAnyNode(request);
+    const isRouted = isQuorum || !isForAnyNode(request);
     const key = isRouted ? keyOf(call, request) : undefined;
     const destination = { target, key, isQuorum };
     const safely = isOnce ? RECOGNISED_WRITE : (policy ?? retryPolicyOf(call));

@@ -1,31 +1,35 @@
 /** Makes many calls within one deadline, at most `maxConcurrentCalls` at a time. */
 
+import type { PutRequest } from "@titan/proto";
 import { wholeMs } from "../model/call-scope.js";
-import { type Key, keyToBytes } from "../model/keys.js";
+import { type Key, keyToBytes, toLatin1 } from "../model/keys.js";
 import { asUncertain, isUncertain } from "../model/outcomes.js";
 import type { CallOptions } from "../model/requests.js";
 import type { Caller } from "./caller.js";
+import { REPEATABLE_WRITE } from "./retry-policies.js";
 
 const DELETED_AT_ONCE = 256;
+/** A `putMany` without its own timeout has the client's timeout for this many puts at a time. */
+const PUTS_PER_TIMEOUT = 5_000;
 
 /**
  * Returns the results in the order of the items. After a failure it begins no more calls, lets the
  * running ones settle, and throws the first error.
+ * @param itemsPerTimeout the deadline starts again whenever this many calls have begun
  */
 export async function forMany<Item, Result, Options extends CallOptions>(
   caller: Caller,
   items: readonly Item[],
   call: (item: Item, options: Options) => Promise<Result>,
   options: Options,
-  maxAtOnce = Infinity,
+  itemsPerTimeout = Infinity,
 ): Promise<Result[]> {
-  if (!Array.isArray(items)) throw new TypeError("expected an array");
   // Calls report a fired signal themselves, so that interceptors see it.
   caller.checkCallable(items.length === 0 ? options : { timeoutMs: options.timeoutMs });
   const { clock } = caller.context;
-  const { timeoutMs, maxConcurrentCalls } = caller.options;
-  const width = Math.min(maxAtOnce, maxConcurrentCalls);
-  const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? timeoutMs);
+  const width = caller.options.maxConcurrentCalls;
+  const timeoutMs = options.timeoutMs ?? caller.options.timeoutMs;
+  let deadlineMs = 0;
   const results: Result[] = [];
   const failures: unknown[] = [];
   let next = 0;
@@ -33,6 +37,7 @@ export async function forMany<Item, Result, Options extends CallOptions>(
     while (next < items.length && failures.length === 0) {
       const at = next;
       next += 1;
+      if (at % itemsPerTimeout === 0) deadlineMs = clock.monotonicMs() + timeoutMs;
       // Past the deadline a call still gets 1 ms, so that it reports the timeout itself.
       const leftMs = wholeMs(deadlineMs - clock.monotonicMs());
       try {
@@ -47,8 +52,32 @@ export async function forMany<Item, Result, Options extends CallOptions>(
   return results;
 }
 
+/**
+ * Sends the last put of each key. Puts are not combined into batches, whose keys would share a
+ * revision; the transport pipelines them. A failure is `"not-applied"` only if that is true of all.
+ */
+export async function putAll(
+  caller: Caller,
+  puts: readonly PutRequest[],
+  options: CallOptions & { readonly retryUnknown?: boolean | undefined },
+): Promise<void> {
+  const last = new Map<string, PutRequest>();
+  for (const put of puts) last.set(toLatin1(put.key), put);
+  const policy = options.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+  const writes = new Writes();
+  const send = async (put: PutRequest, one: CallOptions): Promise<void> => {
+    await writes.track(caller.call("put", put, one, policy));
+  };
+  const perTimeout = options.timeoutMs === undefined ? PUTS_PER_TIMEOUT : Infinity;
+  try {
+    await forMany(caller, [...last.values()], send, options, perTimeout);
+  } catch (error) {
+    throw writes.failure(error);
+  }
+}
+
 /** Records whether any write of an operation may have been applied. */
-export class Writes {
+class Writes {
   #mayHaveApplied = false;
 
   async track<Result>(write: Promise<Result>): Promise<Result> {

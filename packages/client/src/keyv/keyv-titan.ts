@@ -5,7 +5,7 @@ import { deleteEach, partlyDone } from "../call/many.js";
 import type { TitanClient as Api } from "../features/client/api.js";
 import { clearRanges } from "../features/client/clear-range.js";
 import { isClientError } from "../model/errors.js";
-import type { ClientOptions } from "../model/options.js";
+import { type ClientOptions, mapList } from "../model/options.js";
 import type { PutEntry } from "../model/requests.js";
 import { TitanClient } from "../titan-client.js";
 
@@ -86,6 +86,7 @@ export class KeyvTitan extends EventEmitter {
 
   /** Reads each key separately, so the values are not of one moment. */
   async getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
+    keys = mapList(keys, "keys", (key) => key);
     const stored = keys.map((key) => this.namespaces.storedKey(key));
     // A write adds the new entry before it removes the old one, so this order cannot miss both.
     const legacy = await this.readLegacy(keys);
@@ -108,6 +109,7 @@ export class KeyvTitan extends EventEmitter {
 
   /** Sets each entry separately, on any shards. The last entry for a key wins. */
   async setMany(entries: readonly KeyvTitanEntry[]): Promise<boolean[]> {
+    entries = mapList(entries, "entries", ({ key, value, ttl }) => ({ key, value, ttl }));
     const latest = new Map(entries.map((entry) => [entry.key, entry]));
     const puts: (PutEntry<string> & { key: string })[] = [];
     const expired: string[] = [];
@@ -136,6 +138,7 @@ export class KeyvTitan extends EventEmitter {
 
   /** @returns whether any of the keys existed */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
+    keys = mapList(keys, "keys", (key) => key);
     const stored = keys.map((key) => this.namespaces.storedKey(key));
     return this.remove(stored, keys);
   }

@@ -93,9 +93,3 @@ function successor(key: Uint8Array): Uint8Array | undefined {
 function sorted(bounds: readonly (Uint8Array | undefined)[]): Uint8Array[] {
   return bounds.filter((bound) => bound !== undefined).toSorted((a, b) => Buffer.compare(a, b));
 }
-
-/** A copy of a list of keys. As in the stores, it may be any iterable except a string. */
-export function listKeys(keys: Iterable<Key>): Key[] {
-  if (typeof keys === "object" && keys?.[Symbol.iterator] !== undefined) return [...keys];
-  throw new TypeError("expected an array");
-}

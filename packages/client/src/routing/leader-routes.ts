@@ -34,8 +34,6 @@ export class LeaderRoutes {
   readonly replicas: ReplicaRoutes;
   readonly health: NodeHealth;
   onMap: ((map: GetClusterMapResponse) => void) | undefined;
-  /** Whether the shards are known, and the cluster allows puts to be combined into batches. */
-  combinesPuts = false;
   readonly #pool: EndpointPool;
   readonly #identity: ClusterIdentity;
   readonly #clock: Clock;
@@ -74,11 +72,6 @@ export class LeaderRoutes {
     const isFit = leader !== undefined && !besides.includes(leader);
     const route = isFit ? this.#pool.routeIfUp(leader) : undefined;
     return route ?? this.#stranded(key, besides) ?? this.#pool.current(besides);
-  }
-
-  /** The position of the key's shard in token order, as far as it is known. */
-  shardOf(key: Uint8Array): number {
-    return this.#topology.shardOf(key);
   }
 
   /** As {@link current}, for a key of a quorum keyspace. */
@@ -156,7 +149,6 @@ export class LeaderRoutes {
     this.onMap?.(map);
     if (!discovery) return;
     this.#topology.learn(map);
-    this.combinesPuts = map.combinesPuts === true;
     this.#pool.learn(this.#topology.endpoints);
     const names = this.#topology.endpoints.map((endpoint) => endpoint.address);
     const message = `discovered cluster nodes: ${names.join(", ")}`;
@@ -248,10 +240,6 @@ export class Topology {
       const before = known[position] ?? 0;
       return leader === 0 && this.#nodes.has(before) ? before : leader;
     });
-  }
-
-  shardOf(key: Uint8Array): number {
-    return this.#ranges.rangeOf(key);
   }
 
   /** Returns the endpoint of the key's leader, if it is known and there are several nodes. */

@@ -83,8 +83,6 @@ export interface RetryPolicy {
   readonly mayOverlap?: boolean;
   /** Names a feature that the call belongs to, and that cannot work in a quorum keyspace. */
   readonly needsRaftFor?: string;
-  /** Sends even a non-atomic batch to the leader of its first key. */
-  readonly isOnOneShard?: boolean;
 }
 
 export interface Verdict {

@@ -6,7 +6,7 @@ import { guardListener, isError, unknownOption } from "@titan/platform";
 import type { TitanClient as Api } from "../features/client/api.js";
 import { clearRanges } from "../features/client/clear-range.js";
 import type { KeyWatchEvent } from "../features/watch/watch.js";
-import type { ClientOptions } from "../model/options.js";
+import { type ClientOptions, mapList } from "../model/options.js";
 import { TitanClient } from "../titan-client.js";
 
 interface CallSettings {
@@ -114,14 +114,15 @@ export function titanDriver(options: AnyOptions = {}): PortableDriver {
     getItem: async (key) => (await text.get(prefix + key)) ?? null,
     getItemRaw: async (key) => (await bytes.get(prefix + key)) ?? null,
     async getItems(items) {
-      const values = await text.getMany(items.map(({ key }) => prefix + key));
-      return items.map(({ key }, at) => ({ key, value: values[at] ?? null }));
+      const keys = mapList(items, "items", ({ key }) => key);
+      const values = await text.getMany(keys.map((key) => prefix + key));
+      return keys.map((key, at) => ({ key, value: values[at] ?? null }));
     },
     async setItem(key, value, settings) {
       await text.put(prefix + key, value, { ttlMs: ttlMsOf(settings) });
     },
     async setItems(items, settings) {
-      const latest = new Map(items.map((item) => [item.key, item]));
+      const latest = new Map(mapList(items, "items", (item) => [item.key, { ...item }] as const));
       const entries = Array.from(latest.values(), ({ key, value, options: own }) => {
         return { key: prefix + key, value, ttlMs: ttlMsOf({ ...settings, ...own }) };
       });

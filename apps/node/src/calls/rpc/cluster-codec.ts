@@ -67,6 +67,7 @@ export function toProbeResponse(
     .filter(({ number }) => cluster.detector.statusOf(number)?.health !== "alive")
     .map(({ grpcAddr }) => grpcAddr);
   const health = { failed, cutOff: 2 * failed.length >= nodes.length };
+  // Only the SDK of 0.3.0 reads `combinesPuts`. Without it, its large loads could time out.
   const limitsRates = limitsClients || map.keyspaces.some(({ quota }) => Boolean(quota?.maxRate));
   const probed = { health, pipelinesScans: true, combinesPuts: !limitsRates };
   if (knownEpoch === 0 || epoch > knownEpoch) return { ...toMapResponse(cluster), ...probed };

@@ -5,7 +5,7 @@ import type { AccessGrant } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
 import { REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import { boundToBytes, type Key } from "../../model/keys.js";
-import { CALL_OPTIONS, checkOptional, WRITE_OPTIONS } from "../../model/options.js";
+import { CALL_OPTIONS, checkOptional, mapList, WRITE_OPTIONS } from "../../model/options.js";
 import type { CallOptions } from "../../model/requests.js";
 
 /** `"permissive"` allows every call, and logs those that `"on"` would deny. */
@@ -207,7 +207,7 @@ export class CallingAccessAdmin implements AccessAdmin {
   }
 
   #toGrants(grants: readonly Grant[]): AccessGrant[] {
-    return grants.map((grant) => {
+    return mapList(grants, "grants", (grant) => {
       // A misspelled `prefix` would open the whole keyspace.
       checkOptions(grant, GRANT_FIELDS, "a grant");
       const { permission, keyspace = this.#keyspace, prefix = "" } = grant;

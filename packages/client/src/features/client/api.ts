@@ -113,8 +113,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   ): Promise<(V | undefined)[]>;
 
   /**
-   * Stores entries, `[key, value]` pairs or a `Map`, in any order and on any shards, within one
-   * deadline. Keys of one shard may share a revision. After a failure some may have been written;
+   * Stores entries, `[key, value]` pairs or a `Map`, each with its own revision and in any order. The
+   * last entry of a key wins. A `timeoutMs` given here covers the whole call; the client's starts
+   * again after every 5,000 keys. After a failure some may have been written;
    * {@link TitanClient.batch} writes all or nothing.
    * @example await client.putMany(Object.entries({ a: "1", b: "2" }));
    */

@@ -10,14 +10,13 @@ import {
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
-import { putAll } from "../../call/bulk-puts.js";
-import { forMany } from "../../call/many.js";
+import { forMany, putAll } from "../../call/many.js";
 import { READ, REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import type { CallScope } from "../../model/call-scope.js";
 import { parseEndpoint } from "../../model/endpoint-address.js";
-import { checkKeysOption, type Key, keyToBytes, listKeys } from "../../model/keys.js";
+import { checkKeysOption, type Key, keyToBytes } from "../../model/keys.js";
 import { ENTRY_FIELDS, freshness, MessageCodec } from "../../model/messages.js";
-import { CALL_OPTIONS, checkInteger, WRITE_OPTIONS } from "../../model/options.js";
+import { CALL_OPTIONS, checkInteger, mapList, WRITE_OPTIONS } from "../../model/options.js";
 import type { CallOnKeys } from "../../model/ports.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
 import { type AccessAdmin, CallingAccessAdmin } from "../admin/access-admin.js";
@@ -169,16 +168,14 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     const valueOf = this.codec.resultDecoder(options);
     const consistent = options.consistent ?? false;
     if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
+    const all = mapList(keys, "keys", keyToBytes);
     if (consistent) {
-      const all = listKeys(keys).map(keyToBytes);
       const results = await readConsistently(this.shared, all, options);
       return all.map((key, at) => valueOf(key, results[at] as GetResponse));
     }
-    const get = async (given: Key, one: api.GetOptions) => {
-      const key = keyToBytes(given);
-      return valueOf(key, (await this.read(key, one)).answer);
-    };
-    return forMany(this.shared.caller, listKeys(keys), get, options);
+    const get = async (key: Uint8Array, one: api.GetOptions) =>
+      valueOf(key, (await this.read(key, one)).answer);
+    return forMany(this.shared.caller, all, get, options);
   }
 
   async putMany(
@@ -194,7 +191,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       return this.codec.put(key, value, ttlMs, quorum);
     };
     // An invalid entry is refused before anything is written.
-    const puts = Array.from(listEntries<api.PutEntry<V>, Key, V>(entries), prepare);
+    const puts = listEntries<api.PutEntry<V>, Key, V, PutRequest>(entries, prepare);
     await putAll(this.shared.caller, puts, options);
   }
 

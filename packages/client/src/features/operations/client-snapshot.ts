@@ -4,9 +4,9 @@ import { resolveValues, type ValuesOption } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { DecodeOptions } from "../../model/errors.js";
-import { BOUNDS, checkKeysOption, type Key, keyToBytes, listKeys } from "../../model/keys.js";
+import { BOUNDS, checkKeysOption, type Key, keyToBytes } from "../../model/keys.js";
 import { MessageCodec } from "../../model/messages.js";
-import { CALL_OPTIONS } from "../../model/options.js";
+import { CALL_OPTIONS, mapList } from "../../model/options.js";
 import type { CallOptions, Entry, WithQuorum } from "../../model/requests.js";
 import type { SnapshotHandle } from "../snapshot/snapshot-lease.js";
 import { readKey, readKeys, readPages } from "../snapshot/snapshot-reads.js";
@@ -75,7 +75,7 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
   ): Promise<(V | undefined)[]> {
     checkOptions(options, GET_MANY_OPTIONS, "snapshot.getMany()");
     const valueOf = this.#codec.resultDecoder(options);
-    const keys = listKeys(given).map(keyToBytes);
+    const keys = mapList(given, "keys", keyToBytes);
     const request = { keyspace: this.#coding.keyspace, keys, keysOnly: false };
     const results = await readKeys(this.#handle, request, options);
     return results.map((result, at) => valueOf(keys[at] as Uint8Array, result));
