@@ -7,7 +7,11 @@ export default defineConfig(({ clean }) => {
   // The builds run in parallel, so neither may clean up by itself.
   if (clean !== false) rmSync("dist", { recursive: true, force: true });
   return [
-    { entry: ["src/main.ts"], format: ["cjs"], esbuildOptions: defineModuleUrl },
+    {
+      entry: ["src/main.ts", "src/lock-watchdog.ts"],
+      format: ["cjs"],
+      esbuildOptions: defineModuleUrl,
+    },
     programBundle("src/process.ts", Object.keys(manifest.dependencies)),
   ];
 });

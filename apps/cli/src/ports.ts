@@ -23,6 +23,9 @@ export interface ClientSettings {
 /** Signals that are passed on to a command. */
 export type PassedSignal = "SIGINT" | "SIGTERM";
 
+/** 0 sends nothing. */
+export type EndingSignal = "SIGTERM" | "SIGKILL" | 0;
+
 export type ProcessEnd = { readonly code: number } | { readonly signal: NodeJS.Signals };
 
 /** A child process that shares this one's input and output. */
@@ -30,7 +33,15 @@ export interface RunningProcess {
   /** Rejects with LockFailure `NOT_STARTED` when it could not be started. */
   readonly ended: Promise<ProcessEnd>;
   /** Does nothing once the process has ended. */
-  kill(signal: PassedSignal | "SIGKILL"): void;
+  kill(signal: PassedSignal): void;
+  /**
+   * Signals the command, if it still runs, and every process that it has started.
+   * @param sparesDetached leaves out those that `setsid` or `nohup` has detached, and their children
+   * @returns the IDs of the processes
+   */
+  killAll(signal: EndingSignal, sparesDetached: boolean): readonly number[];
+  /** Call it before the lock is released. */
+  stopWatchdog(): void;
 }
 
 /** A file that has its name only once it is whole. Calls fail with OutputFailed. */
@@ -59,11 +70,15 @@ export interface CliPorts {
   readonly sizeOf: (path: string) => Promise<number | undefined>;
   /** Begins a file that is to be at `path` once it is whole. @throws UsageError when it cannot */
   readonly createFile: (path: string, options?: { isSecret: boolean }) => Promise<NewFile>;
-  /** Runs a command with our environment, and `env` on top of it. */
+  /**
+   * Runs a command with our environment, and `env` on top of it. A watchdog ends the command and its
+   * children if this process dies, or is suspended for `ttlMs`.
+   */
   readonly runProcess: (
     command: string,
     args: readonly string[],
     env: Environment,
+    ttlMs: number,
   ) => RunningProcess;
   /** Rejects with the code `ENOTFOUND` if the name does not exist. */
   readonly lookupHost: (name: string) => Promise<unknown>;

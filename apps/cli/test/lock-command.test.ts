@@ -1,8 +1,8 @@
 import { ClientError, type Lock } from "@titan/client";
 import { VirtualClock } from "@titan/platform/testing";
 import { describe, expect, test, vi } from "vitest";
-import { GRACE_MS } from "../src/commands/lock.js";
 import type { CliPorts, Environment, PassedSignal, ProcessEnd } from "../src/ports.js";
+import { GRACE_MS } from "../src/system/end-processes.js";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
@@ -14,6 +14,8 @@ class FakeSystem {
   readonly started: { command: string; args: readonly string[]; env: Environment }[] = [];
   /** Signals that the command got. */
   readonly kills: string[] = [];
+  /** The IDs of the command, 1, and its children, for as long as they run. */
+  pids = [1];
   end: (end: ProcessEnd) => void = () => {};
   press = (): void => {};
   /** Sends a signal to the process; undefined where nobody hears it. */
@@ -24,8 +26,21 @@ class FakeSystem {
       clock: this.clock,
       runProcess: (command, args, env) => {
         this.started.push({ command, args, env });
-        const ended = new Promise<ProcessEnd>((resolve) => (this.end = resolve));
-        return { ended, kill: (signal) => void this.kills.push(signal) };
+        const ended = new Promise<ProcessEnd>((resolve) => {
+          this.end = (end) => {
+            this.pids = this.pids.filter((pid) => pid !== 1);
+            resolve(end);
+          };
+        });
+        return {
+          ended,
+          kill: (signal) => void this.kills.push(signal),
+          killAll: (signal) => {
+            if (signal !== 0 && this.pids.length > 0) this.kills.push(signal);
+            return this.pids;
+          },
+          stopWatchdog() {},
+        };
       },
       onInterrupt: (listener) => {
         this.press = listener;
@@ -36,6 +51,12 @@ class FakeSystem {
         return () => (this.signal = undefined);
       },
     };
+  }
+
+  async advance(ms: number): Promise<void> {
+    await turn();
+    this.clock.advance(ms);
+    await turn();
   }
 
   async untilStarted(): Promise<void> {
@@ -105,6 +126,23 @@ describe("lock", () => {
     expect(system.signal).toBeUndefined();
   });
 
+  test("holds the lock while it ends the children that outlive the command", async () => {
+    const { system, release, ended } = await locking(["k", "--", "cmd"]);
+    system.pids.push(2);
+    system.end({ code: 3 });
+    await system.advance(1_999);
+    expect(system.kills).toEqual([]);
+    await system.advance(1);
+    await system.advance(GRACE_MS);
+    expect(system.kills).toEqual(["SIGTERM", "SIGKILL"]);
+    expect(release).not.toHaveBeenCalled();
+    await system.advance(1_000);
+    const { code, stderr } = await ended;
+    expect(code).toBe(3);
+    expect(stderr).toContain("left processes running (2)");
+    expect(stderr).toContain("could not be terminated: 2");
+  });
+
   test("says when the lock could not be freed, and ends as the command did", async () => {
     const { system, release, ended } = await locking(["k", "--", "cmd"]);
     const failure = {
@@ -129,6 +167,7 @@ describe("a lock that is lost", () => {
     await lose();
     expect(system.kills).toEqual(["SIGTERM"]);
     system.end({ code: 0 });
+    await system.advance(100);
     const { code, stdout, stderr } = await ended;
     expect([code, stdout]).toEqual([122, ""]);
     expect(stderr).toContain(
@@ -141,11 +180,12 @@ describe("a lock that is lost", () => {
   test("kills a command that does not end in time", async () => {
     const { system, lose, ended } = await locking(["k", "--json", "--", "cmd"]);
     await lose();
-    system.clock.advance(GRACE_MS - 1);
+    await system.advance(GRACE_MS - 1);
     expect(system.kills).toEqual(["SIGTERM"]);
-    system.clock.advance(1);
+    await system.advance(1);
     expect(system.kills).toEqual(["SIGTERM", "SIGKILL"]);
     system.end({ signal: "SIGKILL" });
+    await system.advance(100);
     const { code, stderr } = await ended;
     expect(code).toBe(122);
     expect(JSON.parse(stderr)).toMatchObject({

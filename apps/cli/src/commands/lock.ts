@@ -1,5 +1,6 @@
 /** `lock` runs a command while it holds a lock. Standard output belongs to that command. */
 
+import { once } from "node:events";
 import { constants } from "node:os";
 import type { Lock, Outcome } from "@titan/client";
 import { LockFailure, UsageError } from "../errors.js";
@@ -11,11 +12,12 @@ import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import type { RunningProcess } from "../ports.js";
 import { DAY_MS, parseDuration } from "../quantities.js";
+import { endProcesses, type KillAll, untilNone } from "../system/end-processes.js";
 
 const DEFAULT_TTL_MS = 10_000;
 const MIN_TTL_MS = 1_000;
-/** Time between SIGTERM and SIGKILL for a command whose lock is lost. */
-export const GRACE_MS = 5_000;
+/** How long processes that outlive the command may take to finish, such as a `tee` of its output. */
+const LINGER_MS = 2_000;
 
 interface LockFlags {
   readonly ttl?: number;
@@ -64,18 +66,23 @@ async function lockAndRun(
   if (command === "") throw new UsageError("the command is empty");
   const key = toKey(keyText, context);
   const lock = await acquire(key, flags, context);
+  const ttlMs = flags.ttl ?? DEFAULT_TTL_MS;
   let failure: Failure | undefined;
   let exitCode: ExitCode;
   try {
     await print.status("");
     call.signal.throwIfAborted();
     const env = { TITAN_LOCK_KEY: keyText, TITAN_LOCK_TOKEN: String(lock.token) };
-    exitCode = await supervise(() => ports.runProcess(command, args, env), lock.signal, context);
+    exitCode = await supervise(
+      () => ports.runProcess(command, args, env, ttlMs),
+      lock.signal,
+      context,
+    );
   } finally {
     await lock.release().catch((error: unknown) => (failure = failureOf(error, endpoints)));
   }
   if (failure !== undefined) {
-    const end = `it expires in ${formatDuration(flags.ttl ?? DEFAULT_TTL_MS)} at the latest`;
+    const end = `it expires in ${formatDuration(ttlMs)} at the latest`;
     const text = `the lock ${print.quoted(key)} could not be released (${failure.message}); ${end}`;
     await print.aside(text, { released: false, key: jsonBytes(key), error: failure });
   }
@@ -108,31 +115,48 @@ function isTimeout(error: unknown): boolean {
   return isClientError(error) && ["CLIENT_TIMEOUT", "CLIENT_ABORTED"].includes(error.code);
 }
 
-/** Starts the command, passes signals on to it, and ends it when `lost` fires. */
+/**
+ * Starts the command and passes signals on to it. When it ends or `lost` fires, ends all that is left
+ * of its work, so that nothing runs beside the next holder.
+ */
 async function supervise(
   start: () => RunningProcess,
   lost: AbortSignal,
-  { ports }: CommandContext,
+  { ports, print }: CommandContext,
 ): Promise<ExitCode> {
-  // Without a listener a signal would end this process, and the command would go on unlocked.
-  const stopPassing = ports.onSignal((signal) => running.kill(signal));
+  let isSignalled = false;
+  const stopPassing = ports.onSignal((signal) => {
+    isSignalled = true;
+    running.kill(signal);
+  });
   const running = start();
-  let cancelKill = (): void => {};
-  const terminate = (): void => {
-    running.kill("SIGTERM");
-    cancelKill = ports.clock.schedule(GRACE_MS, () => running.kill("SIGKILL"));
-  };
-  lost.addEventListener("abort", terminate, { once: true });
   try {
-    if (lost.aborted) terminate();
-    const end = await running.ended;
-    if (lost.aborted) throw lockLost(lost.reason);
+    const end = await Promise.race([running.ended, lost.aborted || once(lost, "abort")]);
+    // A command that ends by itself may have started a service on purpose.
+    const isOwnEnd = typeof end === "object" && "code" in end && !isSignalled;
+    const killAll: KillAll = (signal) => running.killAll(signal, isOwnEnd);
+    const lingering = () => (lost.aborted || isSignalled ? [] : killAll(0));
+    const late = isOwnEnd ? await untilNone(lingering, ports.clock, LINGER_MS) : [];
+    const isLost = lost.aborted;
+    const survivors = await endProcesses(killAll, ports.clock);
+    const result = await running.ended;
+    if (late.length > 0) {
+      await print.warn(
+        `the command left processes running (${late.join(", ")}), which were terminated; ` +
+          "wait for them in the command, or start a service with setsid",
+      );
+    }
+    if (survivors.length > 0) {
+      await print.warn(`these processes could not be terminated: ${survivors.join(", ")}`);
+    }
+    if (isLost) throw lockLost(lost.reason);
     // Shells report a command that a signal has ended as 128 plus the signal's number.
-    return toChildExitCode("signal" in end ? 128 + constants.signals[end.signal] : end.code);
+    return toChildExitCode(
+      "signal" in result ? 128 + constants.signals[result.signal] : result.code,
+    );
   } finally {
+    running.stopWatchdog();
     stopPassing();
-    cancelKill();
-    lost.removeEventListener("abort", terminate);
   }
 }
 
@@ -175,10 +199,12 @@ Exits with the command's exit code, or 128 plus the signal number. Other exit co
   122  the lock was lost while the command ran: it was sent SIGTERM and, 5s later, SIGKILL
   126  the command could not be run
   127  the command was not found
-Child processes of the command are not terminated with it: use exec in scripts.
+
+The command's child processes end with the lock too, even if titan is killed. Those that outlive the command
+get 2s to finish; only a service that it has detached with setsid keeps running.
 
 Examples:
   titan lock jobs/report -- ./report.sh --daily
   titan lock jobs/report --no-wait -- ./report.sh || echo "runs elsewhere"
-  titan lock deploy --wait 10m --ttl 1m -- sh -c 'make build && exec make deploy'
+  titan lock deploy --wait 10m --ttl 1m -- sh -c 'make build && make deploy'
 `;

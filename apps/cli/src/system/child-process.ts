@@ -1,27 +1,93 @@
 /** Starts the command of `titan lock`. */
 
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { posixCode, reasonOf } from "@titan/platform";
 import { LockFailure } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import type { Environment, ProcessEnd, RunningProcess } from "../ports.js";
+import { ProcessTree } from "./process-tree.js";
 
-/** Runs `command` with our input, output and environment, and `env` on top of that. */
+const IS_WINDOWS = process.platform === "win32";
+/** Holds a mark for each `titan lock` that a process runs under. */
+const MARKS = "TITAN_LOCK_RUNS";
+const HEARTBEATS_PER_TTL = 20;
+
+/** See `CliPorts.runProcess`. */
 export function runProcess(
   command: string,
   args: readonly string[],
   env: Environment,
+  ttlMs: number,
 ): RunningProcess {
+  const mark = randomUUID();
+  const marks = `${process.env[MARKS] ?? ""} ${mark}`.trim();
+  const watchdog = IS_WINDOWS ? undefined : startWatchdog(mark, ttlMs);
+  const tellWatchdog = (): void => {
+    if (watchdog?.stdin?.writableLength === 0) watchdog.stdin.write(`${child?.pid}\n`);
+  };
   let child: ChildProcess | undefined;
   const run = async (): Promise<ProcessEnd> => {
-    child = spawn(command, args, { stdio: "inherit", env: { ...process.env, ...env } });
+    child = spawn(command, args, {
+      stdio: "inherit",
+      env: { ...process.env, ...env, [MARKS]: marks },
+    });
     // "close" could come much later: children of the command may keep its streams open.
     const [code, signal] = (await once(child, "exit")) as [number | null, NodeJS.Signals | null];
+    // After this process was suspended, an overdue timer first reports that the lock is lost.
+    await sleep(0);
     return signal === null ? { code: code ?? 0 } : { signal };
   };
   const ended = run().catch((error: unknown) => Promise.reject(notStarted(command, error)));
-  return { ended, kill: (signal) => void child?.kill(signal) };
+  const tree = IS_WINDOWS ? undefined : new ProcessTree(mark, child?.pid);
+  tellWatchdog();
+  const heartbeats = setInterval(tellWatchdog, ttlMs / HEARTBEATS_PER_TTL);
+  return {
+    ended,
+    kill(signal) {
+      // The children are recorded while they still have their parent.
+      if (tree === undefined) killOnWindows(child);
+      else tree.kill(0);
+      child?.kill(signal);
+    },
+    killAll(signal, sparesDetached) {
+      const pids = tree?.kill(signal, sparesDetached) ?? [];
+      const pid = child?.exitCode === null && child.signalCode === null ? child.pid : undefined;
+      if (pid === undefined || pids.includes(pid)) return pids;
+      // The processes of this system cannot be listed, or the command has only just ended.
+      if (IS_WINDOWS && signal !== 0) killOnWindows(child);
+      child?.kill(signal);
+      return [pid, ...pids];
+    },
+    stopWatchdog() {
+      clearInterval(heartbeats);
+      watchdog?.kill("SIGKILL");
+    },
+  };
+}
+
+/** It has a session of its own, so that signals for the terminal or our process group miss it. */
+function startWatchdog(mark: string, ttlMs: number): ChildProcess {
+  const script = fileURLToPath(new URL("lock-watchdog.cjs", import.meta.url));
+  const watchdog = spawn(process.execPath, [script, mark, String(ttlMs)], {
+    detached: true,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
+  watchdog.on("error", (error) =>
+    process.emitWarning(`the command has no watchdog: ${error.message}`),
+  );
+  // It exits once it has ended the work.
+  watchdog.stdin?.on("error", () => {});
+  return watchdog;
+}
+
+/** Windows has no signals, and finds descendants only while the command runs. */
+function killOnWindows(child: ChildProcess | undefined): void {
+  if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+  spawnSync("taskkill", ["/pid", String(child.pid), "/t", "/f"], { stdio: "ignore" });
 }
 
 function notStarted(command: string, error: unknown): LockFailure {

@@ -1,0 +1,88 @@
+/** However the lock of `titan lock` ends, the children of its command end too. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { BINARY, environment, runTitan, Server } from "./process.js";
+
+const WAIT = { timeout: 60_000, interval: 50 };
+/** Each starts a child and prints its ID. A child ends by itself if a test fails to end it. */
+const CHILDREN = {
+  plain: "sleep 100 & echo $!",
+  orphan: "(sleep 100 & echo $!)",
+  withoutEnvironment: "env -i sleep 100 & echo $!",
+  service: "setsid sleep 100 & echo $!",
+  nohup: "nohup sleep 100 >/dev/null 2>&1 & echo $!",
+  stubborn: "(trap '' TERM; exec sleep 100) & echo $!",
+};
+
+function isRunning(pid: number): boolean {
+  try {
+    return !readFileSync(`/proc/${pid}/stat`, "latin1").includes(") Z ");
+  } catch {
+    return false;
+  }
+}
+
+describe.runIf(process.platform === "linux")("lock", { timeout: 120_000 }, () => {
+  let server: Server;
+  beforeAll(async () => void (server = await Server.start()), 60_000);
+  afterAll(() => server.stop());
+
+  /** The script waits for a line of input after it has started the children. */
+  async function start(key: string, children: readonly string[]) {
+    const script = `${children.join("\n")}\nread code; exit $code`;
+    const args = [BINARY, "lock", key, "--ttl", "6s", "--timeout", "60s", "--", "sh", "-c", script];
+    const titan: ChildProcess = spawn(process.execPath, args, {
+      env: environment(server.endpoint),
+    });
+    const exit = once(titan, "exit").then(([code]) => code as number | null);
+    let output = "";
+    titan.stdout?.on("data", (chunk: Buffer) => (output += chunk));
+    const listed = (): number[] => output.split("\n").slice(0, -1).map(Number);
+    onTestFinished(() => {
+      titan.kill("SIGKILL");
+      for (const pid of listed().filter(isRunning)) process.kill(pid, "SIGKILL");
+    });
+    const hasStarted = (pid: number): boolean =>
+      readFileSync(`/proc/${pid}/comm`, "utf8") === "sleep\n";
+    await vi.waitUntil(() => listed().filter(hasStarted).length === children.length, WAIT);
+    return { titan, exit, running: () => listed().filter(isRunning), pids: listed() };
+  }
+
+  test("ends all children when the lock is lost", async () => {
+    const { exit, running } = await start("lost", Object.values(CHILDREN));
+    await runTitan(["delete", "lost"], server);
+    expect([await exit, running()]).toEqual([122, []]);
+  });
+
+  test("ends them after SIGTERM", async () => {
+    const { titan, exit, running } = await start("term", [
+      CHILDREN.withoutEnvironment,
+      CHILDREN.orphan,
+    ]);
+    titan.kill("SIGTERM");
+    expect([await exit, running()]).toEqual([143, []]);
+  });
+
+  test("spares only detached services when the command ends by itself", async () => {
+    const { service, nohup, plain, orphan } = CHILDREN;
+    const { titan, exit, running, pids } = await start("done", [service, nohup, plain, orphan]);
+    titan.stdin?.end("7\n");
+    expect([await exit, running()]).toEqual([7, pids.slice(0, 2)]);
+  });
+
+  test.each(["SIGKILL", "SIGHUP"] as const)("ends them when %s kills titan", async (signal) => {
+    const { titan, running } = await start(signal, [CHILDREN.orphan, CHILDREN.stubborn]);
+    titan.kill(signal);
+    await vi.waitFor(() => expect(running()).toEqual([]), WAIT);
+  });
+
+  test("ends them when titan is suspended until the lock expires", async () => {
+    const { titan, exit, running } = await start("stopped", [CHILDREN.plain]);
+    titan.kill("SIGSTOP");
+    await vi.waitFor(() => expect(running()).toEqual([]), WAIT);
+    titan.kill("SIGCONT");
+    expect(await exit).toBe(122);
+  });
+});
