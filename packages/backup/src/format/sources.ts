@@ -44,7 +44,12 @@ export async function openSource(
   signal?: AbortSignal,
 ): Promise<Source> {
   if (isStorage(source)) return openDirectory(source);
-  if (typeof source !== "string") return openStream(source, "the input", willReread);
+  if (typeof source !== "string") {
+    if (source?.[Symbol.asyncIterator]) return openStream(source, "the input", willReread);
+    throw new TypeError(
+      "a backup must be a path, a URL, a stream or a storage; pass several in an array",
+    );
+  }
   const kind = await kindOf(source, signal);
   if (kind === "pipe") return openStream(readPipe(source), source, willReread);
   if (kind === "directory") return openDirectory(openStorage(source, { signal }));
