@@ -29,7 +29,7 @@ test.each([false, true])("each put has a revision of its own (exactlyOnce: %s)",
 test("the last entry of a key wins, also in a quorum keyspace", () =>
   withTitan(
     async ({ client }) => {
-      await client.admin.createKeyspace("carts", { quorum: {} });
+      await client.admin.createKeyspace("carts", { quorum: true });
       const last = entriesOf("k", 50, "last");
       for (const db of [client, client.keyspace("carts")]) {
         await db.putMany([...entriesOf("k", 50, "first".repeat(20_000)), ...last]);

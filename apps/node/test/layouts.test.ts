@@ -78,6 +78,18 @@ const BODIES: codec.CommandBody[] = [
   { ...swap, expected: { type: "absent", absent: true }, newValue: undefined },
   { type: "increment", keyspace, key, delta: -200, ttlMs, keepTtl: true },
   { type: "txn", ...txn },
+  {
+    type: "txn",
+    ...txn,
+    compares: [undefined, { revision, holds: true }].map((known) => ({
+      ...txn.compares[1],
+      exact: true,
+      parseBytes: 1000,
+      deferrable: true,
+      roundsFractions: true,
+      known,
+    })),
+  },
   { type: "set-ttl", keyspace, key, ttlMs },
   {
     type: "restore-write",

@@ -134,6 +134,54 @@ test("a rounded number does not match, but the entry that was read does", async 
   }
 });
 
+test("an entry that the SDK returned stands for its revision after it is edited", async () => {
+  const db = start().client.view<{ n: number; at?: number }>({ values: "json" });
+  const readers = [
+    () => db.getEntry(key),
+    async () => (await db.entries({ prefix: key }).next()).value,
+    async () => {
+      const result = await db.cas(key, { expected: "absent", remove: true });
+      return result.applied ? undefined : result.current;
+    },
+  ];
+  for (const read of readers) {
+    await db.put(key, { n: 0 });
+    const entry = (await read())!;
+    expect(Reflect.ownKeys(entry)).toEqual(["key", "value", "revision"]);
+    entry.value.n += 1;
+    const swap = () => db.cas(key, { expected: entry, value: { ...entry.value, at: 1 } });
+    expect([(await swap()).applied, (await swap()).applied]).toEqual([true, false]);
+
+    const moved = (await read())!;
+    moved.value.n += 1;
+    const then = [
+      { type: "put", key: "other", value: moved.value },
+      { type: "delete", key },
+    ] as const;
+    expect((await db.txn({ if: [moved], then })).succeeded).toBe(true);
+    expect(await db.getMany([key, "other"])).toEqual([undefined, { n: 2, at: 1 }]);
+  }
+});
+
+test("fractions that read as the same double are equal, except as JSON text", async () => {
+  const { client } = start();
+  for (const values of ["json", coerced] as const) {
+    const db = client.view({ values }) as TitanClient<unknown>;
+    await client.put(key, "19.989999999999998");
+    const holds = async (fields: object) =>
+      (await db.txn({ if: [{ key, value: 19.99, ...fields }] })).succeeded;
+    const forms = [
+      {},
+      { is: "not-equal" },
+      { is: "less" },
+      { as: "json" },
+      { as: "json", is: "less" },
+    ];
+    expect(await Promise.all(forms.map(holds))).toEqual([true, false, false, false, true]);
+    expect((await db.cas(key, { expected: { value: 19.99 }, value: 1 })).applied).toBe(true);
+  }
+});
+
 test("an entry of text as a condition requires both its revision and its value", async () => {
   const { client } = start();
   const { revision } = await client.put(key, "a");
@@ -163,7 +211,7 @@ test("a result of the client stands for its revision when it is written back", a
   await db.put(key, { n: 0 });
   const entry = (await db.getEntry(key))!;
   entry.value.n += 1;
-  expect((await db.txn({ if: [entry] })).succeeded).toBe(false);
+  expect((await db.txn({ if: [{ ...entry }] })).succeeded).toBe(false);
   const written = await db.cas(key, { expected: entry, value: entry.value });
   assert.ok(written.applied);
   expect((await db.cas(key, { expected: entry, value: entry.value })).applied).toBe(false);

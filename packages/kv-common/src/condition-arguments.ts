@@ -9,7 +9,7 @@ import {
   jsonOperandProblem,
   type Refine,
 } from "./conditions.js";
-import { findNumbers, isRounded } from "./exact-json.js";
+import { findNumbers, isFraction, isRounded } from "./exact-json.js";
 import { encodeJson, jsonText } from "./json-values.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
@@ -22,6 +22,9 @@ export interface ConditionContext {
 }
 
 type OnValue = Extract<Condition, { readonly type: "value" }>;
+
+/** As `as: "json"`, but compares as a JSON view does. A shared store's owner uses it for members. */
+export const AS_JSON_VIEW: unique symbol = Symbol("as a JSON view");
 
 const COMPARISONS: readonly Comparison[] = ["equal", "not-equal", "less", "greater"];
 const FIELDS = { key: true, exists: true, value: true, is: true, as: true };
@@ -49,13 +52,15 @@ export function parseCondition(given: unknown, context: ConditionContext): Condi
   }
   const operator = COMPARISONS.find((name) => name === is);
   if (operator === undefined) throw new TypeError(`is must be one of ${COMPARISONS.join(", ")}`);
+  if (as === AS_JSON_VIEW) return [onJson(context.encode(value), operator, true)];
   if (as !== undefined) {
     if (as !== "json" || value === undefined)
       throw new TypeError('as must be "json" and requires a value');
     const { kind } = context.codec;
-    if (kind === "bytes" || kind === "custom") return [onJson(context.encode(value), operator)];
+    if (kind === "bytes" || kind === "custom")
+      return [onJson(context.encode(value), operator, false)];
   }
-  if (value !== undefined) return [onValue(value, operator, context)];
+  if (value !== undefined) return [onValue(value, operator, context, as === undefined)];
   if (revision !== undefined) return [onRevision(revision, operator)];
   if (typeof exists !== "boolean") throw new TypeError("exists must be true or false");
   if (operator !== "equal") throw new TypeError(`exists cannot be combined with is: "${operator}"`);
@@ -97,10 +102,10 @@ function onRevision(revision: unknown, operator: Comparison): Condition {
   throw new RangeError(`revision must be an integer of 0 or more: ${revision}`);
 }
 
-function onJson(value: Uint8Array, operator: Comparison): OnValue {
+function onJson(value: Uint8Array, operator: Comparison, roundsFractions: boolean): OnValue {
   const problem = jsonOperandProblem(value, operator);
   if (problem !== undefined) throw new TypeError(problem);
-  return { type: "value", operator, value, json: true };
+  return { type: "value", operator, value, json: true, roundsFractions };
 }
 
 /**
@@ -109,7 +114,7 @@ function onJson(value: Uint8Array, operator: Comparison): OnValue {
  */
 function onEntryValue(operand: unknown, context: ConditionContext): Condition {
   const { codec } = context;
-  const exact = onValue(operand, "equal", context);
+  const exact = onValue(operand, "equal", context, true);
   const refine: Refine = (bytes, order, stored) => {
     if (order === 0 || codec.kind === "bytes") return order;
     // No read returns such a number, so the caller means all its digits.
@@ -129,18 +134,25 @@ function onEntryValue(operand: unknown, context: ConditionContext): Condition {
   return { ...exact, refine, ofEntry: true };
 }
 
-function onValue(operand: unknown, operator: Comparison, context: ConditionContext): OnValue {
+function onValue(
+  operand: unknown,
+  operator: Comparison,
+  context: ConditionContext,
+  roundsFractions: boolean,
+): OnValue {
   const { codec } = context;
-  if (codec.kind === "schema" && isOrdering(operator)) return onBound(operand, operator, codec);
+  if (codec.kind === "schema" && isOrdering(operator))
+    return onBound(operand, operator, codec, roundsFractions);
   const value = context.encode(operand);
   const onBytes = { type: "value", operator, value } as const;
   if (codec.kind === "bytes") return onBytes;
-  if (codec.kind === "json") return onJson(value, operator);
+  if (codec.kind === "json") return onJson(value, operator, roundsFractions);
   if (!isOrdering(operator)) {
     // Under a schema, `refine` alone tells apart values whose bytes differ.
     return {
       ...onBytes,
-      refine: (_bytes, order, stored) => order && compareAsRead(stored, value, codec),
+      refine: (_bytes, order, stored) =>
+        order && compareAsRead(stored, value, codec, roundsFractions),
     };
   }
   if (!isNumeric(operand)) return onBytes;
@@ -153,7 +165,12 @@ function onValue(operand: unknown, operator: Comparison, context: ConditionConte
 }
 
 /** A bound need not fit the schema: a positive number may be compared with 0. */
-function onBound(bound: unknown, operator: Comparison, codec: ResolvedCodec<unknown>): OnValue {
+function onBound(
+  bound: unknown,
+  operator: Comparison,
+  codec: ResolvedCodec<unknown>,
+  roundsFractions: boolean,
+): OnValue {
   const output = attempt(() => codec.decode(codec.encode(bound))) ?? bound;
   let value: Uint8Array;
   try {
@@ -169,7 +186,7 @@ function onBound(bound: unknown, operator: Comparison, codec: ResolvedCodec<unkn
     );
     return read?.compareJson(value) ?? order;
   };
-  return { ...onJson(value, operator), refine };
+  return { ...onJson(value, operator, roundsFractions), refine };
 }
 
 /** Gives 0 if reading `stored` and writing it back would store `operand`. */
@@ -177,6 +194,7 @@ function compareAsRead(
   stored: ComparedValue,
   operand: Uint8Array,
   codec: ResolvedCodec<unknown>,
+  roundsFractions: boolean,
 ): number {
   const rewrite = (bytes: Uint8Array): ComparedValue | undefined =>
     attempt(() => new ComparedValue({ value: codec.encode(codec.decode(bytes)) }));
@@ -184,7 +202,8 @@ function compareAsRead(
   if (current === undefined) return Number.NaN;
   const isJson = codec.kind === "schema";
   const order = isJson ? current.compareJson(operand) : Buffer.compare(current.bytes, operand);
-  if (order === 0) return isJson && reliesOnRounding(stored, operand) ? Number.NaN : 0;
+  if (order === 0)
+    return isJson && reliesOnRounding(stored, operand, roundsFractions) ? Number.NaN : 0;
   const isSame = (bytes: Uint8Array): boolean => Buffer.compare(current.bytes, bytes) === 0;
   if (stored.once("stable", (bytes) => isSame(bytes) || isSame((rewrite(bytes) ?? current).bytes)))
     return order;
@@ -200,8 +219,16 @@ function decoded(stored: ComparedValue, codec: ResolvedCodec<unknown>): unknown 
 }
 
 /** Whether `operand` has a number that a different one in `stored` is rounded to when it is read. */
-function reliesOnRounding(stored: ComparedValue, operand: Uint8Array): boolean {
-  const rounded = stored.once("rounded", (bytes) => findNumbers(jsonText(bytes) ?? "", isRounded));
+function reliesOnRounding(
+  stored: ComparedValue,
+  operand: Uint8Array,
+  roundsFractions: boolean,
+): boolean {
+  const differs = (number: string): boolean =>
+    isRounded(number) && !(roundsFractions && isFraction(number));
+  const rounded = stored.once(`rounded ${roundsFractions}`, (bytes) =>
+    findNumbers(jsonText(bytes) ?? "", differs),
+  );
   return findNumbers(jsonText(operand) ?? "", (number) => rounded.has(Number(number))).size > 0;
 }
 

@@ -109,3 +109,21 @@ test("beside its revision, a number that is given with all its digits is not rou
   expect(holds("1790000000000000001")).toBe(true);
   expect(holds("1790000000000000002")).toBe(false);
 });
+
+test.each([
+  ["19.989999999999998", "19.99", true],
+  ["19.989999999999995", "19.99", false],
+  ["1.0000000000000000001", "1", true],
+  ["1.0000000000000001e-05", "0.00001", true],
+  ["9.9999999999999992e+22", "1e+23", true],
+  ["9007199254740993", "9007199254740992", false],
+  ["9007199254740993.0", "9007199254740992", false],
+  ["1.790000000000000001e18", "1790000000000000000", false],
+  ["1e400", "1e401", false],
+])("with rounded fractions, %s equals %s: %s", (stored, operand, isEqual) => {
+  for (const wrap of [(number: string) => number, (number: string) => `{"a":[${number}]}`]) {
+    const value = new ComparedValue({ value: Buffer.from(wrap(stored)) });
+    expect(value.compareJson(Buffer.from(wrap(operand)), true) === 0).toBe(isEqual);
+    expect(value.compareJson(Buffer.from(wrap(operand)))).not.toBe(0);
+  }
+});

@@ -3,7 +3,15 @@
  * Replicas apply their logs with this code, so a new meaning needs a new form in the log.
  */
 import type { Comparison } from "./api/requests.js";
-import { canonicalJson, compareDecimals, findNumbers, isRounded, toDecimal } from "./exact-json.js";
+import {
+  canonicalJson,
+  compareDecimals,
+  findNumbers,
+  isFraction,
+  isRounded,
+  type Rounding,
+  toDecimal,
+} from "./exact-json.js";
 import { jsonText } from "./json-values.js";
 import { toLatin1 } from "./key-span.js";
 
@@ -20,6 +28,10 @@ export type Condition = { readonly operator: Comparison } & (
       readonly value: Uint8Array;
       /** Compares the two values as JSON instead of as bytes. */
       readonly json?: true;
+      /** With `json`: a fraction counts as the double that it reads as. Integers stay exact. */
+      readonly roundsFractions?: boolean | undefined;
+      /** The result for one revision of the key, which then need not be compared again. */
+      readonly known?: { readonly revision: number; readonly holds: boolean } | undefined;
       /** It follows a condition on the revision of the same entry. */
       readonly ofEntry?: true;
       /** Corrects `order` with a schema or codec, which only the caller's process has. */
@@ -67,9 +79,14 @@ export class ComparedValue {
    * Orders two numbers by value, and two strings by their UTF-8 bytes. Other values are equal (0) if
    * they differ only in formatting and field order, and otherwise unordered (`NaN`).
    */
-  compareJson(operand: Uint8Array): number {
+  compareJson(operand: Uint8Array, roundsFractions = false): number {
     if (Buffer.compare(this.bytes, operand) === 0) return 0;
-    return this.once("json", (bytes) => comparerOf(bytes, this.#rules))(operand);
+    const exact = roundsFractions ? "fractions" : "none";
+    const rounding = this.#rules.rounds === true ? "all" : exact;
+    return this.once(rounding, (bytes) => {
+      this.#rules.beforeParse?.(bytes.length);
+      return comparerOf(bytes, rounding);
+    })(operand);
   }
 }
 
@@ -99,25 +116,6 @@ export function conditionTest<Keyed extends Condition & { readonly key: Uint8Arr
   };
 }
 
-/** A `beforeParse` that allows one value of any size, or several with `limit` bytes together. */
-export function parseMeter(
-  limit: number,
-  refusal: (message: string, metadata: Record<string, string>) => Error,
-): (bytes: number) => void {
-  let total = 0;
-  return (bytes) => {
-    total += bytes;
-    if (total <= limit || total === bytes) return;
-    const message = `the JSON conditions would parse more than ${limit} bytes of one shard's values; compare revisions instead`;
-    throw refusal(message, { limit: String(limit), actual: String(total), unit: "bytes" });
-  };
-}
-
-/** How many stored bytes each of a call's shards may parse: together four times `responseBytes`. */
-export function parseLimit(responseBytes: number, shards: number): number {
-  return Math.ceil(responseBytes * Math.min(1, 4 / shards));
-}
-
 /** A missing key has revision 0, and "not-equal" is the only value comparison that holds for it. */
 export function conditionHolds(
   condition: Condition,
@@ -125,6 +123,8 @@ export function conditionHolds(
   stored: ComparedValue | undefined = entry && new ComparedValue(entry),
 ): boolean {
   if (condition.type === "exists") return (entry !== undefined) === condition.exists;
+  const known = condition.type === "value" ? condition.known : undefined;
+  if (known !== undefined && known.revision === entry?.revision) return known.holds;
   const order =
     condition.type === "revision"
       ? (entry?.revision ?? 0) - condition.revision
@@ -161,23 +161,24 @@ export function needsExactNumbers(operand: Uint8Array): boolean {
 }
 
 function orderOf(
-  { value, json, refine }: Extract<Condition, { readonly type: "value" }>,
+  { value, json, roundsFractions, refine }: Extract<Condition, { readonly type: "value" }>,
   stored: ComparedValue | undefined,
 ): number {
   if (stored === undefined) return Number.NaN;
-  const order = json ? stored.compareJson(value) : Buffer.compare(stored.bytes, value);
+  const order = json
+    ? stored.compareJson(value, roundsFractions)
+    : Buffer.compare(stored.bytes, value);
   return refine === undefined ? order : refine(stored.bytes, order, stored);
 }
 
-function comparerOf(stored: Uint8Array, rules: JsonRules): (operand: Uint8Array) => number {
-  rules.beforeParse?.(stored.length);
+function comparerOf(stored: Uint8Array, rounding: Rounding): (operand: Uint8Array) => number {
   const text = jsonText(stored)?.trim();
   let compare: ((operand: string) => number) | undefined;
   return (bytes) => {
     const operand = jsonText(bytes)?.trim();
     if (text === undefined || operand === undefined) return Number.NaN;
     if (kindOf(text) !== kindOf(operand)) return Number.NaN;
-    compare ??= COMPARERS[kindOf(text)](text, rules.rounds === true);
+    compare ??= COMPARERS[kindOf(text)](text, rounding);
     return compare(operand);
   };
 }
@@ -203,10 +204,12 @@ function countValues(text: string): number {
 
 /** Each parses a stored value, and returns a function that compares it with one of the same kind. */
 const COMPARERS = {
-  number(text: string, rounds: boolean) {
-    const stored = rounds ? Number(text) : toDecimal(text);
+  number(text: string, rounding: Rounding) {
+    const read = (number: string): string =>
+      rounding === "fractions" && isFraction(number) ? String(Number(number)) : number;
+    const stored = rounding === "all" ? Number(text) : toDecimal(read(text));
     return (operand: string): number => {
-      if (typeof stored !== "number") return compareDecimals(stored, toDecimal(operand));
+      if (typeof stored !== "number") return compareDecimals(stored, toDecimal(read(operand)));
       return stored === Number(operand) ? 0 : stored - Number(operand);
     };
   },
@@ -220,7 +223,7 @@ const COMPARERS = {
       return Buffer.compare(bytes, Buffer.from(other)) || (stored < other ? -1 : 1);
     };
   },
-  other(text: string, rounds: boolean) {
+  other(text: string, rounding: Rounding) {
     let stored: string | undefined;
     let values: number | undefined;
     return (operand: string): number => {
@@ -229,8 +232,8 @@ const COMPARERS = {
       // Counting is several times quicker, and usually rules out a much shorter operand.
       const isCounted = text.length > 2 * operand.length && text.length <= MAX_COUNTED_LENGTH;
       if (isCounted && (values ??= countValues(text)) !== countValues(operand)) return Number.NaN;
-      stored ??= canonicalJson(text, rounds);
-      return stored === canonicalJson(operand, rounds) ? 0 : Number.NaN;
+      stored ??= canonicalJson(text, rounding);
+      return stored === canonicalJson(operand, rounding) ? 0 : Number.NaN;
     };
   },
 };

@@ -12,6 +12,9 @@ export interface Decimal {
   readonly exponent: bigint;
 }
 
+/** Which numbers are compared as the doubles that they read as. */
+export type Rounding = "all" | "fractions" | "none";
+
 interface Part {
   readonly name: string;
   text: string;
@@ -21,6 +24,8 @@ const NUMBER = /[-+.\deE]+/y;
 /** Such a number is exactly what `String` prints for its nearest double. */
 const PLAIN_NUMBER = /^(?:0|-?[1-9]\d*(?:\.\d*[1-9])?)$/;
 const PLAIN_LENGTH = 15;
+/** `%.17g` prints this many digits, and uses an exponent for numbers that have more. */
+const DOUBLE_DIGITS = 17;
 
 /** Visits the tokens of valid JSON, except for brackets, commas and words. A name includes its colon. */
 function scan(text: string, visit: (token: Token, start: number, end: number) => void): void {
@@ -77,6 +82,14 @@ export function isRounded(number: string): boolean {
   return printed !== number && compareDecimals(toDecimal(printed), toDecimal(number)) !== 0;
 }
 
+/** Whether a JSON number is no integer, or is a large double as `%.17g` prints it. */
+export function isFraction(number: string): boolean {
+  if (!Number.isFinite(Number(number))) return false;
+  const { digits, exponent } = toDecimal(number);
+  if (digits.length > exponent) return true;
+  return /e/i.test(number) && digits.length <= DOUBLE_DIGITS && exponent > DOUBLE_DIGITS;
+}
+
 /** The numbers in valid JSON that pass a test, as doubles. */
 export function findNumbers(text: string, test: (number: string) => boolean): Set<number> {
   const found = new Set<number>();
@@ -91,7 +104,7 @@ export function findNumbers(text: string, test: (number: string) => boolean): Se
  * Gives the same text for two valid JSON texts if they differ only in formatting and field order.
  * As in `JSON.parse`, the last field of a name counts.
  */
-export function canonicalJson(text: string, rounds: boolean): string {
+export function canonicalJson(text: string, rounding: Rounding): string {
   /** For each open object: what precedes it, a part without a name, and its finished fields. */
   const parts: Part[] = [];
   let part: Part = { name: "", text: "" };
@@ -99,7 +112,7 @@ export function canonicalJson(text: string, rounds: boolean): string {
   scan(text, (token, start, end) => {
     const given = text.slice(start, end);
     let canonical = "";
-    if (token === "number") canonical = canonicalNumber(given, rounds);
+    if (token === "number") canonical = canonicalNumber(given, rounding);
     else if (token === "string") canonical = canonicalString(given);
     if (canonical === given) return;
     part.text += text.slice(copied, start) + canonical;
@@ -137,9 +150,10 @@ function canonicalName(name: string): string {
   return canonicalString(name.slice(0, -1).trimEnd());
 }
 
-function canonicalNumber(number: string, rounds: boolean): string {
+function canonicalNumber(number: string, rounding: Rounding): string {
   if (number.length <= PLAIN_LENGTH && PLAIN_NUMBER.test(number)) return number;
-  if (rounds || !isRounded(number)) return String(Number(number));
+  if (rounding === "all" || !isRounded(number)) return String(Number(number));
+  if (rounding === "fractions" && isFraction(number)) return String(Number(number));
   const { sign, digits, exponent } = toDecimal(number);
   return `${sign}*${digits}^${exponent.toString(16)}`;
 }
@@ -213,6 +227,6 @@ export function checkOperationText(
 
 /** @param values of one repeated field, each with the comma that follows it */
 function losesValue(values: readonly string[]): boolean {
-  const all = values.map((value) => canonicalJson(value, true).replace(/,$/, ""));
+  const all = values.map((value) => canonicalJson(value, "all").replace(/,$/, ""));
   return all.some((value) => value !== all.at(-1) && !EMPTY_FIELD.test(value));
 }

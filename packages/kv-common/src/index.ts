@@ -11,7 +11,12 @@ export {
   OWNER_DIGITS,
   OWNER_MARK,
 } from "./client-rules.js";
-export { type ConditionContext, casCondition, parseCondition } from "./condition-arguments.js";
+export {
+  AS_JSON_VIEW,
+  type ConditionContext,
+  casCondition,
+  parseCondition,
+} from "./condition-arguments.js";
 export {
   type ComparedEntry,
   ComparedValue,
@@ -21,8 +26,6 @@ export {
   isOrdering,
   jsonOperandProblem,
   needsExactNumbers,
-  parseLimit,
-  parseMeter,
 } from "./conditions.js";
 export { checkConditionText, checkOperationText } from "./exact-json.js";
 export { HoldIndex } from "./hold-index.js";

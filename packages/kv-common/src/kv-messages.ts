@@ -12,6 +12,7 @@ interface CompareMessage {
   readonly key: Uint8Array;
   readonly operator: number;
   readonly jsonValue?: Uint8Array | undefined;
+  readonly roundFractions?: boolean | undefined;
   readonly target?:
     | Case<"value", Uint8Array>
     | Case<"revision", number>
@@ -51,7 +52,8 @@ export function toCondition(
       ? "cannot be combined with a target"
       : jsonOperandProblem(jsonValue, operator);
     if (problem !== undefined) throw invalidField(`compares[${index}].json_value`, problem);
-    return { type: "value", key, operator, value: jsonValue, json: true };
+    const onJson = { type: "value", key, operator, value: jsonValue, json: true } as const;
+    return message.roundFractions === true ? { ...onJson, roundsFractions: true } : onJson;
   }
   if (target?.$case === "exists" && operator !== "equal") {
     throw invalidField(`compares[${index}].operator`, "must be equal for exists");

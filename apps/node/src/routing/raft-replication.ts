@@ -1,15 +1,15 @@
 /** Replicates a keyspace through the Raft groups of its shards, on this node or on peers. */
 
-import { needsExactNumbers, parseLimit } from "@titan/kv-common";
 import { addTo } from "../model/collections.js";
 import { type KvLimits, MAX_TAKE_BYTES } from "../model/kv/limits.js";
-import type { Compare, WriteOperation } from "../model/kv/requests.js";
+import type { WriteOperation } from "../model/kv/requests.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
 import type { ShardLayout } from "../model/map/shard-layout.js";
 import { levelOf } from "../shard/commands/key-writes.js";
 import type { ShardTake } from "../shard/commands/range-commands.js";
 import type { RoutingDeps } from "./attempts.js";
 import { afterDeleting, Coordinator, settle, settleParts } from "./coordinator.js";
+import { jsonTxn } from "./json-conditions.js";
 import { raftReads } from "./raft-reads.js";
 import { onShards, replanning } from "./replan.js";
 import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
@@ -32,41 +32,12 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
   return {
     ...calls,
     write: (body, call) => upkeep.run(call, (ready) => calls.write(body, ready)),
-    txn: (body, call) => upkeep.run(call, (ready) => exactTxn(deps, calls, body, ready)),
+    txn: (body, call) => upkeep.run(call, (ready) => jsonTxn(deps, calls, body, ready)),
     commit: (request, call) => upkeep.run(call, (ready) => calls.commit(request, ready)),
     take: (request, call) => upkeep.run(call, (ready) => calls.take(request, ready)),
     batch: (operations, allowNonAtomic, call) =>
       upkeep.run(call, (ready) => calls.batch(operations, allowNonAtomic, ready)),
   };
-}
-
-/** Below feature level 8 shards round JSON numbers, so operands that need more digits are refused. */
-async function exactTxn(
-  { features, table }: RaftReplicationDeps,
-  calls: Replication,
-  body: Parameters<Replication["txn"]>[0],
-  call: WriteCall,
-): ReturnType<Replication["txn"]> {
-  const level = FEATURE_LEVELS.exactRequests;
-  const onJson = body.compares.filter(isOnJson);
-  if (onJson.length === 0) return calls.txn(body, call);
-  let { limits: scope } = call;
-  if (!features.has(level)) {
-    if (!onJson.some(({ value }) => needsExactNumbers(value))) return calls.txn(body, call);
-    scope = await features.require(level, "a JSON comparison of numbers this long", scope);
-  }
-  const shards = new Set(body.compares.map(({ key }) => table.shardOf(key)));
-  const parseBytes = parseLimit(body.responseBytes, shards.size);
-  const compares = body.compares.map(
-    (one): Compare => (isOnJson(one) ? { ...one, exact: true, parseBytes } : one),
-  );
-  return calls.txn({ ...body, compares }, { ...call, limits: scope });
-}
-
-function isOnJson(
-  compare: Compare,
-): compare is Compare & { readonly type: "value"; readonly json: true } {
-  return compare.type === "value" && compare.json === true;
 }
 
 function shardCalls(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication {

@@ -69,3 +69,36 @@ test("a log entry keeps its meaning, and limits what is parsed", async () => {
   expect(await run([key, key], exact)).toMatchObject({ succeeded: true });
   await expect(run([key, thirty], exact)).rejects.toMatchObject({ code: "BATCH_TOO_LARGE" });
 });
+
+test("fractions are rounded from level 9", async () => {
+  const { router, call, controls } = await openMachineRouter();
+  await router.put({ key, value: Buffer.from("19.989999999999998"), ttlMs: 0 }, call);
+  const fields = { operator: CompareOperator.EQUAL, jsonValue: Buffer.from("19.99") };
+  const txn = txnWith({ ...fields, roundFractions: true });
+  expect((await router.txn(txn, call)).succeeded).toBe(true);
+  expect((await router.txn(txnWith(fields), call)).succeeded).toBe(false);
+  Object.assign(controls, { level: 8, commonLevel: 8 });
+  expect((await router.txn(txn, call)).succeeded).toBe(false);
+});
+
+test("a known result counts only for its revision", async () => {
+  const bench = await MachineBench.open();
+  const put = async (one: Buffer, text: string): Promise<number> => {
+    const value = Buffer.from(text);
+    const answer = await bench.run({ type: "put", keyspace: 1, key: one, value, ttlMs: 0 });
+    return (answer as { revision: number }).revision;
+  };
+  const txn = txnWith({ jsonValue: thirty });
+  const form = { exact: true, parseBytes: 1, deferrable: true, roundsFractions: false } as const;
+  const compares = [];
+  for (const one of [key, thirty]) {
+    const known = { revision: await put(one, "10"), holds: true };
+    compares.push({ ...txn.compares[0]!, key: one, ...form, known });
+  }
+  const body = { type: "txn", keyspace: 1, responseBytes: 1024, ...txn, compares } as const;
+  expect(await bench.run(body)).toMatchObject({ succeeded: true });
+  await put(thirty, "40");
+  expect(await bench.run(body)).toMatchObject({ succeeded: false });
+  await put(key, "20");
+  await expect(bench.run(body)).rejects.toMatchObject({ code: "BATCH_TOO_LARGE" });
+});

@@ -1,6 +1,6 @@
 /**
- * Lets entries, results, watch events and callers' own records serve as conditions. They are
- * recognised by their fields, so a copy behaves like the original.
+ * Lets entries, results, watch events and callers' own records serve as conditions. An entry that
+ * the SDK returned stands for its revision. All else, its copies included, is recognised by its fields.
  */
 import { constrainsCounters, type ResolvedCodec } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
@@ -13,6 +13,26 @@ const OPERATOR_NAME =
   /^(op|operator|cmp|compar(e|ison|ator)|condition|not|absent|present|missing|exist|eq|equals?|neq?|not_?equals?|less|greater|[gl]te?)$/i;
 const OPERATOR = /^([<>]=?|[!=]==?|=|<>|eq|neq?|[gl]te?|(not[-_ ]?)?equals?|less|greater)$/i;
 const REVISION_NAME = /^(_?rev|version(stamp)?|etag|\w*revision)$/i;
+
+/** A constructor that returns its argument lets a subclass add a private field to any object. */
+const Itself = function (object: object): object {
+  return object;
+} as unknown as new (
+  object: object,
+) => object;
+
+/** The mark is invisible and is not copied. Unlike a `WeakSet`, it costs a scan almost nothing. */
+export class ReturnedEntry extends Itself {
+  readonly #isReturned = true;
+
+  static mark<Entry extends object>(entry: Entry): Entry {
+    return new ReturnedEntry(entry) as unknown as Entry;
+  }
+
+  static has(object: object): boolean {
+    return #isReturned in object;
+  }
+}
 
 /**
  * @param isWritten whether the call stores this value under the condition's key
@@ -41,13 +61,14 @@ export function asCondition(
     if (isSuspect) condition[name] = value;
   }
   const isPlain = condition["is"] === undefined && condition["as"] === undefined;
-  if (hasRevision && isPlain && isResult(given, codec, isWritten)) condition["value"] = undefined;
+  if (hasRevision && isPlain && (ReturnedEntry.has(given) || isResult(given, codec, isWritten)))
+    condition["value"] = undefined;
   return condition;
 }
 
 /**
  * Whether `value` is no condition: in a watch event, in the result of an increment if the view has no
- * numbers, and in an entry that is written back, since callers edit its value first.
+ * numbers, and in a copied entry that is written back, since callers edit its value first.
  */
 function isResult(
   { key, value, type, shard }: Fields,

@@ -28,7 +28,7 @@ import {
   type ReadOptions as WireReadOptions,
 } from "@titan/proto";
 import { afterCall, ClientError, type DecodeOptions, notApplied } from "./errors.js";
-import { asCondition } from "./expectations.js";
+import { asCondition, ReturnedEntry } from "./expectations.js";
 import {
   copyOf,
   type Key,
@@ -153,7 +153,9 @@ export class MessageCodec<V, K extends Key> {
   entry({ key, value, revision, ttlMs, versions }: KeyValue): Entry<V, K> {
     const entry = { key: this.key(key), value: this.decode(value, key), revision };
     const result = ttlMs === undefined ? entry : { ...entry, ttlMs };
-    return versions === undefined ? result : { ...result, siblings: versions.count };
+    return ReturnedEntry.mark(
+      versions === undefined ? result : { ...result, siblings: versions.count },
+    );
   }
 
   keyEntry({ key, revision, ttlMs }: KeyValue): KeyEntry<K> {
@@ -343,8 +345,13 @@ export function toCompare(condition: KeyCondition): Compare {
     case "revision":
       return { ...common, target: { $case: "revision", value: condition.revision } };
     case "value":
-      if (condition.json) return { ...common, target: undefined, jsonValue: condition.value };
-      return { ...common, target: { $case: "value", value: condition.value } };
+      if (!condition.json) return { ...common, target: { $case: "value", value: condition.value } };
+      return {
+        ...common,
+        target: undefined,
+        jsonValue: condition.value,
+        roundFractions: condition.roundsFractions || undefined,
+      };
   }
 }
 

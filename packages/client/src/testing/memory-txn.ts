@@ -4,8 +4,6 @@ import {
   fromRead,
   fromTxnResult,
   isWithin,
-  parseLimit,
-  parseMeter,
   spanOf,
   type TxnStepResult,
   toCondition,
@@ -41,16 +39,10 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   const steps = [...then, ...otherwise].map(({ value }) => value);
   const parts = [...compares.map(({ key }) => ({ key })), ...steps];
   checkTogether(parts, limits);
-  const shards = store.shardsOf(compares);
-  const limit = parseLimit(limits.maxResponseBytes, shards.length);
   const { steps: done, ...result } = store.writeTogether(parts, request.writeId, (home) => {
     const run = new TxnRun(store, keyspace);
     const table = store.table(keyspace.number);
-    const succeeded = shards.every((shard) => {
-      const part = compares.filter(({ key }) => store.shardOf(key) === shard);
-      const beforeParse = parseMeter(limit, (...why) => new Refusal("BATCH_TOO_LARGE", ...why));
-      return part.every(conditionTest(part, (key) => table.get(key), { beforeParse }));
-    });
+    const succeeded = compares.every(conditionTest(compares, (key) => table.get(key)));
     const ran = (succeeded ? then : otherwise).map((step) => {
       const { number, revision } = store.shardOf(step.value.key);
       return { succeeded, results: [run.step(step)], revision, shard: number };

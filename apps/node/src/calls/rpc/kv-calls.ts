@@ -221,7 +221,10 @@ export class KvCalls implements KvCallTable {
     requestBytes: bytesOfTxn,
     responseBytes: TXN_RESULTS,
     serve: async (request, scope) => {
-      const result = await this.#router.txn(toTxn(request), this.#call("txn", request, scope));
+      // Nodes up to 0.3.0 drop `roundFractions`, and a retry must have one fingerprint on all nodes.
+      const compares = request.compares.map((one) => ({ ...one, roundFractions: undefined }));
+      const hashed = { ...request, compares };
+      const result = await this.#router.txn(toTxn(request), this.#call("txn", hashed, scope));
       return fromTxnAnswer(result, this.#later(result.nowMs));
     },
   };

@@ -77,6 +77,11 @@ export type Compare = Condition & {
   readonly exact?: true;
   /** With `exact`: how many bytes of stored values the whole command may parse. */
   readonly parseBytes?: number;
+  /**
+   * With `exact`: `roundsFractions` and `known` count, and exceeding `parseBytes` leaves the write ID
+   * unused. Needs feature level 9.
+   */
+  readonly deferrable?: true;
 };
 
 export interface Txn {

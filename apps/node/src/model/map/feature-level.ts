@@ -74,6 +74,8 @@ export const FEATURE_LEVELS = {
   pacedCuts: 8,
   /** A full session table ends the session nearest its expiry, not the least recently used one. */
   evictionByExpiry: 9,
+  /** JSON comparisons can round fractions, and can carry a result that the node has found. */
+  knownComparisons: 9,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

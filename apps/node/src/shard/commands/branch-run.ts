@@ -1,6 +1,6 @@
 /** Evaluates the conditions and steps of a transaction without changing the state. */
 
-import { conditionTest, parseMeter, type TxnStepResult } from "@titan/kv-common";
+import { conditionTest, type TxnStepResult } from "@titan/kv-common";
 import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Compare, Entry, Txn, TxnOperation } from "../../model/kv/requests.js";
@@ -18,16 +18,33 @@ interface BranchRun extends BranchResults {
 const RESULT_OVERHEAD_BYTES = 48;
 export const EMPTY_BRANCH: BranchRun = { bytes: 0, results: [], changes: [] };
 
-/** Tests the conditions of one command. The test throws KvError `BATCH_TOO_LARGE`. */
+/** Asks the node to compare the values itself, and to send the command again with its results. */
+export const COMPARE_FIRST = {
+  code: "BATCH_TOO_LARGE",
+  message: "the JSON conditions would parse too many bytes in one command",
+} as const;
+
+/**
+ * Tests the conditions of one command. They may parse one value of any size, or several with
+ * `parseBytes` together. The test throws KvError `BATCH_TOO_LARGE`.
+ */
 export function compareTest(
   state: ReadableState,
   { keyspace, compares }: Txn,
 ): (compare: Compare) => boolean {
   const exact = compares.find((compare) => compare.exact);
-  const beforeParse = parseMeter(
-    exact?.parseBytes ?? Infinity,
-    (message, metadata) => new KvError({ code: "BATCH_TOO_LARGE", message, metadata }),
-  );
+  const limit = exact?.parseBytes ?? Infinity;
+  let total = 0;
+  const beforeParse = (bytes: number): void => {
+    total += bytes;
+    if (total <= limit || total === bytes) return;
+    if (exact?.deferrable) throw new KvError(COMPARE_FIRST);
+    throw new KvError({
+      code: "BATCH_TOO_LARGE",
+      message: `the JSON conditions would parse more than ${limit} bytes of one shard's values; compare revisions instead`,
+      metadata: { limit: String(limit), actual: String(total), unit: "bytes" },
+    });
+  };
   const rules = { rounds: exact === undefined, beforeParse };
   return conditionTest(compares, (key) => state.entry(toStoreKey(keyspace, key)), rules);
 }

@@ -3,6 +3,7 @@
 import { ByteReader } from "@titan/platform";
 import { wrongShard } from "../replica-errors.js";
 import type { ShardState } from "../state/shard-state.js";
+import { COMPARE_FIRST } from "./branch-run.js";
 import {
   bodyOf,
   type CommandBody,
@@ -42,6 +43,7 @@ const STORE_COMMANDS = {
 const PHASED_COMMANDS: readonly PhasedCommand<CommandBody, ShardAnswer>[] = [TAKE];
 /** Only a leader that did not know of the lock yet proposes such a command. Routers try again. */
 const LOCKED = encodeResult(refusal("NOT_SERVING", "a transaction has locked a key of this write"));
+const UNCOMPARED = encodeResult(refusal(COMPARE_FIRST.code, COMPARE_FIRST.message));
 
 /** The kind and code of a refusal, with which all refusals of that code begin. */
 const WRONG_SHARD = encodeResult(toRefusal(wrongShard(0))).slice(0, 2 + "WRONG_SHARD".length);
@@ -49,6 +51,7 @@ const WRONG_SHARD = encodeResult(toRefusal(wrongShard(0))).slice(0, 2 + "WRONG_S
 /** Whether a command was refused for now, with its write id left unused. */
 export function isDeferredResult(result: Uint8Array): boolean {
   if (result[0] !== LOCKED[0]) return false;
+  if (Buffer.compare(result, UNCOMPARED) === 0) return true;
   const start = result.subarray(0, WRONG_SHARD.length);
   return Buffer.compare(result, LOCKED) === 0 || Buffer.compare(start, WRONG_SHARD) === 0;
 }
@@ -131,7 +134,8 @@ export class CommandRunner {
     if (verdict.kind === "again") return this.#resume(writeId, kind, verdict.answer, reader);
     if (verdict.kind === "refused") return encodeResult(verdict.refusal);
     const answer = this.#apply(kind, reader);
-    if (isAbortedResult(answer)) this.#sessions.skip(this.#state, writeId);
+    if (isAbortedResult(answer) || Buffer.compare(answer, UNCOMPARED) === 0)
+      this.#sessions.skip(this.#state, writeId);
     else this.#sessions.keep(this.#state, writeId, answer);
     return answer;
   }

@@ -37,6 +37,7 @@ const BY_REVISION = 2;
 const BY_PRESENCE = 3;
 const BY_JSON = 4;
 const BY_EXACT_JSON = 5;
+const BY_DEFERRABLE_JSON = 6;
 
 export const REVISION = checked(varint, toRevision);
 export const KEYSPACE = checked(varint, (keyspace) =>
@@ -145,10 +146,16 @@ const COMPARED = {
 };
 
 const JSON_FIELDS = { type: "value", ...COMPARED, value: sizedBytes, json: true } as const;
+const EXACT_FIELDS = { ...JSON_FIELDS, exact: true, parseBytes: varint } as const;
+const KNOWN = optional(struct({ revision: varint, holds: flag }));
 
 const COMPARE: Layout<Compare> = union(
   [
-    [BY_EXACT_JSON, { ...JSON_FIELDS, exact: true, parseBytes: varint }],
+    [
+      BY_DEFERRABLE_JSON,
+      { ...EXACT_FIELDS, deferrable: true, roundsFractions: flag, known: KNOWN },
+    ],
+    [BY_EXACT_JSON, EXACT_FIELDS],
     [BY_JSON, JSON_FIELDS],
     [BY_VALUE, { type: "value", ...COMPARED, value: sizedBytes }],
     [BY_REVISION, { type: "revision", ...COMPARED, revision: varint }],

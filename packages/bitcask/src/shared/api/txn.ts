@@ -22,7 +22,8 @@ export function transact(
   const otherwise = checkSteps(handle, request.onFailure);
   if (!conditions.some((condition) => condition.type === "value" && condition.refine)) {
     const plain = { if: conditions.map(toCompare), then, otherwise };
-    return handle.call("txn", [plain, handle.syncOf(options)], options);
+    const rounded = conditions.map((one) => one.type === "value" && one.roundsFractions === true);
+    return handle.call("txn", [plain, handle.syncOf(options), rounded], options);
   }
   const read = [...conditions, ...[...then, ...otherwise].filter(({ type }) => type !== "put")];
   const keys = [...new Map(read.map(({ key }) => [toLatin1(key), key])).values()];

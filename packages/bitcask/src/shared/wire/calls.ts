@@ -75,7 +75,8 @@ interface Calls {
   ): void;
   delete(key: Bytes, sync: SyncMode): boolean;
   batch(rows: (readonly [key: Bytes, value: Bytes | undefined, ...Expiry])[], sync: SyncMode): void;
-  txn(request: TxnRequest<Bytes>, sync: SyncMode): ByteResult;
+  /** `rounded` marks the conditions of a JSON view. Owners up to 0.3.0 ignore it. */
+  txn(request: TxnRequest<Bytes>, sync: SyncMode, rounded?: boolean[]): ByteResult;
   increment(key: Bytes, delta: number, options: IncrementOptions): IncrementResult;
   expire(key: Bytes, ttlMs: number | undefined, sync: SyncMode): boolean;
   deleteRange(options: DeleteRangeOptions): number;

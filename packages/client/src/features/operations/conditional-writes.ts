@@ -49,12 +49,16 @@ export async function cas<V, K extends Key>(
   const { caller, codec } = view;
   const { message, conditions } = codec.compareAndSet(key, request);
   const nextOptions = sharedDeadline(view, options);
-  if (conditions.length === 1) {
-    const { answer } = await caller.call("compareAndSet", message, nextOptions());
+  for (let attempt = message; conditions.length === 1; ) {
+    const { answer } = await caller.call("compareAndSet", attempt, nextOptions());
+    const { applied, current } = answer;
     // Other bytes may stand for the same value.
     const isEquivalent = (one: KeyCondition): boolean =>
-      one.type === "value" && conditionHolds(one, answer.current);
-    if (answer.applied || !conditions.every(isEquivalent)) return codec.casResult(answer);
+      one.type === "value" && conditionHolds(one, current);
+    if (applied || !conditions.every(isEquivalent)) return codec.casResult(answer);
+    if (current === undefined || !needsExactNumbers(current.value)) break;
+    // Below feature level 9, a server would not find 19.989999999999998 equal to 19.99.
+    attempt = { ...message, expected: { $case: "value", value: current.value } };
   }
   const transaction = { conditions, then: [writeOf(message)], otherwise: [getOf(message.key)] };
   const answer = await new TxnCall(view, transaction, nextOptions).run();
@@ -197,7 +201,7 @@ function warnOfEditedEntry(): void {
   hasWarned = true;
   const message =
     "a condition failed because its value differs, although its revision matches; " +
-    "if it is an entry that you edited, pass only { key, revision }";
+    "if it is an edited copy of an entry, pass only { key, revision }";
   process.emitWarning(message, "TitanValueWarning");
 }
 

@@ -5319,6 +5319,7 @@ function writeCompare($w: WireWriter, $m: kv.DeepPartial<kv.Compare>): void {
       break;
   }
   if ($m.jsonValue != null) { $w.bytes(50, $m.jsonValue); }
+  if ($m.roundFractions != null) { $w.bool(56, $m.roundFractions); }
 }
 
 function readCompare($r: WireReader, $end: number): kv.Compare {
@@ -5326,6 +5327,7 @@ function readCompare($r: WireReader, $end: number): kv.Compare {
   let operator: kv.Compare["operator"] = 0;
   let target: kv.Compare["target"] = undefined;
   let jsonValue: kv.Compare["jsonValue"] = undefined;
+  let roundFractions: kv.Compare["roundFractions"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5347,12 +5349,15 @@ function readCompare($r: WireReader, $end: number): kv.Compare {
       case 50:
         jsonValue = $r.bytes();
         break;
+      case 56:
+        roundFractions = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, operator, target, jsonValue };
+  return { key, operator, target, jsonValue, roundFractions };
 }
 
 function completeCompare($m: kv.DeepPartial<kv.Compare>): kv.Compare {
@@ -5372,6 +5377,7 @@ function completeCompare($m: kv.DeepPartial<kv.Compare>): kv.Compare {
       }
     })(),
     jsonValue: $m.jsonValue ?? undefined,
+    roundFractions: $m.roundFractions ?? undefined,
   };
 }
 

@@ -482,7 +482,14 @@ export interface Compare {
    * another type matches only NOT_EQUAL. Needs feature level 4. From level 8, numbers compare exactly;
    * below it, a text with a number that is beyond 2^53 or too long for a double is refused.
    */
-  jsonValue?: Uint8Array | undefined;
+  jsonValue?:
+    | Uint8Array
+    | undefined;
+  /**
+   * With json_value: a fraction counts as the nearest double, so 19.989999999999998 equals 19.99.
+   * Integers stay exact. Ignored below feature level 9.
+   */
+  roundFractions?: boolean | undefined;
 }
 
 /** One step of a transaction. */
