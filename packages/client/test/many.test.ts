@@ -99,7 +99,7 @@ test("lists may be sets, or generators that reuse what they yield", async () => 
     const key = Buffer.alloc(1);
     for (const name of "ab") yield make(key.fill(name));
   }
-  await client.putMany(reusing((key) => [key, `${key}!`] as const));
+  await client.putMany(reusing((key) => [key, `${key.toString()}!`] as const));
   await using snapshot = await client.snapshot();
   for (const list of [() => new Set(["a", "b"]), () => reusing((key) => key)]) {
     const keys = list as unknown as () => string[];

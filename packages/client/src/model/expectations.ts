@@ -30,7 +30,7 @@ export class ReturnedEntry extends Itself {
   }
 
   static has(object: object): boolean {
-    return #isReturned in object;
+    return #isReturned in object && object.#isReturned;
   }
 }
 
