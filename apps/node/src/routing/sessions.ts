@@ -135,7 +135,12 @@ export class Sessions {
     scope: RequestScope,
   ): Promise<void> {
     const shardMs = this.#deps.upkeep.shardTimeoutMs(idleTimeoutMs);
-    const body = { type: "open-session", sessionId, idleTimeoutMs: shardMs } as const;
+    const body = {
+      type: "open-session",
+      sessionId,
+      idleTimeoutMs: shardMs,
+      evictsByExpiry: this.#deps.features.has(FEATURE_LEVELS.evictionByExpiry),
+    } as const;
     const planned = { layout, shards: [shard] };
     const opened = await onShards(this.#deps, planned, scope, (owner, newest, left) =>
       this.#deps.requests.write(owner, body, undefined, left, newest.generationOf(owner)),

@@ -1,6 +1,7 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import { STAMP_LIMIT, stampOf, withStamp } from "../../src/shard/commands/session-id.js";
+import { SessionTable } from "../../src/shard/commands/session-table.js";
 import { openMachineRouter } from "../support/machine-router.js";
 
 const IDLE_MS = 1_000;
@@ -69,4 +70,16 @@ test("no stamped ID reaches a log that an older release applies", async () => {
   controls.level = FEATURE_LEVELS.transactions;
   const ids = [stamped, await open(), (await extend(stamped)).sessionId];
   expect(ids.map(stampOf)).toEqual([expect.any(Number), undefined, undefined]);
+});
+
+test("shards are told to evict by expiry only from feature level 9", async () => {
+  const { controls, open } = await setUp();
+  const told = vi.spyOn(SessionTable.prototype, "startEvictingByExpiry");
+  onTestFinished(() => told.mockRestore());
+  controls.level = FEATURE_LEVELS.exactRequests;
+  await open();
+  expect(told).not.toHaveBeenCalled();
+  controls.level = FEATURE_LEVELS.evictionByExpiry;
+  await open();
+  expect(told).toHaveBeenCalledTimes(4);
 });

@@ -215,6 +215,35 @@ test("of too many sessions the one that was not used for longest goes", async ()
   });
 });
 
+function openMany(name: string, length: number, idleTimeoutMs: number, evictsByExpiry = true) {
+  const opening = { type: "open-session", idleTimeoutMs, evictsByExpiry } as const;
+  const bodies = Array.from({ length }, (_, at) => ({
+    ...opening,
+    sessionId: Buffer.from(`${name}${at}`),
+  }));
+  return bench.runAll(bodies.map((body) => ({ body, atMs: 0, writeId: undefined })));
+}
+
+test("by expiry, short sessions do not evict a long one, also after a restart", async () => {
+  await openMany("long", 1, 10 * IDLE_MS);
+  const first = await write(id(1, 0, Buffer.from("long0")));
+  await bench.machine.close();
+  bench = await bench.reopen();
+  // A node that has yet to learn of the feature level does not bring the old rule back.
+  await openMany("short", MAX_SESSIONS, IDLE_MS, false);
+  expect(await write(id(1, 0, Buffer.from("long0")))).toEqual(first);
+  const gone = write(id(1, 0, Buffer.from("short0")));
+  await expect(gone).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
+});
+
+test("by expiry, abandoned long sessions do not make short ones evict each other", async () => {
+  await openMany("long", MAX_SESSIONS, 10 * IDLE_MS);
+  await openMany("short", 3, IDLE_MS);
+  expect(await write(id(1, 0, Buffer.from("short0")))).toMatchObject({ value: 1 });
+  const gone = write(id(1, 0, Buffer.from("long2")));
+  await expect(gone).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
+});
+
 test.each([
   [0, 0],
   [3, 4],

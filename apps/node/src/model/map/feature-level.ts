@@ -72,7 +72,7 @@ export const FEATURE_LEVELS = {
   writeClaims: 8,
   /** A shard tells a cut's coordinator whether it has changed, and how long its writes waited. */
   pacedCuts: 8,
-  /** A full session table ends the session nearest its expiry, not the least recently used one. */
+  /** A full session table considers how soon sessions expire when it chooses one to end. */
   evictionByExpiry: 9,
   /** JSON comparisons can round fractions, and can carry a result that the node has found. */
   knownComparisons: 9,

@@ -21,7 +21,7 @@
  *    is below `acknowledgedBelow`, and with `SESSION_EXPIRED` if its session has ended. Stamps
  *    keep an ended session from being opened again (`session-id.ts`).
  * 4. All replicas judge alike. Idle time is measured by the times in the log, and the limits are
- *    constants. Beyond the limits on all sessions, the least recently used ones are ended.
+ *    constants. Beyond the limits on all sessions, some are ended early; see `victimOf`.
  *
  * Example: a client sends an increment with sequence 7 and `acknowledgedBelow` 7.
  * 1. The shard raises the counter to 10 and stores that answer in slot 7. The response is lost.
@@ -85,7 +85,11 @@ const WITH_RENEWAL: Layout<Omit<Session, "id" | "slots">> = join(
   SESSION,
   struct({ renewedAtMs: trailing(varint) }),
 );
-const ENDED_STAMP = versioned(VERSION, RECORD, varint);
+const TABLE = versioned(
+  VERSION,
+  RECORD,
+  struct({ endedStamp: varint, evictsByExpiry: trailing(flag) }),
+);
 const ANSWER_FIELDS = { ...USAGE, sequence: varint, isKept: flag };
 /** The answer follows if it is kept. `keep` writes this by hand, since it runs for every put. */
 const ANSWER_HEAD = union(
@@ -130,13 +134,15 @@ export class SessionTable {
   #answerBytes = 0;
   /** The highest stamp of a session that has ended; see `session-id.ts`. */
   #endedStamp = 0;
+  #evictsByExpiry = false;
 
   get size(): number {
     return this.#sessions.size;
   }
 
   get records(): number {
-    return this.#sessions.size + this.#answers + Math.sign(this.#endedStamp);
+    const hasOwnRecord = this.#endedStamp > 0 || this.#evictsByExpiry;
+    return this.#sessions.size + this.#answers + Number(hasOwnRecord);
   }
 
   /** No session is idle for too long before this. */
@@ -164,12 +170,21 @@ export class SessionTable {
       if (usedIndex > session.usedIndex)
         Object.assign(session, { usedIndex, usedAtMs, acknowledgedBelow });
     }
-    const ended = db.getSync(ENDED_STAMP_KEY);
-    this.#endedStamp = ended === undefined ? 0 : decodeStart(ENDED_STAMP, ended);
+    const stored = db.getSync(ENDED_STAMP_KEY);
+    const table = stored && decodeStart(TABLE, stored);
+    this.#endedStamp = table?.endedStamp ?? 0;
+    this.#evictsByExpiry = table?.evictsByExpiry ?? false;
     this.#sessions = loaded;
     this.#answers = answers;
     this.#answerBytes = answerBytes;
     this.#earliestIdleMs = earliestIdle(loaded.values());
+  }
+
+  /** The rule of eviction is changed by the log, so that all replicas end the same sessions. */
+  startEvictingByExpiry(state: ShardState): void {
+    if (this.#evictsByExpiry) return;
+    this.#evictsByExpiry = true;
+    this.#putOwnRecord(state);
   }
 
   /** Opening a session that is open only refreshes it, since the call may be a repetition. */
@@ -316,11 +331,7 @@ export class SessionTable {
 
   /** Searching all sessions is rare, whereas keeping them in order would cost every write. */
   #evict(state: ShardState): void {
-    let oldest: Session | undefined;
-    for (const one of this.#sessions.values()) {
-      if (oldest === undefined || byUse(one, oldest) < 0) oldest = one;
-    }
-    if (oldest !== undefined) this.#end(state, oldest);
+    this.#end(state, victimOf([...this.#sessions.values()], this.#evictsByExpiry));
   }
 
   #end(state: ShardState, session: Session): void {
@@ -333,7 +344,12 @@ export class SessionTable {
     const stamp = stampOf(session.id) ?? 0;
     if (stamp <= this.#endedStamp) return;
     this.#endedStamp = stamp;
-    state.putRecord(ENDED_STAMP_KEY, encode(ENDED_STAMP, stamp, 16));
+    this.#putOwnRecord(state);
+  }
+
+  #putOwnRecord(state: ShardState): void {
+    const table = { endedStamp: this.#endedStamp, evictsByExpiry: this.#evictsByExpiry };
+    state.putRecord(ENDED_STAMP_KEY, encode(TABLE, table, 16));
   }
 
   #forget(answer: Answer | undefined): void {
@@ -368,6 +384,20 @@ function expired(): ShardRefusal {
 
 function putSession(state: ShardState, session: Session): void {
   state.putRecord(sessionKey(session.id), encode(WITH_RENEWAL, session, 40));
+}
+
+/**
+ * The session that a full table ends. By expiry, short sessions that were abandoned go before a long
+ * one that is used rarely. The more recently used half is exempt: otherwise, beside many abandoned
+ * long sessions, each new short session would end the previous one while that is in use.
+ */
+function victimOf(sessions: readonly Session[], isByExpiry: boolean): Session {
+  if (!isByExpiry) return sessions.reduce((a, b) => (byUse(a, b) < 0 ? a : b));
+  const uses = new Float64Array(sessions.map(({ usedIndex }) => usedIndex)).sort();
+  const median = uses[Math.floor((uses.length - 1) / 2)] as number;
+  return sessions
+    .filter(({ usedIndex }) => usedIndex <= median)
+    .reduce((a, b) => ((idleAt(a) - idleAt(b) || byUse(a, b)) < 0 ? a : b));
 }
 
 /** The least recently used comes first. */

@@ -6,7 +6,7 @@
 import { keyspacePrefix } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { isStepFull } from "../../model/kv/limits.js";
-import { flag, sizedBytes, struct, varint } from "../../model/layout.js";
+import { flag, type Layout, malformed, sizedBytes, struct, varint } from "../../model/layout.js";
 import type { ShardState } from "../state/shard-state.js";
 import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";
 import type { StoreReader } from "../store/shard-store.js";
@@ -58,14 +58,37 @@ const DROP_KEYSPACE = storeCommand({
   },
 });
 
+/** A last byte of 1. Any other remainder keeps the refusal that earlier releases give it. */
+const ADDED_FLAG: Layout<boolean | undefined> = {
+  write(writer, isSet) {
+    if (isSet === true) writer.u8(1);
+  },
+  read: (reader) =>
+    reader.remaining === 1 ? reader.u8() === 1 || malformed("1 bytes left over") : undefined,
+};
+
+const OPENING: Layout<{
+  readonly type: "open-session";
+  readonly sessionId: Uint8Array;
+  readonly idleTimeoutMs: number;
+  /** Changes the shard's rule of eviction for good. Needs feature level 9. */
+  readonly evictsByExpiry?: boolean | undefined;
+}> = struct({
+  type: "open-session",
+  sessionId: sizedBytes,
+  idleTimeoutMs: varint,
+  evictsByExpiry: ADDED_FLAG,
+});
+
 const OPEN_SESSION = storeCommand({
   kind: 18,
   freesSpace: false,
   isIdempotent: true,
-  body: struct({ type: "open-session", sessionId: sizedBytes, idleTimeoutMs: varint }),
+  body: OPENING,
   result: struct({ type: "open-session" }),
   startsTimer: () => true,
-  apply({ state, sessions }, { type, sessionId, idleTimeoutMs }) {
+  apply({ state, sessions }, { type, sessionId, idleTimeoutMs, evictsByExpiry = false }) {
+    if (evictsByExpiry) sessions.startEvictingByExpiry(state);
     sessions.open(state, sessionId, idleTimeoutMs);
     return { type };
   },
