@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { join } from "node:path";
+import { connect as connectTls } from "node:tls";
 import type { TitanClient } from "@titan/client";
 import { TestAuthority } from "@titan/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -227,6 +228,23 @@ test("a keyspace's quota applies", async () => {
   const briefOfPut = async () =>
     (await as(ROOT_TOKEN).send(`PUT /v1/kv/${(at += 1)}?keyspace=small`)).brief;
   await until(async () => (await briefOfPut()) === "507 QUOTA_EXCEEDED");
+});
+
+test.each([
+  [{}, "h2"],
+  [{ apiHttp2: false }, "http/1.1"],
+])("with TLS and %j, a client that offers both versions gets %s", async (given, protocol) => {
+  const authority = await TestAuthority.create(rig.directory);
+  const files = await authority.node({ hosts: ["127.0.0.1"] });
+  const { apiAddress = "" } = await rig.node({ apiAddr: "127.0.0.1:0", ...files, ...given });
+  const ca = readFileSync((await authority.client("alice")).caFile);
+  const port = Number(apiAddress.split(":")[1]);
+  const socket = connectTls(port, "127.0.0.1", { ca, ALPNProtocols: ["h2", "http/1.1"] });
+  await once(socket, "secureConnect");
+  socket.destroy();
+  expect(socket.alpnProtocol).toBe(protocol);
+  const api = new ApiClient(apiAddress, { ca });
+  expect((await api.send(`PUT /v1/kv/${"k".repeat(1000)}`, "v")).status).toBe(200);
 });
 
 test("with TLS, a client certificate names the user, and only the probe works without", async () => {

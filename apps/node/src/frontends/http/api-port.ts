@@ -85,7 +85,8 @@ export class ApiPort {
     const maxConnections = callPlanOf(memoryPlanOf(settings)).watches + SPARE_CONNECTIONS;
     this.#streams = new Http2Streams(maxConnections, deps.uploads.fullBytes);
     this.#http1 = this.#createHttp1();
-    this.#gate = tls?.gate("any-http", (socket, verdict) => this.#admit(socket, verdict));
+    const alpn = settings.apiHttp2 ? "any-http" : "http/1.1";
+    this.#gate = tls?.gate(alpn, (socket, verdict) => this.#admit(socket, verdict));
     const accept = this.#gate?.accept ?? ((socket: Socket) => this.#admit(socket));
     // Where the HTTP servers of Bun and Deno listen themselves, they cannot close in stages.
     const server = IS_OLD_BUN && tls === undefined ? this.#http1 : createListener(TCP_OPTIONS);

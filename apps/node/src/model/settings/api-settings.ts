@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { urlList } from "./console-settings.js";
-import { hostPort, setting, textList } from "./value-types.js";
+import { hostPort, setting, textList, yesOrNo } from "./value-types.js";
 
 const PROBLEM = 'expected host names without ports, for example "kv.example.com,*.titan.svc"';
 const hostName = z.string().regex(/^(\*|(\*\.)?[\w-]+(\.[\w-]+)*)$/, PROBLEM);
@@ -22,5 +22,10 @@ export const API_SETTINGS = {
     urlList().optional(),
     "URL,...",
     "Origins of the web pages that may call the HTTP API (CORS). If unset, no other site may.",
+  ),
+  apiHttp2: setting(
+    yesOrNo().default(true),
+    "",
+    "With TLS, offer HTTP/2 on the HTTP API's port. With --api-http2=false, all clients get HTTP/1.1.",
   ),
 };

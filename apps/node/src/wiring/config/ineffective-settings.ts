@@ -25,6 +25,7 @@ export function ineffectiveSettings(settings: Settings): string[] {
     ["consoleOrigins", settings.consoleAddr === undefined, "without --console-addr"],
     ["apiHosts", settings.apiAddr === undefined, "without --api-addr"],
     ["apiOrigins", settings.apiAddr === undefined, "without --api-addr"],
+    ["apiHttp2", settings.apiAddr === undefined, "without --api-addr"],
     ["maxKeyMemory", settings.index === "disk", "with --index disk; use --max-memory"],
     ["bootstrap", peers.length > 1, "with --peers: the node waits for all listed nodes"],
     [
