@@ -76,6 +76,12 @@ const ENDED_SESSION = {
     "its Idempotency-Key before, that attempt may have been applied",
 } as const;
 
+/** The shard's own message only advises a new number, with which a retry would be applied twice. */
+const REUSED_KEY =
+  "Idempotency-Key: was used for a different request, which may have been applied. This request " +
+  "had no effect. To retry the first one, send it unchanged, with the same timestamps and TTL; " +
+  "only a new write needs a new sequence number";
+
 export class HttpError extends Error {
   override readonly name: string = "HttpError";
   readonly failure: HttpFailure;
@@ -109,15 +115,21 @@ export function requestTooLarge(limitBytes: number): CallError {
   });
 }
 
-export function statusCodeOf({ status, reason, metadata }: HttpFailure): number {
+function isReusedKey({ reason, metadata }: HttpFailure): boolean {
+  return reason === "FIELD_INVALID" && metadata["field"] === "write_id";
+}
+
+export function statusCodeOf(failure: HttpFailure): number {
+  const { status, reason, metadata } = failure;
   // Unlike a full keyspace, this passes by itself.
   if (metadata["snapshot"] === "limit") return BY_STATUS[status];
-  if (reason === "FIELD_INVALID" && metadata["field"] === "write_id") return 422;
+  if (isReusedKey(failure)) return 422;
   return BY_REASON[reason] ?? BY_STATUS[status];
 }
 
 /** A failure without an outcome is that of a read, or of a request that reached no handler. */
-export function errorBodyOf({ status, reason, message, metadata, retryMs }: HttpFailure) {
+export function errorBodyOf(failure: HttpFailure) {
+  const { status, reason, message, metadata, retryMs } = failure;
   const { outcome = "not-applied", ...details } = metadata;
   // The name of an unknown parameter is the client's own.
   const shown = message.replace(
@@ -126,5 +138,6 @@ export function errorBodyOf({ status, reason, message, metadata, retryMs }: Http
   );
   const error = { status, reason, message: shown, outcome: outcome as Outcome };
   if (reason === "SESSION_EXPIRED") Object.assign(error, ENDED_SESSION);
+  if (isReusedKey(failure)) error.message = REUSED_KEY;
   return { error: { ...error, metadata: details, retryAfterMs: retryMs } };
 }

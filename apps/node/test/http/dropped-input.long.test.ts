@@ -13,6 +13,7 @@ beforeAll(async () => {
   client = rig.client({ endpoints: [node.address] });
   api = new ApiClient(node.apiAddress);
   await client.admin.createKeyspace("other");
+  await client.admin.createKeyspace("carts", { quorum: true });
 });
 afterAll(() => rig.close());
 
@@ -24,6 +25,8 @@ test.each([
   ["DELETE /v1/kv/kept", "keyspace=other", "keyspace"],
   ["DELETE /v1/kv/kept", '{"revision": 1}', "revision"],
   ["GET /v1/kv", "x=1&prefix=a", "prefix"],
+  ["DELETE /v1/kv/kept?keyspace=carts", '{"context": "AQ"}', "context"],
+  ["DELETE /v1/kv/kept", '{"context": "moderation", "keyspace": "carts"}', "keyspace"],
 ])("%s with the body %s is refused because of %s", async (line, body, field) => {
   await client.put("kept", "v");
   for (const { status, json } of [await send(line, body), await api.send(line, body, CHUNKED)]) {
@@ -42,6 +45,17 @@ test.each([
 ])("%s with the body %s is served, and warns of %s", async (line, body, field) => {
   const { status, headers } = await send(line, body);
   expect([status, /^299 - "(\w+) /.exec(headers.warning ?? "")?.[1]]).toEqual([200, field]);
+});
+
+test.each(["default", "other"])("the Raft keyspace %s ignores a body's context", async (name) => {
+  await client.view({ keyspace: name }).put("post", "v");
+  const { json } = await send(`DELETE /v1/kv/post?keyspace=${name}`, '{"context":"moderation"}');
+  expect(json.existed).toBe(true);
+});
+
+test.each(["", "undefined"])("closing a session ignores If-None-Match: %s", async (tag) => {
+  const line = `DELETE /v1/sessions/${(await api.send("POST /v1/sessions")).json.session}`;
+  expect((await api.send(line, undefined, { "if-none-match": tag })).brief).toBe("204");
 });
 
 test("a form is stored whole, with a warning", async () => {

@@ -169,6 +169,7 @@ test.each<[Headers, "base64" | "utf8", number]>([
   [{ "if-match": '"1"' }, "utf8", 3],
   [{ "if-none-match": "*" }, "utf8", 3],
   [{ "if-match": "*", "if-none-match": '"page"' }, "utf8", 0],
+  [{ "if-match": "", "if-none-match": "page" }, "utf8", 0],
 ])("gRPC-Web with %j is answered in %s with status %i", async (given, encoding, status) => {
   const headers = { "content-type": "application/grpc-web", ...given };
   const body = Buffer.from("00000000030a016b", "hex");
@@ -238,6 +239,9 @@ describe("preconditions", () => {
         ),
       );
       expect(await Promise.all(statuses)).toEqual([200, 412, 304, 200]);
+      for (const name of ["if-match", "if-none-match"])
+        for (const malformed of ["", "undefined", "W/abc"])
+          expect((await api.send(`HEAD ${path}`, "", { [name]: malformed })).status).toBe(200);
     },
   );
 
@@ -309,6 +313,7 @@ describe("preconditions", () => {
         "422 FIELD_INVALID",
         "not-applied",
       ]);
+      expect(answer.json.error.message).toMatch(/^Idempotency-Key: .* may have been applied/);
     }
     expect(await client.get("reused")).toBe("v");
   });

@@ -35,15 +35,14 @@ test("a watch reports puts, deletes and expiries of its key, and progress in bet
   ]);
 });
 
-test("an event has no character that a line reader could take for a line break", async () => {
+test("the stream has the bare media type, and its events are ASCII", async () => {
   const { apiAddress } = cluster.node(cluster.nodes[0] ?? "");
   using watch = new RawConnection(apiAddress, head("GET /v1/watch?key=lines"));
   await watch.sees(/progress/);
-  // As Latin-1, many characters would have the line break U+0085 among their bytes.
-  expect(watch.received).toContain("content-type: text/event-stream; charset=utf-8");
-  await cluster.client().put("lines", "\u0085\u2028\u2029");
+  expect(watch.received).toContain("content-type: text/event-stream\r\n");
+  await cluster.client().put("lines", "\u0085\u2028\u2029é😀");
   await watch.sees(/"shard"/);
-  expect(watch.received).toContain(String.raw`"value":"\u0085\u2028\u2029"`);
+  expect(watch.received).toContain(String.raw`"value":"\u0085\u2028\u2029\u00e9\ud83d\ude00"`);
 });
 
 test("a watch resumes on any node after each event, also within a batch", async () => {

@@ -36,8 +36,8 @@ export function preconditionsOf(headers: IncomingHttpHeaders): Preconditions | u
   const noneMatch = headers["if-none-match"];
   if (match === undefined && noneMatch === undefined) return undefined;
   return {
-    match: match === undefined ? undefined : parseTags("If-Match", match),
-    noneMatch: noneMatch === undefined ? undefined : parseTags("If-None-Match", noneMatch),
+    match: match === undefined ? undefined : requireTags("If-Match", match),
+    noneMatch: noneMatch === undefined ? undefined : requireTags("If-None-Match", noneMatch),
   };
 }
 
@@ -46,19 +46,20 @@ export function preconditionsOf(headers: IncomingHttpHeaders): Preconditions | u
  * @param isStrict also refuses those that always hold there, since they were meant for a key
  */
 export function refusePreconditions(headers: IncomingHttpHeaders, isStrict = false): void {
-  const given = preconditionsOf(headers);
-  if (given === undefined) return;
-  if (!isStrict && (given.match ?? "*") === "*" && given.noneMatch !== "*") return;
+  const { "if-match": match, "if-none-match": noneMatch } = headers;
+  if (match === undefined && noneMatch === undefined) return;
+  if (!isStrict && (match || "*") === "*" && noneMatch !== "*") return;
   throw invalidField("If-Match", 'applies only to one key: use the "if" of /v1/txn');
 }
 
 /**
  * Evaluates the preconditions of a successful read that has no ETag, so that only `*` matches.
+ * A malformed header is ignored, since caching clients send one after a response without an ETag.
  * @returns whether it has answered with 304 @throws HttpError `CONDITION_FAILED`
  */
 export function answerIfNotModified(exchange: Exchange): boolean {
-  const { match = "*", noneMatch } = preconditionsOf(exchange.request.headers) ?? {};
-  if (match !== "*") {
+  const { "if-match": match = "*", "if-none-match": noneMatch } = exchange.request.headers;
+  if (Array.isArray(parseTags("If-Match", match))) {
     const message = "the precondition does not hold: only single keys have an ETag";
     throw new HttpError("CONDITION_FAILED", message);
   }
@@ -66,17 +67,24 @@ export function answerIfNotModified(exchange: Exchange): boolean {
   return noneMatch === "*";
 }
 
-/** Leaves out the tags that can match nothing: foreign ones, and in `If-Match` weak ones. */
-function parseTags(name: keyof typeof CONDITION_HEADERS, header: string): Tags {
+function requireTags(name: keyof typeof CONDITION_HEADERS, header: string): Tags {
+  const tags = parseTags(name, header);
+  if (tags !== undefined) return tags;
+  throw invalidField(name, `expected *, or up to ${MAX_TAGS} entity tags such as "42"`);
+}
+
+/**
+ * Leaves out the tags that can match nothing: foreign ones, and in `If-Match` weak ones.
+ * @returns undefined if the header is malformed
+ */
+function parseTags(name: keyof typeof CONDITION_HEADERS, header: string): Tags | undefined {
   if (header === "*") return "*";
   const revisions: number[] = [];
   let seen = 0;
   TAG.lastIndex = 0;
   do {
     const tag = TAG.exec(header);
-    if (tag === null || (seen += 1) > MAX_TAGS) {
-      throw invalidField(name, `expected *, or up to ${MAX_TAGS} entity tags such as "42"`);
-    }
+    if (tag === null || (seen += 1) > MAX_TAGS) return undefined;
     const revision = Number(REVISION.exec(tag[2] ?? tag[3] ?? "")?.[1]);
     const canMatch = tag[1] === undefined || name !== "If-Match";
     if (canMatch && Number.isSafeInteger(revision)) revisions.push(revision);

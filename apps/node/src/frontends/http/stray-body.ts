@@ -40,15 +40,25 @@ export async function checkStrayBody(
   const { headers } = exchange.request;
   const takesCondition = route.method !== "GET" && route.headers?.["If-Match"] !== undefined;
   const lacksCondition = takesCondition && !(headers["if-match"] ?? headers["if-none-match"]);
+  let isRaft: boolean | undefined;
   for (const [name, value] of fieldsOf(text)) {
     if (value === null || value === "" || value === DEFAULTS[name]) continue;
     if (lacksCondition && CONDITION.test(name)) {
       throw invalidField(name, "has no effect in the body: send a condition as If-Match");
     }
     if (!Object.hasOwn(route.query, name) || Object.hasOwn(query, name)) continue;
+    if (name === "context" && (isRaft ??= await isInRaftKeyspace(exchange, query))) continue;
     if (SELECTOR.test(name) && typeof value === "string") throw invalidField(name, MISPLACED);
     exchange.warning = `${name} was ignored: it ${MISPLACED}`;
   }
+}
+
+/** A Raft keyspace has no contexts, so there a field of that name is the application's own. */
+async function isInRaftKeyspace(exchange: Exchange, query: QueryOf<Parameters>): Promise<boolean> {
+  const { keyspace = "default" } = query;
+  if (keyspace === "default") return true;
+  const { keyspaces } = await exchange.call("listKeyspaces", {});
+  return keyspaces.some(({ name, quorum }) => name === keyspace && quorum === undefined);
 }
 
 function fieldsOf(text: string): Iterable<readonly [string, unknown]> {

@@ -26,8 +26,8 @@ const QUERY = {
 };
 
 const STREAM_HEADERS = [
-  // Without a charset, Python's requests decodes any text as Latin-1.
-  ...["content-type", "text/event-stream; charset=utf-8"],
+  // Some clients compare the whole header, so it has no charset.
+  ...["content-type", "text/event-stream"],
   // nginx would otherwise hold events back.
   ...["x-accel-buffering", "no"],
 ];
@@ -135,10 +135,13 @@ function* eventsOf(
   yield `event: progress\nid: ${position.id}\ndata: {}\n\n`;
 }
 
-/** JSON allows these characters, but line readers such as Python's `splitlines` split at them. */
+/**
+ * Events are ASCII. Without a charset, Python's requests decodes text as Latin-1, and line readers
+ * such as its `splitlines` also split at Unicode line separators.
+ */
 function toLine(data: object): string {
   return JSON.stringify(data).replace(
-    /[\u0085\u2028\u2029]/g,
+    /[\u0080-\uffff]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }
