@@ -30,7 +30,7 @@ export async function openApi(address: string, path: CallPath, parts: ApiParts):
     new GrpcWeb(
       settings,
       parts.resent,
-      () => path.cluster().router.clusterId,
+      () => path.cluster().map.current,
       (peer) => parts.tls?.clientCertificateOf(peer)?.names,
     ),
     new RestApi({

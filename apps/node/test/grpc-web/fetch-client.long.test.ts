@@ -1,9 +1,10 @@
 /** The fetch client on three nodes, behind a load balancer with a path prefix. */
 import { type ClientOptions, TitanClient } from "@titan/client/fetch";
 import { HttpBalancer } from "@titan/testkit";
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { BEHAVIOURS } from "../../../../packages/client/test/testing/behaviours/all-behaviours.js";
 import { TestCluster } from "../../src/testing/index.js";
+import { ApiClient } from "../http/api-client.js";
 
 const timeoutMs = 120_000;
 let cluster: TestCluster;
@@ -119,7 +120,7 @@ test("a copy that is not recognized adds no sibling, and its refusal is unknown"
   await expect(client.access.createUser("ada")).rejects.toMatchObject({ outcome: "not-applied" });
 });
 
-test("calls are refused while the URL leads to another cluster", async ({ onTestFinished }) => {
+test("calls are refused while the URL leads to another cluster", async () => {
   const other = await TestCluster.start({ nodes: 1, shards: 1, apiAddr: "127.0.0.1:0" });
   onTestFinished(() => other.shutdown());
   await using client = connect({ exactlyOnce: false });
@@ -135,6 +136,35 @@ test("calls are refused while the URL leads to another cluster", async ({ onTest
   balancer.targets = addressesOf(cluster);
   expect(await client.get("home")).toBe("1");
 });
+
+test.each([400, 404, 431])("a gateway may answer %i to all but Get and Put", async (status) => {
+  await using direct = connect();
+  const keyspace = `gateway-${status}`;
+  await direct.admin.createKeyspace(keyspace);
+  const gateway = async (to: string, init: RequestInit): Promise<Response> =>
+    /\/(Get|Put)$/.test(to) ? fetch(to, init) : new Response("refused", { status });
+  await using client = connect({ fetch: gateway });
+  for (const view of [client, client.view({ keyspace })]) {
+    await view.put("gate/a", keyspace);
+    await view.putMany(["gate/b", "gate/c"].map((key) => ({ key, value: keyspace })));
+    expect(await view.getMany(["gate/a", "gate/c"])).toEqual([keyspace, keyspace]);
+  }
+  await using strict = connect({ fetch: gateway, exactlyOnce: true });
+  await expect(strict.put("gate/a", "v")).rejects.toMatchObject({ outcome: "not-applied" });
+});
+
+test("4,200 clients that are never closed leave an HTTP client its session", async () => {
+  const single = await TestCluster.start({ nodes: 1, shards: 1, apiAddr: "127.0.0.1:0" });
+  onTestFinished(() => single.shutdown());
+  const api = new ApiClient(addressesOf(single)[0]);
+  const { session } = (await api.send("POST /v1/sessions")).json;
+  const put = () => api.send("PUT /v1/kv/order", "paid", { "idempotency-key": `${session}:1` });
+  const first = await put();
+  const url = `http://${addressesOf(single)[0]}`;
+  for (const round of range(210))
+    await Promise.all(range(20).map((at) => connect({ url }).put(`${round}/${at}`, "v")));
+  expect((await put()).json).toEqual(first.json);
+}, 180_000);
 
 test("a prefix that the proxy does not remove is named as the cause", async () => {
   await using client = connect({ url: `${balancer.url}/extra` });

@@ -11,6 +11,7 @@ import { type CallScope, nothing, wholeMs } from "../model/call-scope.js";
 import { ClientError, isClientError, notApplied, type Outcome } from "../model/errors.js";
 import type { Clock } from "../model/ports.js";
 import type { CallOptions } from "../model/requests.js";
+import { isWithheld } from "./retry-policies.js";
 
 /** Twice the number of keyspaces that a cluster can have. */
 const MAX_KNOWN = 2048;
@@ -105,9 +106,7 @@ export class KeyspaceKinds {
   async #lookUp(request: KeyspaceRequest, options: CallOptions | undefined): Promise<void> {
     const { keyspace, quorum } = request;
     const map = await this.#deps.fetchMap(options).catch((error: unknown) => {
-      const code = isClientError(error) ? error.code : undefined;
-      // A gateway may withhold the map.
-      if (code === "CLIENT_PERMISSION_DENIED" || code === "CLIENT_UNIMPLEMENTED") return undefined;
+      if (isClientError(error) && isWithheld(error)) return undefined;
       throw error;
     });
     const found = map?.keyspaces.find(({ name }) => name === (keyspace || "default"));

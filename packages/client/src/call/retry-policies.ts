@@ -1,5 +1,6 @@
 /** The retry policies, which say whether a call may be sent again or to two nodes at once. */
 import type { CALLS } from "@titan/proto";
+import type { ClientError, ClientErrorCode } from "../model/errors.js";
 import type { RetryPolicy } from "../transport/failure-mapping.js";
 
 export const READ: RetryPolicy = { writes: false, retryUnknown: false, mayOverlap: true };
@@ -13,4 +14,18 @@ export const RECOGNISED_WRITE: RetryPolicy = { writes: true, retryUnknown: true,
 export function retryPolicyOf({ kind }: (typeof CALLS)[keyof typeof CALLS]): RetryPolicy {
   if (kind === "read") return READ;
   return kind === "write" ? WRITE : REPEATABLE_WRITE;
+}
+
+/** Without a server's reason, these codes come from a gateway that does not pass a method. */
+const GATEWAY_REFUSALS: ReadonlySet<ClientErrorCode> = new Set([
+  "CLIENT_INVALID_ARGUMENT",
+  "CLIENT_NOT_FOUND",
+  "CLIENT_FAILED_PRECONDITION",
+  "CLIENT_INTERNAL",
+]);
+
+/** Whether a method is unavailable to this client, which may still be allowed others. */
+export function isWithheld({ code, reason }: ClientError): boolean {
+  if (code === "CLIENT_PERMISSION_DENIED" || code === "CLIENT_UNIMPLEMENTED") return true;
+  return reason === undefined && GATEWAY_REFUSALS.has(code);
 }

@@ -3,7 +3,7 @@ import type { OpenSessionResponse, SessionShard } from "@titan/proto";
 import type { CallScope } from "../model/call-scope.js";
 import { isClientError, withOutcome } from "../model/errors.js";
 import { Attempts, type CallContext } from "./attempts.js";
-import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "./retry-policies.js";
+import { isWithheld, RECOGNISED_WRITE, REPEATABLE_WRITE } from "./retry-policies.js";
 import { type Method, type Result, Sending } from "./sending.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
 
@@ -11,16 +11,11 @@ import { SessionPool, type WriteTicket } from "./session-pool.js";
 const SESSION_IDLE_MS = 300_000;
 /** How often a write takes a new session because the cluster has forgotten the last one. */
 const MAX_RENEWALS = 3;
-/** A gateway that passes only some methods, or a full disk, may still allow the write itself. */
-const REFUSALS: ReadonlySet<string> = new Set([
-  "CLIENT_PERMISSION_DENIED",
-  "CLIENT_UNIMPLEMENTED",
-  "CLIENT_RESOURCE_EXHAUSTED",
-]);
 
 export class Sessions {
   readonly #context: CallContext;
   readonly #pool: SessionPool;
+  #failovers = 0;
 
   constructor(context: CallContext, isolatesCalls: boolean) {
     this.#pool = new SessionPool((scope, extend) => this.#open(scope, extend), isolatesCalls);
@@ -66,11 +61,16 @@ export class Sessions {
     { scope, attempts, request }: Sending<Method>,
     isOptional: boolean,
   ): Promise<WriteTicket | undefined> {
+    // The sessions of a former primary must not be extended to the shards of its standby.
+    const failovers = this.#context.pool.current()?.connection.failovers ?? this.#failovers;
+    if (failovers > this.#failovers) this.#pool.end();
+    this.#failovers = failovers;
     try {
       return await this.#pool.take(scope, request);
     } catch (error) {
       if (!isClientError(error)) throw scope.end === undefined ? error : attempts.ended("opening");
-      if (isOptional && REFUSALS.has(error.code)) {
+      // A gateway that passes only some methods, or a full disk, may still allow the write itself.
+      if (isOptional && (isWithheld(error) || error.code === "CLIENT_RESOURCE_EXHAUSTED")) {
         // A try in an expired session may have left this, and it would send a parallel try.
         scope.onSlow = undefined;
         return undefined;

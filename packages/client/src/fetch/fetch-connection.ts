@@ -60,6 +60,7 @@ const LARGE_BYTES = 64 * 1024;
 /** No map is this new, so a probe's answer has none. */
 const PROBE = probeRequest(Number.MAX_SAFE_INTEGER);
 const CLUSTER_ID = "titan-cluster-id";
+const PROMOTED_FROM = "titan-promoted-from";
 /** A method that was answered this recently probably needs no new CORS preflight. */
 const PREFLIGHT_MS = 30_000;
 const REQUEST_ID_BYTES = 16;
@@ -86,8 +87,9 @@ export class FetchConnection implements Connection {
   #streamedScans = 0;
   readonly #liveness: Liveness;
   readonly #answeredAtMs = new Map<Method, number>();
-  /** The cluster that answered first. Nodes of others refuse the requests that name it. */
+  /** The cluster that answered first, or its promoted standby. Others refuse requests that name it. */
   #clusterId: string | undefined;
+  failovers = 0;
   /** How many calls are sending a large request, or have an answer that has begun to arrive. */
   #answering = 0;
 
@@ -313,6 +315,7 @@ export class FetchConnection implements Connection {
     if (this.#options.isCrossOrigin) await this.#protectPreflight(method, signal);
     const { authorization } = this.#token;
     const headers = this.#headers(method, request, endMs);
+    const { failovers } = this;
     let answering = 0;
     const count = (): void => {
       if (endMs === undefined || answering > 0) return;
@@ -333,13 +336,18 @@ export class FetchConnection implements Connection {
         isFirst = false;
         yield decode(responseType, bytes) as ResponseOf<M>;
       }
+      return;
     } catch (error) {
       throwIfAborted(signal);
       if (error instanceof RpcFailure) this.#liveness.failed(error);
-      await this.#token.fail(error, authorization, signal);
+      const isForPrimary = failovers < this.failovers && isRefusalBy(this.#clusterId, error);
+      if (!isForPrimary) await this.#token.fail(error, authorization, signal);
     } finally {
       this.#answering -= answering;
     }
+    // The promoted standby has refused a request that named its primary, whose sessions it lacks.
+    const resent = method === "openSession" ? { ...request, extend: undefined } : request;
+    yield* this.#stream(method, resent, signal, endMs);
   }
 
   #headers(method: Method, request: object, endMs: number | undefined): Record<string, string> {
@@ -391,8 +399,12 @@ export class FetchConnection implements Connection {
     try {
       const found = response.headers.get(CLUSTER_ID);
       if (found !== null && found !== (this.#clusterId ??= found)) {
-        // A proxy may have removed the request's header, so only the node's refusal is proof.
-        throw wrongCluster(this.#clusterId, found, await isRefusal(response, signal));
+        if (response.headers.get(PROMOTED_FROM) !== this.#clusterId) {
+          // A proxy may have removed the request's header, so only the node's refusal is proof.
+          throw wrongCluster(this.#clusterId, found, await isRefusal(response, signal));
+        }
+        this.#clusterId = found;
+        this.failovers += 1;
       }
       if (response.headers.has("grpc-status")) checkStatus(response.headers);
       const isGrpcWeb = MEDIA_TYPE.test(response.headers.get("content-type") ?? "");
@@ -422,6 +434,12 @@ function withRequestId(put: PutRequest): PutRequest {
 function asUnsent(cause: RpcFailure): RpcFailure {
   const { status, message, info, retryAfterMs } = cause;
   return new RpcFailure({ status, message, info, retryAfterMs, neverSent: true }, { cause });
+}
+
+/** Whether this cluster has refused a request because it named another. */
+function isRefusalBy(clusterId: string | undefined, error: unknown): boolean {
+  const info = error instanceof RpcFailure ? error.info : undefined;
+  return info?.reason === "WRONG_CLUSTER" && info.metadata["cluster_id"] === clusterId;
 }
 
 async function isRefusal({ body }: Response, signal: AbortSignal): Promise<boolean> {

@@ -43,6 +43,8 @@ export type CallOnKeys = {
  * {@link RpcFailure}, or with anything once `signal` has fired.
  */
 export interface Connection {
+  /** How often it has changed from a cluster to that cluster's promoted standby. */
+  readonly failovers?: number;
   /** @param timeLeftMs is sent to the server, so that it can say in time why it has no answer */
   call<M extends keyof UnaryCalls>(
     method: M,

@@ -1,7 +1,7 @@
 /** What the fetch client makes of each response that a node, a proxy or the network can give. */
 
 import { ManualClock } from "@titan/platform/testing";
-import { GetResponse, OpenSessionResponse, PutResponse } from "@titan/proto";
+import { GetResponse, OpenSessionRequest, OpenSessionResponse, PutResponse } from "@titan/proto";
 import fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { toFrame } from "../../src/fetch/frames.js";
@@ -183,8 +183,12 @@ test("requests opt out of caches", async () => {
   expect(fetch.mock.calls[0]?.[1]).toMatchObject({ cache: "no-store", next: { internal: true } });
 });
 
-test("a write does without a session that a gateway refuses, unless exactlyOnce was given", async () => {
-  const responses = () => [page(403), page(502), frames(STORED, OK)];
+test.each([
+  ["403", () => page(403)],
+  ["400", () => page(400)],
+  ["a bare gRPC status", () => frames(trailer("grpc-status:5\r\n"))],
+])("a write does without a session after %s, unless exactlyOnce was given", async (_, refuse) => {
+  const responses = () => [refuse(), page(502), frames(STORED, OK)];
   const { client, methods } = answered(responses(), { exactlyOnce: undefined });
   await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
   expect(methods()).toEqual(["OpenSession", "Put"]);
@@ -201,6 +205,44 @@ test("a write that another cluster has accepted is unknown", async () => {
     reason: "WRONG_CLUSTER",
     outcome: "unknown",
   });
+});
+
+test.each([
+  ["c0", "applied"],
+  ["another", "unknown"],
+])("a write that the promoted standby of %s has accepted is %s", async (primary, outcome) => {
+  const responses = [frames(FOUND, OK), frames(STORED, OK)];
+  responses.forEach(({ headers }, at) => headers.set("titan-cluster-id", `c${at}`));
+  responses[1]!.headers.set("titan-promoted-from", primary);
+  const { client } = answered(responses);
+  await client.get("k");
+  const put = client.put("k", "v").then(() => ({ outcome: "applied" }));
+  expect(await put.catch((error: unknown) => error)).toMatchObject({ outcome });
+});
+
+test("a primary's partial session is not extended on its promoted standby", async () => {
+  let cluster = "primary";
+  const extended: boolean[] = [];
+  const fetch = async (to: string, { body }: RequestInit): Promise<Response> => {
+    let response = frames(to.endsWith("/Put") ? STORED : FOUND, OK);
+    if (to.endsWith("/OpenSession")) {
+      const { extend } = OpenSessionRequest.decode((body as Uint8Array).subarray(5));
+      if (cluster === "standby") extended.push(extend !== undefined);
+      const partial = { shards: [{ start: "0".repeat(16), open: cluster === "standby" }] };
+      const session = OpenSessionResponse.create({ sessionId: Buffer.from(cluster), partial });
+      const opened = frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
+      response = extend === undefined ? opened : refusal(9, "CLUSTER_STATE");
+    }
+    response.headers.set("titan-cluster-id", cluster);
+    if (cluster === "standby") response.headers.set("titan-promoted-from", "primary");
+    return response;
+  };
+  const client = new TitanClient({ url, fetch });
+  await expect(client.put("k", "v")).rejects.toMatchObject({ reason: "CLUSTER_STATE" });
+  cluster = "standby";
+  await client.get("k");
+  await client.put("k", "v");
+  expect(extended).toEqual([false]);
 });
 
 test("during an outage, later writes wait for a probe and so are known not to be applied", async () => {

@@ -10,6 +10,7 @@ import type { Reply, ResentWrites } from "../../calls/rpc/resent-writes.js";
 import type { FailureStatus } from "../../calls/rpc/rpc-error.js";
 import { HttpError, type HttpFailure, requestTooLarge } from "../../http-server/http-failure.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import { toGrpcStatus } from "../grpc/grpc-status.js";
 import type { ApiProtocol } from "../http/api-port.js";
@@ -44,20 +45,20 @@ const UNIT_MS = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 } as
 
 export class GrpcWeb implements ApiProtocol {
   readonly #maxMessageBytes: number;
-  readonly #clusterId: () => string;
+  readonly #map: () => ClusterMap;
   readonly #certificateNames: (peer: string) => readonly string[] | undefined;
   readonly #resent: ResentWrites;
   readonly #timeoutMs: number;
 
-  /** @param clusterId throws `NOT_SERVING` until the node belongs to a cluster */
+  /** @param map throws `NOT_SERVING` until the node belongs to a cluster */
   constructor(
     settings: Settings,
     resent: ResentWrites,
-    clusterId: () => string,
+    map: () => ClusterMap,
     certificateNames: (peer: string) => readonly string[] | undefined,
   ) {
     this.#certificateNames = certificateNames;
-    this.#clusterId = clusterId;
+    this.#map = map;
     this.#maxMessageBytes = maxMessageBytes(settings);
     this.#timeoutMs = settings.requestTimeout;
     this.#resent = resent;
@@ -97,17 +98,26 @@ export class GrpcWeb implements ApiProtocol {
     void trailerOf({ ...failure, metadata }).then((trailer) => end(exchange, undefined, trailer));
   }
 
-  /** Names this cluster in the response, and refuses a request that names another. */
+  /**
+   * Names this cluster in the response, and refuses a request that names another. A promoted standby
+   * also names its primary, whose clients then adopt the new ID and send their request again.
+   */
   #checkCluster(exchange: Exchange): void {
     const expected = exchange.request.headers["titan-cluster-id"];
-    let id: string;
+    let map: ClusterMap;
     try {
-      id = this.#clusterId();
+      map = this.#map();
     } catch (error) {
       if (expected === undefined) return;
       throw error;
     }
-    exchange.corsHeaders = [...(exchange.corsHeaders ?? []), "titan-cluster-id", id];
+    const { clusterId: id, promotion } = map;
+    const primaryId = promotion?.primaryClusterId;
+    exchange.corsHeaders = [
+      ...(exchange.corsHeaders ?? []),
+      ...["titan-cluster-id", id],
+      ...(primaryId === undefined ? [] : ["titan-promoted-from", primaryId]),
+    ];
     if (expected === undefined || expected === id) return;
     const message = `this is cluster ${id}, and Titan-Cluster-Id names another`;
     throw new KvError({ code: "WRONG_CLUSTER", message, metadata: { cluster_id: id } });

@@ -12,7 +12,7 @@ const METHODS = "GET, HEAD, PUT, DELETE, POST";
 const PREFLIGHT_SECONDS = "7200";
 /** Browsers ignore the wildcard if a request has credentials. */
 const EXPOSED =
-  "*, allow, accept-encoding, date, etag, retry-after, titan-cluster-id, titan-reason, titan-siblings, titan-ttl-ms, www-authenticate";
+  "*, allow, accept-encoding, date, etag, retry-after, titan-cluster-id, titan-promoted-from, titan-reason, titan-siblings, titan-ttl-ms, www-authenticate";
 const EMBEDDED =
   "a page of another origin may not embed or open this: use fetch, with its origin in --api-origins";
 

@@ -161,6 +161,8 @@ export const promotionSchema = record({
   atMs: z.int().min(0),
   momentMs: count.optional(),
   isPartial: z.boolean(),
+  /** The cluster that it followed. Releases up to 0.3.0 keep this field, but do not set it. */
+  primaryClusterId: text.optional(),
 });
 
 /** The last report of a continuous backup. Times are the cluster's. */

@@ -37,6 +37,8 @@ type Parts = ClusterParts & { readonly router: Router };
 const MAX_HOLDER_LENGTH = 64;
 const MAX_POSITION_BYTES = 4096;
 const MAX_REVISION_FLOOR = 8e15;
+/** The restorer names the primary, and that name is later sent in a header. */
+const CLUSTER_ID = /^[\w-]{1,64}$/;
 
 export function createStandbyService(
   parts: () => Parts,
@@ -133,11 +135,17 @@ async function promote(parts: Parts, request: PromoteStandbyRequest) {
   const { isPromoting } = await requireTerm(parts, term, ADMIN_CHANGE);
   if (!isPromoting) throw invalidField("term", "was not claimed for a promotion");
   await fence(parts, term, Number.MAX_SAFE_INTEGER);
-  const { momentMs = 0, partial = true } = (await readProgress(router, ADMIN_CHANGE)) ?? {};
+  const progress = await readProgress(router, ADMIN_CHANGE);
+  const { momentMs = 0, partial = true, primaryClusterId = "" } = progress ?? {};
   if (partial && !acceptPartial) throw standbyRefusal(momentMs === 0 ? "loading" : "applying");
   await router.raiseRevisions(Math.max(revisionFloor, PROMOTED_REVISION), ADMIN_CHANGE);
   const atMs = clusterClock.nowMs();
-  const promotion = { atMs, isPartial: partial, ...(momentMs > 0 && { momentMs }) };
+  const promotion = {
+    atMs,
+    isPartial: partial,
+    ...(momentMs > 0 && { momentMs }),
+    ...(CLUSTER_ID.test(primaryClusterId) && { primaryClusterId }),
+  };
   await changeEverywhere(parts, { type: "promote-standby", term, promotion });
   return { promotion: toPromotion(map.current) };
 }
