@@ -1,5 +1,6 @@
 /** The first stage of a start, which needs no other node. */
 
+import { reasonOf } from "@titan/platform";
 import { AccessControl } from "../calls/access/access-control.js";
 import { StoreFailure } from "../cluster/control/store-failure.js";
 import { createDialer } from "../cluster/join/cluster-dialer.js";
@@ -48,7 +49,12 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   const settings = await withReachableAddress({ ...given, dataDir }, others);
   const failure = new StoreFailure(logger);
   const access = await AccessControl.load(settings, { clock, logger, tls, directory });
-  const raftPort = await reservePort(raftListenAddress(settings));
+  const raftPort = await reservePort(raftListenAddress(settings)).catch((error: unknown) => {
+    const grpcAddr = settings.secondGrpcAddr;
+    if (grpcAddr === undefined) throw error;
+    logger.warn({ problem: reasonOf(error) }, "the Raft address in --peers cannot be used");
+    return reservePort(raftListenAddress({ ...given, grpcAddr }));
+  });
   opened.push(() => raftPort.release());
   const parts = { access, failure, identity, dialer, tls, raftPort, extension: deps.extension };
   const front = new ClientSide({ ...parts, settings, ports, logger, monitor: monitoring?.calls });

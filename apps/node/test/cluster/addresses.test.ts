@@ -1,6 +1,7 @@
 /** What the command line says of a cluster, beside what a node's data says. */
 import { expect, test, vi } from "vitest";
 import type { Logger } from "../../src/model/logger.js";
+import type { StaticPeer } from "../../src/model/settings/value-types.js";
 import { type TestNodes, withNodes } from "./support/nodes.js";
 
 vi.setConfig({ testTimeout: 120_000 });
@@ -21,6 +22,18 @@ function listen(): { readonly logger: Logger; readonly told: string[] } {
   const [debug, info, warn, error] = [note("debug"), note("info"), note("warn"), note("error")];
   return { told, logger: { debug, info, warn, error } };
 }
+
+test("the only node in --peers uses its entry, also after a restart, and can be joined", () =>
+  withNodes(async (nodes) => {
+    const [ada] = (await nodes.peers(["ada"])) as [StaticPeer];
+    const unset = { grpcAddr: undefined, raftAddr: undefined };
+    const options = { nodeId: "ada", peers: [ada], shards: 1, ...unset };
+    await (await nodes.start(options)).close();
+    const node = await nodes.start(options);
+    expect([node.address, node.raftAddress]).toEqual([ada.grpcAddr, ada.raftAddr]);
+    const bob = await nodes.start({ nodeId: "bob", join: [ada.grpcAddr] });
+    expect(await clusterIdOf(bob)).toBe(await clusterIdOf(node));
+  }));
 
 test("nodes that all moved to new addresses find each other by --peers", () =>
   withNodes(async (nodes) => {

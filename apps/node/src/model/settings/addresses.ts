@@ -7,7 +7,12 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { NodeError } from "../node-error.js";
 import { hostOf, isWildcard, nextPort, splitAddress } from "./host-port.js";
-import { DEFAULT_GRPC_ADDR, type PlacedSettings, type Settings } from "./settings.js";
+import {
+  DEFAULT_GRPC_ADDR,
+  type PlacedSettings,
+  type Placement,
+  type Settings,
+} from "./settings.js";
 
 /** Where to listen for other nodes: beside the port for clients unless told otherwise. */
 export function raftListenAddress({ grpcAddr, raftAddr }: PlacedSettings): string {
@@ -44,6 +49,9 @@ export interface Routes {
  * Chooses where to listen when `--grpc-addr` is not given. The default is loopback, which suits
  * only a node alone. Otherwise it is this node's address in `--peers`, if that is an IP address of
  * this machine, or else the address from which this machine reaches the others.
+ *
+ * Releases up to 0.3.0 ignored the entry of the only node in `--peers`. Its clients may use the
+ * default address, and a proxy may hold that of the entry, so such a node keeps the default too.
  * @param known the gRPC addresses of other nodes in the saved map
  * @throws NodeError `NODE_ADDRESS` when there is no route to any of them
  */
@@ -51,11 +59,32 @@ export async function withReachableAddress<Given extends ListenSettings>(
   settings: Given,
   known: readonly string[],
   routes: Routes = systemRoutes,
-): Promise<Given & { readonly grpcAddr: string }> {
-  const { grpcAddr = DEFAULT_GRPC_ADDR, raftAddr, nodeId, peers, join } = settings;
+): Promise<Given & Placement> {
+  const { grpcAddr = DEFAULT_GRPC_ADDR, nodeId, peers, join } = settings;
+  if (settings.grpcAddr !== undefined) return { ...settings, grpcAddr };
   const others = peers.filter(({ id }) => id !== nodeId).map((peer) => peer.grpcAddr);
   const seeds = [...join, ...others, ...known];
-  if (settings.grpcAddr !== undefined || seeds.length === 0) return { ...settings, grpcAddr };
+  if (seeds.length === 0) {
+    const entries = peers.map((peer) => peer.grpcAddr);
+    const placed = (await place(settings, entries, routes)) ?? { ...settings, grpcAddr };
+    return peers.length === 0 ? placed : { ...placed, secondGrpcAddr: grpcAddr };
+  }
+  const placed = await place(settings, seeds, routes);
+  if (placed !== undefined) return placed;
+  throw new NodeError(
+    "NODE_ADDRESS",
+    `cannot choose a listen address, because ${seeds.join(", ")} cannot be resolved or has no route: ` +
+      "check the host names and the network, or set --grpc-addr",
+  );
+}
+
+/** @returns undefined if the node has no local address in `--peers`, and no route to a seed */
+async function place<Given extends ListenSettings>(
+  settings: Given,
+  seeds: readonly string[],
+  routes: Routes,
+): Promise<(Given & Placement) | undefined> {
+  const { raftAddr, nodeId, peers } = settings;
   const listed = peers.find(({ id }) => id === nodeId);
   if (listed !== undefined && routes.isOwn(hostOf(listed.grpcAddr))) {
     return { ...settings, grpcAddr: listed.grpcAddr, raftAddr: raftAddr ?? listed.raftAddr };
@@ -67,15 +96,11 @@ export async function withReachableAddress<Given extends ListenSettings>(
     const at = (address: string): string => `${own}:${splitAddress(address).port}`;
     return {
       ...settings,
-      grpcAddr: at(listed?.grpcAddr ?? grpcAddr),
+      grpcAddr: at(listed?.grpcAddr ?? DEFAULT_GRPC_ADDR),
       raftAddr: raftAddr ?? (listed && at(listed.raftAddr)),
     };
   }
-  throw new NodeError(
-    "NODE_ADDRESS",
-    `cannot choose a listen address, because ${seeds.join(", ")} cannot be resolved or has no route: ` +
-      "check the host names and the network, or set --grpc-addr",
-  );
+  return undefined;
 }
 
 const systemRoutes: Routes = {

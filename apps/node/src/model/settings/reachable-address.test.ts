@@ -31,6 +31,17 @@ test("a founder listens where --peers says that it is, or at those ports where t
   expect(await listen({ nodeId: "n2", peers })).toEqual(["10.0.0.4:8000", "10.0.0.4:9000"]);
 });
 
+test.each([
+  ["10.0.0.4", ["10.0.0.4:7430", "10.0.0.4:7431"]],
+  ["a", ["10.0.0.4:7430", "10.0.0.4:7431"]],
+  ["gone", ["127.0.0.1:7420", undefined]],
+])("the only node in --peers, at %s, listens on %j and the default", async (host, addresses) => {
+  const settings = { nodeId: "n1", peers: `n1@${host}:7430@${host}:7431` };
+  const placed = await withReachableAddress(settingsSchema.parse(settings), [], lan);
+  expect([placed.grpcAddr, placed.raftAddr]).toEqual(addresses);
+  expect(placed.secondGrpcAddr).toBe("127.0.0.1:7420");
+});
+
 test("an address that was given stays, also one that only this machine reaches", async () => {
   const settings = { grpcAddr: "127.0.0.1:7430", join: "10.0.0.1:7420" };
   expect(await listen(settings)).toEqual(["127.0.0.1:7430", undefined]);

@@ -44,7 +44,7 @@ const SERVING_SETTINGS = {
   grpcAddr: setting(
     hostPort().optional(),
     "HOST:PORT",
-    `Address to listen on for clients. With --peers or --join, the default host is the local address that has a route to the other nodes. Port 0 selects a free port. [default: ${DEFAULT_GRPC_ADDR}]`,
+    `Address to listen on for clients. With --peers or --join, the default host is the local address that has a route to the other nodes. The only node in --peers listens at its entry and at the default. Port 0 selects a free port. [default: ${DEFAULT_GRPC_ADDR}]`,
   ),
   raftAddr: setting(
     hostPort().optional(),
@@ -380,7 +380,13 @@ export const settingsSchema = z.strictObject({
 export type Settings = z.output<typeof settingsSchema>;
 
 /** Settings once it is decided where the node listens. */
-export type PlacedSettings = Settings & { readonly grpcAddr: string };
+export type PlacedSettings = Settings & Placement;
+
+export interface Placement {
+  readonly grpcAddr: string;
+  /** Another address for clients. With it, the node starts even if one of the two cannot be used. */
+  readonly secondGrpcAddr?: string;
+}
 
 export type SettingName = keyof Settings;
 

@@ -129,7 +129,7 @@ export function loadConfig(input: ConfigInput): Command {
 
 /** Messages name settings by their flags. This adds where they were set, if that was elsewhere. */
 export function withSources(message: string, sources: Sources): string {
-  const named = new Set(message.match(/--[a-z-]+/g));
+  const named = new Set(message.match(/--[a-z\d-]+/g));
   const notes = [...sources.values()]
     .filter(({ name, source }) => source !== flagOf(name) && named.has(flagOf(name)))
     .map(({ name, source }) => `${flagOf(name)} is set by ${source}`);
@@ -153,7 +153,7 @@ function unreadFileWarnings(path: string | undefined, inVariable: string | undef
 
 /** Only a standalone node has a fixed default address. Others choose theirs at startup. */
 function withDefaultAddress(settings: Settings): Settings {
-  const isAlone = settings.join.length === 0 && settings.peers.length <= 1;
+  const isAlone = settings.join.length + settings.peers.length === 0;
   return isAlone ? { grpcAddr: DEFAULT_GRPC_ADDR, ...settings } : settings;
 }
 
