@@ -180,6 +180,27 @@ describe("orders", () => {
     expect(stdout).toBe("OK: n2 is leaving or has left; it keeps no replicas\n");
   });
 
+  test.each([
+    [4, 3, /^$/],
+    [3, 3, /warning: .* only 2 replicas instead of 3, .* stops serving if either node fails/],
+    [2, 3, /warning: .* only 1 replica instead of 3, .* loses all data/],
+    [5, 5, /warning: .* only 4 replicas instead of 5, .* failure of only 1 node/],
+  ])("leave with %i nodes and a factor of %i prints %s", async (length, factor, warning) => {
+    const client = clientOf();
+    const nodes = Array.from({ length }, (_, at) => node(`n${at + 1}`));
+    client.cluster = { ...CLUSTER, nodes, replicationFactor: factor };
+    vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 1 });
+    const { code, stderr } = await titan(["leave", "n2"], { client });
+    expect([code, stderr]).toEqual([0, expect.stringMatching(warning)]);
+  });
+
+  test("leave succeeds although the status cannot be read afterwards", async () => {
+    const client = clientOf();
+    vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });
+    vi.spyOn(client, "status").mockRejectedValue(new Error("the node has exited"));
+    expect((await titan(["leave", "n2"], { client })).code).toBe(0);
+  });
+
   test("leave is forced only with --force", async () => {
     const client = clientOf();
     const call = vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });

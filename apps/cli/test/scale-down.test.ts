@@ -82,3 +82,12 @@ test.each([
   const { run } = stage([{ ...FIVE, metaLeader: undefined }], { lookupHost });
   expect((await run("3", "--domain=test")).code).toBe(exitCode);
 });
+
+test.each([
+  ["3", 0],
+  ["2", 1],
+])("keeping %s nodes warns %i times of fewer replicas", async (count, times) => {
+  const { run } = stage([FIVE, FIVE, clusterOf([0, 1])]);
+  const { code, stderr } = await run(count, "--allow-fewer-replicas");
+  expect([code, stderr.split("only 2 replicas instead of 3").length - 1]).toEqual([0, times]);
+});

@@ -28,7 +28,8 @@ export function registerCluster(program: CliCommand): void {
     .define("leave", "<node> [options]", "remove a node from the cluster")
     .description(
       "Drains a node, a few replicas at a time, and removes it from the cluster; its process then exits. " +
-        "Returns immediately; `titan members` shows the progress.",
+        "Returns immediately; `titan members` shows the progress. Warns if too few nodes remain for " +
+        "the replication factor.",
     )
     .argument("<node>", "the node's id")
     .option("--cancel", "cancel the removal")
@@ -140,6 +141,29 @@ async function leave(
       ? "is leaving or has left; it keeps no replicas"
       : `is leaving; ${counted(replicas, "replica")} to move away first`;
   await print.done(`${node} ${progress}`, { node, leaves: true, replicas });
+  // The removal has been accepted, so a status that cannot be read must not fail the command.
+  const cluster = await clusterOf(context).catch(() => undefined);
+  if (cluster !== undefined) await warnOfFewReplicas(context, cluster, [node]);
+}
+
+/** Warns if the nodes that remain without `leaving` are too few for the replication factor. */
+export async function warnOfFewReplicas(
+  { print }: CommandContext,
+  { nodes, replicationFactor }: ClusterStatus,
+  leaving: readonly string[],
+): Promise<void> {
+  const active = nodes.filter(({ state }) => state === "active");
+  const kept = active.filter(({ nodeId }) => !leaving.includes(nodeId)).length;
+  if (kept >= replicationFactor) return;
+  const tolerated = Math.floor((kept - 1) / 2);
+  let risk = `tolerates the failure of only ${counted(tolerated, "node")}`;
+  if (kept === 2) risk = "stops serving if either node fails";
+  if (kept === 1) risk = "loses all data if that node's disk is lost";
+  await print.warn(
+    `with ${counted(kept, "node")} left, each shard has only ${counted(kept, "replica")} instead of ` +
+      `${replicationFactor}, and the cluster ${risk}. Add a node with \`titan join NODE\`, or keep ` +
+      "one that is still leaving with `titan leave NODE --cancel`",
+  );
 }
 
 function parseShard(text: string): number {

@@ -9,6 +9,7 @@ import { counted } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS, parseCount } from "../quantities.js";
 import { sleep } from "../system/clock.js";
+import { warnOfFewReplicas } from "./cluster.js";
 import { askAll } from "./status.js";
 
 interface ScaleDownFlags {
@@ -64,7 +65,9 @@ async function scaleDown(
     if (cluster !== undefined) {
       const surplus = surplusNodes(cluster, name, count, flags);
       if (surplus.length === 0) break;
-      problem = `waiting for ${surplus.map(({ nodeId }) => nodeId).join(", ")} to leave`;
+      const leaving = surplus.map(({ nodeId }) => nodeId);
+      if (removed.size === 0) await warnOfFewReplicas(context, cluster, leaving);
+      problem = `waiting for ${leaving.join(", ")} to leave`;
       for (const { nodeId, state } of surplus) {
         removed.add(nodeId);
         if (state === "active") await client.admin.leave(nodeId, call).catch(ignoreOutage);
