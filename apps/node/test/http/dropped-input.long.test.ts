@@ -53,6 +53,15 @@ test.each(["default", "other"])("the Raft keyspace %s ignores a body's context",
   expect(json.existed).toBe(true);
 });
 
+test.each(["/v1/kv", "/v1/kv?prefix=none", "/v1/watch", "/v1/openapi.json", "/readyz"])(
+  "%s has no ETag, and ignores malformed preconditions",
+  async (path) => {
+    for (const name of ["if-match", "if-none-match"])
+      for (const malformed of ["", "undefined", "W/abc"])
+        expect((await api.send(`HEAD ${path}`, "", { [name]: malformed })).status).toBe(200);
+  },
+);
+
 test.each(["", "undefined"])("closing a session ignores If-None-Match: %s", async (tag) => {
   const line = `DELETE /v1/sessions/${(await api.send("POST /v1/sessions")).json.session}`;
   expect((await api.send(line, undefined, { "if-none-match": tag })).brief).toBe("204");

@@ -239,9 +239,6 @@ describe("preconditions", () => {
         ),
       );
       expect(await Promise.all(statuses)).toEqual([200, 412, 304, 200]);
-      for (const name of ["if-match", "if-none-match"])
-        for (const malformed of ["", "undefined", "W/abc"])
-          expect((await api.send(`HEAD ${path}`, "", { [name]: malformed })).status).toBe(200);
     },
   );
 

@@ -7,12 +7,7 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { NodeError } from "../node-error.js";
 import { hostOf, isWildcard, nextPort, splitAddress } from "./host-port.js";
-import {
-  DEFAULT_GRPC_ADDR,
-  type PlacedSettings,
-  type Placement,
-  type Settings,
-} from "./settings.js";
+import { DEFAULT_GRPC_ADDR, type PlacedSettings, type Settings } from "./settings.js";
 
 /** Where to listen for other nodes: beside the port for clients unless told otherwise. */
 export function raftListenAddress({ grpcAddr, raftAddr }: PlacedSettings): string {
@@ -38,6 +33,7 @@ export function advertisedAddress(
 }
 
 type ListenSettings = Pick<Settings, "grpcAddr" | "raftAddr" | "nodeId" | "peers" | "join">;
+type Placement = Pick<PlacedSettings, "grpcAddr" | "secondGrpcAddr">;
 
 export interface Routes {
   /** The address that this machine would send from to a host; undefined without a route. */

@@ -380,13 +380,11 @@ export const settingsSchema = z.strictObject({
 export type Settings = z.output<typeof settingsSchema>;
 
 /** Settings once it is decided where the node listens. */
-export type PlacedSettings = Settings & Placement;
-
-export interface Placement {
+export type PlacedSettings = Settings & {
   readonly grpcAddr: string;
   /** Another address for clients. With it, the node starts even if one of the two cannot be used. */
   readonly secondGrpcAddr?: string;
-}
+};
 
 export type SettingName = keyof Settings;
 
