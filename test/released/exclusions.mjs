@@ -134,5 +134,11 @@ export const EXCLUSIONS = {
         "A dry run failed before its keyspace was created, which broke scripts for 9eb556e5.",
     },
   ],
-  "2d6265e2": [],
+  "2d6265e2": [
+    {
+      file: "apps/node/test/http/watch.long.test.ts",
+      test: "an event has no character that a line reader could take for a line break",
+      corrected: "A watch's media type had a charset, which programs for 9c69d673 refuse.",
+    },
+  ],
 };
