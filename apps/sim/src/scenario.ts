@@ -402,7 +402,9 @@ function collectionScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"
     ...collectionPlanOf(seed, dice, { ...settings, ...LONG_SETTINGS }),
     ticks: LONG_TICKS,
     workloads: ["collections"] as const,
-    faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000]).slice(0, 3),
+    faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000])
+      .slice(0, 3)
+      .map((fault) => (fault.name === "frozen leader" ? { ...fault, forMs: 5_000 } : fault)),
   };
   return seed % 3 === 0 ? withSplits(plain, dice) : plain;
 }

@@ -70,14 +70,13 @@ export function anyQuery(dice: Dice, mayUseRank: boolean): Query {
   };
 }
 
-export function anyWrite(dice: Dice, unique: () => string): Action {
-  const item = anyItem(dice, unique());
+export function anyWrite(dice: Dice, item: Item): Action {
   return dice.pick([
     () => insert(item),
     () => insert(item),
     () => insert(item),
     () => put(item),
-    () => putMany([item, anyItem(dice, unique())]),
+    () => putMany([item, anyItem(dice, `${item.version}b`)]),
     () => remove(item.id),
     () => remove(item.id),
     () => update(item, "replace"),
@@ -85,13 +84,13 @@ export function anyWrite(dice: Dice, unique: () => string): Action {
   ])();
 }
 
-export function anyRead(dice: Dice, mayUseRank: boolean): Action {
-  const item = anyItem(dice, "");
+export function anyRead(dice: Dice, item: Item, mayUseRank: boolean): Action {
   return dice.pick([
     () => get(item.id),
     () => lookUp(item.email),
     () => lookUp(item.email),
-    () => update(item, dice.pick(["keep", "throw"])),
+    () => update(item, "keep"),
+    () => update(item, "throw"),
     () => page(anyQuery(dice, mayUseRank)),
     () => count(anyQuery(dice, mayUseRank)),
   ])();

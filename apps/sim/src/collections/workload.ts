@@ -12,6 +12,7 @@ import {
   type Action,
   ALL_INDEXES,
   answerOf,
+  anyItem,
   anyQuery,
   anyRead,
   anyWrite,
@@ -66,6 +67,8 @@ class Application {
   readonly #history = new Set<Entry>();
   /** They stay open, so that whatever they cache becomes outdated. */
   readonly #handles = new Map<TitanClient, Map<string, Handle>>();
+  /** The latest write of each collection. Many calls use its record, which a stale replica lacks. */
+  readonly #written: Item[] = [];
   /** Only the first collection gets the index `rank`. No client declares it before its first build. */
   #isRankDeclared = false;
 
@@ -77,13 +80,13 @@ class Application {
   async step(client: SimClient): Promise<void> {
     const { dice } = client;
     const at = dice.pick([0, 0, 0, 1]);
-    const write = (): Promise<void> => this.#call(client, [at, this.#anyWrite(client)]);
-    const read = (): Promise<void> => this.#call(client, [at, anyRead(dice, this.#mayRank(at))]);
+    const write = (): Promise<void> => this.#call(client, [at, this.#anyWrite(client, at)]);
+    const read = (): Promise<void> => this.#call(client, [at, this.#anyRead(client, at)]);
     const pages = (): Promise<void> => this.#pages(client, at, anyQuery(dice, this.#mayRank(at)));
     await dice.pick([
       // The next call often reaches a replica that has not applied the write.
       () => write().then(pages),
-      () => write().then(read),
+      () => write().then(() => Promise.all([read(), read(), read()])),
       () => write().then(write),
       () => Promise.all([write(), write(), write()]),
       () => Promise.all([pages(), write().then(write)]),
@@ -147,8 +150,18 @@ class Application {
     return at === 0 && this.#isRankDeclared;
   }
 
-  #anyWrite(client: SimClient): Action {
-    return anyWrite(client.dice, () => client.unique());
+  #anyWrite(client: SimClient, at: number): Action {
+    const { dice } = client;
+    const fresh = anyItem(dice, client.unique());
+    const id = dice.chance(0.3) ? (this.#written[at] ?? fresh).id : fresh.id;
+    const item = { ...fresh, id };
+    this.#written[at] = item;
+    return anyWrite(dice, item);
+  }
+
+  #anyRead({ dice }: SimClient, at: number): Action {
+    const item = (dice.chance(0.8) && this.#written[at]) || anyItem(dice, "");
+    return anyRead(dice, item, this.#mayRank(at));
   }
 
   async #pages(client: SimClient, at: number, first: Query): Promise<void> {
@@ -178,7 +191,7 @@ class Application {
     const mayWrite = kind === "commit" || kind === "throw";
     const steps = [0, 1, dice.nextInt(2)].map((at): Step => {
       const isWrite = mayWrite && dice.chance(0.7);
-      return [at, isWrite ? this.#anyWrite(client) : anyRead(dice, this.#mayRank(at))];
+      return [at, isWrite ? this.#anyWrite(client, at) : this.#anyRead(client, at)];
     });
     return this.#record(client, steps, kind === "commit", async (sdk, options, mayCommit) => {
       const handles: Handle[] = [];
@@ -288,10 +301,14 @@ export const collections: Workload = (cluster) => {
   const { clients, scenario, world } = cluster;
   const application = new Application(cluster, scenario.collections ?? []);
   const times = (scenario.transactions?.turns ?? []).map(({ atMs }) => atMs).sort((a, b) => a - b);
+  // By then a frozen leader has been replaced, and it answers these calls before it learns that.
+  const lateTimes = scenario.faults
+    .filter(({ name }) => name === "frozen leader")
+    .map(({ atMs, forMs }) => atMs + forMs - 500);
   for (const client of clients) {
     const burst = (atMs: number): Promise<void> =>
       client.burst(atMs, STEPS_PER_BURST, () => application.step(client));
-    for (const atMs of times) client.run(() => burst(atMs));
+    for (const atMs of [...times, ...lateTimes]) client.run(() => burst(atMs));
     client.onRoused(() => client.burst(0, 1, () => application.step(client)));
   }
   const builder = world.dice.pick(clients);
