@@ -27,8 +27,6 @@ export const NODES = new WeakMap<Process, SimNode>();
 const PURE_LIBRARIES =
   /^(zod|@grpc\/.*\/server-interceptors\.js|nice-grpc-.*|xxhash-wasm|@bufbuild\/.*|protobufjs.*)$/;
 const SLOW_READ_MS = 0.1;
-/** Less than the election timeout. */
-const MAX_LAG_MS = 1_000;
 const USERS = ["apps/node", "packages/client", "packages/proto", "packages/ring"];
 const require = createRequire(import.meta.url);
 
@@ -54,7 +52,7 @@ export function loadRelease(path: string): Release {
   shortenHistories(release);
   watchVerdicts(release);
   stallRequests(release);
-  lagBehindBarriers(release);
+  holdBarriers(release);
   return release;
 }
 
@@ -229,31 +227,16 @@ function stallRequests({ ShardRequests, ReplicaCuts, ReadBarrier }: Release): vo
   stall(ReadBarrier, ["pass"], [30, 100, 200], stallsBarriers);
 }
 
-/**
- * Holds up one read barrier of a node. Once its other barriers have passed, the node stops hearing
- * from one peer for a while, so its replicas of different shards are from different instants.
- */
-function lagBehindBarriers({ ReadBarrier }: Release): void {
+function holdBarriers({ ReadBarrier }: Release): void {
   // oxlint-disable-next-line typescript/unbound-method
   const { pass } = ReadBarrier.prototype;
-  ReadBarrier.prototype.pass = function lagging(...args) {
-    const { cluster, machine } = currentNode();
-    const { world, scenario, stallRate } = cluster;
-    if (scenario.collections === undefined || !machine.dice.chance(stallRate / 2))
-      return pass.apply(this, args);
-    const link = world.network.link(machine.dice.pick(cluster.nodes).machine, machine);
-    const delayMs = Math.min(machine.dice.between(20, 80) * (scenario.latencyMs + 2), MAX_LAG_MS);
-    cluster.count("lagging replicas");
-    world.after(3 * scenario.latencyMs, () => {
-      link.cuts += 1;
-      world.after(delayMs, () => {
-        link.cuts -= 1;
-        world.network.retransmit();
-      });
-    });
-    return currentProcess()
-      .sleep(delayMs)
-      .then(() => pass.apply(this, args));
+  ReadBarrier.prototype.pass = function held(...args) {
+    const [node, process] = [currentNode(), currentProcess()];
+    const { holdBarrier } = node.cluster;
+    if (holdBarrier === undefined) return pass.apply(this, args);
+    return new Promise<void>((resolve) => {
+      if (!holdBarrier(node, () => process.post(resolve))) resolve();
+    }).then(() => pass.apply(this, args));
   };
 }
 

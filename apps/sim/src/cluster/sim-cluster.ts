@@ -46,6 +46,8 @@ export class SimCluster {
   shardTags: readonly string[] = [];
   /** The share of requests to shards that are delayed. */
   stallRate = 0;
+  /** Called before each read barrier. If it returns true, the barrier waits for its call of `pass`. */
+  holdBarrier: ((node: SimNode, pass: () => void) => boolean) | undefined;
   /** Watch histories drop their changes beyond this number. */
   maxHistoryChanges = Infinity;
   /** In runs with splits, called with each key that a replica writes or removes. */

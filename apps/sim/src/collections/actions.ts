@@ -133,7 +133,7 @@ function insert(item: Item): Action {
   };
 }
 
-function put(item: Item): Action {
+export function put(item: Item): Action {
   return {
     text: `put ${show(item)}`,
     isWrite: true,
@@ -151,7 +151,7 @@ function putMany(added: readonly Item[]): Action {
   };
 }
 
-function remove(id: number): Action {
+export function remove(id: number): Action {
   return {
     text: `delete ${id}`,
     isWrite: true,

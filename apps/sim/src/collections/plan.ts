@@ -28,7 +28,7 @@ export function collectionPlanOf(
 ): Pick<ClusterPlan, "collections" | "nodes" | "settings"> {
   return {
     collections: seed % 2 === 0 ? UNTAGGED : dice.pick(TAGGED),
-    nodes: dice.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 4]),
+    nodes: dice.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4]),
     settings: {
       ...settings,
       maxConcurrentRequests: dice.chance(0.1) ? 8 : 1_024,

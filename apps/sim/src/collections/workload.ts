@@ -21,11 +21,14 @@ import {
   type Item,
   lookUp,
   page,
+  put,
   type Query,
   Refusal,
+  remove,
   type Table,
   versionOf,
 } from "./actions.js";
+import { readWhileLagging } from "./lagging-reader.js";
 import { findContradiction, type Operation } from "./serial-order.js";
 
 type Handle = Collection<Item, Item, "id", typeof ALL_INDEXES>;
@@ -35,6 +38,7 @@ type Step = readonly [at: number, action: Action];
 type Entry = { -readonly [Field in keyof Operation<State>]: Operation<State>[Field] };
 
 const STEPS_PER_BURST = 2;
+const LAGGING_READS = 5;
 /** Ends a build or a check, whose `timeoutMs` bounds only each step. */
 const MAINTENANCE_MS = 10_000;
 const FIRST_ITEMS = Array.from({ length: IDS }, (_, id): Item | undefined =>
@@ -119,6 +123,18 @@ class Application {
     for (const { message } of report?.answer.problems ?? []) client.fail("indexes match", message);
     if (report) this.#cluster.count("collections: verified");
     return report !== undefined;
+  }
+
+  async readWhileLagging(client: SimClient): Promise<void> {
+    const { dice } = client;
+    const query = { ...anyQuery(dice, false), limit: IDS };
+    const write = (): Promise<void> => {
+      // A write that succeeds, and that the page has to show.
+      const version = client.unique();
+      const item = { ...anyItem(dice, version), email: version, group: query.group };
+      return this.#call(client, [0, dice.chance(0.7) ? put(item) : remove(item.id)]);
+    };
+    await readWhileLagging(client, write, () => this.#call(client, [0, page(query)]));
   }
 
   async judge(judge: SimClient): Promise<void> {
@@ -323,5 +339,10 @@ export const collections: Workload = (cluster) => {
       if (hasRank) await application.verify(builder, 0);
     }
   });
-  return (judge) => application.judge(judge);
+  return async (judge) => {
+    // These writes could repair an index, so it is checked before them too.
+    await application.verify(judge, 0);
+    for (let count = 0; count < LAGGING_READS; count++) await application.readWhileLagging(judge);
+    await application.judge(judge);
+  };
 };

@@ -1,0 +1,56 @@
+/**
+ * Reads at a node that has missed whole transactions of one peer's shards. Random faults hardly ever
+ * show this, since a lock that the node has already seen makes it read again.
+ */
+import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
+import type { SimClient } from "../cluster/sim-client.js";
+import type { SimNode } from "../cluster/sim-node.js";
+
+const WRITES = 3;
+
+/**
+ * The read begins either after the writes, or before them with one of its read barriers held up.
+ * Both functions must choose their node before they first wait.
+ */
+export async function readWhileLagging(
+  client: SimClient,
+  write: () => Promise<void>,
+  read: () => Promise<void>,
+): Promise<void> {
+  const { cluster, dice } = client;
+  const { world, members, shardTags, scenario } = cluster;
+  const group = FIRST_SHARD_GROUP + dice.nextInt(shardTags.length);
+  const leader = members.find(({ raft }) => raft?.group(group)?.role === "leader");
+  const others = members.filter((node) => node !== leader);
+  if (leader === undefined || others.length < 2) return;
+  const reader = dice.pick(others);
+  const writer = dice.pick(others.filter((node) => node !== reader));
+  const at = (node: SimNode, call: () => Promise<void>): Promise<void> => {
+    client.chooseAddress = () => node.address;
+    return call();
+  };
+  const pause = (): Promise<void> => client.sleep(6 * scenario.latencyMs + 2);
+
+  // This opens the collection, and brings the reader up to date.
+  await at(reader, read);
+  const held: (() => void)[] = [];
+  let early: Promise<void> | undefined;
+  if (dice.chance(0.6)) {
+    let skipped = dice.nextInt(2);
+    cluster.holdBarrier = (node, pass) => node === reader && skipped-- === 0 && held.push(pass) > 0;
+    early = at(reader, read);
+    await pause();
+    cluster.holdBarrier = undefined;
+  }
+  const link = world.network.link(leader.machine, reader.machine);
+  link.cuts += 1;
+  for (let count = 0; count < WRITES; count++) await at(writer, write);
+  for (const pass of held) pass();
+  const late = at(reader, read);
+  await pause();
+  link.cuts -= 1;
+  world.network.retransmit();
+  await Promise.all([early, late]);
+  client.chooseAddress = () => undefined;
+  cluster.count("collections: reads at a lagging node");
+}
