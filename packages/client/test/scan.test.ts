@@ -142,7 +142,7 @@ describe("how it ends", () => {
   test("no more than maxConcurrentScans are open, and each end makes room", async () => {
     const open = [client.scan(), client.scan()].map((scan) => scan[Symbol.asyncIterator]());
     await Promise.all(open.map((scan) => scan.next()));
-    await expect(keysOf()).rejects.toMatchObject({
+    await expect(keysOf({ timeoutMs: 20 })).rejects.toMatchObject({
       code: "CLIENT_OVERLOADED",
       outcome: "not-applied",
     });

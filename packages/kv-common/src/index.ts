@@ -1,3 +1,4 @@
+export { Admission, MAX_WAITING_CALLS, type Ticket, TRANSACTION_SLOTS } from "./admission.js";
 export { continuingScan } from "./api/continuing-scan.js";
 export { classifyError, type ErrorKind } from "./api/errors.js";
 export type { KeyValueStore } from "./api/key-value-store.js";
@@ -77,6 +78,7 @@ export type {
   TransactionLimits,
 } from "./transaction/backend.js";
 export { Priority } from "./transaction/priority.js";
+export { RECORD_WRITE, type RecordWrite, type RunOptions } from "./transaction/record-write.js";
 export { TransactionRunner } from "./transaction/runner.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
 export { applyChange, isThenable, retryConflicts, type UpdateCoding } from "./update.js";

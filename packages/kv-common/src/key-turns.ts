@@ -91,6 +91,16 @@ export class Turn {
     return !this.hasEnded && this.#places.has(key);
   }
 
+  get hasBegun(): boolean {
+    return this.#blockedKeys === 0;
+  }
+
+  /** Whether another turn waits for this one. */
+  get hasFollowers(): boolean {
+    for (const { behind } of this.#places.values()) if (behind !== undefined) return true;
+    return false;
+  }
+
   get hasEnded(): boolean {
     return this.#blockedKeys < 0;
   }
@@ -137,7 +147,7 @@ export class Turn {
   /** Ends the turn, or gives up waiting for it. Idempotent. */
   end(): void {
     if (this.hasEnded) return;
-    const hasBegun = this.#blockedKeys === 0;
+    const { hasBegun } = this;
     this.#blockedKeys = -1;
     this.onEnd?.();
     this.#cancelTimer?.();

@@ -20,6 +20,7 @@ export { allowPingsWhileDraining } from "./http2-drain.js";
 export { isRecord } from "./is-record.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export {
+  endOfCallback,
   isInsideCallback,
   outsideTransactions,
   resumeInCallback,

@@ -9,6 +9,8 @@ export type Settled<T> = { readonly value: T } | { readonly error: unknown };
 /** One run of a callback. Long-lived timers and sockets may keep it, so it is emptied at its end. */
 interface Run {
   owner: object | undefined;
+  ended?: Promise<void>;
+  onEnd?: () => void;
 }
 
 interface Storage extends AsyncLocalStorage<readonly Run[]> {
@@ -46,6 +48,7 @@ export function runCallback<T>(
       return { error };
     } finally {
       run.owner = undefined;
+      run.onEnd?.();
       // Before Node 24, an enabled storage slows down every promise of the process.
       if (--runs === 0) ancestors.disable();
     }
@@ -60,6 +63,13 @@ export function resumeInCallback<T>(attempt: object, read: Promise<T>): Promise<
 
 export function isInsideCallback(owner: object): boolean {
   return runs > 0 && (ancestors.getStore()?.some((run) => run.owner === owner) ?? false);
+}
+
+/** The end of the callback of `owner` that the current code descends from, if there is one. */
+export function endOfCallback(owner: object): Promise<void> | undefined {
+  const run = runs > 0 ? ancestors.getStore()?.find((one) => one.owner === owner) : undefined;
+  if (run !== undefined) run.ended ??= new Promise((resolve) => (run.onEnd = resolve));
+  return run?.ended;
 }
 
 /** Calls users' listeners, which do not belong to whichever callback happened to trigger them. */

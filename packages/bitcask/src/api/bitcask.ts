@@ -386,8 +386,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    *   `BITCASK_SYNC_FAILED`; everything is still released
    */
   close(): Promise<void> {
-    this.#closing ??= this.#closeAfterCalls();
-    return this.#closing;
+    const close = (): Promise<void> => (this.#closing ??= this.#closeAfterCalls());
+    return this.#changes.closeAfterCallback(close) ?? close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

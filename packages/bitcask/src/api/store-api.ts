@@ -3,6 +3,8 @@ import {
   type Change,
   type KeyValueStore,
   listEntries,
+  RECORD_WRITE,
+  type RunOptions,
   type TransactionCoding,
   takeDecodable,
 } from "@titan/kv-common";
@@ -127,7 +129,15 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
       checkOptions(options, TRANSACTION_OPTIONS, "transaction()");
       const sync = toSyncMode(options, this.#backend.options.sync);
       const { timeoutMs, signal, maxAttempts, readOnly, independent } = options ?? {};
-      const limits = { timeoutMs, signal, maxAttempts, readOnly, independent };
+      const write = (options as RunOptions | undefined)?.[RECORD_WRITE];
+      const limits = {
+        timeoutMs,
+        signal,
+        maxAttempts,
+        readOnly,
+        independent,
+        [RECORD_WRITE]: write,
+      };
       return this.#backend.transaction(this.#transactionCoding, callback, limits, sync);
     }, "read");
   }

@@ -6,7 +6,7 @@
  * - A write whose outcome is unknown is sent again only if its retry policy allows that.
  * - Once any try of a write had an unknown outcome, so has the error of the call.
  */
-import { equalJitterMs, fullJitterMs, reasonOf } from "@titan/platform";
+import { equalJitterMs, fullJitterMs, reasonOf, within } from "@titan/platform";
 import type { CallScope } from "../model/call-scope.js";
 import {
   abortedError,
@@ -24,6 +24,8 @@ import type { RetryBudget } from "./backoff.js";
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
+/** A silent server keeps its connection if it answers a probe within this time. */
+const PROBE_MS = 1_000;
 /** A node that has not been heard for this long is probed before it gets a call. */
 const TRUST_MS = 1_000;
 /** Quorum writes that cannot move to another node risk more, since no election ends their wait. */
@@ -137,7 +139,8 @@ export class Attempts {
     this.#prefers = undefined;
     if (scope.end !== undefined) {
       if (scope.end.kind === "timeout" && this.#metSilence(route)) {
-        this.#dropConnection(route, "no response before the deadline of a call");
+        const problem = "no response before the deadline of a call";
+        if (!this.#dropUnlessBusy(route, problem)) this.#dropConnection(route, problem);
       }
       throw this.ended("sent", endpoint);
     }
@@ -188,14 +191,16 @@ export class Attempts {
       if (silentMs < Math.min(SILENT_MS, SILENT_SHARE * this.#scope.timeoutMs)) return false;
       if (route.connection.isAnswering?.() === true) return false;
     }
-    if (this.#count >= this.#maxAttempts || !budget.take()) return false;
+    if (this.#count >= this.#maxAttempts) return false;
+    // With another endpoint at hand this connection can stay, and is probed now and then.
+    const isOnlyEndpoint = pool.besides(route.link.endpoint.address) === undefined;
+    const problem = `no response for ${Math.round(silentMs)} ms`;
+    if (isOnlyEndpoint && this.#dropUnlessBusy(route, problem)) return false;
+    if (!budget.take()) return false;
     // The current try may still be applied, whatever becomes of the next one.
     if (route.link.isBalanced) this.#copies += Number(this.#policy.writes);
     else this.#uncertain ||= this.#policy.writes;
-    // With another endpoint at hand this connection can stay, and is probed now and then.
-    if (pool.besides(route.link.endpoint.address) === undefined) {
-      this.#dropConnection(route, `no response for ${Math.round(silentMs)} ms`);
-    }
+    if (isOnlyEndpoint) this.#dropConnection(route, problem);
     return true;
   }
 
@@ -234,6 +239,22 @@ export class Attempts {
   #dropConnection(route: Route, problem: string): void {
     route.link.broke(route.connection, problem);
     this.#context.routes.failed(route);
+  }
+
+  /**
+   * Calls may all be waiting for locks, so a probe decides whether the connection is dropped.
+   * @returns false if the server cannot be probed
+   */
+  #dropUnlessBusy(route: Route, problem: string): boolean {
+    const { clock, routes } = this.#context;
+    const { link } = route;
+    if (!routes.health.isReported || link.isBalanced) return false;
+    const sinceMs = clock.monotonicMs();
+    void within(clock, PROBE_MS, routes.health.probe(route)).then(() => {
+      if (Math.max(link.heardAtMs, link.checkedAtMs) < sinceMs)
+        this.#dropConnection(route, problem);
+    });
+    return true;
   }
 
   /** Waits for a token of the retry budget. @throws `error` if none will come in time */

@@ -5,10 +5,12 @@
  * Only a page without a cursor, or the limit, ends a scan. A stream that ends with status OK proves
  * nothing, since a proxy may have cut it short. The deadline counts the wait for each page.
  */
+import { Admission, type Ticket } from "@titan/kv-common";
 import { Consistency, type ScanRequest, type ScanResponse } from "@titan/proto";
-import { type CallScope, nothing, ScopeEnd, takesScopes } from "../model/call-scope.js";
+import { type CallScope, listenTo, nothing, ScopeEnd, takesScopes } from "../model/call-scope.js";
 import { notApplied } from "../model/errors.js";
 import { tracedStream } from "../model/interceptors.js";
+import { maxWaitingCalls } from "../model/options.js";
 import type { CallOptions } from "../model/requests.js";
 import type { Route } from "../routing/endpoint-pool.js";
 import { connectionLost } from "../transport/failure-mapping.js";
@@ -32,13 +34,20 @@ interface OpenStream {
   readonly cursor: Uint8Array;
 }
 
-/** Runs at most `maxConcurrentScans` scans at a time. */
+/** Runs at most `maxConcurrentScans` scans at a time. The others wait for as long as those advance. */
 export class Scanner {
   readonly #caller: Caller;
-  #open = 0;
+  readonly #admission: Admission;
 
   constructor(caller: Caller) {
+    const { timeoutMs, maxConcurrentScans: most } = caller.options;
+    const { clock } = caller.context;
     this.#caller = caller;
+    this.#admission = new Admission({
+      clock,
+      timeoutMs,
+      slots: { first: most, least: most, most },
+    });
   }
 
   /** Yields the pages of `request`, none of them empty. */
@@ -46,23 +55,49 @@ export class Scanner {
     request: ScanRequest,
     options: CallOptions,
   ): AsyncGenerator<ScanResponse["entries"], void> {
-    const scope = this.#caller.openScope(options);
+    const caller = this.#caller;
+    const admission = this.#admission;
+    const { clock } = caller.context;
+    const scope = caller.openScope(options);
+    const applicant = { isIdle: false, isLong: false, onSlot: nothing, onStall: nothing };
+    const ticket = admission.enter(applicant, clock.monotonicMs());
+    // The reader of a last page needs no slot, and may itself wait for a scan.
+    const onPage = (isLast: boolean): void =>
+      isLast ? admission.leave(ticket) : admission.noteProgress(clock.monotonicMs());
+    let failure: unknown;
     try {
-      if (this.#open >= this.#caller.options.maxConcurrentScans) {
-        const message = `${this.#open} scans are already open (maxConcurrentScans)`;
-        throw notApplied("CLIENT_OVERLOADED", message);
-      }
-      this.#open += 1;
-      try {
-        yield* tracedStream(this.#caller.options.interceptors, "scan", request, (traced) =>
-          new ScanRun(this.#caller, scope, traced).pages(),
-        );
-      } finally {
-        this.#open -= 1;
-      }
+      if (ticket.state === "queued") await this.#wait(ticket, scope, options);
+      yield* tracedStream(caller.options.interceptors, "scan", request, (traced) =>
+        new ScanRun(caller, scope, traced).pages(onPage),
+      );
+    } catch (error) {
+      failure = error;
+      throw error;
     } finally {
+      admission.leave(ticket, failure);
       scope.finish();
     }
+  }
+
+  #wait({ applicant }: Ticket, scope: CallScope, { timeoutMs }: CallOptions): Promise<void> {
+    const { context, options } = this.#caller;
+    return new Promise((resolve, reject) => {
+      const refuse = (): void => {
+        const message = `the program has too many calls in flight: ${options.maxConcurrentScans} scans are already open (maxConcurrentScans)`;
+        reject(notApplied("CLIENT_OVERLOADED", message, { cause: this.#admission.failure }));
+      };
+      const onEnd = (): void =>
+        scope.end?.kind === "timeout"
+          ? refuse()
+          : reject(new Attempts(context, scope, READ).ended("queued"));
+      if (this.#admission.waiting > maxWaitingCalls(options)) return refuse();
+      if (scope.end !== undefined) return onEnd();
+      listenTo(scope, onEnd);
+      applicant.onSlot = resolve;
+      if (timeoutMs !== undefined) return;
+      applicant.onStall = refuse;
+      scope.disarm();
+    });
   }
 }
 
@@ -98,7 +133,7 @@ class ScanRun {
     this.#wanted = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   }
 
-  async *pages(): AsyncGenerator<ScanResponse["entries"], void> {
+  async *pages(onPage: (isLast: boolean) => void): AsyncGenerator<ScanResponse["entries"], void> {
     try {
       for (;;) {
         // A silent server is left after half of the time, so that another has the other half.
@@ -110,6 +145,7 @@ class ScanRun {
         this.#wanted -= entries.length;
         const isLast = this.#wanted === 0 || page.cursor.length === 0;
         if (isLast) this.#readToEnd();
+        onPage(isLast);
         if (entries.length > 0) yield entries;
         if (isLast) return;
       }

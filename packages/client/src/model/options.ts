@@ -1,6 +1,6 @@
 /** The options of a client, their defaults, and checks of arguments. */
 
-import { type ValuesOption } from "@titan/kv-common";
+import { MAX_WAITING_CALLS, type ValuesOption } from "@titan/kv-common";
 import { checkOptions, guardListener, type OptionNames } from "@titan/platform";
 import {
   type CredentialOptions,
@@ -142,6 +142,12 @@ const RETRY_DEFAULTS = {
   maxDelayMs: 1_000,
   budget: 512,
 } as const;
+
+/** The limit for transactions, and for scans, which take much less memory than calls while they wait. */
+export function maxWaitingCalls({ maxConcurrentCalls, maxQueuedCalls }: ResolvedOptions): number {
+  if (maxQueuedCalls === DEFAULTS.maxQueuedCalls) return MAX_WAITING_CALLS;
+  return maxConcurrentCalls + maxQueuedCalls;
+}
 
 /** Checks options and fills in the defaults. @throws TypeError, RangeError */
 export function resolveOptions(options: ClientOptions): ResolvedOptions {

@@ -7,7 +7,7 @@ export function transactionError(
   message: string,
   details?: Pick<ClientErrorInit, "cause" | "key">,
 ): ClientError {
-  if (reason === "TIMEOUT" || reason === "ABORTED")
+  if (reason === "TIMEOUT" || reason === "ABORTED" || reason === "OVERLOADED")
     return notApplied(`CLIENT_${reason}`, message, details);
   const code =
     reason === "TRANSACTION_TOO_LARGE" ? "CLIENT_INVALID_ARGUMENT" : "CLIENT_FAILED_PRECONDITION";

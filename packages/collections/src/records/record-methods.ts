@@ -1,5 +1,5 @@
 /** The methods that read and write records by primary key. */
-import { type Change, classifyError } from "@titan/kv-common";
+import { type Change, classifyError, type RecordWrite } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
 import type { Index, RecordOptions, Records } from "../model/api.js";
 import { CollectionError, messageOf, show } from "../model/errors.js";
@@ -18,14 +18,17 @@ type RecordMethods = Omit<Records<unknown>, "by" | keyof Index<unknown, []>>;
 
 export function recordMethods(context: Context, scope: Scope): RecordMethods {
   const { layout, codec } = context;
+  const writing =
+    (changes: readonly RecordChange[], isWanted?: (replaced: Replaced) => boolean) =>
+    (tx: TextTransaction): Promise<Replaced> =>
+      scope.exclusively(tx, (own) => writeRecords(context, own, changes, isWanted));
   const write = (
-    changes: readonly RecordChange[],
+    change: RecordChange,
     options: RecordOptions | undefined,
     isWanted?: (replaced: Replaced) => boolean,
   ): Promise<Replaced> =>
-    scope.transaction(
-      (tx) => scope.exclusively(tx, (own) => writeRecords(context, own, changes, isWanted)),
-      options,
+    inOrder(context, [change], (order) =>
+      scope.transaction(writing([change], isWanted), options, order),
     );
   return {
     async get(key, options) {
@@ -49,7 +52,7 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
     async insert(record, options) {
       checkCall(options, "insert()");
       const encoded = codec.encode(record);
-      const [existing] = await write([encoded], options, ([old]) => old === undefined);
+      const [existing] = await write(encoded, options, ([old]) => old === undefined);
       if (existing === undefined) return encoded.output;
       const key = keyOf(encoded.id);
       const message = `${layout.describe(encoded.id)} already exists; use put() to replace it`;
@@ -59,15 +62,21 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
     async put(record, options) {
       checkCall(options, "put()");
       const encoded = codec.encode(record);
-      await write([encoded], options);
+      await write(encoded, options);
       return encoded.output;
     },
 
     async putMany(records, options) {
       checkCall(options, "putMany()");
       const encoded = encodeAll(context, records);
-      if (scope.isShared) await write(lastOfEach(encoded), options);
-      else await writeInSteps(encoded, (step) => write(lastOfEach(step), options));
+      if (scope.isShared) await scope.transaction(writing(lastOfEach(encoded)), options);
+      else {
+        await inOrder(context, encoded, (order) =>
+          writeInSteps(encoded, (step) =>
+            scope.transaction(writing(lastOfEach(step)), options, order),
+          ),
+        );
+      }
     },
 
     async update(key, change, options) {
@@ -76,16 +85,39 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
       if (typeof change !== "function") {
         throw new TypeError("update() requires a function: (old) => next");
       }
-      return scope.transaction((tx) => updateRecord(context, scope, tx, id, change), options);
+      return inOrder(context, [{ id }], (order) =>
+        scope.transaction((tx) => updateRecord(context, scope, tx, id, change), options, order),
+      );
     },
 
     async delete(key, options) {
       checkCall(options, "delete()");
       const id = layout.idOf(key);
-      const [existing] = await write([{ id }], options, ([old]) => old !== undefined);
+      const [existing] = await write({ id }, options, ([old]) => old !== undefined);
       return existing !== undefined;
     },
   };
+}
+
+/** Runs a call whose transactions follow the earlier calls on its records, and precede the later ones. */
+async function inOrder<R>(
+  { layout }: Context,
+  changes: readonly RecordChange[],
+  call: (order: RecordWrite) => Promise<R>,
+): Promise<R> {
+  const order: RecordWrite = {
+    group: layout.name,
+    keys: changes.map(({ id }) => layout.recordPrefix + id),
+    bytes: changes
+      .slice(0, RECORDS_PER_TRANSACTION)
+      .reduce((sum, { text = "" }) => sum + text.length, 0),
+    isOneStep: changes.length === 1,
+  };
+  try {
+    return await call(order);
+  } finally {
+    order.turn?.end();
+  }
 }
 
 /** Of several records with one primary key, only the last is written. */

@@ -1,5 +1,12 @@
 /** Runs operations in transactions of their own, or in the caller's. */
-import { classifyError, type Key, type KeyValueStore } from "@titan/kv-common";
+import {
+  classifyError,
+  type Key,
+  type KeyValueStore,
+  RECORD_WRITE,
+  type RecordWrite,
+  type RunOptions,
+} from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { RecordOptions } from "../model/api.js";
 import type { Context, TextTransaction } from "./context.js";
@@ -27,7 +34,11 @@ export interface Scope {
   /** For reads of ranges, which have to finish while others write to them. */
   snapshot<R>(work: Work<R>, options: RecordOptions): Promise<R>;
   /** For writes, and for reads of a few keys. It may run `work` again. */
-  transaction<R>(work: Work<R>, options: RecordOptions | undefined): Promise<R>;
+  transaction<R>(
+    work: Work<R>,
+    options: RecordOptions | undefined,
+    write?: RecordWrite,
+  ): Promise<R>;
   /** Keeps other calls on the transaction from running between the reads and writes of `work`. */
   exclusively<R>(tx: TextTransaction, work: Work<R>): Promise<R>;
 }
@@ -50,7 +61,10 @@ export function storeScope(store: KeyValueStore<string>): Scope {
         }
       }
     },
-    transaction: (work, options) => store.transaction(work, options),
+    transaction(work, options, write) {
+      const ordered: RunOptions = { ...options, [RECORD_WRITE]: write };
+      return store.transaction(work, ordered);
+    },
     exclusively: (tx, work) => work(tx),
   };
 }

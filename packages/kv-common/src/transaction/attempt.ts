@@ -17,6 +17,7 @@ import {
   type CommitRequest,
   type KeyRead,
   type PageRequest,
+  type RangePage,
   type TransactionBackend,
   type TransactionCall,
   type TransactionCoding,
@@ -56,7 +57,9 @@ export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends
   readonly error: TransactionErrorFactory;
   /** @throws if the call has ended */
   check(): void;
-  /** Waits for contended keys, if necessary. */
+  /** Waits for a slot, if the call has lost its own. */
+  resume(): Promise<void> | undefined;
+  /** As `resume`, and also waits for contended keys. */
   beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined;
 }
 
@@ -104,6 +107,11 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
         this.#write(key, undefined, NO_EXPIRY);
       },
     };
+  }
+
+  /** Whether the callback waits for something other than a read. */
+  get isIdle(): boolean {
+    return this.#state === "open" && this.#pendingReads === 0;
   }
 
   close(hasReturned: boolean): void {
@@ -228,8 +236,13 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   #openRange(range: PageRequest): RangeReader<Read> {
     const owner = this.#owner;
     this.#count({ key: range.from, value: range.to });
+    const afterWait = (page: PageRequest): RangePage<Read> | Promise<RangePage<Read>> => {
+      owner.check();
+      return owner.backend.scan(page, owner);
+    };
     const reader = new RangeReader<Read>(range, this.#writesIn(range), {
-      scan: (page) => owner.backend.scan(page, owner),
+      scan: (page) =>
+        owner.resume()?.then(() => afterWait(page)) ?? owner.backend.scan(page, owner),
       count: owner.limits && ((entry) => this.#count(entry)),
     });
     if (owner.limits !== undefined) this.#ranges.push(reader);

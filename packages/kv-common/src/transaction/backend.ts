@@ -1,6 +1,7 @@
 /** What the transaction loop needs from a store or a client. */
 
-import type { Clock, Random } from "@titan/platform";
+import type { Random } from "@titan/platform";
+import type { AdmissionOptions } from "../admission.js";
 import type { KeySpan } from "../key-span.js";
 import type { ValuesOption } from "../values.js";
 import type { Key, TransactionRange } from "./api.js";
@@ -10,6 +11,7 @@ export type TransactionProblem =
   | "TIMEOUT"
   | "ABORTED"
   | "CONFLICT"
+  | "OVERLOADED"
   | "TRANSACTION_TOO_LARGE"
   | "TRANSACTION_MISUSED";
 
@@ -71,6 +73,10 @@ export interface RangePage<Read> {
 export interface TransactionCall {
   readonly attempt: number;
   readonly signal: AbortSignal | undefined;
+  /** Whether it may report a conflict that is only likely, since its attempts are not counted. */
+  readonly mayGiveWay?: boolean;
+  /** Transactions of one group may share a commit. */
+  readonly group?: string | undefined;
   remainingMs(): number;
   /** Receives the error if the deadline or the signal ends the call during a commit. */
   onEndInCommit: ((error: Error) => void) | undefined;
@@ -131,10 +137,10 @@ export interface SnapshotBackend<Read extends KeyRead>
   release(): void;
 }
 
-export interface TransactionHost {
-  readonly clock: Pick<Clock, "monotonicMs" | "schedule">;
+export interface TransactionHost extends AdmissionOptions {
   readonly random: Random;
-  readonly timeoutMs: number;
+  /** The most calls that run or wait, and the option that sets it. Stores count their calls themselves. */
+  readonly maxCalls?: { readonly count: number; readonly option: string };
   readonly error: TransactionErrorFactory;
   /** Transactions of one owner cannot be nested. @default the runner */
   readonly owner?: object;

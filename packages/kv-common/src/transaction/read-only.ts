@@ -1,90 +1,128 @@
 /** `transaction(fn, { readOnly: true })`: one run on a snapshot, with nothing to validate. */
 
-import { Deadline, onTimeoutOrAbort, runCallback } from "@titan/platform";
+import { runCallback, sleep } from "@titan/platform";
+import type { Admission } from "../admission.js";
+import { classifyError } from "../api/errors.js";
+import { AdmittedCall } from "./admitted-call.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
 import { Attempt, type AttemptOwner } from "./attempt.js";
-import type {
-  KeyRead,
-  SnapshotBackend,
-  TransactionCoding,
-  TransactionErrorFactory,
-  TransactionHost,
-} from "./backend.js";
+import type { KeyRead, SnapshotBackend, TransactionCoding, TransactionHost } from "./backend.js";
+
+/** The pause before a call asks again for a snapshot, when too many are open. */
+const REOPEN_MS = 50;
+
+export interface Readers extends TransactionHost {
+  /** Transactions of one owner cannot be nested. */
+  readonly owner: object;
+  /** The number of calls that have a snapshot, or are taking one. */
+  snapshots: number;
+}
 
 export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
-  extends Deadline
+  extends AdmittedCall
   implements AttemptOwner<V, K, W, Read>
 {
   readonly backend: SnapshotBackend<Read>;
   readonly coding: TransactionCoding<V, K, W>;
-  readonly error: TransactionErrorFactory;
-  readonly signal: AbortSignal | undefined;
   readonly attempt = 1;
   readonly limits = undefined;
   readonly isReadOnly = true;
   onEndInCommit: undefined;
+  readonly #readers: Readers;
+  #hasSnapshot = false;
   #current: Attempt<V, K, W, Read> | undefined;
-  #ended: Error | undefined;
   #reject: ((error: Error) => void) | undefined;
 
   constructor(
-    host: TransactionHost,
+    readers: Readers,
+    admission: Admission,
     backend: SnapshotBackend<Read>,
     coding: TransactionCoding<V, K, W>,
-    { timeoutMs = host.timeoutMs, signal }: TransactionOptions,
+    options: TransactionOptions,
   ) {
-    super(host.clock, timeoutMs, signal);
+    super(readers, admission, options);
+    this.#readers = readers;
     this.backend = backend;
     this.coding = coding;
-    this.error = host.error;
-    this.signal = signal;
   }
 
-  /** @param owner transactions of one owner cannot be nested */
-  async run<T>(owner: object, callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
-    const ended = new Promise<never>((_, reject) => {
+  get isIdle(): boolean {
+    return this.#current?.isIdle === true;
+  }
+
+  run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+    return new Promise((resolve, reject) => {
       this.#reject = reject;
+      this.#runOnce(callback).then(resolve, reject);
     });
-    const cancel = onTimeoutOrAbort(this.clock, this.timeoutMs, this.signal, this.#expire, true);
+  }
+
+  async #runOnce<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+    let failure: unknown;
     try {
-      return await Promise.race([ended, this.#runOnce(owner, callback)]);
+      const slot = this.enter();
+      if (slot !== undefined) await slot;
+      this.check();
+      for (;;) {
+        this.#count(true);
+        try {
+          await this.backend.open?.(this);
+          break;
+        } catch (error) {
+          await this.#beforeReopening(error);
+        }
+      }
+      this.endWait();
+      this.check();
+      const attempt = new Attempt(this);
+      this.#current = attempt;
+      const settled = await runCallback(this.#readers.owner, () => callback(attempt.tx), attempt);
+      if (attempt.failure !== undefined) throw attempt.failure.error;
+      return "error" in settled ? Promise.reject(settled.error as Error) : settled.value;
+    } catch (error) {
+      failure = error;
+      throw error;
     } finally {
-      cancel();
-      this.backend.release();
+      if (this.ended === undefined) this.#release(failure);
     }
   }
 
-  async #runOnce<T>(owner: object, callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+  /** The snapshots of slow callbacks can reach the store's limit, so the call waits for one to end. */
+  async #beforeReopening(error: unknown): Promise<void> {
+    this.#count(false);
+    this.beginWait();
+    const isFull = classifyError(error).kind === "overloaded" && this.#readers.snapshots > 0;
+    const mayWait = isFull && this.remainingMs() > 2 * REOPEN_MS;
+    if (!mayWait && !this.isEarlyTimeout(error)) throw error;
+    await sleep(this.clock, REOPEN_MS);
     this.check();
-    await this.backend.open?.(this);
-    this.check();
-    const attempt = new Attempt(this);
-    this.#current = attempt;
-    const settled = await runCallback(owner, () => callback(attempt.tx), attempt);
-    if (attempt.failure !== undefined) throw attempt.failure.error;
-    if ("error" in settled) throw settled.error;
-    return settled.value;
   }
 
-  check(): void {
-    if (this.remainingMs() === 0) this.#expire();
-    if (this.#ended !== undefined) throw this.#ended;
+  #count(hasSnapshot: boolean): void {
+    this.#readers.snapshots += Number(hasSnapshot) - Number(this.#hasSnapshot);
+    this.#hasSnapshot = hasSnapshot;
   }
 
-  beforeRead(): undefined {}
+  beforeRead(): Promise<void> | undefined {
+    return this.resume();
+  }
 
   end(error: Error): void {
-    this.#ended ??= error;
-    this.#current?.close(false);
+    if (this.ended !== undefined) return;
+    this.ended = { error };
+    this.#release(error);
     this.#reject?.(error);
   }
 
-  readonly #expire = (): void => {
+  #release(error: unknown): void {
+    this.#count(false);
+    this.#current?.close(false);
+    this.backend.release();
+    this.leave(error);
+  }
+
+  protected timeoutError(): Error {
     const late = `the read-only transaction did not finish within ${this.timeoutMs} ms; raise timeoutMs`;
-    this.end(
-      this.isAborted
-        ? this.error("ABORTED", "the transaction was aborted", { cause: this.signal?.reason })
-        : this.error("TIMEOUT", late),
-    );
-  };
+    return this.error("TIMEOUT", late);
+  }
 }

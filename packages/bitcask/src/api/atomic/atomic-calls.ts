@@ -1,7 +1,7 @@
 /** The backend of a store whose files this process has open. */
 import { KeyTurns, type TransactionRunner } from "@titan/kv-common";
 import type { Store } from "../../engine/store.js";
-import { notApplied, rejection } from "../../model/errors.js";
+import { rejection } from "../../model/errors.js";
 import { StoreWatch } from "../watch/store-watch.js";
 import type { ByteBackend } from "./byte-backend.js";
 import { FrozenBackend } from "./frozen-backend.js";
@@ -10,7 +10,7 @@ import { deleteRange } from "./range-walk.js";
 import { increment, setExpiry } from "./single-key.js";
 import { Takes } from "./takes.js";
 import { transact } from "./transaction.js";
-import { createRunner, StoreBackend } from "./transaction-backend.js";
+import { checkCallsInFlight, createRunner, StoreBackend } from "./transaction-backend.js";
 import { Update } from "./update.js";
 
 export function localBackend(changes: Changes): ByteBackend {
@@ -90,6 +90,11 @@ export class Changes {
     return this.#parts;
   }
 
+  /** @internal See `TransactionRunner.closeAfterCallback`. */
+  closeAfterCallback(close: () => Promise<void>): Promise<void> | undefined {
+    return this.#parts?.transactions.closeAfterCallback(close);
+  }
+
   /** Ends the waiting of takes. Called once. @returns what closing has to wait for */
   stop(): Iterable<Promise<unknown>> {
     this.#parts?.takes.waiting.stop();
@@ -103,10 +108,7 @@ export class Changes {
   /** @internal Admits and runs a call of several steps. */
   async run<T>(call: (parts: Parts) => Promise<T>, access?: Access): Promise<T> {
     const parts = this.begin(access);
-    if (this.#running >= this.store.options.maxQueuedWrites) {
-      const message = `${this.#running} changes are in flight (maxQueuedWrites); await earlier ones`;
-      throw notApplied("BITCASK_OVERLOADED", message);
-    }
+    checkCallsInFlight(this.#running, this.store.options);
     const work = call(parts);
     this.#running += 1;
     try {

@@ -2,8 +2,8 @@ import type {
   ActiveTransactionCallback,
   Change,
   ResolvedCodec,
+  RunOptions,
   TransactionCoding,
-  TransactionOptions as TransactionLimits,
 } from "@titan/kv-common";
 import type { Coding } from "../../model/coding.js";
 import type { Key } from "../../model/entries.js";
@@ -37,7 +37,7 @@ export interface ByteBackend {
   transaction<T, V, K extends Key, W, Fake extends "tx">(
     coding: TransactionCoding<V, K, W>,
     callback: ActiveTransactionCallback<T, V, K, W, Fake>,
-    limits: TransactionLimits,
+    limits: RunOptions,
     sync: SyncMode,
   ): Promise<T>;
   watch<V, K extends Key>(

@@ -10,9 +10,11 @@ import {
   type CommitResult,
   type KeyRead,
   type KeySpan,
+  MAX_WAITING_CALLS,
   type PageRequest,
   type RangePage,
   type RangeRead,
+  TRANSACTION_SLOTS,
   type TransactionBackend,
   type TransactionCall,
   type TransactionCoding,
@@ -45,6 +47,9 @@ const MAX_KEYS = 100_000;
 const MIN_READ_BYTES = 128 * 1024 * 1024;
 const PAGE_BYTES = 1024 * 1024;
 const FIRST_PAGE_ROWS = 32;
+/** More transactions at once would gain nothing, since they share one thread. */
+const MOST_SLOTS = 128;
+const DEFAULT_QUEUED_WRITES = 1_000_000;
 const NO_BYTES = new Uint8Array(0);
 const NOT_APPLIED = { outcome: "not-applied" } as const;
 
@@ -65,9 +70,19 @@ export function createRunner(
     clock,
     random,
     timeoutMs,
+    slots: { ...TRANSACTION_SLOTS, most: MOST_SLOTS },
+    isLocal: true,
     error: (code, message, details) =>
       new BitcaskError({ ...details, ...NOT_APPLIED, code: `BITCASK_${code}`, message }),
   });
+}
+
+/** @throws BitcaskError `BITCASK_OVERLOADED` if no further call may be in flight */
+export function checkCallsInFlight(count: number, { maxQueuedWrites }: ResolvedOptions): void {
+  if (count < (maxQueuedWrites === DEFAULT_QUEUED_WRITES ? MAX_WAITING_CALLS : maxQueuedWrites))
+    return;
+  const message = `the program has too many calls in flight: ${count} (maxQueuedWrites); await earlier ones`;
+  throw notApplied("BITCASK_OVERLOADED", message);
 }
 
 export function transactionCoding<V, K extends Key, W>(

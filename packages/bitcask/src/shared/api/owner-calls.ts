@@ -1,5 +1,5 @@
 /** The backend of a shared store: it sends each call to the owner, which may be this process. */
-import { type CallOptions, checkCounter, constrainsCounters } from "@titan/kv-common";
+import { type CallOptions, checkCounter, constrainsCounters, RECORD_WRITE } from "@titan/kv-common";
 import type { ByteBackend } from "../../api/atomic/byte-backend.js";
 import type { ByteStore } from "../../api/typed-api.js";
 import {
@@ -12,6 +12,7 @@ import {
   WRITE_OPTIONS,
 } from "../../engine/call-arguments.js";
 import { checkKey, checkText, checkValue, toBytes } from "../../model/bytes.js";
+import { notApplied } from "../../model/errors.js";
 import { copyOf, TextAsBytes } from "../wire/values.js";
 import { LOST, SharedBackend } from "./backend.js";
 import type { Handle } from "./handle.js";
@@ -35,8 +36,12 @@ export function ownerBackend(handle: Handle): ByteBackend {
       const startedMs = handle.options.clock.monotonicMs();
       return transactions.run(backend, coding, callback, limits).catch((error: unknown) => {
         if (error !== LOST) throw error;
+        if (limits[RECORD_WRITE]?.turn?.hasEnded === true) {
+          const message = `${LOST.message}, and a later write of the record has gone ahead`;
+          throw notApplied("BITCASK_OWNER_LOST", message);
+        }
         const tookMs = Math.floor(handle.options.clock.monotonicMs() - startedMs);
-        const timeoutMs = Math.max(1, (limits.timeoutMs ?? handle.timeoutMs) - tookMs);
+        const timeoutMs = limits.timeoutMs && Math.max(1, limits.timeoutMs - tookMs);
         return this.transaction(coding, callback, { ...limits, timeoutMs }, sync);
       });
     },

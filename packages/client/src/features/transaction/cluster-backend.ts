@@ -14,20 +14,16 @@ import type {
   TransactionLimits,
 } from "@titan/kv-common";
 import type { WriteOperation } from "@titan/proto";
-import { Attempts } from "../../call/attempts.js";
-import type { CallLimiter } from "../../call/call-limiter.js";
 import type { Caller } from "../../call/caller.js";
 import { forMany } from "../../call/many.js";
 import { READ } from "../../call/retry-policies.js";
 import type { Scanner } from "../../call/scanner.js";
-import type { UnaryCalls } from "../../gen/unary-calls.js";
 import { wholeMs } from "../../model/call-scope.js";
-import { notApplied } from "../../model/errors.js";
-import type { Answered } from "../../model/interceptors.js";
 import { NO_BYTES } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import type { CallOptions } from "../../model/requests.js";
 import { transactionFailure } from "../../model/transaction-refusals.js";
+import type { CommitQueue, CommitSender } from "./commit-queue.js";
 import { readConsistently } from "./consistent-read.js";
 import { isSizeError, ReadSnapshot } from "./read-snapshot.js";
 import { type Read, toRange, toRead } from "./reads.js";
@@ -52,15 +48,13 @@ const LINEARIZABLE = { consistency: "linearizable" } as const;
 export interface BackendDeps {
   readonly caller: Caller;
   readonly scanner: Scanner;
-  readonly scanSlots: CallLimiter;
-  /** The duration of the slowest recent commit, which fades with each faster one. */
-  commitMs: number;
+  readonly commits: CommitQueue;
 }
 
-export class ClusterBackend implements TransactionBackend<Read> {
+export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   readonly limits: TransactionLimits = LIMITS;
+  readonly lateMs: number;
   readonly #deps: BackendDeps;
-  readonly #lateMs: number;
   /** Set for the attempt that follows a conflict without writes. */
   #snapshot: ReadSnapshot | undefined;
 
@@ -70,7 +64,7 @@ export class ClusterBackend implements TransactionBackend<Read> {
     timeoutMs: number,
   ) {
     this.#deps = deps;
-    this.#lateMs = LATE_SHARE * timeoutMs;
+    this.lateMs = LATE_SHARE * timeoutMs;
   }
 
   async read(keys: readonly Uint8Array[], call: TransactionCall): Promise<Read[]> {
@@ -115,7 +109,7 @@ export class ClusterBackend implements TransactionBackend<Read> {
   }
 
   async scan(page: PageRequest, call: TransactionCall): Promise<RangePage<Read>> {
-    const { scanner, scanSlots } = this.#deps;
+    const { scanner } = this.#deps;
     const { keyspace } = this;
     const { reverse, limit } = page;
     const read = freshness(LINEARIZABLE, keyspace);
@@ -129,7 +123,6 @@ export class ClusterBackend implements TransactionBackend<Read> {
       cursor: NO_BYTES,
       pageSize: 0,
     };
-    if (!scanSlots.tryAcquire()) await this.#waitForScanSlot(call);
     try {
       const known = this.#snapshot && (await this.#snapshot.scan(page, this.#readBounds(call)));
       if (known !== undefined) return known;
@@ -143,15 +136,27 @@ export class ClusterBackend implements TransactionBackend<Read> {
       return { entries, hasMore: entries.length === limit };
     } catch (error) {
       throw transactionFailure(error);
-    } finally {
-      scanSlots.release();
     }
   }
 
   async commit(attempt: CommitRequest<Read>, call: TransactionCall): Promise<CommitResult> {
-    const { caller } = this.#deps;
-    const isReadOnly = attempt.writes.length === 0;
-    if (isReadOnly && this.#snapshot?.isSufficient === true) return { committed: true };
+    const { caller, commits } = this.#deps;
+    if (attempt.writes.length > 0) {
+      this.#snapshot = undefined;
+      return commits.commit(this, attempt, call);
+    }
+    if (this.#snapshot?.isSufficient === true) return { committed: true };
+    const result = await this.#call(attempt, this.#readBounds(call));
+    if (!result.committed)
+      this.#snapshot = new ReadSnapshot(caller, this.keyspace, attempt, this.#snapshot);
+    return result;
+  }
+
+  send(attempt: CommitRequest<Read>, leftMs: number, signal?: AbortSignal): Promise<CommitResult> {
+    return this.#call(attempt, { timeoutMs: wholeMs(leftMs), signal });
+  }
+
+  async #call(attempt: CommitRequest<Read>, bounds: CallOptions): Promise<CommitResult> {
     const request = {
       operations: attempt.writes.map(toOperation),
       reads: [...attempt.reads],
@@ -159,58 +164,20 @@ export class ClusterBackend implements TransactionBackend<Read> {
       keyspace: this.keyspace,
       writeId: undefined,
     };
+    const policy = attempt.writes.length === 0 ? READ : undefined;
     try {
-      const { answer } = await (isReadOnly
-        ? caller.call("commit", request, this.#readBounds(call), READ)
-        : this.#write(request, call));
-      if (answer.committed) return { committed: true };
-      this.#snapshot = isReadOnly
-        ? new ReadSnapshot(caller, this.keyspace, attempt, this.#snapshot)
-        : undefined;
-      return { committed: false, keys: answer.conflicts };
+      const { answer } = await this.#deps.caller.call("commit", request, bounds, policy);
+      return answer.committed ? { committed: true } : { committed: false, keys: answer.conflicts };
     } catch (error) {
       throw transactionFailure(error);
-    }
-  }
-
-  async #write(
-    request: UnaryCalls["commit"][0],
-    call: TransactionCall,
-  ): Promise<Answered<UnaryCalls["commit"][1]>> {
-    const deps = this.#deps;
-    const leftMs = call.remainingMs();
-    // A commit that the deadline cuts off has an unknown outcome. One that is never sent has not.
-    if (leftMs < Math.min(this.#lateMs, 2 * deps.commitMs + MARGIN_MS)) {
-      return new Promise((_, reject) => {
-        call.onEndInCommit = reject;
-      });
-    }
-    const bounds = { timeoutMs: wholeMs(leftMs), signal: call.signal };
-    const answered = await deps.caller.call("commit", request, bounds);
-    deps.commitMs = Math.max(0.9 * deps.commitMs, leftMs - call.remainingMs());
-    return answered;
-  }
-
-  async #waitForScanSlot(call: TransactionCall): Promise<void> {
-    const { caller, scanSlots } = this.#deps;
-    if (!scanSlots.hasRoom()) {
-      throw notApplied("CLIENT_OVERLOADED", "too many range reads are queued (maxQueuedCalls)");
-    }
-    const scope = caller.openScope(this.#readBounds(call));
-    try {
-      await scanSlots.wait(scope);
-    } catch {
-      throw new Attempts(caller.context, scope, READ).ended("queued");
-    } finally {
-      scope.finish();
     }
   }
 
   /** A late read outlasts the transaction, whose own error says what took the time. */
   #readBounds(call: TransactionCall): CallOptions {
     const leftMs = call.remainingMs();
-    const isLate = leftMs < Math.max(this.#lateMs, 2 * MARGIN_MS);
-    const timeoutMs = wholeMs(isLate ? leftMs + this.#lateMs : leftMs - MARGIN_MS);
+    const isLate = leftMs < Math.max(this.lateMs, 2 * MARGIN_MS);
+    const timeoutMs = wholeMs(isLate ? leftMs + this.lateMs : leftMs - MARGIN_MS);
     return { timeoutMs, signal: call.signal };
   }
 }

@@ -3,24 +3,23 @@ import {
   type ActiveTransactionCallback,
   resolveValues,
   spanOf,
+  TRANSACTION_SLOTS,
   type TransactionCoding,
   type TransactionOptions,
   TransactionRunner,
 } from "@titan/kv-common";
-import { CallLimiter } from "../../call/call-limiter.js";
 import type { Caller } from "../../call/caller.js";
 import type { Scanner } from "../../call/scanner.js";
-import { closedError, notApplied } from "../../model/errors.js";
+import { closedError } from "../../model/errors.js";
 import { tracerOf } from "../../model/interceptors.js";
 import { type Key, keyToBytes, toKeyRange } from "../../model/keys.js";
 import type { MessageCodec } from "../../model/messages.js";
+import { maxWaitingCalls } from "../../model/options.js";
 import { transactionError } from "../../model/transaction-refusals.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
+import { CommitQueue } from "./commit-queue.js";
 import { ClusterSnapshotBackend } from "./snapshot-backend.js";
-
-/** Transactions queue for this share of `maxConcurrentScans`, and leave the rest to plain scans. */
-const SCAN_SHARE = 0.25;
 
 export class Transactions {
   readonly #deps: BackendDeps;
@@ -30,14 +29,14 @@ export class Transactions {
   constructor(caller: Caller, scanner: Scanner, snapshots: SnapshotOpener) {
     this.#snapshots = snapshots;
     const { clock, random } = caller.context;
-    const { timeoutMs, maxConcurrentScans, maxConcurrentCalls, maxQueuedCalls } = caller.options;
-    const scans = Math.ceil(SCAN_SHARE * maxConcurrentScans);
-    const scanSlots = new CallLimiter(scans, maxConcurrentCalls + maxQueuedCalls);
-    this.#deps = { caller, scanner, scanSlots, commitMs: 0 };
+    const { timeoutMs, maxConcurrentCalls } = caller.options;
+    this.#deps = { caller, scanner, commits: new CommitQueue(clock) };
     this.#runner = new TransactionRunner({
       clock,
       random,
       timeoutMs,
+      slots: { ...TRANSACTION_SLOTS, most: Math.max(TRANSACTION_SLOTS.first, maxConcurrentCalls) },
+      maxCalls: { count: maxWaitingCalls(caller.options), option: "maxQueuedCalls" },
       error: transactionError,
       owner: caller,
     });
@@ -50,12 +49,8 @@ export class Transactions {
     options: TransactionOptions | undefined,
   ): Promise<T> {
     const { caller } = this.#deps;
-    const { interceptors, maxConcurrentCalls, maxQueuedCalls } = caller.options;
+    const { interceptors } = caller.options;
     if (caller.isClosed) return Promise.reject(closedError());
-    if (this.#runner.size >= maxConcurrentCalls + maxQueuedCalls) {
-      const message = `${this.#runner.size} transactions are already running (maxQueuedCalls)`;
-      return Promise.reject(notApplied("CLIENT_OVERLOADED", message));
-    }
     const coding = codingOf(codec);
     const validated = (given: TransactionOptions | undefined): Promise<T> => {
       const timeoutMs = given?.timeoutMs ?? caller.options.timeoutMs;

@@ -1,0 +1,120 @@
+/** Calls that are not awaited give each record the result of the same calls in order. */
+import { REMOVE } from "@titan/bitcask";
+import { openCollection, unchecked } from "@titan/collections";
+import { beforeAll, describe, expect, test } from "vitest";
+import { BACKENDS, type Db } from "../backends.js";
+
+type Row = { id: number; slug: string; n: number };
+
+const isQuick = process.env["MODE"] === "quick";
+const FIRST_SEED = Number(process.env["TITAN_SEED"] ?? 1);
+const SEEDS = Array.from({ length: isQuick ? 2 : 5 }, (_, at) => FIRST_SEED + at);
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const turn = () => new Promise((resolve) => setImmediate(resolve));
+
+describe.each(
+  Object.entries(BACKENDS).filter(([name]) => !isQuick || /^(store|shared|test)/.test(name)),
+)("on the %s", (_, start) => {
+  let view: () => Db;
+  const open = (name: string) =>
+    openCollection(view(), name, {
+      schema: unchecked<Row>(),
+      key: "id",
+      indexes: { slug: { fields: ["slug"], unique: true }, n: { fields: ["n"] } },
+    });
+  beforeAll(async () => {
+    const backend = await start();
+    view = () => backend.view("string");
+    return backend.close;
+  });
+
+  test.each(SEEDS)("random calls apply in call order (TITAN_SEED=%i)", async (seed) => {
+    let state = seed;
+    const random = (bound: number) => {
+      state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
+      return (state >>> 8) % bound;
+    };
+    const handles = [await open(`order${seed}`), await open(`order${seed}`)];
+    const model = new Map<number, Row>();
+    const records = 1 + random(seed % 2 === 0 ? 4 : 100);
+    const rowOf = (id: number): Row => ({ id, slug: `${id}/${random(3)}`, n: random(100) });
+    const [calls, expected]: [Promise<unknown>[], unknown[]] = [[], []];
+    const add = (call: Promise<unknown>, id: number, next: Row | undefined, result: unknown) => {
+      calls.push(call.catch(({ code, message }) => code ?? message));
+      expected.push(result);
+      if (next === undefined) model.delete(id);
+      else model.set(id, next);
+    };
+    for (const at of range(300)) {
+      const rows = handles[random(2)]!;
+      const id = random(records);
+      const [old, row, kind] = [model.get(id), rowOf(id), random(8)];
+      const raise = (one?: Row) => one && { ...one, n: one.n + 1 };
+      if (kind === 0) add(rows.put(row), id, row, row);
+      if (kind === 1) add(rows.insert(row), id, old ?? row, old ? "COLLECTION_DUPLICATE" : row);
+      if (kind === 2) add(rows.delete(id), id, undefined, old !== undefined);
+      if (kind === 3) add(rows.update(id, raise), id, raise(old), raise(old));
+      if (kind === 4)
+        add(
+          rows.update(id, (one) => turn().then(() => raise(one))),
+          id,
+          raise(old),
+          raise(old),
+        );
+      if (kind === 5)
+        add(
+          rows.update(id, () => REMOVE),
+          id,
+          undefined,
+          undefined,
+        );
+      if (kind === 6)
+        add(
+          rows.update(id, () => Promise.reject(new Error("no"))),
+          id,
+          old,
+          "no",
+        );
+      if (kind === 7) {
+        // The first of these takes several transactions.
+        const many = range(model.size < 600 ? 600 : 3)
+          .map((offset) => rowOf(id + offset))
+          .reverse();
+        for (const one of many) model.set(one.id, one);
+        add(rows.putMany(many), id, model.get(id), undefined);
+      }
+      if (at % 100 === 99) await turn();
+    }
+    expect(await Promise.all(calls)).toEqual(expected);
+    const { items } = await handles[0]!.list({ limit: 1_000 });
+    expect(items).toEqual([...model.values()].sort((a, b) => a.id - b.id));
+    expect(await handles[0]!.verify()).toMatchObject({ problemCount: 0 });
+  });
+
+  test("a duplicate fails only its own call, and a watch sees every write", async () => {
+    const rows = await open("watched");
+    await using watch = rows.watch({ progressIntervalMs: 100 });
+    await watch.next();
+    const inserts = range(150).map((id) => rows.insert({ id, slug: `${id % 149}`, n: 0 }));
+    const updates = range(20).map(() => rows.update(7, (row) => ({ ...row!, n: row!.n + 1 })));
+    const ends = await Promise.allSettled([...inserts, ...updates]);
+    expect(ends.filter(({ status }) => status === "rejected")).toMatchObject([
+      { reason: { code: "COLLECTION_DUPLICATE", index: "slug" } },
+    ]);
+    const seen: Row[] = [];
+    for await (const event of watch) {
+      if (event.type === "put" && seen.push(event.record) === 169) break;
+    }
+    expect(seen.filter(({ id }) => id === 7).map(({ n }) => n)).toEqual(range(21));
+  });
+
+  test("an update's function can write its own record independently", async () => {
+    const rows = await open("inner");
+    let runs = 0;
+    const result = await rows.update(1, async (old) => {
+      if (++runs === 1) await rows.put({ id: 1, slug: "a", n: 10 }, { independent: true });
+      return { id: 1, slug: "a", n: (old?.n ?? 0) + 1 };
+    });
+    expect(result?.n).toBe(11);
+  });
+});

@@ -1,0 +1,186 @@
+/** Bursts of transactions. The clock moves only when a test moves it. */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { setImmediate as tick } from "node:timers/promises";
+import { expect, test } from "vitest";
+import type { BitcaskOptions } from "../../src/index.js";
+import { Bench } from "../behaviour/bench-store.js";
+
+const times = <T>(length: number, run: (index: number) => Promise<T>): Promise<T[]> =>
+  Promise.all(Array.from({ length }, (_, index) => run(index)));
+const never = () => new Promise<never>(() => {});
+const NEVER_RAN = { outcome: "not-applied", message: expect.stringContaining("too many calls") };
+
+async function open(options?: BitcaskOptions) {
+  const bench = new Bench();
+  const raw = await bench.open(options);
+  const { clock } = bench;
+  const sleep = (ms: number) => new Promise<void>((resolve) => clock.schedule(ms, resolve));
+  /** Moves the clock until `work` has settled. */
+  async function finish<T>(work: Promise<T>, stepMs = 10): Promise<T> {
+    let isDone = false;
+    work.catch(() => {}).finally(() => (isDone = true));
+    for (await tick(); !isDone; await tick()) clock.advance(stepMs);
+    return work;
+  }
+  return { raw, db: raw.view<number>({ values: "json" }), clock, sleep, finish };
+}
+
+test.each([false, true])(
+  "a burst outlasts the default deadline, with few calls running (readOnly: %s)",
+  async (readOnly) => {
+    const { db, clock, finish } = await open();
+    const started: number[] = [];
+    let [running, most] = [0, 0];
+    const burst = times(2_000, (index) =>
+      db.transaction(
+        async (tx) => {
+          started.push(index);
+          most = Math.max(most, ++running);
+          await tx.get("k");
+          clock.advance(5);
+          running -= 1;
+        },
+        { readOnly },
+      ),
+    );
+    await finish(burst);
+    expect(clock.monotonicMs()).toBeGreaterThanOrEqual(10_000);
+    expect(started).toEqual(started.map((_, index) => index));
+    expect(most).toBeLessThanOrEqual(128);
+  },
+);
+
+test("the time that the program takes to make its calls is not charged to the first ones", async () => {
+  const { db, clock, finish } = await open();
+  let nowMs = clock.monotonicMs();
+  const real = clock.monotonicMs.bind(clock);
+  // No timer fires during a loop that never yields.
+  clock.monotonicMs = () => Math.max(nowMs, real());
+  const burst = times(1_000, (index) => {
+    nowMs += 10;
+    return db.transaction(async (tx) => tx.put(`k${index}`, (await tx.get("k")) ?? 1));
+  });
+  await finish(burst, 100);
+  expect(await db.get("k0")).toBe(1);
+});
+
+test.each([false, true])("callbacks can wait for all others (readOnly: %s)", async (readOnly) => {
+  const { db, finish } = await open();
+  let arrived = 0;
+  let release: () => void;
+  const barrier = new Promise<void>((resolve) => (release = resolve));
+  const meet = async (tx: { get(key: string): Promise<unknown> }) => {
+    if (++arrived === 1_000) release();
+    await barrier;
+    await tx.get("k");
+  };
+  await finish(times(1_000, () => db.transaction(meet, { readOnly })));
+  expect(arrived).toBe(1_000);
+});
+
+test("callbacks that hang do not delay the others for long", async () => {
+  const { db, clock, finish } = await open();
+  const hung = times(300, () => db.transaction(never).catch(({ code }) => code));
+  const startMs = clock.monotonicMs();
+  await finish(db.transaction((tx) => tx.put("k", 1)));
+  expect(clock.monotonicMs() - startMs).toBeLessThan(500);
+  expect(new Set(await finish(hung, 100))).toEqual(new Set(["BITCASK_TIMEOUT"]));
+});
+
+test("callbacks that share a slow resource are not all started", async () => {
+  const { db, sleep, finish } = await open();
+  let queue = Promise.resolve();
+  const use = () => (queue = queue.then(() => sleep(5)));
+  await finish(
+    times(1_500, () => db.transaction(use)),
+    5,
+  );
+});
+
+test("callbacks can await independent transactions, with no timer", async () => {
+  const { db } = await open();
+  const add = (index: number) =>
+    db.transaction((tx) => tx.put(`k${index}`, 1), { independent: true });
+  await times(500, (index) => db.transaction(() => add(index)));
+  expect(db.stats().keys).toBe(500);
+});
+
+test("slow callbacks on a hot key all commit", async () => {
+  const { db, sleep, finish } = await open();
+  const burst = times(200, () =>
+    db.transaction(async (tx) => {
+      const count = (await tx.get("hot")) ?? 0;
+      await sleep(100);
+      tx.put("hot", count + 1);
+    }),
+  );
+  await finish(burst, 20);
+  expect(await db.get("hot")).toBe(200);
+});
+
+test("read-only transactions wait when their snapshots reach the store's limit", async () => {
+  const { raw, db, sleep, finish } = await open();
+  const others = Array.from({ length: 4_090 }, () => raw.snapshot());
+  await finish(
+    times(30, () => db.transaction(() => sleep(2_000), { readOnly: true })),
+    50,
+  );
+  for (const one of others) one.release();
+});
+
+test("an explicit deadline and a signal cover the wait, and the callback never runs", async () => {
+  const { db, finish } = await open();
+  const hung = times(1_000, () => db.transaction(never).catch(() => {}));
+  const stop = new AbortController();
+  let runs = 0;
+  const late = db.transaction(() => ++runs, { timeoutMs: 15 });
+  const aborted = db.transaction(() => ++runs, { signal: stop.signal });
+  stop.abort();
+  await expect(aborted).rejects.toMatchObject({ code: "BITCASK_ABORTED", ...NEVER_RAN });
+  await expect(finish(late)).rejects.toMatchObject({ code: "BITCASK_TIMEOUT", ...NEVER_RAN });
+  await finish(hung, 100);
+  expect(runs).toBe(0);
+});
+
+test("a call beyond the queue's limit is refused at once", async () => {
+  const { db } = await open({ maxQueuedWrites: 100 });
+  const burst = times(100, () => db.transaction(() => 1));
+  await expect(db.transaction(() => 1)).rejects.toMatchObject({
+    code: "BITCASK_OVERLOADED",
+    ...NEVER_RAN,
+  });
+  await burst;
+});
+
+test("a waiting callback keeps its caller's context, and close() waits for it", async () => {
+  const { raw, db } = await open();
+  const context = new AsyncLocalStorage<number>();
+  const burst = times(300, (index) =>
+    context.run(index, () => db.transaction(() => context.getStore())),
+  );
+  await raw.close();
+  expect(await burst).toEqual(Array.from({ length: 300 }, (_, index) => index));
+});
+
+test("a callback cannot wait for close(), and the store stays open", async () => {
+  const { raw, db, finish } = await open();
+  await expect(finish(db.transaction(async () => void (await raw.close())))).rejects.toMatchObject({
+    code: "BITCASK_TRANSACTION_MISUSED",
+    message: expect.stringContaining("close()"),
+  });
+  await db.put("k", 1);
+});
+
+test("a callback can begin close(), which then follows its commit", async () => {
+  const { raw, db, sleep, finish } = await open();
+  let closing: Promise<void> | undefined;
+  await finish(
+    db.transaction(async (tx) => {
+      closing = raw.close();
+      await sleep(1_000);
+      tx.put("k", 1);
+    }),
+  );
+  await closing;
+  await expect(db.get("k")).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
+});

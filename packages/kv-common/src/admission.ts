@@ -1,0 +1,256 @@
+/**
+ * Lets a bounded number of calls run, while the others wait in order, so that the deadlines of a
+ * burst do not all run at once.
+ *
+ * A call may wait for anything, even for a call that is behind it. One that stays idle is therefore
+ * parked: it gives up its slot, and takes one again before it continues. It is not parked while
+ * older calls finish, since it then probably waits for a resource that more calls would only flood.
+ */
+
+import { ChurnSet, type Timers } from "@titan/platform";
+import { classifyError } from "./api/errors.js";
+
+/** The most calls that one store or client queues by default. */
+export const MAX_WAITING_CALLS: number = 2 ** 20;
+
+/** While calls wait, the running ones are inspected at this interval. */
+const TICK_MS = 10;
+/** Calls that need no I/O are admitted for this long before timers and sockets get their turn. */
+const SLICE_MS = 2 * TICK_MS;
+/** A late tick shows that this process was blocked, which does not count as a stalled queue. */
+const LONGEST_TICK_MS = 100;
+/** The limit rises while calls take less than a share of the timeout between these two. */
+const TARGET_SHARE = { least: 0.05, most: 0.25 };
+/** Calls with a long deadline give up their slots if none has finished for this share of the timeout. */
+const LONG_SHARE = 0.2;
+/** These errors do not show that the store works. */
+const NO_PROGRESS = ["timeout", "unavailable", "overloaded", "aborted", "closed"];
+
+/** The slots for transactions, except for the most. */
+export const TRANSACTION_SLOTS = { first: 64, least: 16 } as const;
+
+export interface AdmissionOptions {
+  readonly clock: Timers;
+  /** The default deadline of a call. The queue has stalled if it does not move for this long. */
+  readonly timeoutMs: number;
+  /** The limit starts at `first`. It rises while calls finish quickly, and falls otherwise. */
+  readonly slots: Readonly<Record<"first" | "least" | "most", number>>;
+  /** Whether calls can finish without returning to the event loop. */
+  readonly isLocal?: boolean | undefined;
+}
+
+export interface Applicant {
+  /** Whether it waits for something other than the store. */
+  readonly isIdle: boolean;
+  /** Whether its deadline is longer than the default. */
+  readonly isLong: boolean;
+  /** Called when its wait for a slot is over. */
+  onSlot(): void;
+  /** Called while it waits for its first slot in a queue that has stalled. */
+  onStall(): void;
+}
+
+export class Ticket {
+  /** A "free" call runs without a slot, and needs none again. */
+  state: "queued" | "running" | "parked" | "returning" | "free" | "ended" = "queued";
+  wasIdle = false;
+
+  /** @param sinceMs when it last began to wait or to run */
+  constructor(
+    readonly applicant: Applicant,
+    readonly number: number,
+    public sinceMs: number,
+  ) {}
+}
+
+/** A first-in, first-out set. One iterator serves all calls, as a new one would pass all removed items. */
+class Line {
+  readonly tickets = new Set<Ticket>();
+  #cursor: Iterator<Ticket, undefined> | undefined;
+
+  shift(): Ticket | undefined {
+    if (this.tickets.size === 0) return undefined;
+    this.#cursor ??= this.tickets.values();
+    const first = this.#cursor.next().value as Ticket;
+    this.tickets.delete(first);
+    return first;
+  }
+}
+
+export class Admission {
+  readonly #options: AdmissionOptions;
+  readonly #running = new ChurnSet<Ticket>();
+  readonly #returning = new Line();
+  readonly #queued = new Line();
+  #limit: number;
+  #issued = 0;
+  #fastestMs = Number.POSITIVE_INFINITY;
+  /** The number of the oldest call that has finished since the last tick. */
+  #oldestFinished = Number.POSITIVE_INFINITY;
+  #quietMs = 0;
+  #tickedMs = 0;
+  #cancelTick: (() => void) | undefined;
+  /** The time of the last call that was queued, until the program yields. */
+  #arrivedMs: number | undefined;
+  /** The total time that the program has spent queueing calls, during which none could proceed. */
+  blockedMs = 0;
+  /** The number of the last call that had to wait. */
+  lastQueued = 0;
+  /** When a call last finished in a way that shows that the store works. */
+  movedMs = Number.NEGATIVE_INFINITY;
+  /** The error of the last call that did not, unless the queue has moved since. */
+  failure: unknown;
+
+  constructor(options: AdmissionOptions) {
+    this.#options = options;
+    this.#limit = options.slots.first;
+  }
+
+  get waiting(): number {
+    return this.#queued.tickets.size + this.#returning.tickets.size;
+  }
+
+  /** The ticket is "running" or "queued". It must be passed to `leave` in the end. */
+  enter(applicant: Applicant, nowMs: number): Ticket {
+    const ticket = new Ticket(applicant, ++this.#issued, nowMs);
+    if (this.#isFree) {
+      this.#run(ticket, nowMs);
+      return ticket;
+    }
+    if (this.#arrivedMs === undefined) void Promise.resolve().then(this.#onYield);
+    else this.blockedMs += nowMs - this.#arrivedMs;
+    this.#arrivedMs = nowMs;
+    this.lastQueued = ticket.number;
+    this.#join(this.#queued, ticket, nowMs);
+    return ticket;
+  }
+
+  /**
+   * Notes that a call is no longer idle.
+   * @param isAwaited whether others wait for this call, which then runs even beyond the limit
+   * @returns false if it has to wait for `onSlot`
+   */
+  resume(ticket: Ticket, isAwaited: boolean): boolean {
+    ticket.wasIdle = false;
+    if (ticket.state !== "parked") return ticket.state !== "returning";
+    const nowMs = this.#options.clock.monotonicMs();
+    if (isAwaited || this.#isFree) {
+      this.#run(ticket, nowMs);
+      return true;
+    }
+    ticket.state = "returning";
+    this.#join(this.#returning, ticket, nowMs);
+    return false;
+  }
+
+  /** Idempotent. @param error that of the store or of the call's deadline, if it failed */
+  leave(ticket: Ticket, error?: unknown): void {
+    const { state } = ticket;
+    if (state === "ended") return;
+    ticket.state = "ended";
+    if (state === "running") this.#running.delete(ticket);
+    if (state === "queued") this.#queued.tickets.delete(ticket);
+    else if (state === "returning") this.#returning.tickets.delete(ticket);
+    else this.#finished(ticket, state === "running", error);
+    if (this.#cancelTick !== undefined) this.#admit();
+    else if (this.#running.size === 0) this.#reset();
+  }
+
+  noteProgress(nowMs: number): void {
+    this.movedMs = nowMs;
+    this.#quietMs = 0;
+  }
+
+  get #isFree(): boolean {
+    return this.#running.size < this.#limit && this.waiting === 0;
+  }
+
+  #finished(ticket: Ticket, hadSlot: boolean, error: unknown): void {
+    const { clock, timeoutMs, slots } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const tookMs = nowMs - ticket.sinceMs;
+    const isFailure = error !== undefined && NO_PROGRESS.includes(classifyError(error).kind);
+    this.failure = isFailure ? error : undefined;
+    if (!isFailure) {
+      this.noteProgress(nowMs);
+      this.#oldestFinished = Math.min(this.#oldestFinished, ticket.number);
+    }
+    if (!hadSlot || this.#cancelTick === undefined) return;
+    // On a slow network, even the fastest call takes long, and fewer calls would not be faster.
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    const wantedMs = Math.max(2 * this.#fastestMs, TARGET_SHARE.least * timeoutMs);
+    const isQuick = tookMs <= Math.min(wantedMs, TARGET_SHARE.most * timeoutMs);
+    const limit = this.#limit + (isQuick && !isFailure ? 1 : -1);
+    this.#limit = Math.max(slots.least, Math.min(slots.most, limit));
+  }
+
+  /** The next burst may have much slower calls. */
+  #reset(): void {
+    this.#limit = this.#options.slots.first;
+    this.#fastestMs = Number.POSITIVE_INFINITY;
+  }
+
+  #run(ticket: Ticket, nowMs: number): void {
+    ticket.state = "running";
+    ticket.sinceMs = nowMs;
+    this.#running.add(ticket);
+  }
+
+  #join(line: Line, ticket: Ticket, nowMs: number): void {
+    line.tickets.add(ticket);
+    if (this.#cancelTick !== undefined) return;
+    this.#quietMs = 0;
+    this.#scheduleTick(nowMs);
+  }
+
+  #admit(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const isSliceOver = this.#options.isLocal === true && nowMs - this.#tickedMs > SLICE_MS;
+    while (!isSliceOver && this.#running.size < this.#limit) {
+      const ticket = this.#returning.shift() ?? this.#queued.shift();
+      if (ticket === undefined) break;
+      this.#run(ticket, nowMs);
+      ticket.applicant.onSlot();
+    }
+    if (this.waiting > 0) return;
+    this.#cancelTick?.();
+    this.#cancelTick = undefined;
+  }
+
+  #scheduleTick(nowMs: number): void {
+    this.#tickedMs = nowMs;
+    this.#oldestFinished = Number.POSITIVE_INFINITY;
+    this.#cancelTick = this.#options.clock.schedule(TICK_MS, this.#tick, true);
+  }
+
+  readonly #onYield = (): void => {
+    this.#arrivedMs = undefined;
+  };
+
+  readonly #tick = (): void => {
+    const { clock, timeoutMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#quietMs += Math.min(nowMs - this.#tickedMs, LONGEST_TICK_MS);
+    for (const ticket of this.#running.values()) this.#inspect(ticket, nowMs);
+    this.#scheduleTick(nowMs);
+    if (this.#quietMs >= timeoutMs) {
+      for (const { sinceMs, applicant, state } of this.#queued.tickets) {
+        if (nowMs - sinceMs < timeoutMs) break;
+        if (state === "queued") applicant.onStall();
+      }
+    }
+    this.#admit();
+  };
+
+  #inspect(ticket: Ticket, nowMs: number): void {
+    const { slots, timeoutMs } = this.#options;
+    const { isIdle, isLong } = ticket.applicant;
+    const isParked = isIdle && ticket.wasIdle && ticket.number < this.#oldestFinished;
+    const stuckMs = Math.min(this.#quietMs, nowMs - ticket.sinceMs);
+    ticket.wasIdle = isIdle;
+    if (!isParked && !(isLong && stuckMs >= LONG_SHARE * timeoutMs)) return;
+    ticket.state = isParked ? "parked" : "free";
+    this.#running.delete(ticket);
+    if (isParked) this.#limit = Math.min(slots.most, this.#limit + 1);
+  }
+}

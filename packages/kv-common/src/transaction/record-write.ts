@@ -1,0 +1,25 @@
+/**
+ * How a collection tells the runner which records a transaction writes. The packages are versioned
+ * separately, so this is a contract. A store or client that does not know the symbol ignores it.
+ */
+import type { TransactionOptions } from "./api.js";
+
+export const RECORD_WRITE: unique symbol = Symbol.for("titan.recordWrite");
+
+/** One call of a collection, which may take several transactions. */
+export interface RecordWrite {
+  /** Writes of one group may share a commit. */
+  readonly group: string;
+  /** The call starts after the earlier calls on any of these. */
+  readonly keys: readonly string[];
+  /** The approximate size of the records. */
+  readonly bytes: number;
+  /** Whether a commit completes the call, so that later calls need not wait until it is synced. */
+  readonly isOneStep: boolean;
+  /** Set by the runner. The collection ends it when the call is over. */
+  turn?: { readonly hasEnded: boolean; readonly hasFollowers: boolean; end(): void };
+}
+
+export interface RunOptions extends TransactionOptions {
+  readonly [RECORD_WRITE]?: RecordWrite | undefined;
+}
