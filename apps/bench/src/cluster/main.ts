@@ -7,6 +7,7 @@ import { describeEnvironment, ROOT, toCheckout } from "../checkout.js";
 import { chosen, createDataDirectory, positive, readFlags } from "../command.js";
 import { PAIRED_COLUMNS, table } from "../figures.js";
 import { Comparison } from "./comparison.js";
+import { bursts } from "./parts/bursts.js";
 import { client } from "./parts/client.js";
 import { collections } from "./parts/collections.js";
 import { command } from "./parts/command.js";
@@ -44,6 +45,10 @@ const PARTS = new Map<string, Part>([
   ["plain-http", plainHttp],
   ["transactions", transactions],
   ["collections", collections],
+  ["bursts-store", bursts("store", 100_000)],
+  ["bursts-shared", bursts("shared", 100_000)],
+  ["bursts", bursts("cluster", 5_000)],
+  ["bursts-processes", bursts("cluster", 5_000, 4)],
   ["read-only", readOnly],
   ["documents", documents],
   ["cost", cost],
