@@ -1,7 +1,7 @@
 /** Bursts of transactions and scans. See also the store's admission.test.ts. */
 import { RECORD_WRITE } from "@titan/kv-common";
 import { beforeEach, expect, test } from "vitest";
-import { type ClientOptions, TitanClient, type Transaction, type Transport } from "../src/index.js";
+import { TitanClient, type Transaction, type Transport } from "../src/index.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
 import { clusterMap } from "./fakes/cluster-map.js";
 
@@ -14,10 +14,9 @@ beforeEach(() => {
 const times = <T>(length: number, run: (index: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, index) => run(index)));
 
-function counting(options?: ClientOptions) {
+function counting() {
   const sent = { commits: 0 };
   const client = server.client({
-    ...options,
     interceptors: [
       (call, next) => {
         if (call.method === "commit") sent.commits += 1;
@@ -35,9 +34,9 @@ function counting(options?: ClientOptions) {
 }
 
 async function finish<T>(work: Promise<T>): Promise<T> {
-  let isDone = false;
-  work.catch(() => {}).finally(() => (isDone = true));
-  while (!isDone) await server.advance(500);
+  const state = { isDone: false };
+  void work.catch(() => {}).then(() => (state.isDone = true));
+  while (!state.isDone) await server.advance(500);
   return work;
 }
 

@@ -206,7 +206,8 @@ export class Admission {
   #admit(): void {
     const nowMs = this.#options.clock.monotonicMs();
     const isSliceOver = this.#options.isLocal === true && nowMs - this.#tickedMs > SLICE_MS;
-    while (!isSliceOver && this.#running.size < this.#limit) {
+    const limit = isSliceOver ? 0 : this.#limit;
+    while (this.#running.size < limit) {
       const ticket = this.#returning.shift() ?? this.#queued.shift();
       if (ticket === undefined) break;
       this.#run(ticket, nowMs);

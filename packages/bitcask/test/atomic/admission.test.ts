@@ -17,9 +17,9 @@ async function open(options?: BitcaskOptions) {
   const sleep = (ms: number) => new Promise<void>((resolve) => clock.schedule(ms, resolve));
   /** Moves the clock until `work` has settled. */
   async function finish<T>(work: Promise<T>, stepMs = 10): Promise<T> {
-    let isDone = false;
-    work.catch(() => {}).finally(() => (isDone = true));
-    for (await tick(); !isDone; await tick()) clock.advance(stepMs);
+    const state = { isDone: false };
+    void work.catch(() => {}).then(() => (state.isDone = true));
+    for (await tick(); !state.isDone; await tick()) clock.advance(stepMs);
     return work;
   }
   return { raw, db: raw.view<number>({ values: "json" }), clock, sleep, finish };

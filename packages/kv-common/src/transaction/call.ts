@@ -66,7 +66,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   readonly #shared: Writers;
   readonly #records: KeyTurns;
   readonly #write: RecordWrite | undefined;
-  readonly #reject: (error: unknown) => void;
+  #reject: ((error: unknown) => void) | undefined;
   readonly #maxAttempts: number;
   #attemptStartMs = 0;
   #current: Attempt<V, K, W, Read> | undefined;
@@ -87,14 +87,12 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     backend: TransactionBackend<Read>,
     coding: TransactionCoding<V, K, W>,
     options: RunOptions,
-    reject: (error: unknown) => void,
   ) {
     super(shared, lane.admission, options);
     this.backend = backend;
     this.coding = coding;
     this.isReadOnly = options.readOnly === true;
     this.#shared = shared;
-    this.#reject = reject;
     this.#maxAttempts = options.maxAttempts ?? Number.POSITIVE_INFINITY;
     this.mayGiveWay = options.maxAttempts === undefined;
     this.#records = lane.records;
@@ -110,7 +108,12 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     return this.backend.limits;
   }
 
-  async run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+  /** @param reject fails the call while its callback is still running */
+  async run<T>(
+    callback: ActiveTransactionCallback<T, V, K, W>,
+    reject: (error: unknown) => void,
+  ): Promise<T> {
+    this.#reject = reject;
     let settled: Settled<T>;
     let result: CommitResult;
     let failure: unknown;
@@ -165,7 +168,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     this.ended = { error };
     this.#release(error);
     if (this.#isCommitting) this.onEndInCommit?.(error);
-    else this.#reject(error);
+    else this.#reject?.(error);
   }
 
   /** Others wait for the holder of a turn, so it does not wait for a slot. */

@@ -1,6 +1,6 @@
 /** `transaction(fn, { readOnly: true })`: one run on a snapshot, with nothing to validate. */
 
-import { runCallback, sleep } from "@titan/platform";
+import { runCallback, type Settled, sleep } from "@titan/platform";
 import type { Admission } from "../admission.js";
 import { classifyError } from "../api/errors.js";
 import { AdmittedCall } from "./admitted-call.js";
@@ -58,6 +58,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   }
 
   async #runOnce<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+    let settled: Settled<T>;
     let failure: unknown;
     try {
       const slot = this.enter();
@@ -76,15 +77,16 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
       this.check();
       const attempt = new Attempt(this);
       this.#current = attempt;
-      const settled = await runCallback(this.#readers.owner, () => callback(attempt.tx), attempt);
+      settled = await runCallback(this.#readers.owner, () => callback(attempt.tx), attempt);
       if (attempt.failure !== undefined) throw attempt.failure.error;
-      return "error" in settled ? Promise.reject(settled.error as Error) : settled.value;
     } catch (error) {
       failure = error;
       throw error;
     } finally {
       if (this.ended === undefined) this.#release(failure);
     }
+    if ("error" in settled) throw settled.error;
+    return settled.value;
   }
 
   /** The snapshots of slow callbacks can reach the store's limit, so the call waits for one to end. */

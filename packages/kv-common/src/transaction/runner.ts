@@ -76,8 +76,8 @@ export class TransactionRunner {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       const lane = this.#laneFor("writes", callback, options ?? {});
-      new Call(this.#writers, lane, backend, coding, options ?? {}, reject)
-        .run(callback)
+      new Call(this.#writers, lane, backend, coding, options ?? {})
+        .run(callback, reject)
         .then(resolve, reject);
     });
   }

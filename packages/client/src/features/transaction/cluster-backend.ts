@@ -16,9 +16,10 @@ import type {
 import type { WriteOperation } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
 import { forMany } from "../../call/many.js";
-import { READ } from "../../call/retry-policies.js";
+import { isWithheld, READ } from "../../call/retry-policies.js";
 import type { Scanner } from "../../call/scanner.js";
 import { wholeMs } from "../../model/call-scope.js";
+import { isClientError } from "../../model/errors.js";
 import { NO_BYTES } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import type { CallOptions } from "../../model/requests.js";
@@ -92,7 +93,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
 
   /**
    * Without a pipeline, as in the fetch client, each get would be a request of its own.
-   * @returns `undefined` if the keys or their values do not fit one request
+   * @returns `undefined` if the keys or their values do not fit one request, or a gateway refuses it
    */
   async #readTogether(
     keys: readonly Uint8Array[],
@@ -103,7 +104,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
       const results = await readConsistently(view, keys, bounds);
       return results.map((result, at) => toRead(keys[at] as Uint8Array, result));
     } catch (error) {
-      if (isSizeError(error)) return undefined;
+      if (isSizeError(error) || (isClientError(error) && isWithheld(error))) return undefined;
       throw error;
     }
   }

@@ -80,8 +80,7 @@ export class CommitQueue {
   ): Promise<CommitResult> {
     const commit = new Commit(sender, request, call);
     const nameOf = ({ key }: KeyRead): string => `${sender.keyspace}\u0100${toLatin1(key)}`;
-    const mayWait = call.mayGiveWay === true && this.#requests >= BUSY_REQUESTS;
-    while (mayWait && this.#writers.size > 0) {
+    while (call.mayGiveWay === true && this.#requests >= BUSY_REQUESTS) {
       const read = request.reads.find((one) => this.#writers.has(nameOf(one)));
       if (read === undefined) break;
       const other = (this.#writers.get(nameOf(read)) as Commit).result.catch(() => undefined);
