@@ -5,12 +5,6 @@ const SHORT_SERVICE_LIST = {
   test: "buf curl finds the services by reflection",
   corrected: "Reflection's list left out services that the port serves.",
 };
-const IGNORED_VALUE = {
-  file: "packages/client/test/conditions.test.ts",
-  test: "a result of the client stands for its revision, even after its value was changed",
-  corrected:
-    "The value of a condition was ignored beside its revision, although the call did not write it.",
-};
 
 /**
  * Tests of a release that expect a wrong result, and so are not run against today's build. `test` is
@@ -20,7 +14,6 @@ const IGNORED_VALUE = {
  */
 export const EXCLUSIONS = {
   "9eb556e5": [
-    IGNORED_VALUE,
     SHORT_SERVICE_LIST,
     {
       file: "apps/cli/test/cluster-commands.test.ts",
@@ -125,7 +118,6 @@ export const EXCLUSIONS = {
       corrected:
         "With the default options in Node.js, a write failed when a routine event lost its answer.",
     },
-    IGNORED_VALUE,
     SHORT_SERVICE_LIST,
     {
       file: "apps/cli/test/import-command.test.ts",
@@ -135,6 +127,21 @@ export const EXCLUSIONS = {
     },
   ],
   "2d6265e2": [
+    {
+      file: "packages/client/test/conditions.test.ts",
+      test: "a result of the client stands for its revision when it is written back",
+      corrected: "An edited entry failed as a condition, which broke programs for 9c69d673.",
+    },
+    ...[
+      "sends groups, and keeps times to live",
+      "counts a group without an answer as unknown",
+      "begins within a group",
+      "does not claim that a refused group stored nothing",
+    ].map((test) => ({
+      file: "apps/cli/test/import-command.test.ts",
+      test,
+      corrected: "Keys that were imported in a group shared a revision, so watchers skipped them.",
+    })),
     {
       file: "apps/node/test/http/watch.long.test.ts",
       test: "an event has no character that a line reader could take for a line break",
