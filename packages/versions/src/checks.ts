@@ -46,11 +46,11 @@ export function refusePromise<T>(callback: string, result: T): T {
   throw new TypeError(`${callback} returned a promise; pass a function that is not async`);
 }
 
-export function warnOnce(message: string): void {
+export function warnOnce(message: string, type = "TitanOptionWarning"): void {
   if (warnings.has(message) || warnings.size >= MAX_WARNINGS) return;
   warnings.add(message);
   if (typeof globalThis.process?.emitWarning === "function") {
-    process.emitWarning(message, "TitanOptionWarning");
+    process.emitWarning(message, type);
   } else {
     // oxlint-disable-next-line no-console -- Browsers have no other channel for warnings.
     console.warn(message);

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ORSet, PNCounter } from "../src/index.js";
 import { checkProperty } from "./check-property.js";
 
@@ -56,4 +56,93 @@ test("wrong arguments are refused", () => {
   expect(() => PNCounter.add(undefined, "1" as never)).toThrow(TypeError);
   for (const wrong of [5, null, ORSet.empty(), { shares: [["a", 1, "2"]] }])
     expect(() => PNCounter.value(wrong as never)).toThrow(/must be a PNCounter/);
+});
+
+let nowMs = 1_000;
+/** Each random function stands for a process. */
+const newProcess = (writer: string) => ({
+  writer,
+  now: () => ++nowMs,
+  random: () => Math.random(),
+});
+
+function afterRestarts(start: PNCounter | undefined, count: number, writer: string): PNCounter {
+  let counter = start ?? PNCounter.empty();
+  for (let at = 0; at < count; at++)
+    counter = stored(PNCounter.add(counter, 1, newProcess(writer)));
+  return counter;
+}
+
+function captureWarnings(): string[] {
+  const warnings: string[] = [];
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation((text) => {
+    warnings.push(String(text));
+  });
+  onTestFinished(() => warn.mockRestore());
+  return warnings;
+}
+
+test("a named writer does not enlarge it with each process, also beside concurrent changes", () => {
+  const warnings = captureWarnings();
+  const longLived = newProcess("a");
+  let counter = PNCounter.empty();
+  for (let round = 0; round < 100; round++) {
+    const writers = [newProcess("a"), newProcess("a"), longLived, newProcess("a/b")];
+    counter = writers.map((one) => stored(PNCounter.add(counter, 1, one))).reduce(PNCounter.merge);
+  }
+  expect(PNCounter.value(counter)).toBe(400);
+  expect(counter.shares.length).toBeLessThan(75);
+  expect(warnings).toEqual([]);
+});
+
+test("a named writer's change of a stale or empty copy counts", () => {
+  captureWarnings();
+  const stale = afterRestarts(undefined, 5, "stale");
+  const current = afterRestarts(stale, 95, "stale");
+  for (const copy of [stale, undefined]) {
+    const changed = PNCounter.add(copy, 1_000, newProcess("stale"));
+    expect(PNCounter.value(PNCounter.merge(current, changed))).toBe(1_100);
+  }
+});
+
+test("a change that stays unmerged counts, or else the merge warns", () => {
+  const warnings = captureWarnings();
+  const outcomes = [0, 16, 31, 32, 33, 34, 70].map((restarts) => {
+    const writer = `late-${restarts}`;
+    const start = afterRestarts(undefined, 40, writer);
+    const unmerged = afterRestarts(start, 1, writer);
+    const merged = PNCounter.merge(afterRestarts(start, restarts, writer), unmerged);
+    if (PNCounter.value(merged) === 41 + restarts) return "counted";
+    return warnings.some((text) => text.includes(`"${writer}"`)) ? "warned" : "lost";
+  });
+  expect(outcomes).toEqual([...Array(5).fill("counted"), "warned", "warned"]);
+});
+
+test("merges of named writers agree in any order, and after a merge by an earlier release", () => {
+  captureWarnings();
+  const start = afterRestarts(undefined, 40, "order");
+  const [a, b, c] = [1, 3, 50].map((count) => afterRestarts(start, count, "order"));
+  const { merge } = PNCounter;
+  expect(merge(merge(a!, b!), c!)).toEqual(merge(a!, merge(c!, b!)));
+  const union = new Map([...a!.shares, ...b!.shares].map((share) => [share[0], share]));
+  const shares = [...union.values()].sort(([x], [y]) => (x < y ? -1 : 1));
+  expect(PNCounter.value({ shares })).toBe(44);
+});
+
+test("a writer's name is checked", () => {
+  expect(() => PNCounter.add(undefined, 1, { writer: 3 as never })).toThrow(TypeError);
+  for (const writer of ["", "x".repeat(65)])
+    expect(() => PNCounter.add(undefined, 1, { writer })).toThrow(RangeError);
+});
+
+test("a large counter or set warns once, long before it cannot be stored", () => {
+  const warnings = captureWarnings();
+  const names = Array.from({ length: 4_097 }, (_, at) => String(10_000 + at));
+  const counter = { shares: names.map((name) => [name, 1, 1] as const) };
+  expect(PNCounter.value(PNCounter.add(PNCounter.add(counter)))).toBe(4_099);
+  ORSet.add(ORSet.add({ items: [], removed: names.map((name) => [name, 1] as const) }, "a"), "b");
+  expect(warnings).toEqual([
+    expect.stringContaining("`writer`"),
+    expect.stringContaining("prune()"),
+  ]);
 });

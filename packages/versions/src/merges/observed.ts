@@ -3,7 +3,7 @@
  * tags that it observed. A version vector cannot replace those tombstones, because a client may
  * read a state that lacks its own earlier change.
  */
-import { wrongType } from "../checks.js";
+import { warnOnce, wrongType } from "../checks.js";
 import { type ChangeOptions, currentTime } from "./tag.js";
 import {
   isChained,
@@ -19,6 +19,9 @@ export interface Observed<T> {
   readonly items: readonly (readonly [tag: string, item: T])[];
   readonly removed: readonly (readonly [tag: string, removedAtMs: number])[];
 }
+
+/** About 200 kB, a fifth of the default limit of a value. */
+const WARNING_TOMBSTONES = 4_096;
 
 function byTag([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number {
   return a < b ? -1 : Number(a > b);
@@ -74,7 +77,14 @@ export function removeItems<T>(
     if (matches(item)) removed.push([tag, time]);
     else items.push([tag, item]);
   }
-  return compact(items, removed.sort(byTag));
+  const result = compact(items, removed.sort(byTag));
+  if (result.removed.length > WARNING_TOMBSTONES) {
+    warnOnce(
+      `an ORSet or ORMap has over ${WARNING_TOMBSTONES} tombstones, and grows until it is too large to store; drop old ones with prune()`,
+      "TitanValueWarning",
+    );
+  }
+  return result;
 }
 
 /** @param key is equal for exactly the items that `matches` accepts */

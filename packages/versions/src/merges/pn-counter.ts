@@ -1,8 +1,13 @@
-import { wrongType } from "../checks.js";
-import { type ChangeOptions, checkOptions, createTag, TIME_DIGITS } from "./tag.js";
-
-/** A sequence of changes in which each has seen the one before: its name, length and sum. */
-type Share = readonly [name: string, changes: number, sum: number];
+import { warnOnce, wrongType } from "../checks.js";
+import { type ChangeOptions, checkOptions, createTag, OPTIONS, TIME_DIGITS } from "./tag.js";
+import {
+  newTotal,
+  nextName,
+  openShares,
+  type Share,
+  totalOf,
+  withoutReplaced,
+} from "./writer-shares.js";
 
 /** A counter that goes up and down. Concurrent changes all count, and each only once. */
 export interface PNCounter {
@@ -10,6 +15,18 @@ export interface PNCounter {
   readonly shares: readonly Share[];
 }
 
+interface CounterOptions extends ChangeOptions {
+  /**
+   * A name that this writer keeps across restarts, such as `worker-3`, so that the counter does not
+   * grow with each process. It has 1 to 64 characters. All readers need release 0.4.0 or later.
+   */
+  readonly writer?: string | undefined;
+}
+
+const COUNTER_OPTIONS = [...OPTIONS, "writer"];
+const MAX_WRITER_LENGTH = 64;
+/** At least 80 kB. The default limit of a value is 1 MiB. */
+const WARNING_SHARES = 4_096;
 const MAX_REMEMBERED = 65_536;
 const DEFAULT_SOURCE = {};
 
@@ -33,12 +50,18 @@ function isShare(share: unknown): boolean {
 function sharesOf(name: string, counter: PNCounter | undefined): readonly Share[] {
   if (counter === undefined) return [];
   const shares: unknown = counter?.shares;
-  if (Array.isArray(shares) && shares.every(isShare)) return counter.shares;
+  if (Array.isArray(shares) && shares.every(isShare)) return withoutReplaced(counter.shares);
   throw wrongType(name, "a PNCounter", counter, "start with PNCounter.add(undefined, amount)");
 }
 
-function totalOf(shares: readonly Share[]): bigint {
-  return shares.reduce((total, [, , sum]) => total + BigInt(sum), 0n);
+function writerOf(options: CounterOptions | undefined): string | undefined {
+  const writer = options?.writer;
+  if (writer === undefined) return undefined;
+  if (typeof writer !== "string") throw wrongType("writer", "a string", writer);
+  if (writer.length >= 1 && writer.length <= MAX_WRITER_LENGTH) return writer;
+  throw new RangeError(
+    `writer must have 1 to ${MAX_WRITER_LENGTH} characters, not ${writer.length}`,
+  );
 }
 
 const isSafe = (value: bigint): boolean => Number.isSafeInteger(Number(value));
@@ -49,7 +72,16 @@ function combine(shares: readonly Share[]): PNCounter {
     const [, changes = -1, sum = 0] = latest.get(share[0]) ?? [];
     if (share[1] > changes || (share[1] === changes && share[2] > sum)) latest.set(share[0], share);
   }
-  return { shares: [...latest.values()].sort(([a], [b]) => (a < b ? -1 : 1)) };
+  return { shares: withoutReplaced([...latest.values()].sort(([a], [b]) => (a < b ? -1 : 1))) };
+}
+
+function newName(
+  writer: string | undefined,
+  shares: readonly Share[],
+  options?: ChangeOptions,
+): string {
+  if (writer !== undefined) return nextName(writer, shares, options);
+  return createTag(undefined, options).slice(TIME_DIGITS);
 }
 
 /** Functions on counters. They never modify their arguments, and treat `undefined` as zero. */
@@ -57,8 +89,9 @@ export const PNCounter = {
   empty: (): PNCounter => ({ shares: [] }),
 
   /** A negative amount subtracts. @throws RangeError if the value would leave ±(2^53 - 1) */
-  add: (counter: PNCounter | undefined, amount = 1, options?: ChangeOptions): PNCounter => {
-    checkOptions(options, "PNCounter.add()");
+  add: (counter: PNCounter | undefined, amount = 1, options?: CounterOptions): PNCounter => {
+    checkOptions(options, "PNCounter.add()", COUNTER_OPTIONS);
+    const writer = writerOf(options);
     const shares = sharesOf("counter", counter);
     if (typeof amount !== "number") throw wrongType("amount", "a number", amount);
     if (!Number.isSafeInteger(amount)) {
@@ -71,16 +104,24 @@ export const PNCounter = {
     }
     if (amount === 0) return { shares };
     const lengths = lengthsOf(options?.random ?? DEFAULT_SOURCE);
-    const [name, changes, sum] = shares.find(
+    const [name, changes, sum] = openShares(writer, shares).find(
       (share) => lengths.get(share[0]) === share[1] && Number.isSafeInteger(share[2] + amount),
-    ) ?? [createTag(undefined, options).slice(TIME_DIGITS), 0, 0];
+    ) ?? [newName(writer, shares, options), 0, 0];
     lengths.delete(name);
     lengths.set(name, changes + 1);
     for (const oldest of lengths.keys()) {
       if (lengths.size <= MAX_REMEMBERED) break;
       lengths.delete(oldest);
     }
-    return combine([...shares, [name, changes + 1, sum + amount]]);
+    if (shares.length > WARNING_SHARES) {
+      warnOnce(
+        `a PNCounter has over ${WARNING_SHARES} entries, and grows with each writer until it is too large to store; ` +
+          "copy its value to a new key, and pass one of a few stable names as the option `writer`",
+        "TitanValueWarning",
+      );
+    }
+    const totals = writer === undefined ? [] : newTotal(writer, shares);
+    return combine([...shares, ...totals, [name, changes + 1, sum + amount]]);
   },
 
   /** @throws RangeError if concurrent changes have taken it beyond ±(2^53 - 1) */

@@ -18,7 +18,7 @@ export interface ChangeOptions {
   readonly keepTombstones?: boolean;
 }
 
-const OPTIONS: readonly string[] = ["now", "random", "keepTombstones"];
+export const OPTIONS: readonly string[] = ["now", "random", "keepTombstones"];
 const RADIX = 36;
 export const TIME_DIGITS = 9;
 const RANDOM_DIGITS = 6;
@@ -33,9 +33,13 @@ function toDigits(value: number, length: number): string {
 }
 
 /** Unknown options only warn, because earlier releases ignored them. */
-export function checkOptions(options: ChangeOptions | undefined, call: string): void {
+export function checkOptions(
+  options: ChangeOptions | undefined,
+  call: string,
+  names: readonly string[] = OPTIONS,
+): void {
   if (options === undefined || options === null) return;
-  const valid = OPTIONS.join(", ");
+  const valid = names.join(", ");
   if (typeof options === "number") {
     // This is the index if the function is a callback of `reduce`, which has always worked.
     warnOnce(`${call} ignores a number in place of its options; valid options are ${valid}`);
@@ -51,7 +55,7 @@ export function checkOptions(options: ChangeOptions | undefined, call: string): 
     throw wrongType("keepTombstones", "true or false", keepTombstones);
   }
   for (const name in options) {
-    if (OPTIONS.includes(name) || Reflect.get(options, name) === undefined) continue;
+    if (names.includes(name) || Reflect.get(options, name) === undefined) continue;
     warnOnce(`${call} ignores the option "${name}"; valid options are ${valid}`);
   }
 }
@@ -81,4 +85,13 @@ export function createTag(previous: string | undefined, options?: ChangeOptions)
   const random = options?.random ?? secureRandom;
   const time = toDigits(Math.max(currentTime(options), earliest), TIME_DIGITS);
   return time + drawDigits(random) + drawDigits(random);
+}
+
+/** FNV-1a with 64 bits. */
+export function hashOf(text: string): bigint {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of new TextEncoder().encode(JSON.stringify(text))) {
+    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  }
+  return hash;
 }

@@ -10,7 +10,7 @@
  *
  * All rules only ever remove more as tombstones are added, which keeps merging associative.
  */
-import { type ChangeOptions, createTag, TAG_LENGTH, TIME_DIGITS } from "./tag.js";
+import { type ChangeOptions, createTag, hashOf, TAG_LENGTH, TIME_DIGITS } from "./tag.js";
 
 export type Tombstone = readonly [tag: string, removedAtMs: number];
 
@@ -47,15 +47,6 @@ export function toStored(tombstone: Tombstone): Tombstone {
   return isChained(tag) && time < CHAIN_TIME_OFFSET ? [tag, time + CHAIN_TIME_OFFSET] : tombstone;
 }
 
-/** FNV-1a with 64 bits. */
-function hashOf(key: string): string {
-  let hash = 0xcbf29ce484222325n;
-  for (const byte of new TextEncoder().encode(JSON.stringify(key))) {
-    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
-  }
-  return hash.toString(36);
-}
-
 /**
  * Creates the tag of an assignment to `key`, which sorts after `lastItem`.
  * @param removed sorted, and including the items that the assignment replaces
@@ -68,7 +59,7 @@ export function nextTag(
 ): string {
   const isPlain = options?.keepTombstones === true || removed.length < PLAIN_TOMBSTONES;
   if (isPlain) return createTag(lastItem, options);
-  const hash = hashOf(key);
+  const hash = hashOf(key).toString(36);
   const tags = removed.map(([tag]) => tag).filter((tag) => keyOf(tag) === hash);
   const lastRemoved = tags.at(-1) ?? "";
   const fresh = createTag(lastRemoved > (lastItem ?? "") ? lastRemoved : lastItem, options);
