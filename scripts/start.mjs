@@ -26,8 +26,10 @@ const defaults = [
   ...(process.env.TITAN_API_ADDR === "" ? [] : ["--api"]),
 ];
 
-// In a session of its own, so that a Ctrl-C reaches it through us alone. The IPC channel tells it when
-// we are gone, so that it never outlives this terminal.
+// In a session of its own, so that a Ctrl-C reaches it through us alone. On Windows, such a process has
+// no console to print to, so there it shares ours. The IPC channel tells it when we are gone, so that
+// it never outlives this terminal.
+const isWindows = process.platform === "win32";
 const cluster = spawn(
   process.execPath,
   [
@@ -36,13 +38,19 @@ const cluster = spawn(
     ...defaults,
     ...process.argv.slice(2),
   ],
-  { cwd: ROOT, detached: true, stdio: ["ignore", "inherit", "inherit", "ipc"] },
+  { cwd: ROOT, detached: !isWindows, stdio: ["ignore", "inherit", "inherit", "ipc"] },
 );
-stop = (signal) => cluster.kill(signal);
-// Until it reports, the process may have no handler for SIGHUP.
-cluster.once("message", () => {
-  reload = () => cluster.kill("SIGHUP");
-});
+if (isWindows) {
+  // A signal would kill it at once. The console sends it Ctrl-C and the hangup itself, and another
+  // request would force its nodes to exit.
+  stop = (signal) => signal === "SIGTERM" && cluster.connected && cluster.disconnect();
+} else {
+  stop = (signal) => cluster.kill(signal);
+  // Until it reports, the process may have no handler for SIGHUP.
+  cluster.once("message", () => {
+    reload = () => cluster.kill("SIGHUP");
+  });
+}
 cluster.once("error", (error) => {
   console.error(`titan-node could not be started: ${error.message}`);
   process.exit(1);

@@ -58,10 +58,18 @@ export class DevCluster {
       void process?.serving.then(() => process.child.kill("SIGHUP"));
   }
 
-  stop(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): void {
+  /** A node shuts down when its IPC channel closes. On Windows, any signal would kill it at once. */
+  stop(): void {
     this.#isStopping = true;
-    for (const { process } of this.#members) process?.child.kill(signal);
+    for (const { process } of this.#members) {
+      if (process?.child.connected) process.child.disconnect();
+    }
     this.#endIfNoneRuns();
+  }
+
+  kill(): void {
+    for (const { process } of this.#members) process?.child.kill("SIGKILL");
+    this.stop();
   }
 
   /** Runs a node as a process of its own, which ends when this one does. */
@@ -74,8 +82,10 @@ export class DevCluster {
       env: sharedEnvironment(process.env),
       stdio: ["ignore", "pipe", "pipe", "ipc"],
     });
-    for (const stream of [child.stdout, child.stderr])
-      stream?.setEncoding("utf8").on("data", print);
+    const outputEnds = [child.stdout, child.stderr].map(
+      (stream) =>
+        new Promise((end) => stream?.setEncoding("utf8").on("data", print).once("close", end)),
+    );
     const serving = new Promise<void>((resolve) => {
       child.on("message", (message: { readonly type?: unknown }) => {
         if (message.type === "listening") resolve();
@@ -86,8 +96,10 @@ export class DevCluster {
         print(`${error.message}\n`);
         resolve({ code: 1, signal: null });
       });
-      // At "exit" its last output would still be unread.
-      child.once("close", (code, signal) => resolve({ code, signal }));
+      // Its last output is still unread at "exit", and Node.js emits no "close" after a disconnect.
+      child.once("exit", (code, signal) => {
+        void Promise.all(outputEnds).then(() => resolve({ code, signal }));
+      });
     }).then((ending) => {
       member.process = undefined;
       this.#onEnded(member, ending);

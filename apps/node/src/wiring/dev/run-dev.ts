@@ -102,7 +102,7 @@ async function run(
       cluster.stop();
     } else if (nowMs - askedAtMs >= SAME_REQUEST_MS) {
       isForced = true;
-      cluster.stop("SIGKILL");
+      cluster.kill();
     }
   };
   io.onSignal(stop);
