@@ -258,21 +258,9 @@ importers:
 
   apps/cli:
     dependencies:
-      '@aws-sdk/credential-provider-http':
-        specifier: ^3.973.4
-        version: 3.973.4
-      '@aws-sdk/credential-provider-ini':
-        specifier: ^3.974.4
-        version: 3.974.4
-      '@aws-sdk/credential-provider-web-identity':
-        specifier: ^3.973.4
-        version: 3.973.4
       '@peculiar/x509':
         specifier: ^3.1.0
         version: 3.1.0(@peculiar/asn1-schema@3.1.1(asn1js@4.1.0))(asn1js@4.1.0)
-      '@smithy/credential-provider-imds':
-        specifier: ^4.6.0
-        version: 4.6.0
       csv-parse:
         specifier: ^7.0.3
         version: 7.0.3
@@ -412,6 +400,9 @@ importers:
       nice-grpc:
         specifier: ^2.1.18
         version: 2.1.18
+      nice-grpc-common:
+        specifier: ^2.0.4
+        version: 2.0.4
       nice-grpc-error-details:
         specifier: ^0.2.12
         version: 0.2.12
@@ -723,19 +714,6 @@ importers:
       vitest:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
-    optionalDependencies:
-      '@aws-sdk/credential-provider-http':
-        specifier: ^3.973.4
-        version: 3.973.4
-      '@aws-sdk/credential-provider-ini':
-        specifier: ^3.974.4
-        version: 3.974.4
-      '@aws-sdk/credential-provider-web-identity':
-        specifier: ^3.973.4
-        version: 3.973.4
-      '@smithy/credential-provider-imds':
-        specifier: ^4.6.0
-        version: 4.6.0
 
   packages/collections:
     devDependencies:

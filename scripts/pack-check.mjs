@@ -14,14 +14,14 @@ import { pack } from "./published.mjs";
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
   "@titan/bitcask": 2_670_000,
-  "@titan/cli": 2_100_000,
-  "@titan/client": 3_230_000,
+  "@titan/cli": 2_450_000,
+  "@titan/client": 3_650_000,
   "@titan/collections": 260_000,
-  "@titan/node": 8_310_000,
+  "@titan/node": 8_370_000,
   "@titan/proto": 1_485_000,
   "@titan/raft": 1_900_000,
   "@titan/ring": 104_000,
-  "@titan/versions": 90_000,
+  "@titan/versions": 100_000,
 };
 const PRIVATE = /\b(from|require|import)\s*\(?\s*["']@titan\/(backup|kv-common|platform|testkit)\b/;
 

@@ -83,8 +83,7 @@ async function prepare(event) {
   if (isRoot || manifest.dependencies !== undefined) installIntoDist(names);
   if (isRoot) forwardAll(manifest);
   else rmSync(join("dist", "node_modules", manifest.name), { recursive: true, force: true });
-  for (const field of ["dependencies", "optionalDependencies", "devDependencies", "scripts"])
-    delete manifest[field];
+  for (const field of ["dependencies", "devDependencies", "scripts"]) delete manifest[field];
   write("package.json", JSON.stringify(manifest, undefined, 2));
 }
 

@@ -2,8 +2,8 @@
  * Build options for a command's program: one CommonJS file that includes its dependencies, which
  * `loadProgram` of `@titan/platform/code-cache` runs. Their licences are written beside it.
  */
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { licenseNotices } from "./license-notices.js";
 
 /** The part of esbuild's plugin API that is used here. */
 interface Build {
@@ -11,10 +11,6 @@ interface Build {
   onEnd(callback: (result: { metafile?: { inputs: object } | undefined }) => void): void;
   onLoad(options: { filter: RegExp }, callback: () => { contents: string }): void;
 }
-
-const PACKAGE_FOLDER = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/;
-const LEGAL_FILE = /^(licen[cs]e|notice|third-party)/i;
-const COPYRIGHT_HEADER = /^\/\/ Copyright.*(?:\n\/\/.*)*/m;
 
 /**
  * Defines `import.meta.url` in CommonJS output. tsup's shim does not escape the path, so it fails in
@@ -59,30 +55,9 @@ function setup(build: Build): void {
   build.initialOptions.metafile = true;
   build.onEnd(({ metafile }) => {
     const inputs = Object.keys(metafile?.inputs ?? {});
-    const folders = new Set(inputs.flatMap((path) => PACKAGE_FOLDER.exec(path) ?? []));
     // Both programs include @titan/proto, which includes protobuf.js.
-    const notices = [...folders, "../../packages/proto"]
-      .map((folder) => noticeOf(folder, inputs))
-      .toSorted();
+    const notices = licenseNotices("program.cjs", inputs, ["../../packages/proto"]);
     mkdirSync("dist", { recursive: true });
-    const text = ["program.cjs includes these packages.", ...notices].join(
-      `\n\n${"=".repeat(72)}\n`,
-    );
-    writeFileSync("dist/THIRD-PARTY-LICENSES", `${text}\n`);
+    writeFileSync("dist/THIRD-PARTY-LICENSES", notices);
   });
-}
-
-/** A package without a licence file has its notices at the top of its source files. */
-function noticeOf(folder: string, inputs: readonly string[]): string {
-  const read = (name: string): string => readFileSync(join(folder, name), "utf8").trim();
-  const { name, version, license } = JSON.parse(read("package.json")) as Record<string, string>;
-  const files = readdirSync(folder).filter((file) => LEGAL_FILE.test(file));
-  const notices =
-    files.length > 0
-      ? files.map(read)
-      : inputs
-          .filter((path) => path.startsWith(`${folder}/`))
-          .flatMap((path) => COPYRIGHT_HEADER.exec(readFileSync(path, "utf8")) ?? []);
-  if (notices.length === 0) throw new Error(`${name} is bundled, but has no licence notice`);
-  return [`${name} ${version} (${license})`, ...new Set(notices)].join("\n\n");
 }

@@ -1,7 +1,26 @@
-import { rmSync } from "node:fs";
-import { defineConfig } from "tsup";
+import { cpSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { defineConfig, type Options } from "tsup";
 import { defineModuleUrl, programBundle } from "../../scripts/program-bundle.js";
 import manifest from "./package.json" with { type: "json" };
+
+/**
+ * Copies the licences of what the SDK has bundled. AWS's providers stay a file of their own, so that
+ * a command reads them only if it needs them.
+ */
+const sdkFiles: NonNullable<Options["esbuildPlugins"]>[number] = {
+  name: "sdk-files",
+  setup(build) {
+    build.onResolve({ filter: /^\.\/(aws-providers|nice-grpc)\.cjs$/ }, ({ path, resolveDir }) => {
+      const external = path.includes("aws");
+      const files = [`${path}.LICENSE.txt`, ...(external ? [path] : [])];
+      for (const file of files) cpSync(join(resolveDir, file), join("dist", file));
+      return external ? { path, external } : undefined;
+    });
+  },
+};
+
+const program = programBundle("src/process.ts", Object.keys(manifest.dependencies));
 
 export default defineConfig(({ clean }) => {
   // The builds run in parallel, so neither may clean up by itself.
@@ -12,6 +31,6 @@ export default defineConfig(({ clean }) => {
       format: ["cjs"],
       esbuildOptions: defineModuleUrl,
     },
-    programBundle("src/process.ts", Object.keys(manifest.dependencies)),
+    { ...program, esbuildPlugins: [...program.esbuildPlugins, sdkFiles] },
   ];
 });

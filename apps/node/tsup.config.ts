@@ -2,6 +2,7 @@ import { rmSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { defineConfig } from "tsup";
 import { compact, sharedCommonJs } from "../../scripts/compact-output.js";
+import { NICE_GRPC, niceGrpcBundle } from "../../scripts/dependency-bundle.js";
 import { defineModuleUrl, programBundle } from "../../scripts/program-bundle.js";
 import { logSites } from "./log-sites.config.js";
 
@@ -19,7 +20,8 @@ export default defineConfig(({ clean }) => {
       removeNodeProtocol: false,
       // The console finds its files through `import.meta.url`.
       esbuildOptions: defineModuleUrl,
-      esbuildPlugins: [compact, sharedCommonJs],
+      noExternal: [NICE_GRPC],
+      esbuildPlugins: [niceGrpcBundle(), compact, sharedCommonJs],
     },
     { entry: ["src/main.ts"], format: ["cjs"], esbuildOptions: defineModuleUrl },
     {

@@ -1,5 +1,6 @@
 import { defineConfig, type Options } from "tsup";
 import { sharedCommonJs } from "../../scripts/compact-output.js";
+import { dependencyBundle, NICE_GRPC, niceGrpcBundle } from "../../scripts/dependency-bundle.js";
 import { portableBundle } from "./scripts/portable-bundle.js";
 
 const forNode: Options = {
@@ -16,10 +17,18 @@ const forNode: Options = {
   clean: ["!fetch/**"],
   // Deno resolves built-in modules only with their prefix.
   removeNodeProtocol: false,
-  // tsup would bundle these, since they are optional dependencies.
-  external: [/^@(aws-sdk|smithy)\//],
+  noExternal: [NICE_GRPC],
   publicDir: "static",
   esbuildPlugins: [
+    niceGrpcBundle(),
+    dependencyBundle({
+      filter: /^@(aws-sdk|smithy)\//,
+      source: 'export * from "../backup/src/storage/aws-providers.ts";',
+      outfile: "dist/aws-providers.cjs",
+      minify: true,
+      // The warning is about AWS's later releases, which do not replace this copy.
+      define: { "process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED": '"true"' },
+    }),
     sharedCommonJs,
     {
       // The file needs a real `require`, so ES modules import its copy instead of including it.

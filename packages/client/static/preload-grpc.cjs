@@ -8,7 +8,7 @@ try {
 } catch {
   globalThis.require = (name) => process.getBuiltinModule(name);
   try {
-    require("nice-grpc");
+    require("@grpc/grpc-js");
     require("nice-grpc-error-details");
   } finally {
     delete globalThis.require;

@@ -5,7 +5,7 @@
 
 import { readFile } from "node:fs/promises";
 import { globalAgent } from "node:https";
-import { posixCode, reasonOf } from "@titan/platform";
+import { reasonOf } from "@titan/platform";
 import { BackupError, io, unusable } from "../model/errors.js";
 import { RequestFailure } from "./s3-http.js";
 import { type Credentials, NO_CREDENTIALS, type S3Settings } from "./s3-settings.js";
@@ -62,6 +62,7 @@ export class S3Credentials {
 
   async #load(ca: string | undefined): Promise<Credentials> {
     const { identity, region } = this.#settings;
+    if (identity.kind === "keys") return identity;
     const timeout = REQUEST_TIMEOUT_MS;
     const limits = { requestTimeout: timeout, throwOnRequestTimeout: true };
     // The global agent's options include the proxy of NODE_USE_ENV_PROXY.
@@ -70,34 +71,26 @@ export class S3Credentials {
     // A missing region, or the mode "auto", would be looked up in instance metadata.
     const parentClientConfig = { region, requestHandler };
     const clientConfig = { requestHandler, maxAttempts: 1, defaultsMode: "standard" } as const;
-    // Bundlers accept a missing package only if it is imported inside a `try`.
     try {
+      const providers = await import("./aws-providers.js");
       switch (identity.kind) {
-        case "keys":
-          return identity;
         case "role": {
-          const { fromWebToken } = await import("@aws-sdk/credential-provider-web-identity");
           // Kubernetes replaces the token in this file regularly.
           const action = `read AWS_WEB_IDENTITY_TOKEN_FILE (${identity.tokenFile})`;
           const token = await io(action, () => readFile(identity.tokenFile, "utf8"));
           this.#identityToken = token.trim();
           const sts = { ...clientConfig, region, endpoint: identity.endpoint.href };
           const options = { ...identity, webIdentityToken: token.trim(), clientConfig: sts };
-          return await fromWebToken(options)();
+          return await providers.fromWebToken(options)();
         }
         case "profile": {
-          const { fromIni } = await import("@aws-sdk/credential-provider-ini");
           const options = { ...identity, clientConfig, parentClientConfig, ignoreCache: true };
-          return await fromIni(options)();
+          return await providers.fromIni(options)();
         }
-        case "container": {
-          const { fromHttp } = await import("@aws-sdk/credential-provider-http");
-          return await fromHttp({ ...identity, timeout, maxRetries: 0 })();
-        }
-        case "instance": {
-          const { fromInstanceMetadata } = await import("@smithy/credential-provider-imds");
-          return await fromInstanceMetadata({ timeout: 2000 })();
-        }
+        case "container":
+          return await providers.fromHttp({ ...identity, timeout, maxRetries: 0 })();
+        case "instance":
+          return await providers.fromInstanceMetadata({ timeout: 2000 })();
       }
     } catch (error) {
       throw error instanceof BackupError ? error : this.#failureOf(error as ProviderError);
@@ -108,8 +101,6 @@ export class S3Credentials {
     const { kind } = this.#settings.identity;
     const [reason = ""] = reasonOf(error).split("\n");
     const problem = `getting the ${kind}'s credentials failed: ${reason}`;
-    if (posixCode(error)?.endsWith("MODULE_NOT_FOUND"))
-      return unusable(`${problem}; install @titan/client with its optional dependencies`);
     if (kind === "profile" && error.name === "CredentialsProviderError") {
       if (reason.includes("sso login")) return unusable(problem);
       if (this.#current === undefined) return unusable(`${NO_CREDENTIALS} (${problem})`);

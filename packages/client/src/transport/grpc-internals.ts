@@ -48,7 +48,7 @@ export function keepAliveWhileDraining(channel: Channel): void {
   hasWarned = true;
   process.emitWarning(
     "this version of @grpc/grpc-js is not supported: calls in flight may fail when a server " +
-      "restarts; make nice-grpc use the version that @titan/client depends on",
+      "restarts; install the version that @titan/client depends on, without an override",
     "TitanGrpcWarning",
   );
 }

@@ -5,14 +5,18 @@
  */
 import { EventEmitter } from "node:events";
 import type { ServerHttp2Stream } from "node:http2";
-import { createRequire } from "node:module";
-import * as ownGrpc from "@grpc/grpc-js";
-import * as ownCalls from "@grpc/grpc-js/build/src/server-interceptors.js";
+import {
+  type ConnectionInjector,
+  Server,
+  ServerCredentials,
+  type ServerInterceptingCallInterface,
+} from "@grpc/grpc-js";
+import { BaseServerInterceptingCall } from "@grpc/grpc-js/build/src/server-interceptors.js";
 import { allowPingsWhileDraining } from "@titan/platform";
-import { ChannelCredentials, type Server as NiceServer } from "nice-grpc";
+import type { Server as NiceServer } from "nice-grpc";
 import { NodeError } from "../../model/node-error.js";
 
-export type BaseCall = ownGrpc.ServerInterceptingCallInterface;
+export type BaseCall = ServerInterceptingCallInterface;
 export type SentStatus = Parameters<BaseCall["sendStatus"]>[0];
 
 interface Decoder {
@@ -76,7 +80,6 @@ export function checkInternals(): void {
   const stream = Object.assign(new EventEmitter(), { pause: () => undefined });
   let cause: unknown;
   try {
-    const { BaseServerInterceptingCall } = inUse(ownCalls, "/build/src/server-interceptors.js");
     const call = new BaseServerInterceptingCall(stream as never, {}, null, {} as never, {});
     const seen: unknown[] = [];
     const internals: CallInternals = new CallInternals(call, {
@@ -92,15 +95,8 @@ export function checkInternals(): void {
   }
   const message =
     "the installed @grpc/grpc-js is not supported, so the memory of calls cannot be bounded: " +
-    "make nice-grpc use the version that @titan/node depends on (npm dedupe, or an override)";
+    "install the version that @titan/node depends on, without an override";
   throw new NodeError("NODE_CONFIG_INVALID", message, { cause });
-}
-
-/** A module of the grpc-js that nice-grpc uses, which an installer may have made a second copy. */
-function inUse<Module>(own: Module, path: string): Module {
-  if (ChannelCredentials === ownGrpc.ChannelCredentials) return own;
-  const niceGrpc = createRequire(import.meta.url).resolve("nice-grpc");
-  return createRequire(niceGrpc)(`@grpc/grpc-js${path}`) as Module;
 }
 
 /**
@@ -110,22 +106,18 @@ function inUse<Module>(own: Module, path: string): Module {
  * are no alternative: they cannot serve plaintext on the same port, or tell a client why its
  * certificate is refused.
  */
-export async function startWithoutPort(
-  server: NiceServer,
-): Promise<() => ownGrpc.ConnectionInjector> {
-  const { Server, ServerCredentials } = inUse(ownGrpc, "");
+export async function startWithoutPort(server: NiceServer): Promise<() => ConnectionInjector> {
   // eslint-disable-next-line typescript/unbound-method -- it is only put back
   const { bindAsync } = Server.prototype;
-  const servers: ownGrpc.Server[] = [];
-  Server.prototype.bindAsync = function (this: ownGrpc.Server, _address, _credentials, onBound) {
+  const servers: Server[] = [];
+  Server.prototype.bindAsync = function (this: Server, _address, _credentials, onBound) {
     servers.push(this);
     onBound(null, 0);
   };
   const started = server.listen("ipv4:none");
   Server.prototype.bindAsync = bindAsync;
   await started;
-  return () =>
-    (servers[0] as ownGrpc.Server).createConnectionInjector(ServerCredentials.createInsecure());
+  return () => (servers[0] as Server).createConnectionInjector(ServerCredentials.createInsecure());
 }
 
 /** The system's message within that of grpc-js: "No address added … errors: [listen …]". */

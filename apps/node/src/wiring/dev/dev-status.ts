@@ -1,7 +1,8 @@
 /** The status of a local cluster, in one line. */
 
 import { ClusterServiceDefinition, type GetStatusResponse } from "@titan/proto";
-import { ClientError, createClient, Status } from "nice-grpc";
+import { createClient } from "nice-grpc";
+import { ClientError, Status } from "nice-grpc-common";
 import { openNodeChannel } from "../../cluster/join/cluster-dialer.js";
 import type { NodeTls } from "../../security/tls/node-tls.js";
 
