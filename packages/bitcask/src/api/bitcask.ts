@@ -10,6 +10,7 @@ import {
   lenientOptions,
   MERGE_OPTIONS,
   PUT_OPTIONS,
+  toArray,
   toExpiry,
   toOnDamage,
   toSyncMode,
@@ -184,7 +185,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     try {
       const store = this.#writable();
       checkOptions(options, WRITE_OPTIONS, "batch()");
-      const records = batchRecords(store, operations);
+      const records = batchRecords(store, toArray(operations, "batch()", "operations"));
       if (hasLimits(options)) return writeRecords(this.#changes.begin().state, records, options);
       const sync = toSyncMode(options, store.options.sync);
       return records.length === 0 ? Promise.resolve() : store.queue.batch(records, sync);
@@ -240,13 +241,14 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   ): Promise<(Uint8Array | undefined)[]> {
     try {
       const { reader, options: limits } = this.#readable();
-      for (const key of keys) checkKey(key, limits.maxKeyBytes);
+      const list = toArray(keys, "getMany()", "keys");
+      for (const key of list) checkKey(key, limits.maxKeyBytes);
       const onDamage = toOnDamage(options);
       if (options?.consistent !== true)
-        return this.#limit(options, () => reader.getMany(keys, onDamage));
+        return this.#limit(options, () => reader.getMany(list, onDamage));
       const view = new FrozenView(this.#store);
       try {
-        return this.#limit(options, () => reader.at(view).getMany(keys, onDamage));
+        return this.#limit(options, () => reader.at(view).getMany(list, onDamage));
       } finally {
         // All lookups are done, and reads under way pin their files.
         view.release();

@@ -1,4 +1,5 @@
 import type { CallOptions, KeyValueStore } from "@titan/kv-common";
+import { toArray } from "../engine/call-arguments.js";
 import type { MergeResult } from "../engine/merge/merge.js";
 import type { Coding } from "../model/coding.js";
 import type { Key, StoredEntry } from "../model/entries.js";
@@ -96,7 +97,7 @@ export abstract class TypedApi<
 
   /** Applies all operations in order, or none; see {@link Bitcask.batch}. */
   async batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void> {
-    const encoded = operations.map((one) =>
+    const encoded = toArray(operations, "batch()", "operations").map((one) =>
       one.type === "put" ? { ...one, value: this.#coding.encodeForQueue(one.value) } : one,
     );
     await this.#bytes.batch(encoded, options);

@@ -6,7 +6,7 @@ import {
   SKIPPED,
   skippingErrors,
 } from "@titan/kv-common";
-import { lenientOptions } from "../engine/call-arguments.js";
+import { lenientOptions, toArray } from "../engine/call-arguments.js";
 import { callAborted } from "../engine/call-deadline.js";
 import type { EncodedRow } from "../engine/read/scan.js";
 import { accessToSnapshot, type ReadAccess, type Snapshot } from "../engine/read/snapshot.js";
@@ -209,10 +209,11 @@ class TypedReads<V, K extends Key> {
     options?: ReadOptions & DecodeOptions,
   ): Promise<(V | undefined)[]> {
     const decode = skippingErrors<RawEntry, V>(this.#toValue, options?.onError);
-    const values = await this.#source.getMany(keys, rawOptions(options));
+    const list = toArray(keys, "getMany()", "keys");
+    const values = await this.#source.getMany(list, rawOptions(options));
     return values.map((value, index) => {
       if (value === undefined) return undefined;
-      const key = keys[index] as Key;
+      const key = list[index] as Key;
       if (options?.onError === undefined) return this.#coding.value(value, key);
       const decoded = decode({ key: toBytes(key, "key"), value });
       return decoded === SKIPPED ? undefined : decoded;

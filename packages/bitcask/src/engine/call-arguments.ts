@@ -144,6 +144,16 @@ export function checkDuration(ms: number | undefined, name: string): void {
   throw new RangeError(`${name} must be a positive integer: ${ms}`);
 }
 
+/**
+ * Reads any iterable once. A string is refused, since its characters would count as items.
+ * @throws TypeError
+ */
+export function toArray<T>(list: Iterable<T>, call: string, items: string): readonly T[] {
+  if (Array.isArray(list)) return list as readonly T[];
+  if (typeof list === "object" && list?.[Symbol.iterator] !== undefined) return [...list];
+  throw new TypeError(`${call} requires an array of ${items}`);
+}
+
 /** @throws TypeError unless `list` is left out or an array */
 export function toList<T>(list: readonly T[] | undefined, name: string): readonly T[] {
   if (list === undefined) return [];

@@ -2,6 +2,7 @@
  * A storage adapter for Keyv: the contract of Keyv 5, which Keyv 6 takes through its own bridge.
  * The class imports nothing from Keyv, so it works with either version.
  */
+
 import { EventEmitter } from "node:events";
 import { continuingScan, type RawEntry } from "@titan/kv-common";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
@@ -9,6 +10,7 @@ import { reasonOf } from "@titan/platform";
 import { pinDirectory } from "../api/adapter-directory.js";
 import type { Bitcask } from "../api/bitcask.js";
 import { Clears, deleteKeys } from "../api/delete-keys.js";
+import { toArray } from "../engine/call-arguments.js";
 import { partlyDeleted } from "../engine/write/range-deletion.js";
 import { asBuffer } from "../model/bytes.js";
 import type { ViewOptions } from "../model/coding.js";
@@ -114,11 +116,12 @@ export class KeyvBitcask extends EventEmitter {
 
   /** Reads all keys as of one moment. */
   async getMany(keys: readonly string[]): Promise<Array<string | undefined>> {
-    const access = await this.#opened(keys);
+    const list = toArray(keys, "getMany()", "keys");
+    const access = await this.#opened(list);
     const { store } = access;
-    if (!("isRaw" in store)) return Promise.all(keys.map((key) => this.#read(access, key)));
-    const values = await store.getMany(keys.map((key) => this.#namespaces.storedKey(key)));
-    return keys.map((key, index) => text(values[index]) ?? this.#legacyValue(access, key));
+    if (!("isRaw" in store)) return Promise.all(list.map((key) => this.#read(access, key)));
+    const values = await store.getMany(list.map((key) => this.#namespaces.storedKey(key)));
+    return list.map((key, index) => text(values[index]) ?? this.#legacyValue(access, key));
   }
 
   /**
@@ -146,7 +149,8 @@ export class KeyvBitcask extends EventEmitter {
    * @returns true for each entry
    */
   async setMany(entries: readonly KeyvBitcaskEntry[]): Promise<boolean[]> {
-    const stored = entries.map((entry) => ({
+    const list = toArray(entries, "setMany()", "entries");
+    const stored = list.map((entry) => ({
       ...entry,
       key: this.#namespaces.storedKey(entry.key),
     }));
@@ -154,16 +158,16 @@ export class KeyvBitcask extends EventEmitter {
     const marker = this.#namespaces.markerFor(stored);
     if (this.#clears.pending) await this.#clears.pending;
     const access = await this.#opened(
-      entries.map(({ key }) => key),
+      list.map(({ key }) => key),
       marker?.key,
     );
     if (marker && access.getSync(marker.key) === undefined)
       operations.push({ type: "put", ...marker });
-    for (const { key } of entries) {
+    for (const { key } of list) {
       if (this.#legacyValue(access, key) !== undefined) operations.push({ type: "delete", key });
     }
     await access.store.batch(operations);
-    return entries.map(() => true);
+    return list.map(() => true);
   }
 
   /** @returns whether the key existed */
@@ -173,10 +177,11 @@ export class KeyvBitcask extends EventEmitter {
 
   /** @returns whether any of the keys existed */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
-    const stored = keys.map((key) => this.#namespaces.storedKey(key));
+    const list = toArray(keys, "deleteMany()", "keys");
+    const stored = list.map((key) => this.#namespaces.storedKey(key));
     if (this.#clears.pending) await this.#clears.pending;
-    const access = await this.#opened(keys);
-    const legacy = keys.filter((key) => this.#legacyValue(access, key) !== undefined);
+    const access = await this.#opened(list);
+    const legacy = list.filter((key) => this.#legacyValue(access, key) !== undefined);
     const results = await Promise.allSettled(
       [...legacy, ...stored].map((key) => access.store.delete(key)),
     );
@@ -195,9 +200,10 @@ export class KeyvBitcask extends EventEmitter {
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
-    const access = await this.#opened(keys);
+    const list = toArray(keys, "hasMany()", "keys");
+    const access = await this.#opened(list);
     return Promise.all(
-      keys.map(async (key) => {
+      list.map(async (key) => {
         const isLegacy = this.#legacyValue(access, key) !== undefined;
         return isLegacy || access.store.has(this.#namespaces.storedKey(key));
       }),

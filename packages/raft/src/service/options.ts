@@ -163,7 +163,10 @@ export function resolveOptions<State, Command, Result>(
 function resolveAddress({ nodeId, peers, join, address, listen }: AnyOptions): string {
   if (listen !== undefined) toHostPort(listen, 1, "listen");
   if (peers !== undefined) {
-    must(isRecord(peers), 'peers must be an object such as { 1: "10.0.0.1:7101" }');
+    must(
+      isRecord(peers) && !(Symbol.iterator in peers),
+      'peers must be an object such as { 1: "10.0.0.1:7101" }',
+    );
     must(nodeId in peers, `peers must include this member, node ${nodeId}; a new member uses join`);
     for (const [id, one] of Object.entries(peers)) {
       must(/^[1-9]\d*$/.test(id), `the keys of peers must be node IDs from 1, not "${id}"`);

@@ -3,7 +3,7 @@ import { checkKey } from "../../model/bytes.js";
 import type { KeyedEntry } from "../../model/entries.js";
 import { rejection } from "../../model/errors.js";
 import type { ReadOptions, ScanOptions } from "../../model/options.js";
-import { lenientOptions, toOnDamage } from "../call-arguments.js";
+import { lenientOptions, toArray, toOnDamage } from "../call-arguments.js";
 import { limitWait } from "../call-deadline.js";
 import type { Store } from "../store.js";
 import type { RecordReader } from "./record-reader.js";
@@ -89,10 +89,11 @@ export class Snapshot {
   ): Promise<(Uint8Array | undefined)[]> {
     try {
       this.#store.assertReadable();
-      for (const key of keys) checkKey(key, this.#store.options.maxKeyBytes);
+      const list = toArray(keys, "getMany()", "keys");
+      for (const key of list) checkKey(key, this.#store.options.maxKeyBytes);
       const onDamage = toOnDamage(options);
       return limitWait(this.#store.options.clock, options, () =>
-        this.#reader.getMany(keys, onDamage),
+        this.#reader.getMany(list, onDamage),
       );
     } catch (error) {
       return rejection(error);
