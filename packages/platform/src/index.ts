@@ -18,6 +18,7 @@ export {
 export { parseGoBoolean, parseGoDuration, splitGoFlag } from "./go-flags.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
 export { isRecord } from "./is-record.js";
+export { withLineFeeds } from "./line-ends.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export {
   endOfCallback,

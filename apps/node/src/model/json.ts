@@ -1,6 +1,7 @@
 /** JSON in the calls between nodes and in the files of a data directory. */
 
 import { crc32 } from "node:zlib";
+import { withLineFeeds } from "@titan/platform";
 import type { z } from "zod";
 import { KvError } from "./kv/kv-error.js";
 
@@ -39,7 +40,8 @@ export function withChecksum(json: Uint8Array): Buffer {
 }
 
 /** A file without a checksum, from an older release, is returned as it is. @throws on a mismatch */
-export function withoutChecksum(file: Buffer): Buffer {
+export function withoutChecksum(stored: Buffer): Buffer {
+  const file = withLineFeeds(stored);
   const head = HEAD.exec(file.toString("latin1", 0, MAX_HEAD_BYTES));
   if (head === null) return file;
   const json = Buffer.concat([Buffer.from("{"), file.subarray(head[0].length)]);

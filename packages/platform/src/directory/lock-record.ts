@@ -3,6 +3,7 @@
  * are not known are left alone, so releases can read each other's locks.
  */
 import { crc32 } from "node:zlib";
+import { withLineFeeds } from "../line-ends.js";
 import type { DirectoryHolder } from "../ports.js";
 
 export interface LockRecord extends DirectoryHolder {
@@ -18,7 +19,7 @@ export function encodeRecord(record: LockRecord, isChecked: boolean): Buffer {
 
 /** `undefined` when the bytes name no holder, or are not as they were written. */
 export function decodeRecord(bytes: Uint8Array, isChecked: boolean): LockRecord | undefined {
-  const [text = "", checksum, ...rest] = Buffer.from(bytes).toString("utf8").split("\n");
+  const [text = "", checksum, ...rest] = withLineFeeds(bytes).toString("utf8").split("\n");
   // A flipped bit could turn the holder into a process that is taken for dead.
   if (isChecked && (checksum !== checksumOf(text) || rest.join("") !== "")) return undefined;
   let parsed: unknown;

@@ -52,3 +52,14 @@ test("a field of the wrong kind is refused even with a sound checksum", () => {
     );
   }
 });
+
+test.each([
+  ["CRLF", "", "\r\n"],
+  ["CR", "", "\r"],
+  ["CRLF and a byte order mark", "\uFEFF", "\r\n"],
+])("a manifest that was saved with %s is read", (_, mark, end) => {
+  const text = mark + encodeManifest(manifest).toString().replaceAll("\n", end);
+  expect(decodeManifest(Buffer.from(text), "m")).toEqual(manifest);
+  const changed = Buffer.from(text.replace('"generation": ', '"generation": 1'));
+  expect(() => decodeManifest(changed, "m")).toThrow("its checksum does not match");
+});

@@ -9,7 +9,7 @@
  * ```
  */
 import { crc32 } from "node:zlib";
-import { isRecord } from "@titan/platform";
+import { isRecord, withLineFeeds } from "@titan/platform";
 import { type BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { ExpiryCorrection, TimeRecord } from "../../model/time/time-record.js";
 import { isReadable, MANIFEST_VERSIONS, newerFormat } from "./format-versions.js";
@@ -82,7 +82,8 @@ export function encodeManifest(manifest: Manifest): Buffer {
 }
 
 /** @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
-export function decodeManifest(bytes: Buffer, file: string): Manifest {
+export function decodeManifest(stored: Buffer, file: string): Manifest {
+  const bytes = withLineFeeds(stored);
   const text = bytes.toString("latin1");
   const match = /^TITAN-BITCASK (\d{1,9}) ([0-9a-f]{8})\n/.exec(text);
   if (match === null) throw corrupt(file, "its first line is not a manifest header");
@@ -102,7 +103,12 @@ export function decodeManifest(bytes: Buffer, file: string): Manifest {
 export type ManifestTime = Pick<Manifest, "time" | "expiryCorrections">;
 
 /** The time in a manifest that has one bad byte; `undefined` when it cannot be read any more. */
-export function salvageTime(bytes: Buffer): ManifestTime | undefined {
+export function salvageTime(stored: Buffer): ManifestTime | undefined {
+  // The bad byte may be a carriage return, so the file is tried as it is first.
+  return timeIn(stored) ?? timeIn(withLineFeeds(stored));
+}
+
+function timeIn(bytes: Buffer): ManifestTime | undefined {
   const bodyAt = `TITAN-BITCASK ${MANIFEST_VERSIONS.newest} 00000000\n`.length;
   const body = Buffer.from(bytes.subarray(bodyAt));
   mendOneByte(body, Number.parseInt(bytes.toString("latin1", bodyAt - 9, bodyAt), 16));
