@@ -34,3 +34,9 @@ export function posixCode(error: unknown): string | undefined {
   if (typeof error !== "object" || error === null || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;
 }
+
+/** Whether a call failed before it began, because no file can be opened. */
+export function isOutOfDescriptors(error: unknown): boolean {
+  const code = posixCode(error);
+  return code === "EMFILE" || code === "ENFILE";
+}

@@ -1,5 +1,12 @@
 export { NONCE_BYTES, seal, TAG_BYTES, unseal } from "./aes-gcm.js";
-export { isBytes, isError, isRangeError, posixCode, reasonOf } from "./any-realm.js";
+export {
+  isBytes,
+  isError,
+  isOutOfDescriptors,
+  isRangeError,
+  posixCode,
+  reasonOf,
+} from "./any-realm.js";
 export { type BackoffBounds, backoffMs, equalJitterMs, fullJitterMs } from "./backoff.js";
 export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import type { AddressInfo, Server, Socket } from "node:net";
 import { reasonOf } from "@titan/platform";
+import { clientConnections } from "../model/client-connections.js";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import { hostOf, splitAddress } from "../model/settings/host-port.js";
@@ -20,6 +21,8 @@ interface ListenerOptions {
   /** What the log calls one of its connections. */
   readonly label: string;
   readonly maxConnections: number;
+  /** Connections that it may take from the reserve of descriptors, once clients have all others. */
+  readonly reservedConnections?: number;
   readonly logger: Logger;
 }
 
@@ -36,7 +39,9 @@ export class HttpListener<Open extends Connection = Connection> {
 
   /** @returns `HOST:PORT` with the actual port @throws NodeError `NODE_ADDRESS` */
   async listen(address: string): Promise<string> {
-    const { flag, label, logger } = this.#options;
+    const { flag, label, logger, reservedConnections: extra } = this.#options;
+    const admission = { extra, makeRoom: () => this.#closeOldestIdle() };
+    this.server.on("connection", (socket: Socket) => clientConnections.admit(socket, admission));
     const { host, port } = splitAddress(address);
     await once(this.server.listen(port, hostOf(address)), "listening").catch((cause: unknown) => {
       const message = `cannot listen on ${address}: ${reasonOf(cause)}. Choose another ${flag}`;
@@ -48,7 +53,9 @@ export class HttpListener<Open extends Connection = Connection> {
 
   /** Tracks a connection until it closes. @returns false if its key is taken or there is no room */
   admit(connection: Open, key: Socket | string = connection.socket): boolean {
-    if (this.connections.has(key) || !this.#makeRoom()) return false;
+    if (this.connections.has(key)) return false;
+    const isFull = this.connections.size >= this.#options.maxConnections;
+    if (isFull && !this.#closeOldestIdle()) return false;
     this.connections.set(key, connection);
     connection.socket.once("close", () => {
       if (this.connections.get(key) === connection) this.connections.delete(key);
@@ -71,8 +78,7 @@ export class HttpListener<Open extends Connection = Connection> {
   }
 
   /** The oldest connection that is not serving makes room, so that none can lock others out. */
-  #makeRoom(): boolean {
-    if (this.connections.size < this.#options.maxConnections) return true;
+  #closeOldestIdle(): boolean {
     for (const [key, { socket, isServing }] of this.connections) {
       if (isServing === true) continue;
       this.connections.delete(key);

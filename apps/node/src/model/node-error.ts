@@ -65,6 +65,7 @@ const HINTS: ReadonlyMap<string, readonly [NodeErrorCode, string]> = new Map([
   ["RAFT_WAL_WRITE_FAILED", ["NODE_DISK", `${CHECK}, and ${RIGHTS}`]],
   ["RAFT_WAL_SYNC_FAILED", ["NODE_DISK", "check the disk"]],
   ["RAFT_WAL_DISK_FULL", ["NODE_DISK", SPACE]],
+  ["RAFT_WAL_TOO_MANY_FILES", ["NODE_DISK", "then start the node again"]],
   ["RAFT_HOST_STATE_MISMATCH", ["NODE_DATA_DAMAGED", REPLACE]],
   ["RAFT_HOST_SNAPSHOT_DAMAGED", ["NODE_DATA_DAMAGED", REPLACE]],
 ]);

@@ -13,6 +13,8 @@ import type { Logger } from "../model/logger.js";
 import type { NodeTls } from "../security/tls/node-tls.js";
 
 export const MAX_CONNECTIONS = 256;
+/** Probes must get through when clients have used up their file descriptors. */
+const RESERVED_CONNECTIONS = 16;
 export const CONNECTION_MS = 15_000;
 /** The probes of Kubernetes and of load balancers have no client certificate. */
 const OPEN_PATHS = new Set(["/livez", "/readyz", "/rolloutz"]);
@@ -47,6 +49,7 @@ export async function openHttpPort(address: string, deps: HttpPortDeps): Promise
     flag: "--http-addr",
     label: "an HTTP connection",
     maxConnections: MAX_CONNECTIONS,
+    reservedConnections: RESERVED_CONNECTIONS,
     logger: deps.logger,
   });
   listener.server.on("connection", (socket) => {

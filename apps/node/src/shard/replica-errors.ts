@@ -1,8 +1,8 @@
 /** What the failures of a Raft group and of a store mean for a replica and its callers. */
 
-import { reasonOf } from "@titan/platform";
+import { posixCode, reasonOf } from "@titan/platform";
 import { isRaftError, isRaftHostError, type ProposalOutcome, type RaftGroup } from "@titan/raft";
-import { type Meaning, toKvError } from "../model/kv/engine-failure.js";
+import { type Meaning, OUT_OF_DESCRIPTORS, toKvError } from "../model/kv/engine-failure.js";
 import { fromStoreKey } from "../model/kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../model/kv/kv-error.js";
 
@@ -43,7 +43,9 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
  */
 export function toShardError(error: unknown, leader: number | undefined): unknown {
   if (!isRaftError(error) && !isRaftHostError(error)) return toKvError(error) ?? error;
-  const meaning = MEANINGS[error.code];
+  const lacksDescriptors =
+    error.code === "RAFT_HOST_OVERLOADED" && posixCode(error.cause) === "RAFT_WAL_TOO_MANY_FILES";
+  const meaning = lacksDescriptors ? OUT_OF_DESCRIPTORS : MEANINGS[error.code];
   if (meaning === undefined) return error;
   const [code, message] = meaning;
   const named = (isRaftError(error) ? error.leader : undefined) ?? leader;

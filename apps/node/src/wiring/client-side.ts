@@ -10,9 +10,10 @@ import { ACTIVITY } from "../cluster/control/report-calls.js";
 import { answerHello } from "../cluster/join/cluster-dialer.js";
 import type { PeerServices } from "../cluster/open/setup.js";
 import { type FrontendSetup, type Frontends, openFrontends } from "../frontends/open-frontends.js";
+import { clientConnections, type DescriptorNeeds } from "../model/client-connections.js";
 import { KvError, started } from "../model/kv/kv-error.js";
 import { loggerOf } from "../model/logger.js";
-import { groupOfShard } from "../model/map/cluster-map.js";
+import { groupOfShard, presentNodes } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { memoryPlanOf } from "../model/settings/memory-settings.js";
 import { sharedController } from "../model/waiting.js";
@@ -39,6 +40,7 @@ export class ClientSide {
   readonly #resent = new ResentWrites();
   readonly #stopping = sharedController();
   #frontends: Frontends | undefined;
+  #endReservation: (() => void) | undefined;
   #routing: (Recovery & Pick<Shards, "router">) | undefined;
   #open: (Cluster & Shards & Recovery) | undefined;
 
@@ -76,12 +78,25 @@ export class ClientSide {
         return answerHello(request, self, offered, map?.current, map?.isForked);
       },
     });
+    const { logger } = this.#deps;
+    this.#endReservation = clientConnections.reserve({ needs: () => this.#needs(), logger });
     return this.#frontends;
+  }
+
+  /** The two further stores are those of quorum keyspaces and their hints. */
+  #needs(): DescriptorNeeds {
+    const cluster = this.#open;
+    return {
+      stores: (cluster?.replicas.replicas().length ?? 0) + 2,
+      maxOpenFiles: this.#deps.settings.maxOpenFiles,
+      peers: cluster === undefined ? 0 : presentNodes(cluster.map.current).length - 1,
+    };
   }
 
   /** Closes the ports for clients. @returns whether all calls ended within `timeoutMs` */
   async close(timeoutMs: number): Promise<boolean> {
     const { server, api } = started(this.#frontends);
+    this.#endReservation?.();
     const results = await Promise.all([server.close(timeoutMs), api?.close(timeoutMs)]);
     return !results.includes(false);
   }

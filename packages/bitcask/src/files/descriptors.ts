@@ -2,8 +2,12 @@
  * Keeps a store within `maxOpenFiles`. Every file that it opens is counted here. Data files and runs
  * that are only read stay open until another file needs their place.
  */
-import type { FileHandle, FileSystem, OpenMode } from "@titan/platform";
-import { isOutOfDescriptors } from "../model/system/io-errors.js";
+import {
+  type FileHandle,
+  type FileSystem,
+  isOutOfDescriptors,
+  type OpenMode,
+} from "@titan/platform";
 
 /** The lock holds the directory and a socket. */
 const LOCK_DESCRIPTORS = 2;

@@ -2,18 +2,14 @@
 import {
   type FileHandle,
   type FileSystem,
+  isOutOfDescriptors,
   posixCode,
   readSmallFile,
   syncNames,
   turnOfEventLoop,
 } from "@titan/platform";
 import type { Health } from "../model/health.js";
-import {
-  isOutOfDescriptors,
-  isOutOfSpace,
-  isShortage,
-  writeFailure,
-} from "../model/system/io-errors.js";
+import { isOutOfSpace, isShortage, writeFailure } from "../model/system/io-errors.js";
 import type { StoreTime } from "../model/time/store-time.js";
 import type { DataFile } from "./data-file.js";
 import {

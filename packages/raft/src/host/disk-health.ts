@@ -110,6 +110,11 @@ export class DiskHealth {
     this.update();
   }
 
+  onDescriptors(isShort: boolean): void {
+    this.#host.observer.onDescriptors?.(isShort);
+    this.update();
+  }
+
   /**
    * Compacts logs, the longest first, until half of all applied entries are about to go. That is
    * cheaper than compacting all, and the rest is halved again if it is not enough.
@@ -159,7 +164,8 @@ export class DiskHealth {
   #reluctance(): number {
     if (this.#isResigning) return Number.POSITIVE_INFINITY;
     const slowMs = this.#slowMs();
-    if (!this.#isStalled && slowMs === 0 && !this.isShortOfSpace) return 0;
+    const isShort = this.isShortOfSpace || this.#host.writer.descriptorShortage !== undefined;
+    if (!this.#isStalled && slowMs === 0 && !isShort) return 0;
     const { electionTicks, tickMs } = this.#host.options;
     // Where all disks are slow, a campaign must get time for its votes, or campaigns never end.
     const timeouts = Math.ceil((WRITES_PER_VOTE * slowMs) / (electionTicks * tickMs));

@@ -14,7 +14,7 @@ export type RaftHostErrorCode =
   | "RAFT_HOST_GROUP_FAILED"
   /** The shared log failed and all groups have stopped. Restart the process. */
   | "RAFT_HOST_LOG_FAILED"
-  /** Too many proposals or reads are waiting, or the log's index is full; slow down. */
+  /** Too many proposals or reads are waiting, or the log lacks index room or a file descriptor. */
   | "RAFT_HOST_OVERLOADED"
   /** The log's disk is short of space. Reads still work. */
   | "RAFT_HOST_NO_SPACE"
@@ -86,6 +86,7 @@ export function isRaftHostError(value: unknown): value is RaftHostError {
 /** Failures of the log that may pass, and their codes at the host. */
 const SHORTAGES: ReadonlyMap<RaftWalErrorCode, RaftHostErrorCode> = new Map([
   ["RAFT_WAL_DISK_FULL", "RAFT_HOST_NO_SPACE"],
+  ["RAFT_WAL_TOO_MANY_FILES", "RAFT_HOST_OVERLOADED"],
   ["RAFT_WAL_INDEX_FULL", "RAFT_HOST_OVERLOADED"],
   ["RAFT_WAL_BACKLOG_FULL", "RAFT_HOST_OVERLOADED"],
 ] as const);

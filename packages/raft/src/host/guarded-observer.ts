@@ -13,6 +13,7 @@ export const OBSERVER_METHODS: OptionNames<HostObserver> = {
   onGroupFailed: true,
   onLogFailed: true,
   onSpace: true,
+  onDescriptors: true,
   onIndexFull: true,
   onDropped: true,
   onStall: true,

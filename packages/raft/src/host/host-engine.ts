@@ -99,6 +99,7 @@ export class HostEngine implements GroupHost {
       onProgress: () => this.wake(),
       onFailed: (error) => this.#onLogFailed(error),
       onSpace: (isShort) => this.health.onSpace(isShort),
+      onDescriptors: (isShort) => this.health.onDescriptors(isShort),
       onIndexFull: () => this.health.onIndexFull(),
       onIndexRoom: () => this.health.onIndexRoom(),
       meter: this.observer,

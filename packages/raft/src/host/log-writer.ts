@@ -11,7 +11,7 @@
 
 import { type Entry, entryBytes } from "../core/entry.js";
 import { earlierIndex, shiftIndex } from "../core/ids.js";
-import { isRaftWalError, type RaftWalErrorCode } from "../wal/errors.js";
+import { isRaftWalError, type RaftWalError, type RaftWalErrorCode } from "../wal/errors.js";
 import type { GroupUpdate } from "../wal/group-update.js";
 import type { HostMeter } from "./observer.js";
 import type { GroupLogs } from "./ports.js";
@@ -38,6 +38,7 @@ export interface LogWriterDeps {
   /** Called when the log has failed for good. */
   readonly onFailed: (error: unknown) => void;
   readonly onSpace: (isShort: boolean) => void;
+  readonly onDescriptors?: (isShort: boolean) => void;
   /** Called at each write that the log's index has no room for. */
   readonly onIndexFull: () => void;
   /** Called when the index takes entries again. */
@@ -53,6 +54,7 @@ const TERM_BYTES = 12;
 /** Failures that may pass, so that the write is tried again. */
 const SHORTAGES: ReadonlySet<RaftWalErrorCode> = new Set([
   "RAFT_WAL_DISK_FULL",
+  "RAFT_WAL_TOO_MANY_FILES",
   "RAFT_WAL_BACKLOG_FULL",
 ] as const);
 
@@ -77,6 +79,8 @@ export class LogWriter {
   readonly #dropped = new Set<number>();
   #writingSince = 0;
   #shortage: Shortage = "none";
+  /** What the log last refused a write with, while there is a shortage. */
+  #refusal: RaftWalError | undefined;
   readonly #held = new HeldJobs();
   #indexFullSince: number | undefined;
   #hasFailed = false;
@@ -92,7 +96,12 @@ export class LogWriter {
 
   /** Whether the log refuses writes for lack of space. */
   get isShort(): boolean {
-    return this.#shortage !== "none";
+    return this.#refusal !== undefined && this.descriptorShortage === undefined;
+  }
+
+  /** The log's error, while it refuses writes for lack of a file descriptor. */
+  get descriptorShortage(): RaftWalError | undefined {
+    return this.#refusal?.code === "RAFT_WAL_TOO_MANY_FILES" ? this.#refusal : undefined;
   }
 
   /** How long the index has been full; undefined while it takes entries. */
@@ -157,7 +166,7 @@ export class LogWriter {
 
   /** @returns whether to go on */
   async #write(count: number): Promise<boolean> {
-    const { log, livedMs, onProgress, onSpace, onAnswer } = this.#deps;
+    const { log, livedMs, onProgress, onAnswer } = this.#deps;
     const jobs = this.#jobs.slice(0, count);
     const updates = jobs.map(({ update }) => update);
     this.#inFlight = count;
@@ -176,7 +185,7 @@ export class LogWriter {
     this.#inFlight = 0;
     this.#dropped.clear();
     this.#meter(updates, sync);
-    if (this.#shortage !== "none") onSpace(false);
+    if (this.#shortage !== "none") this.#noteRefusal(undefined);
     this.#shortage = "none";
     this.#jobs.splice(0, count);
     if (updates.some(hasEntries)) this.#reportIndexRoom();
@@ -184,6 +193,14 @@ export class LogWriter {
     for (const job of jobs) job.onWritten();
     onProgress();
     return true;
+  }
+
+  #noteRefusal(refusal: RaftWalError | undefined): void {
+    const [lackedSpace, lackedDescriptors] = [this.isShort, this.descriptorShortage !== undefined];
+    this.#refusal = refusal;
+    if (this.isShort !== lackedSpace) this.#deps.onSpace(this.isShort);
+    const lacksDescriptors = this.descriptorShortage !== undefined;
+    if (lacksDescriptors !== lackedDescriptors) this.#deps.onDescriptors?.(lacksDescriptors);
   }
 
   /** Held jobs are older than the queued ones, so they go first. */
@@ -221,7 +238,7 @@ export class LogWriter {
         return true;
       }
       if (SHORTAGES.has(error.code)) {
-        if (this.#shortage === "none") this.#deps.onSpace(true);
+        this.#noteRefusal(error);
         this.#shortage = "waiting";
         return false;
       }

@@ -67,6 +67,8 @@ export interface HostObserver extends HostMeter {
   onLogFailed?(error: unknown): void;
   /** Space on the log's disk has become short, or sufficient again. */
   onSpace?(isShort: boolean): void;
+  /** The log has found no free file descriptor, or has got one again. */
+  onDescriptors?(isShort: boolean): void;
   /** The index of the log is full, and logs are being compacted; or it has room again. */
   onIndexFull?(isFull: boolean): void;
   /** Something from another host was dropped. */

@@ -376,6 +376,10 @@ export class RaftGroup {
 
   #refusal(freesSpace: boolean): RaftHostError | undefined {
     if (this.#hosted.refusal !== undefined) return this.#hosted.refusal;
+    const cause = this.#engine.writer.descriptorShortage;
+    if (cause !== undefined) {
+      return new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message: cause.message }, { cause });
+    }
     const { isOutOfSpace, isShortOfSpace, isIndexFull } = this.#engine.health;
     if (freesSpace ? isOutOfSpace : isShortOfSpace) {
       const message =

@@ -53,6 +53,8 @@ export interface HostStatus {
    */
   readonly isFit: boolean;
   readonly isShortOfSpace: boolean;
+  /** Present while the log waits for a free file descriptor. */
+  readonly isShortOfDescriptors?: true;
   /** The index of the log takes no more entries: groups are compacting their logs. */
   readonly isIndexFull: boolean;
   readonly hasFailed: boolean;
@@ -224,6 +226,7 @@ export class RaftHost {
       pendingWriteMs: writer.pendingMs,
       isFit,
       isShortOfSpace,
+      ...(writer.descriptorShortage && { isShortOfDescriptors: true }),
       isIndexFull,
       hasFailed: failure !== undefined,
     };

@@ -1,6 +1,6 @@
 /** The log's errors. Callers test `code`, which is API; messages may change. */
 
-import { isError, posixCode, reasonOf } from "@titan/platform";
+import { isError, isOutOfDescriptors, posixCode, reasonOf } from "@titan/platform";
 import type { DamageReport } from "./damage.js";
 
 export type RaftWalErrorCode =
@@ -16,8 +16,10 @@ export type RaftWalErrorCode =
   | "RAFT_WAL_SYNC_FAILED"
   /** Refused because an earlier failure made the log unusable; `cause` is that failure. */
   | "RAFT_WAL_POISONED"
-  /** There is no space or descriptor for a new segment. Nothing was written. */
+  /** There is no space for a new segment. Nothing was written. */
   | "RAFT_WAL_DISK_FULL"
+  /** There is no file descriptor for a new segment. Nothing was written. */
+  | "RAFT_WAL_TOO_MANY_FILES"
   /** The operating system failed to read or list. Nothing is known to be damaged. */
   | "RAFT_WAL_READ_FAILED"
   /** Durable data is corrupt; `damage` has the location and the lost entries. */
@@ -63,13 +65,16 @@ export function isRaftWalError(value: unknown): value is RaftWalError {
   return isError(value) && value.name === "RaftWalError" && "code" in value;
 }
 
-/** The system is out of space or descriptors: the same call may work later. */
-const SHORTAGES = new Set(["ENOSPC", "EDQUOT", "EFBIG", "EMFILE", "ENFILE"]);
+const OUT_OF_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
 
-/** A shortage as an error that leaves the log healthy; `undefined` for any other failure. */
+/** A lack of space or descriptors, which leaves the log healthy; `undefined` for other failures. */
 export function toShortage(error: unknown, file: string): RaftWalError | undefined {
+  if (isOutOfDescriptors(error)) {
+    const message = `out of file descriptors for ${file}: ${reasonOf(error)}; raise the open file limit (ulimit -n)`;
+    return new RaftWalError({ code: "RAFT_WAL_TOO_MANY_FILES", message }, { cause: error });
+  }
   const code = posixCode(error) ?? "";
-  if (!SHORTAGES.has(code)) return undefined;
+  if (!OUT_OF_SPACE.has(code)) return undefined;
   const message = `no space for ${file} (${code}): ${reasonOf(error)}`;
   return new RaftWalError({ code: "RAFT_WAL_DISK_FULL", message }, { cause: error });
 }

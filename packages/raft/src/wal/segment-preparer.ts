@@ -3,7 +3,7 @@
  * metadata, and gets its name only when it is complete and synced.
  */
 
-import { syncNames, unlinkIfPresent } from "@titan/platform";
+import { isOutOfDescriptors, syncNames, unlinkIfPresent } from "@titan/platform";
 import type { WalContext } from "./context.js";
 import { isRaftWalError, toShortage } from "./errors.js";
 import type { FileHandle } from "./ports.js";
@@ -49,7 +49,7 @@ export class SegmentPreparer {
 
   /**
    * The next segment, made now if need be.
-   * @throws RaftWalError `RAFT_WAL_DISK_FULL`; anything else poisons the log
+   * @throws RaftWalError `RAFT_WAL_DISK_FULL`, `RAFT_WAL_TOO_MANY_FILES`; anything else poisons the log
    */
   async take(): Promise<PreparedSegment> {
     if (this.#ready === undefined) await (this.#inFlight ?? this.#start());
@@ -119,6 +119,8 @@ export class SegmentPreparer {
     try {
       await sync;
     } catch (error) {
+      // Without a descriptor the directory was not even opened, so no sync has failed.
+      if (isOutOfDescriptors(error)) throw error;
       throw this.#context.health.poison("sync", path, error);
     }
   }

@@ -311,6 +311,29 @@ describe("what goes wrong", () => {
     for (const id of VOTERS) expect(rig.machines.get(`${id}/1`)!.lines).toEqual(["first"]);
   });
 
+  test("a log without file descriptors is not called full, and goes on when it has one", async () => {
+    const told: string[] = [];
+    const onSpace = (isShort: boolean) => told.push(`space ${isShort}`);
+    const onDescriptors = (isShort: boolean) => told.push(`descriptors ${isShort}`);
+    await rig.start(1, { observer: { onSpace, onDescriptors } });
+    await rig.lead();
+    const log = rig.logs.get(1)!;
+    log.isOpen = false;
+    const first = rig.group(1).propose(bytes("first"), { timeoutMs: 60_000 });
+    await rig.flush();
+    const message = "out of file descriptors";
+    log.fail(new RaftWalError({ code: "RAFT_WAL_TOO_MANY_FILES", message }));
+    await rig.flush();
+    const status = { isFit: false, isShortOfSpace: false, isShortOfDescriptors: true };
+    expect(rig.hosts.get(1)!.status()).toMatchObject(status);
+    const refusal = { code: "RAFT_HOST_OVERLOADED", outcome: "not-applied", message };
+    await expect(rig.group(1).propose(bytes("second"))).rejects.toMatchObject(refusal);
+    log.isOpen = true;
+    await rig.run(200);
+    expect(told).toEqual(["descriptors true", "descriptors false"]);
+    await first;
+  });
+
   test("a host that is low on space hands over, and takes only what frees space", async () => {
     await rig.start(1);
     await rig.lead();

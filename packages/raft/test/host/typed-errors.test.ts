@@ -106,6 +106,7 @@ describe("a log that cannot be read", () => {
 describe("opening and ending a group", () => {
   test.each([
     ["RAFT_WAL_DISK_FULL", "not-applied", "RAFT_HOST_NO_SPACE"],
+    ["RAFT_WAL_TOO_MANY_FILES", "not-applied", "RAFT_HOST_OVERLOADED"],
     ["RAFT_WAL_BACKLOG_FULL", "not-applied", "RAFT_HOST_OVERLOADED"],
     ["RAFT_WAL_POISONED", "not-applied", "RAFT_HOST_LOG_FAILED"],
     ["RAFT_WAL_SYNC_FAILED", "unknown", "RAFT_HOST_LOG_FAILED"],

@@ -117,6 +117,8 @@ export function troublesOf(
     troubles.push(
       "its disk is full (free space is below --min-free-bytes): reads and deletes still work",
     );
+  } else if (host?.isShortOfDescriptors === true) {
+    troubles.push("it is out of file descriptors: raise its open file limit (ulimit -n)");
   } else if (host?.isFit === false && !isMapForked) {
     troubles.push("its disk is slow, so it leads only groups that have no other leader");
   }

@@ -1,5 +1,6 @@
 /** Wires up a node's replicas: their settings, their reconciler and the clones for splits. */
 
+import { posixCode } from "@titan/platform";
 import { type GroupLogs, latestCommands, type RaftGroup, type RaftHost } from "@titan/raft";
 import { loggerOf } from "../../model/logger.js";
 import { type ClusterMap, groupOfShard } from "../../model/map/cluster-map.js";
@@ -129,8 +130,11 @@ function replicaInit(
     committed: () => committedIn(log, group),
     commands: (through: number) => latestCommands(log.storage(group), through),
     group: { ...MESSAGE_DELAYS, ...windows, maxEntryBytes: maxEntryBytes(settings) },
-    onStalled: (error: unknown) =>
-      logger.error({ error, shard }, "a replica is blocked by a full disk"),
+    onStalled: (error: unknown) => {
+      const lacksDescriptors = posixCode(error) === "BITCASK_TOO_MANY_FILES";
+      const cause = lacksDescriptors ? "a lack of file descriptors" : "a full disk";
+      logger.error({ error, shard }, `a replica is blocked by ${cause}`);
+    },
     onCloseFailed: (error: unknown) =>
       logger.warn({ error, shard }, "a replica did not close cleanly"),
     onReclaimFailed: (error: unknown) => {

@@ -102,6 +102,11 @@ function hostObserver(
         );
       else logger.info({}, "the disk has enough free space again");
     },
+    onDescriptors: (isShort) => {
+      if (isShort)
+        logger.error({}, "out of file descriptors: raise the open file limit (ulimit -n)");
+      else logger.info({}, "file descriptors are available again");
+    },
     onDiskStall: (isStalled) => {
       if (isStalled)
         logger.warn(

@@ -10,6 +10,7 @@ import { CallBatch } from "../../calls/rpc/call-batch.js";
 import type { ContractHandlers, MethodName, StreamContext } from "../../calls/rpc/calls.js";
 import type { ExtraServices } from "../../calls/rpc/extra-services.js";
 import { CallError } from "../../calls/rpc/rpc-error.js";
+import { clientConnections } from "../../model/client-connections.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import type { MemoryBudget } from "../../model/memory-budget.js";
@@ -214,6 +215,8 @@ class ServerSockets {
       socket.localPort === this.port &&
       (this.#host === undefined || socket.localAddress === this.#host);
     if (!isOurs) return;
+    clientConnections.admit(socket);
+    if (socket.destroyed) return;
     this.accepted += 1;
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));

@@ -16,6 +16,11 @@ const POISONED: Meaning = [
   "a write to the node's disk failed; the node rejects all requests until it is restarted",
 ];
 
+export const OUT_OF_DESCRIPTORS: Meaning = [
+  "OVERLOADED",
+  "the node is out of file descriptors; the request was not applied",
+];
+
 /** Unlike a damaged record, it says nothing about the key, and a retry will succeed. */
 const INDEX_DAMAGED: Meaning = ["NOT_SERVING", "a key index is damaged and is being rebuilt"];
 
@@ -33,10 +38,7 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
     "OVERLOADED",
     "too many scans are open in the store; the request was not applied",
   ],
-  BITCASK_TOO_MANY_FILES: [
-    "OVERLOADED",
-    "the node is out of file descriptors; the request was not applied",
-  ],
+  BITCASK_TOO_MANY_FILES: OUT_OF_DESCRIPTORS,
   BITCASK_INDEX_FULL: ["INDEX_FULL", "the key index is full: delete keys"],
   BITCASK_READ_FAILED: [
     "READ_FAILED",

@@ -1,7 +1,7 @@
 /** Classifies storage errors, so that callers need not know the engine's codes. */
 
 import { BitcaskError, isBitcaskError } from "@titan/bitcask";
-import { posixCode, reasonOf } from "@titan/platform";
+import { isOutOfDescriptors, reasonOf } from "@titan/platform";
 import { isIndexDamage } from "../../model/kv/engine-failure.js";
 
 /** The file `current` is damaged, so the shard's store cannot be found. */
@@ -20,7 +20,8 @@ export function isLoss(error: unknown): boolean {
 /** Whether a failed write had no effect and may succeed later. */
 export function isRetryableWrite(error: unknown): boolean {
   return (
-    hasCode(error, "BITCASK_DISK_FULL", "BITCASK_OVERLOADED") && error.outcome === "not-applied"
+    hasCode(error, "BITCASK_DISK_FULL", "BITCASK_TOO_MANY_FILES", "BITCASK_OVERLOADED") &&
+    error.outcome === "not-applied"
   );
 }
 
@@ -42,7 +43,7 @@ function hasCode(error: unknown, ...codes: BitcaskError["code"][]): error is Bit
 export async function synced(sync: Promise<unknown>, file: string): Promise<void> {
   await sync.catch((cause: unknown) => {
     // Without a free descriptor the directory was not even opened, so no sync has failed.
-    if (["EMFILE", "ENFILE"].includes(posixCode(cause) ?? "")) throw cause;
+    if (isOutOfDescriptors(cause)) throw cause;
     const message = `${file} could not be synced: ${reasonOf(cause)}`;
     throw new BitcaskError({ code: "BITCASK_SYNC_FAILED", message, file, cause });
   });

@@ -1,5 +1,5 @@
 /** Classifies the operating system's errors, and wraps them in the store's own codes. */
-import { posixCode, reasonOf } from "@titan/platform";
+import { isOutOfDescriptors, posixCode, reasonOf } from "@titan/platform";
 import {
   BitcaskError,
   type BitcaskErrorCode,
@@ -36,12 +36,6 @@ export function isOutOfSpace(error: unknown): boolean {
 /** Whether a file may not grow although the disk has room. */
 export function isFileTooLarge(error: unknown): boolean {
   return posixCode(isBitcaskError(error) ? error.cause : error) === "EFBIG";
-}
-
-/** Whether a call failed before it began, because no file can be opened. */
-export function isOutOfDescriptors(error: unknown): boolean {
-  const code = posixCode(error);
-  return code === "EMFILE" || code === "ENFILE";
 }
 
 /**

@@ -4,7 +4,7 @@
  * frames that no later frame proves durable are written again.
  */
 
-import { syncNames, unlinkIfPresent } from "@titan/platform";
+import { isOutOfDescriptors, syncNames, unlinkIfPresent } from "@titan/platform";
 import { ActiveSegment } from "../active-segment.js";
 import type { WalContext } from "../context.js";
 import { type DamageReport, describeDamage, region } from "../damage.js";
@@ -165,7 +165,8 @@ async function guard(
   try {
     await run();
   } catch (error) {
-    const shortage = action === "write" ? toShortage(error, file) : undefined;
+    const mayPass = action === "write" || isOutOfDescriptors(error);
+    const shortage = mayPass ? toShortage(error, file) : undefined;
     throw shortage ?? context.health.poison(action, file, error);
   }
 }

@@ -1,0 +1,129 @@
+/**
+ * Keeps clients from taking the file descriptors that a node needs for its files and peers. The
+ * limit is the process's, so all ports of all its nodes share one count.
+ */
+
+import { readFileSync } from "node:fs";
+import type { Socket } from "node:net";
+import type { Logger } from "./logger.js";
+
+/** For the runtime, the log, snapshots, probes and handshakes of peers. */
+const BASE_RESERVE = 160;
+/** A store's lock and directory, and a shard's journal, beside `--max-open-files`. */
+const EXTRA_PER_STORE = 4;
+/** Four connections, and as many streams. */
+const PER_PEER = 8;
+/** Stores close idle files when descriptors run out, so clients get at least this share. */
+const MIN_CLIENT_SHARE = 1 / 4;
+/** How long the limit is reused. `prlimit` can change it. */
+const LIMIT_MS = 1000;
+const WARNING_MS = 10_000;
+
+export interface DescriptorNeeds {
+  readonly stores: number;
+  readonly maxOpenFiles: number;
+  readonly peers: number;
+}
+
+interface Reservation {
+  readonly needs: () => DescriptorNeeds;
+  readonly logger: Pick<Logger, "warn">;
+}
+
+interface Admission {
+  /** Connections that this port may have beyond the limit. */
+  readonly extra?: number | undefined;
+  /** Closes another connection. @returns false if none can go */
+  readonly makeRoom?: () => boolean;
+}
+
+export class ClientConnections {
+  readonly #readLimit: () => number;
+  readonly #reservations = new Set<Reservation>();
+  #open = 0;
+  #openFileLimit = Number.POSITIVE_INFINITY;
+  #maxConnections = Number.POSITIVE_INFINITY;
+  #computedAtMs = Number.NEGATIVE_INFINITY;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(readLimit: () => number) {
+    this.#readLimit = readLimit;
+  }
+
+  /** Keeps descriptors for a node. @returns a function that gives them up */
+  reserve(reservation: Reservation): () => void {
+    this.#reservations.add(reservation);
+    this.#computedAtMs = Number.NEGATIVE_INFINITY;
+    return () => void this.#reservations.delete(reservation);
+  }
+
+  /** Counts a new connection until it closes, or closes it if there is no room. */
+  admit(socket: Socket, { extra = 0, makeRoom }: Admission = {}): void {
+    if (socket.destroyed) return;
+    const nowMs = performance.now();
+    if (nowMs - this.#computedAtMs >= LIMIT_MS) this.#compute(nowMs);
+    if (this.#open >= this.#maxConnections + extra) {
+      this.#warn(nowMs);
+      if (makeRoom?.() !== true) socket.destroy();
+      if (socket.destroyed) return;
+    }
+    this.#open += 1;
+    socket.once("close", () => (this.#open -= 1));
+  }
+
+  #compute(nowMs: number): void {
+    let reserved = 0;
+    for (const { needs } of this.#reservations) {
+      const { stores, maxOpenFiles, peers } = needs();
+      reserved += BASE_RESERVE + stores * (maxOpenFiles + EXTRA_PER_STORE) + peers * PER_PEER;
+    }
+    const limit = this.#readLimit();
+    this.#openFileLimit = limit;
+    this.#maxConnections = Math.max(limit - reserved, Math.floor(limit * MIN_CLIENT_SHARE));
+    this.#computedAtMs = nowMs;
+  }
+
+  #warn(nowMs: number): void {
+    if (nowMs - this.#warnedAtMs < WARNING_MS) return;
+    this.#warnedAtMs = nowMs;
+    for (const { logger } of this.#reservations) {
+      logger.warn(
+        { connections: this.#open, openFileLimit: this.#openFileLimit },
+        "too many connections: new clients are refused, to keep file descriptors for the node's files and peers. " +
+          "Close or share clients, or raise the open file limit (ulimit -n)",
+      );
+    }
+  }
+}
+
+let knownLimit: number | undefined;
+
+/** Infinity where there is none, as on Windows. */
+function openFileLimit(): number {
+  try {
+    if (process.platform === "linux") {
+      const soft = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"));
+      knownLimit = Number(soft?.[1]);
+    } else if (process.platform !== "win32") {
+      knownLimit ??= reportedLimit();
+    }
+  } catch {
+    // Reading needs a descriptor too. The last limit stays.
+  }
+  return knownLimit !== undefined && knownLimit > 0 ? knownLimit : Number.POSITIVE_INFINITY;
+}
+
+function reportedLimit(): number {
+  const report = process.report as NodeJS.ProcessReport & { excludeNetwork: boolean };
+  const { excludeNetwork } = report;
+  // Otherwise the report would look up the host name of every socket.
+  report.excludeNetwork = true;
+  try {
+    const found = report.getReport() as { userLimits?: { open_files?: { soft?: unknown } } };
+    return Number(found.userLimits?.open_files?.soft);
+  } finally {
+    report.excludeNetwork = excludeNetwork;
+  }
+}
+
+export const clientConnections: ClientConnections = new ClientConnections(openFileLimit);
