@@ -97,8 +97,8 @@ export interface DirectoryHold {
   readonly systemPath: string;
   /** Set where `systemPath` cannot follow a rename. */
   readonly isGoneIfMoved?: boolean;
-  /** Changes when a name in the directory does; `undefined` if it has left the path it was held by. */
-  stamp?(): bigint | undefined;
+  /** Changes when a name in the directory does; `undefined` unless `path` leads to it. */
+  stamp?(path: string): bigint | undefined;
   /** Whether it was deleted. */
   isGone(): boolean;
   /** Idempotent. */

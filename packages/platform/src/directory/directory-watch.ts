@@ -125,7 +125,7 @@ export class DirectoryWatch implements FileWatcher {
   }
 
   #checkDirectory(depth: CheckDepth): void {
-    const stamp = unlessRefused(() => this.#hold.stamp?.());
+    const stamp = unlessRefused(() => this.#hold.stamp?.(this.#path));
     const nowMs = performance.now();
     if (stamp === undefined || stamp !== this.#stamp) this.#changedAtMs = nowMs;
     this.#stamp = stamp;
@@ -148,7 +148,7 @@ export class DirectoryWatch implements FileWatcher {
     const { name, id } = this.#identity;
     if (contentOf(this.#path + sep + name)?.includes(id) !== true) return;
     // The directory itself may be back, or the first attempt to look at it may have failed.
-    if (unlessRefused(() => this.#hold.stamp?.() === undefined) !== true) return;
+    if (unlessRefused(() => this.#hold.stamp?.(this.#path) === undefined) !== true) return;
     throw this.#changed(this.#hold.systemPath, "replaced by a copy");
   }
 

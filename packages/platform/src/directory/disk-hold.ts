@@ -41,7 +41,7 @@ export function holdOnDisk(directory: string): DirectoryHold {
   return {
     systemPath: path,
     isGoneIfMoved,
-    stamp: () => stampAt(directory),
+    stamp: stampAt,
     isGone: () =>
       isOpen &&
       unlessRefused(() => stampAt(directory)) === undefined &&
@@ -55,8 +55,8 @@ export function holdOnDisk(directory: string): DirectoryHold {
 
 /** For systems on which no path follows a directory that is moved. */
 function holdByPath(directory: string): DirectoryHold {
-  const stamp = (): bigint | undefined => {
-    const found = statusOf(directory);
+  const stamp = (path: string): bigint | undefined => {
+    const found = statusOf(path);
     return found && stampOf(found);
   };
   return {

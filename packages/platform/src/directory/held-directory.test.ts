@@ -136,6 +136,21 @@ describe.skipIf(process.platform === "win32")("a directory", () => {
     await expect(held.fileSystem.open(path, "read")).rejects.toThrow(reason);
   });
 
+  test("inside a held one notices when a copy takes the place of both", async () => {
+    const inner = join(directory, "log");
+    fs.mkdirSync(inner);
+    fs.writeFileSync(join(inner, "id"), "log 1");
+    const nested = new HeldDirectory(held.fileSystem, inner);
+    onTestFinished(() => nested.release());
+    nested.identify({ name: "id", id: Buffer.from("log 1"), isManifest: false });
+    await file.close();
+    file = await nested.fileSystem.open(join(inner, "data"), "create-exclusive");
+    fs.renameSync(directory, join(folder, "moved"));
+    append();
+    fs.cpSync(join(folder, "moved"), directory, { recursive: true });
+    expect(append).toThrow(`${inner} was replaced by a copy while it was open`);
+  });
+
   test("inside a held one may move with it, but not out of it", async () => {
     const inner = join(directory, "log");
     fs.mkdirSync(inner);

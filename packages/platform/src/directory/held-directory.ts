@@ -62,7 +62,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
           const [path, second] = redirected as [string, string | undefined];
           if (name === "rename" || name === "unlink")
             return this.#call(() => watch.move(path, second, run));
-          if (name === "holdDirectory") return this.#call(run, keptInPlace);
+          if (name === "holdDirectory") return this.#call(run, (hold) => keptAt(path, hold));
           if (second !== "read-write" && second !== "create-exclusive") return this.#call(run);
           return this.#call(run, (file) => {
             watch.add(file as BasicFileHandle, path);
@@ -132,7 +132,7 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
 }
 
 /** A directory inside a held one is only found again at its path, so it must not move. */
-function keptInPlace(result: unknown): DirectoryHold | undefined {
+function keptAt(path: string, result: unknown): DirectoryHold | undefined {
   const hold = result as DirectoryHold | undefined;
   const stamp = hold?.stamp?.bind(hold);
   if (hold === undefined || stamp === undefined) return hold;
@@ -140,7 +140,7 @@ function keptInPlace(result: unknown): DirectoryHold | undefined {
     systemPath: hold.systemPath,
     isGoneIfMoved: true,
     stamp,
-    isGone: () => unlessRefused(() => stamp() === undefined) ?? false,
+    isGone: () => unlessRefused(() => stamp(path) === undefined) ?? false,
     release: () => hold.release(),
   };
 }
