@@ -39,11 +39,11 @@ describe.each(
     const keys = [`${form} a`, "missing", `${form} b`];
     const puts = [0, 2].map((at) => ({ type: "put" as const, key: `${keys[at]}`, value: `${at}` }));
     await db.batch(as(puts));
-    const snapshot = await db.snapshot();
+    const snapshot = await Promise.resolve(db.snapshot());
     for (const source of [db, snapshot]) {
       expect((await source.getMany(as(keys))).map(textOf)).toEqual(["0", undefined, "2"]);
     }
-    await snapshot.release();
+    await Promise.resolve(snapshot.release());
   });
 
   test("refuses what is no list", async () => {

@@ -17,7 +17,7 @@ export type CheckDepth = "full" | "brief";
 export class CheckPace {
   /** Each full check adds `CHECK_MS`. None is made while this lies in the future. */
   #paidUntilMs = Number.NEGATIVE_INFINITY;
-  #checkedAtMs = 0;
+  #beganAtMs = 0;
   #endedAtMs = 0;
   #usualGapMs = 0;
 
@@ -26,16 +26,18 @@ export class CheckPace {
     const gapMs = Math.min(nowMs - this.#endedAtMs, PAUSE_MS);
     const hasPaused = gapMs === PAUSE_MS || gapMs > 2 * this.#usualGapMs;
     this.#usualGapMs += (gapMs - this.#usualGapMs) * GAP_WEIGHT;
-    if (nowMs >= this.#paidUntilMs) return this.#full(nowMs);
-    return hasPaused ? "brief" : undefined;
+    this.#beganAtMs = nowMs;
+    if (nowMs < this.#paidUntilMs) return hasPaused ? "brief" : undefined;
+    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - BURST_CHECKS * CHECK_MS) + CHECK_MS;
+    return "full";
   }
 
   /** A sync relies on the check of its write, unless it is slow or was asked for separately. */
   afterSync(followsWrite: boolean): CheckDepth | undefined {
     const nowMs = performance.now();
     this.#endedAtMs = nowMs;
-    if (followsWrite && nowMs - this.#checkedAtMs < CHECK_MS) return undefined;
-    return nowMs >= this.#paidUntilMs ? this.#full(nowMs) : "brief";
+    if (!followsWrite) return "full";
+    return nowMs - this.#beganAtMs < CHECK_MS ? undefined : "brief";
   }
 
   afterWrite(): void {
@@ -45,11 +47,5 @@ export class CheckPace {
   /** Whether a sync that begins now belongs to the last write. */
   get hasJustWritten(): boolean {
     return performance.now() - this.#endedAtMs < PAUSE_MS / 10;
-  }
-
-  #full(nowMs: number): CheckDepth {
-    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - BURST_CHECKS * CHECK_MS) + CHECK_MS;
-    this.#checkedAtMs = nowMs;
-    return "full";
   }
 }

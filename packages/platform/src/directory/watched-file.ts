@@ -30,6 +30,7 @@ export class WatchedFile {
   /** False for handles and file systems that cannot tell two files of one name apart. */
   readonly #hasIdentity: boolean;
   #change: string | undefined;
+  #isSyncNext = false;
   #isClosed = false;
 
   /** Replaces the methods of `file` that change it. */
@@ -88,6 +89,7 @@ export class WatchedFile {
     file.writeSync = (chunk, position, isSyncNext?: boolean) => {
       this.#beginWrite(chunk, position);
       writeSync(chunk, position, isSyncNext);
+      this.#isSyncNext = isSyncNext === true;
       this.#endWrite(chunk, position);
     };
     if (truncate === undefined) return;
@@ -108,7 +110,8 @@ export class WatchedFile {
       this.#check(this.#pace.afterSync(followsWrite));
     };
     file.syncSync = () => {
-      const followsWrite = this.#pace.hasJustWritten;
+      const followsWrite = this.#isSyncNext || this.#pace.hasJustWritten;
+      this.#isSyncNext = false;
       syncSync();
       this.#check(this.#pace.afterSync(followsWrite));
     };
