@@ -78,7 +78,14 @@ export type {
   TransactionLimits,
 } from "./transaction/backend.js";
 export { Priority } from "./transaction/priority.js";
-export { RECORD_WRITE, type RecordWrite, type RunOptions } from "./transaction/record-write.js";
+export {
+  EXPECT,
+  type Expectation,
+  type Expecting,
+  RECORD_WRITE,
+  type RecordWrite,
+  type RunOptions,
+} from "./transaction/record-write.js";
 export { TransactionRunner } from "./transaction/runner.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
 export { applyChange, isThenable, retryConflicts, type UpdateCoding } from "./update.js";

@@ -153,6 +153,15 @@ test.each([400, 404, 431])("a gateway may answer %i to all but Get and Put", asy
   await expect(strict.put("gate/a", "v")).rejects.toMatchObject({ outcome: "not-applied" });
 });
 
+test("a transaction reads key by key behind a gateway that refuses GetMany", async () => {
+  const gateway = async (to: string, init: RequestInit): Promise<Response> =>
+    to.endsWith("/GetMany") ? new Response("refused", { status: 400 }) : fetch(to, init);
+  await using client = connect({ fetch: gateway });
+  const keys = Array.from({ length: 20 }, (_, at) => `gate/many/${at}`);
+  await client.putMany(keys.map((key) => ({ key, value: key })));
+  expect(await client.transaction((tx) => tx.getMany(keys))).toEqual(keys);
+});
+
 test("4,200 clients that are never closed leave an HTTP client its session", async () => {
   const single = await TestCluster.start({ nodes: 1, shards: 1, apiAddr: "127.0.0.1:0" });
   onTestFinished(() => single.shutdown());

@@ -171,7 +171,7 @@ export class Caller {
     // A commit has a write id even without `exactlyOnce`, unless it only validates reads.
     const wantsId = method === "commit" ? policy !== READ : this.options.exactlyOnce;
     const isOnce = wantsId && call.hasWriteId && !isQuorum;
-    const isRouted = isQuorum || !isForAnyNode(request);
+    const isRouted = isQuorum || policy?.isForLeader === true || !isForAnyNode(request);
     const key = isRouted ? keyOf(call, request) : undefined;
     const destination = { target, key, isQuorum };
     const safely = isOnce ? RECOGNISED_WRITE : (policy ?? retryPolicyOf(call));

@@ -74,6 +74,12 @@ export class LeaderRoutes {
     return route ?? this.#stranded(key, besides) ?? this.#pool.current(besides);
   }
 
+  /** Whether the leader of the key's shard is known, and connected. */
+  reachesLeader(key: Uint8Array): boolean {
+    const leader = this.#topology.leaderOf(key)?.address;
+    return leader !== undefined && this.#pool.routeEvenIfSilent(leader) !== undefined;
+  }
+
   /** As {@link current}, for a key of a quorum keyspace. */
   currentReplica(key: Uint8Array | undefined, besides: readonly string[] = []): Route | undefined {
     const replicas = key === undefined ? [] : this.#topology.replicasOf(key);

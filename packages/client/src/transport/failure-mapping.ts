@@ -81,6 +81,8 @@ export interface RetryPolicy {
   readonly retryUnknown: boolean;
   /** Whether two attempts may be in flight at once. @default false */
   readonly mayOverlap?: boolean;
+  /** Whether a stale read goes to the leader of its key, instead of any node. @default false */
+  readonly isForLeader?: boolean;
   /** Names a feature that the call belongs to, and that cannot work in a quorum keyspace. */
   readonly needsRaftFor?: string;
 }

@@ -1,4 +1,10 @@
-import { classifyError, type Key, type KeyValueStore, type Transaction } from "@titan/kv-common";
+import {
+  classifyError,
+  type Expecting,
+  type Key,
+  type KeyValueStore,
+  type Transaction,
+} from "@titan/kv-common";
 import type { DeclaredIndex, Definition, DefinitionParser } from "../format/definition.js";
 import type { Layout } from "../format/layout.js";
 import type { DefaultTtlCheck } from "./default-ttl-check.js";
@@ -6,7 +12,7 @@ import type { KeyLimit } from "./key-limit.js";
 import type { RecordCodec } from "./record-codec.js";
 
 /** A caller's transaction may return its keys as bytes. */
-export type TextTransaction = Transaction<string, Key>;
+export type TextTransaction = Transaction<string, Key> & Expecting;
 
 /** What all operations of one open collection share. */
 export interface Context {

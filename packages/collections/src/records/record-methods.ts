@@ -1,5 +1,5 @@
 /** The methods that read and write records by primary key. */
-import { type Change, classifyError, type RecordWrite } from "@titan/kv-common";
+import { type Change, classifyError, EXPECT, type RecordWrite } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
 import type { Index, RecordOptions, Records } from "../model/api.js";
 import { CollectionError, messageOf, show } from "../model/errors.js";
@@ -14,21 +14,42 @@ const RECORDS_PER_TRANSACTION = 500;
 /** Ends an `update` whose function itself keeps writing the record in the same transaction. */
 const UPDATE_ATTEMPTS = 10_000;
 
+type IsWanted = (replaced: Replaced) => boolean;
+
+const isAbsent: IsWanted = ([old]) => old === undefined;
+
 type RecordMethods = Omit<Records<unknown>, "by" | keyof Index<unknown, []>>;
 
 export function recordMethods(context: Context, scope: Scope): RecordMethods {
   const { layout, codec } = context;
   const writing =
-    (changes: readonly RecordChange[], isWanted?: (replaced: Replaced) => boolean) =>
+    (changes: readonly RecordChange[], areNew: boolean, isWanted?: IsWanted) =>
     (tx: TextTransaction): Promise<Replaced> =>
-      scope.exclusively(tx, (own) => writeRecords(context, own, changes, isWanted));
+      scope.exclusively(tx, (own) => {
+        if (areNew)
+          own[EXPECT]?.(
+            changes.map(({ id }) => layout.recordPrefix + id),
+            "absent",
+          );
+        return writeRecords(context, own, changes, isWanted);
+      });
+  /** Whether the last step of a `putMany` had only new records, as in a first load. */
+  let isLoading = false;
+  const writeStep = async (
+    step: readonly EncodedRecord[],
+    options: RecordOptions | undefined,
+    order?: RecordWrite,
+  ): Promise<void> => {
+    const replaced = await scope.transaction(writing(lastOfEach(step), isLoading), options, order);
+    isLoading = replaced.every((text) => text === undefined);
+  };
   const write = (
     change: RecordChange,
     options: RecordOptions | undefined,
-    isWanted?: (replaced: Replaced) => boolean,
+    isWanted?: IsWanted,
   ): Promise<Replaced> =>
     inOrder(context, [change], (order) =>
-      scope.transaction(writing([change], isWanted), options, order),
+      scope.transaction(writing([change], isWanted === isAbsent, isWanted), options, order),
     );
   return {
     async get(key, options) {
@@ -52,7 +73,7 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
     async insert(record, options) {
       checkCall(options, "insert()");
       const encoded = codec.encode(record);
-      const [existing] = await write(encoded, options, ([old]) => old === undefined);
+      const [existing] = await write(encoded, options, isAbsent);
       if (existing === undefined) return encoded.output;
       const key = keyOf(encoded.id);
       const message = `${layout.describe(encoded.id)} already exists; use put() to replace it`;
@@ -69,12 +90,10 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
     async putMany(records, options) {
       checkCall(options, "putMany()");
       const encoded = encodeAll(context, records);
-      if (scope.isShared) await scope.transaction(writing(lastOfEach(encoded)), options);
+      if (scope.isShared) await writeStep(encoded, options);
       else {
         await inOrder(context, encoded, (order) =>
-          writeInSteps(encoded, (step) =>
-            scope.transaction(writing(lastOfEach(step)), options, order),
-          ),
+          writeInSteps(encoded, (step) => writeStep(step, options, order)),
         );
       }
     },
@@ -177,6 +196,7 @@ async function updateRecord(
   const { layout, codec } = context;
   // Both keys are read together, which saves a cluster one round trip.
   const keys = [layout.recordPrefix + id, layout.definitionKey];
+  tx[EXPECT]?.([layout.definitionKey], "unchanged");
   for (let attempt = 0; attempt < UPDATE_ATTEMPTS; attempt++) {
     const [text] = await scope.exclusively(tx, (own) => own.getMany(keys));
     const old = text === undefined ? undefined : codec.decode(text, id);

@@ -1,6 +1,7 @@
 /** Runs operations in transactions of their own, or in the caller's. */
 import {
   classifyError,
+  EXPECT,
   type Key,
   type KeyValueStore,
   RECORD_WRITE,
@@ -74,6 +75,7 @@ const running = new WeakMap<object, Promise<unknown>>();
 
 /** @param given the caller's object, which identifies the transaction unless it is a view */
 export function transactionScope(context: Context, given: object, tx: TextTransaction): Scope {
+  tx[EXPECT]?.([context.layout.definitionKey], "unchanged");
   const inTurn = <R>(work: () => Promise<R>): Promise<R> => {
     const result = running.get(given)?.then(work) ?? work();
     const forget = (): void => {

@@ -2,6 +2,7 @@
  * Changes records together with their index entries. A write that fails leaves its transaction as it
  * was, so a caller that catches the error can still commit.
  */
+import { EXPECT } from "@titan/kv-common";
 import { dataOf, type IndexLayout } from "../format/layout.js";
 import { type Context, readLeniently, type TextTransaction } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
@@ -34,6 +35,7 @@ export async function writeRecords(
   const { layout } = context;
   const probe = context.defaultTtl.start();
   const keys = changes.map(({ id }) => layout.recordPrefix + id);
+  tx[EXPECT]?.([layout.definitionKey], "unchanged");
   const replaced = await readLeniently(tx, [...keys, layout.definitionKey]);
   const { indexes } = context.definitions.parse(replaced.pop());
   if (isWanted?.(replaced) === false) return replaced;
@@ -42,6 +44,12 @@ export async function writeRecords(
   const { removed: outdated, added } = changedEntries(indexes, changes, replaced);
   const removed = await context.keyLimit.withoutImpossible(outdated);
   const unique = [...removed, ...added].filter(({ index }) => index.stored.unique);
+  // The owners of outdated values are read in the same round trip, so a guess would gain nothing.
+  if (unique[0] !== undefined && !removed.includes(unique[0]))
+    tx[EXPECT]?.(
+      unique.map(({ key }) => key),
+      "absent",
+    );
   const owners = unique.length > 0 ? await readOwners(context, tx, unique) : undefined;
   for (const { key, id, index } of removed) {
     // A record that an index build has not reached can have a value that another record owns.

@@ -25,6 +25,7 @@ import {
   type TransactionLimits,
 } from "./backend.js";
 import { RangeReader } from "./range-reader.js";
+import { EXPECT, type Expectation, type Expecting } from "./record-write.js";
 import { Rows, type Step } from "./rows.js";
 
 type Expiry = Pick<BufferedWrite, "ttlMs" | "keepTtl">;
@@ -48,7 +49,7 @@ const RANGE_OPTIONS: OptionNames<TransactionRange> = {
 const CALLS_PER_CHECK = 64;
 
 export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends TransactionCall {
-  readonly backend: Pick<TransactionBackend<Read>, "read" | "scan">;
+  readonly backend: Pick<TransactionBackend<Read>, "read" | "scan" | "expect">;
   /** A read-only transaction has none, since it keeps no reads and makes no writes. */
   readonly limits: TransactionLimits | undefined;
   /** A validated transaction is read-only, too, if it stands in for a snapshot. */
@@ -89,7 +90,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   #view(coding: TransactionCoding<V, K, W>): ActiveTransaction<V, K, W> {
     const valueOf = (read: KeyRead): V | undefined => this.#valueOf(coding, read);
     const entryOf = (read: KeyRead) => read.value && this.#entryOf(coding, read);
-    return {
+    const tx: ActiveTransaction<V, K, W> = {
       attempt: this.#owner.attempt,
       view: (options: { readonly values: ValuesOption }) => {
         checkOptions(options, { values: true }, "tx.view()");
@@ -107,6 +108,12 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
         this.#write(key, undefined, NO_EXPIRY);
       },
     };
+    if (this.#owner.backend.expect === undefined) return tx;
+    const expect = (keys: readonly string[], expected: Expectation): void => {
+      for (const key of keys)
+        this.#owner.backend.expect?.(nameOfGiven(key, this.#keyBytes(key)), expected);
+    };
+    return Object.assign(tx, { [EXPECT]: expect } satisfies Expecting);
   }
 
   /** Whether the callback waits for something other than a read. */

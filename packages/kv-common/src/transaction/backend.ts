@@ -5,6 +5,7 @@ import type { AdmissionOptions } from "../admission.js";
 import type { KeySpan } from "../key-span.js";
 import type { ValuesOption } from "../values.js";
 import type { Key, TransactionRange } from "./api.js";
+import type { Expectation } from "./record-write.js";
 
 /** Error codes without their `BITCASK_` or `CLIENT_`. All have the outcome "not-applied". */
 export type TransactionProblem =
@@ -119,6 +120,10 @@ export interface TransactionBackend<Read extends KeyRead> {
     names: readonly string[],
   ): Read[] | Promise<Read[]>;
   scan(page: PageRequest, call: TransactionCall): RangePage<Read> | Promise<RangePage<Read>>;
+  /** Allows `read` to guess the result for a key. */
+  expect?(name: string, expected: Expectation): void;
+  /** Whether the current attempt has read anything that may have been outdated even then. */
+  readonly hasGuessed?: boolean;
   /**
    * Atomically checks all reads and applies the writes, if any. An error is final. Only the backend
    * knows the outcome of a commit with writes, so it must observe the deadline and signal itself.

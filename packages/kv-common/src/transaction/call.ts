@@ -6,6 +6,7 @@
 
 import { backoffMs, type ChurnSet, counted, runCallback, type Settled } from "@titan/platform";
 import type { Admission } from "../admission.js";
+import { classifyError } from "../api/errors.js";
 import { isWithin, toLatin1 } from "../key-span.js";
 import type { KeyTurns, Turn } from "../key-turns.js";
 import { AdmittedCall } from "./admitted-call.js";
@@ -131,7 +132,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
         this.#current = attempt;
         settled = await runCallback(this.#shared.owner, () => callback(attempt.tx), attempt);
         if (attempt.failure !== undefined) {
-          if (this.mayGiveWay && this.isEarlyTimeout(attempt.failure.error)) continue;
+          if (this.#mayBeSpurious(attempt.failure.error)) continue;
           throw attempt.failure.error;
         }
         const again = this.resume();
@@ -161,6 +162,13 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     if (result.durable !== undefined) await result.durable;
     if ("error" in settled) throw settled.error;
     return settled.value;
+  }
+
+  /** Whether an error that ended an attempt before its commit may not recur in the next. */
+  #mayBeSpurious(error: unknown): boolean {
+    const isGuessed = this.attempt === 1 && this.backend.hasGuessed === true;
+    if (isGuessed && classifyError(error).kind === "too-large") return true;
+    return this.mayGiveWay && this.isEarlyTimeout(error);
   }
 
   end(error: Error): void {

@@ -1,6 +1,6 @@
 /**
- * How a collection tells the runner which records a transaction writes. The packages are versioned
- * separately, so this is a contract. A store or client that does not know the symbol ignores it.
+ * What a collection tells the runner about its transactions. The packages are versioned separately,
+ * so this is a contract. A store or client that does not know a symbol ignores it.
  */
 import type { TransactionOptions } from "./api.js";
 
@@ -22,4 +22,14 @@ export interface RecordWrite {
 
 export interface RunOptions extends TransactionOptions {
   readonly [RECORD_WRITE]?: RecordWrite | undefined;
+}
+
+/** A method of `tx`, where reads are slow enough for a guess to pay. The commit checks each guess. */
+export const EXPECT: unique symbol = Symbol.for("titan.expect");
+
+/** A key that is about to be read is probably absent, or as it was when it was last read. */
+export type Expectation = "absent" | "unchanged";
+
+export interface Expecting {
+  readonly [EXPECT]?: ((keys: readonly string[], expected: Expectation) => void) | undefined;
 }

@@ -2,16 +2,22 @@
  * The requests of one `transaction()`. Reads go to each key's leader, and the commit validates
  * their revisions. A shard never reuses a revision, so a keyspace that was dropped and created again
  * is an ordinary conflict.
+ *
+ * The first attempt guesses: it skips the reads that it was told to expect, and the leader answers
+ * the others without confirming that it still leads. Its result, its exception and a refusal of its
+ * writes all count only once its reads are validated.
  */
-import type {
-  BufferedWrite,
-  CommitRequest,
-  CommitResult,
-  PageRequest,
-  RangePage,
-  TransactionBackend,
-  TransactionCall,
-  TransactionLimits,
+import {
+  type BufferedWrite,
+  type CommitRequest,
+  type CommitResult,
+  classifyError,
+  type Expectation,
+  type PageRequest,
+  type RangePage,
+  type TransactionBackend,
+  type TransactionCall,
+  type TransactionLimits,
 } from "@titan/kv-common";
 import type { WriteOperation } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
@@ -19,7 +25,7 @@ import { forMany } from "../../call/many.js";
 import { isWithheld, READ } from "../../call/retry-policies.js";
 import type { Scanner } from "../../call/scanner.js";
 import { wholeMs } from "../../model/call-scope.js";
-import { isClientError } from "../../model/errors.js";
+import { type ClientError, isClientError } from "../../model/errors.js";
 import { NO_BYTES } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import type { CallOptions } from "../../model/requests.js";
@@ -28,6 +34,7 @@ import type { CommitQueue, CommitSender } from "./commit-queue.js";
 import { readConsistently } from "./consistent-read.js";
 import { isSizeError, ReadSnapshot } from "./read-snapshot.js";
 import { type Read, toRange, toRead } from "./reads.js";
+import type { RecentReads } from "./recent-reads.js";
 
 /** These only bound the client's memory. The server's batch limits are lower by default. */
 const LIMITS: TransactionLimits = {
@@ -44,18 +51,28 @@ const MARGIN_MS = 10;
 /** The last part of the deadline, in which a request may time out through no fault of its server. */
 const LATE_SHARE = 0.2;
 const LINEARIZABLE = { consistency: "linearizable" } as const;
+/** With a bound, the read waits for locks, and a leader that is cut off soon stops answering. */
+const RECENT = { consistency: "stale", maxStalenessMs: 1_000 } as const;
+const AT_LEADER = { ...READ, isForLeader: true };
+/** The share of the remaining time after which a read at the leader is repeated as a linearizable one. */
+const RECENT_SHARE = 0.25;
+/** Whether writes are refused like this can depend on what was read. */
+const REFUSALS = ["invalid-argument", "too-large", "full", "denied"];
 
 /** What all transactions of a client share. */
 export interface BackendDeps {
   readonly caller: Caller;
   readonly scanner: Scanner;
   readonly commits: CommitQueue;
+  readonly recent: RecentReads;
 }
 
 export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   readonly limits: TransactionLimits = LIMITS;
   readonly lateMs: number;
+  hasGuessed = false;
   readonly #deps: BackendDeps;
+  #expected: Map<string, Expectation> | undefined;
   /** Set for the attempt that follows a conflict without writes. */
   #snapshot: ReadSnapshot | undefined;
 
@@ -68,15 +85,41 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     this.lateMs = LATE_SHARE * timeoutMs;
   }
 
-  async read(keys: readonly Uint8Array[], call: TransactionCall): Promise<Read[]> {
+  expect(name: string, expected: Expectation): void {
+    (this.#expected ??= new Map()).set(name, expected);
+  }
+
+  async read(
+    keys: readonly Uint8Array[],
+    call: TransactionCall,
+    names: readonly string[],
+  ): Promise<Read[]> {
+    const { recent } = this.#deps;
+    const expected = this.#expected;
+    if (expected === undefined) return this.#fetch(keys, call);
+    const guesses = keys.map((key, at): Read | undefined => {
+      const name = names[at] as string;
+      if (!mayGuess(call) || !expected.has(name)) return undefined;
+      const isAbsent = expected.get(name) === "absent";
+      return isAbsent ? { key, value: undefined, revision: 0 } : recent.get(this.keyspace, name);
+    });
+    const missing = keys.filter((_, at) => guesses[at] === undefined);
+    this.hasGuessed ||= missing.length < keys.length;
+    const found = missing.length === 0 ? [] : await this.#fetch(missing, call);
+    let next = 0;
+    return names.map((name, at) => {
+      const guess = guesses[at];
+      if (guess !== undefined) return guess;
+      const read = found[next++] as Read;
+      if (expected.get(name) === "unchanged") recent.keep(this.keyspace, name, read);
+      return read;
+    });
+  }
+
+  async #fetch(keys: readonly Uint8Array[], call: TransactionCall): Promise<Read[]> {
     const { caller } = this.#deps;
-    const { keyspace } = this;
-    const read = freshness(LINEARIZABLE, keyspace);
-    const get = async (key: Uint8Array, options: CallOptions): Promise<Read> =>
-      toRead(
-        key,
-        (await caller.call("get", { key, keyspace, read, quorum: undefined }, options)).answer,
-      );
+    const get = (key: Uint8Array, options: CallOptions): Promise<Read> =>
+      this.#get(key, call, options);
     try {
       const known = this.#snapshot && (await this.#snapshot.read(keys, this.#readBounds(call)));
       if (known !== undefined) return known;
@@ -88,6 +131,26 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
       return together ?? (await forMany(caller, keys, get, this.#readBounds(call)));
     } catch (error) {
       throw transactionFailure(error);
+    }
+  }
+
+  async #get(key: Uint8Array, call: TransactionCall, options: CallOptions): Promise<Read> {
+    const { caller } = this.#deps;
+    const { keyspace } = this;
+    const request = { key, keyspace, read: freshness(LINEARIZABLE, keyspace), quorum: undefined };
+    // A follower often lacks the caller's last write, which would waste the attempt.
+    if (!mayGuess(call) || !caller.context.routes.reachesLeader(key))
+      return toRead(key, (await caller.call("get", request, options)).answer);
+    this.hasGuessed = true;
+    try {
+      const recent = { ...request, read: freshness(RECENT, keyspace) };
+      const bounds = { ...options, timeoutMs: wholeMs(RECENT_SHARE * call.remainingMs()) };
+      return toRead(key, (await caller.call("get", recent, bounds, AT_LEADER)).answer);
+    } catch (error) {
+      const isLate = ["timeout", "unavailable"].includes(classifyError(error).kind);
+      if (!isLate && (error as ClientError).reason !== "TOO_STALE") throw error;
+      const bounds = { ...options, timeoutMs: this.#readBounds(call).timeoutMs };
+      return toRead(key, (await caller.call("get", request, bounds)).answer);
     }
   }
 
@@ -144,7 +207,16 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     const { caller, commits } = this.#deps;
     if (attempt.writes.length > 0) {
       this.#snapshot = undefined;
-      return commits.commit(this, attempt, call);
+      const answer = commits.commit(this, attempt, call);
+      if (!this.hasGuessed || call.attempt > 1) return answer;
+      return answer.catch(async (error: unknown) => {
+        const { kind, outcome } = classifyError(error);
+        if (outcome !== "not-applied" || !REFUSALS.includes(kind)) throw error;
+        const reads = { ...attempt, writes: [] };
+        const result = await this.#call(reads, this.#readBounds(call)).catch(() => undefined);
+        if (result?.committed === false) return result;
+        throw error;
+      });
     }
     if (this.#snapshot?.isSufficient === true) return { committed: true };
     const result = await this.#call(attempt, this.#readBounds(call));
@@ -181,6 +253,11 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     const timeoutMs = wholeMs(isLate ? leftMs + this.lateMs : leftMs - MARGIN_MS);
     return { timeoutMs, signal: call.signal };
   }
+}
+
+/** A wrong guess costs an attempt, so a call whose attempts are counted makes none. */
+function mayGuess({ attempt, mayGiveWay }: TransactionCall): boolean {
+  return attempt === 1 && mayGiveWay === true;
 }
 
 function toOperation({ key, value, ttlMs = 0, keepTtl }: BufferedWrite): WriteOperation {

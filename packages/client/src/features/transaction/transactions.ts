@@ -19,6 +19,7 @@ import { transactionError } from "../../model/transaction-refusals.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
 import { CommitQueue } from "./commit-queue.js";
+import { RecentReads } from "./recent-reads.js";
 import { ClusterSnapshotBackend } from "./snapshot-backend.js";
 
 export class Transactions {
@@ -30,7 +31,12 @@ export class Transactions {
     this.#snapshots = snapshots;
     const { clock, random } = caller.context;
     const { timeoutMs, maxConcurrentCalls } = caller.options;
-    this.#deps = { caller, scanner, commits: new CommitQueue(clock) };
+    this.#deps = {
+      caller,
+      scanner,
+      commits: new CommitQueue(clock),
+      recent: new RecentReads(clock),
+    };
     this.#runner = new TransactionRunner({
       clock,
       random,

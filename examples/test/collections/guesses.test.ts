@@ -1,0 +1,81 @@
+/** The SDK skips reads that the commit validates. A wrong guess never reaches the caller. */
+import { createTestServer } from "@titan/client/testing";
+import { openCollection } from "@titan/collections";
+import { expect, onTestFinished, test } from "vitest";
+
+const EMAIL = { email: { fields: ["email"], unique: true } } as const;
+
+async function start() {
+  const server = createTestServer({ clock: "stopped" });
+  onTestFinished(() => server.close());
+  const methods: string[] = [];
+  const db = server.client({
+    interceptors: [
+      (call, next) => {
+        methods.push(call.method);
+        return next();
+      },
+    ],
+  });
+  const users = await openCollection(db, "users", { key: "id", indexes: EMAIL });
+  await users.insert({ id: 1, email: "ada" });
+  const sent = async (call: () => Promise<unknown>) => {
+    methods.length = 0;
+    await call();
+    return [...methods];
+  };
+  return { server, db, users, sent };
+}
+
+test("an insert is one request, and an update two", async () => {
+  const { server, db, users, sent } = await start();
+  expect(await sent(() => users.insert({ id: 2, email: "bob" }))).toEqual(["commit"]);
+  const inTransaction = () => db.transaction((tx) => users.in(tx).insert({ id: 3, email: "cy" }));
+  expect(await sent(inTransaction)).toEqual(["commit"]);
+  expect(await sent(() => users.update(2, (old) => ({ ...old, n: 1 })))).toEqual(["get", "commit"]);
+  await server.advance(1_000);
+  expect(await sent(() => users.insert({ id: 4 }))).toEqual(["get", "commit"]);
+});
+
+test("an existing key or value is a duplicate, also if the callback then throws", async () => {
+  const { db, users } = await start();
+  const duplicate = { code: "COLLECTION_DUPLICATE" };
+  await expect(users.insert({ id: 1, email: "new" })).rejects.toMatchObject(duplicate);
+  await expect(users.put({ id: 2, email: "ada" })).rejects.toMatchObject(duplicate);
+  const failing = db.transaction(async (tx) => {
+    await users.in(tx).insert({ id: 1 });
+    throw new Error("inserted");
+  });
+  await expect(failing).rejects.toMatchObject(duplicate);
+  expect((await users.list()).items).toEqual([{ id: 1, email: "ada" }]);
+});
+
+test("a refusal of the guessed writes is not reported in place of the duplicate", async () => {
+  const { users } = await start();
+  const large = { id: 1, text: "x".repeat(2 ** 20) };
+  await expect(users.insert(large)).rejects.toMatchObject({ code: "COLLECTION_DUPLICATE" });
+  await expect(users.insert({ ...large, id: 2 })).rejects.toMatchObject({ outcome: "not-applied" });
+});
+
+test("a transaction whose attempts are counted does not guess", async () => {
+  const { db, users } = await start();
+  const once = db.transaction((tx) => users.in(tx).insert({ id: 1 }), { maxAttempts: 1 });
+  await expect(once).rejects.toMatchObject({ code: "COLLECTION_DUPLICATE" });
+});
+
+test("a write with a remembered definition maintains an index that another client has added", async () => {
+  const { server, users } = await start();
+  const indexes = { ...EMAIL, age: { fields: ["age"] } } as const;
+  const newer = await openCollection(server.client(), "users", { key: "id", indexes });
+  await users.insert({ id: 2, age: 30 });
+  expect(await newer.by.age.count()).toBe(1);
+});
+
+test("putMany guesses while it finds only new records", async () => {
+  const { users, sent } = await start();
+  await users.putMany([{ id: 2 }]);
+  expect(await sent(() => users.putMany([{ id: 3 }]))).toEqual(["commit"]);
+  await users.putMany([{ id: 1, email: "grace" }]);
+  expect(await sent(() => users.putMany([{ id: 3, n: 1 }]))).toEqual(["get", "commit"]);
+  expect(await users.verify()).toMatchObject({ problemCount: 0, entries: 1 });
+});

@@ -1,0 +1,31 @@
+/** The keys that a client's transactions may assume to be unchanged, since their commits check that. */
+import type { Timers } from "@titan/platform";
+import type { Read } from "./reads.js";
+
+/** A rollback of the cluster can repeat revisions, but takes longer than this. */
+const KEEP_MS = 1_000;
+const MAX_KEYS = 1_024;
+const MAX_VALUE_BYTES = 16 * 1024;
+
+export class RecentReads {
+  readonly #clock: Timers;
+  readonly #reads = new Map<string, { readonly read: Read; readonly untilMs: number }>();
+
+  constructor(clock: Timers) {
+    this.#clock = clock;
+  }
+
+  get(keyspace: string, name: string): Read | undefined {
+    const kept = this.#reads.get(`${keyspace}\u0100${name}`);
+    return kept !== undefined && this.#clock.monotonicMs() < kept.untilMs ? kept.read : undefined;
+  }
+
+  keep(keyspace: string, name: string, read: Read): void {
+    if (this.#reads.size >= MAX_KEYS) this.#reads.clear();
+    if (read.value === undefined || read.value.length > MAX_VALUE_BYTES) return;
+    // The value may be part of a large response.
+    const copy = { ...read, value: new Uint8Array(read.value) };
+    const untilMs = this.#clock.monotonicMs() + KEEP_MS;
+    this.#reads.set(`${keyspace}\u0100${name}`, { read: copy, untilMs });
+  }
+}
