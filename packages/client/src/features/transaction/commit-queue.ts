@@ -62,7 +62,7 @@ class Commit {
 
 export class CommitQueue {
   readonly #clock: Clock;
-  /** The last commit that writes each key, until it has ended. */
+  /** The first commit that writes each key, until it has ended. */
   readonly #writers = new ChurnMap<string, Commit>();
   readonly #groups = new ChurnMap<string, { waiting: Commit[]; requests: number }>();
   #requests = 0;
@@ -80,8 +80,10 @@ export class CommitQueue {
   ): Promise<CommitResult> {
     const commit = new Commit(sender, request, call);
     const nameOf = ({ key }: KeyRead): string => `${sender.keyspace}\u0100${toLatin1(key)}`;
-    while (call.mayGiveWay === true && this.#requests >= BUSY_REQUESTS) {
-      const read = request.reads.find((one) => this.#writers.has(nameOf(one)));
+    const checked =
+      call.mayGiveWay === true && this.#requests >= BUSY_REQUESTS ? request.reads : [];
+    for (;;) {
+      const read = checked.find((one) => this.#writers.has(nameOf(one)));
       if (read === undefined) break;
       const other = (this.#writers.get(nameOf(read)) as Commit).result.catch(() => undefined);
       const hasWritten = other.then((result) => result?.committed === true);
@@ -91,7 +93,7 @@ export class CommitQueue {
       if (isChanged === undefined) break;
     }
     const names = request.writes.map(nameOf);
-    for (const name of names) this.#writers.set(name, commit);
+    for (const name of names) if (!this.#writers.has(name)) this.#writers.set(name, commit);
     const isAlone = call.group === undefined || request.ranges.length > 0;
     void (isAlone ? this.#send([commit]) : this.#share(commit));
     try {
