@@ -85,6 +85,11 @@ export function isAnswer(error: unknown, ...answers: readonly (number | string)[
   );
 }
 
+/** Whether the store lacks a feature. Google Cloud Storage says so with status 400. */
+export function isUnsupported(error: unknown): boolean {
+  return isAnswer(error, 501, "NotImplemented");
+}
+
 export class S3Client {
   /** Set once the store has been seen to honour `If-None-Match`. */
   hasConditionalWrites = false;

@@ -10,7 +10,7 @@ import {
   type ObjectWriter,
   type StoredObject,
 } from "../model/storage.js";
-import { isAnswer, type S3Client } from "./s3-client.js";
+import { isAnswer, isUnsupported, type S3Client } from "./s3-client.js";
 import { describeObject, ifMissing, openDownload, WRITER_HEADER } from "./s3-download.js";
 import { elementsOf, textOf, type Xml } from "./s3-http.js";
 import { openUpload } from "./s3-upload.js";
@@ -109,7 +109,7 @@ export class S3Storage implements BackupStorage {
       this.#put(name, bytes, { "if-none-match": "*", [WRITER_HEADER]: writer }).then(
         () => true,
         (error: unknown) => {
-          if (isAnswer(error, 501)) throw this.#unconditional();
+          if (isUnsupported(error)) throw this.#unconditional();
           if (!isAnswer(error, 412)) throw error;
           client.hasConditionalWrites = true;
           return false;

@@ -12,7 +12,7 @@ import {
   type ObjectReader,
   type ObjectWriter,
 } from "../model/storage.js";
-import { isAnswer, type S3Client, type S3Request } from "./s3-client.js";
+import { isAnswer, isUnsupported, type S3Client, type S3Request } from "./s3-client.js";
 import { describeObject, type ObjectFacts, openDownload, WRITER_HEADER } from "./s3-download.js";
 import { elementsOf, RequestFailure, readXml, sizeOf, textOf } from "./s3-http.js";
 
@@ -203,7 +203,7 @@ class Upload implements ObjectWriter {
     const etag = this.#found?.etag;
     try {
       await send(etag === undefined ? { "if-none-match": "*" } : { "if-match": etag }).catch(
-        (error: unknown) => (isAnswer(error, 501) ? send({}) : Promise.reject(error as Error)),
+        (error: unknown) => (isUnsupported(error) ? send({}) : Promise.reject(error as Error)),
       );
     } catch (error) {
       if (!isAnswer(error, 412, "PreconditionFailed", "NoSuchUpload", "NoSuchKey")) throw error;

@@ -211,11 +211,12 @@ describe("create", () => {
     expect(await storage.create("theirs", A)).toBe(false);
   });
 
-  test.each(["ignores", "rejects"])("refuses a store that %s If-None-Match", async (kind) => {
+  test.each(["ignores", "rejects", "lacks"])("refuses a store that %s If-None-Match", async (kind) => {
     const mock = await MockS3.start();
     await mock.storage().write("old", A);
     mock.fault = ({ headers }, serve) => {
-      if (kind === "rejects" && "if-none-match" in headers) return failure(501, "NotImplemented");
+      if (kind !== "ignores" && "if-none-match" in headers)
+        return failure(kind === "rejects" ? 501 : 400, "NotImplemented");
       delete headers["if-none-match"];
       return serve();
     };

@@ -99,3 +99,14 @@ test("an upload that cannot be completed is aborted", async () => {
   await writer.close();
   expect([mock.uploads.size, mock.objects.size]).toEqual([0, 0]);
 });
+
+test("an upload is completed without its condition if the store answers 400 NotImplemented", async () => {
+  const mock = await MockS3.start();
+  mock.fault = ({ headers }, serve) =>
+    "if-none-match" in headers ? failure(400, "NotImplemented") : serve();
+  const writer = await mock.storage().openWriter("k");
+  await write(writer);
+  await writer.finish();
+  expect([mock.calls.filter(isCompletion).length, mock.uploads.size]).toEqual([2, 0]);
+  expect(mock.objects.get("top/k")?.bytes.equals(DATA)).toBe(true);
+});
