@@ -19,6 +19,7 @@ import type { Calls, ServiceHandlers } from "./calls.js";
 const MAX_FACTOR = 9;
 const MAX_NAME_LENGTH = 64;
 const MAX_TARGET_LENGTH = 200;
+const MAX_PROBLEM_LENGTH = 400;
 const MAX_AGE_MS = 2 ** 42;
 const RECORD = "a record of backups needs";
 
@@ -94,7 +95,14 @@ function toReport(
   const times = { reportedAtMs: nowMs, lastGapAtMs: timeOf(feed.lastGapAgeMs) };
   const lagMs = Math.min(feed.lagMs, MAX_AGE_MS);
   const base = feed.needsBase && level >= FEATURE_LEVELS.baseReports && { needsBase: true };
-  return { ...report, feed: { target, gaps, lagMs, ...times, ...base } };
+  const { problem, failed, id, replacedId } = feed;
+  const details = level >= FEATURE_LEVELS.backupProblems && {
+    ...(problem && { problem: problem.slice(0, MAX_PROBLEM_LENGTH) }),
+    ...(failed && { failed }),
+    ...(id && { id: id.slice(0, MAX_NAME_LENGTH) }),
+    ...(replacedId && { replacedId: replacedId.slice(0, MAX_NAME_LENGTH) }),
+  };
+  return { ...report, feed: { target, gaps, lagMs, ...times, ...base, ...details } };
 }
 
 function checkTarget(target: string, field: string): void {

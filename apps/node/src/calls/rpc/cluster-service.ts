@@ -1,4 +1,5 @@
 /** ClusterService, QuorumService and AlterService: the status and administration of a cluster. */
+import type { Clock } from "@titan/platform";
 import type { GetStatusResponse, HelloRequest, HelloResponse } from "@titan/proto";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import {
@@ -20,6 +21,7 @@ import { createAlterService } from "./alter-service.js";
 import { ADMIN_CALL, type CallRules } from "./call-definition.js";
 import type { Calls, RequestOf, ServiceHandlers } from "./calls.js";
 import { fromClusterNode, toMapResponse, toProbeResponse } from "./cluster-codec.js";
+import { siteReader } from "./cluster-site.js";
 
 const MAX_WAIT_MS = 60_000;
 
@@ -50,9 +52,18 @@ export interface ClusterServiceDeps {
 }
 
 export function createClusterService(
-  { status, hello, cluster, dialer, settings, stopping }: ClusterServiceDeps,
+  {
+    status,
+    hello,
+    cluster,
+    dialer,
+    ports,
+    settings,
+    stopping,
+  }: ClusterServiceDeps & { readonly ports: { readonly clock: Clock } },
   calls: Calls,
 ): ServiceHandlers<"alter"> & ServiceHandlers<"cluster"> & ServiceHandlers<"quorum"> {
+  const siteOf = siteReader(ports.clock);
   const change = async (command: MapCommand) => {
     await cluster().meta.change(command, ADMIN_CHANGE);
     return {};
@@ -81,10 +92,11 @@ export function createClusterService(
       // Only the audit log sees the count.
       return count;
     }),
-    getClusterMap: calls.write(MAP_POLL, async ({ knownEpoch, waitMs, probe }) => {
+    getClusterMap: calls.write(MAP_POLL, async ({ knownEpoch, waitMs, probe, site }) => {
       const { map, clock } = cluster();
       if (waitMs > 0)
         await map.reach(knownEpoch + 1, clock, Math.min(waitMs, MAX_WAIT_MS), stopping);
+      if (site) return { ...toMapResponse(cluster()), shards: [], site: siteOf(cluster()) };
       if (probe !== true) return toMapResponse(cluster());
       return toProbeResponse(cluster(), knownEpoch, settings.maxClientRate > 0);
     }),

@@ -26,3 +26,21 @@ test("only the eight targets that reported last are kept", () => {
   expect(map.backups?.feeds.map(({ target }) => target).join("")).toBe("cdefghai");
   expect(forgetBackups(map, "a").map.backups?.feeds).toHaveLength(7);
 });
+
+test("a replaced backup is remembered until it returns or is forgotten", () => {
+  let map = EMPTY;
+  const report = (fields: object) => {
+    ({ map } = reportBackup(map, { feed: { ...feed("a"), ...fields } }));
+    return backupAges(map, 0)?.feeds[0]?.replacedId;
+  };
+  expect([{ id: "share" }, { id: "local" }, {}, { id: "local" }].map(report)).toEqual([
+    undefined,
+    "share",
+    "share",
+    "share",
+  ]);
+  expect(report({ id: "share", replacedId: "local" })).toBeUndefined();
+  expect(report({ id: "new" })).toBe("share");
+  ({ map } = forgetBackups(map, "a"));
+  expect(report({ id: "new" })).toBeUndefined();
+});

@@ -10,6 +10,14 @@ const MAX_FEEDS = 8;
  */
 const SILENCE_MS = 45_000;
 
+/** A report from feature level 9 on. The map keeps fields that its schema does not name. */
+interface FeedReport extends MapFeed {
+  readonly problem?: string | undefined;
+  readonly failed?: boolean | undefined;
+  readonly id?: string | undefined;
+  readonly replacedId?: string | undefined;
+}
+
 export function reportBackup(
   map: ClusterMap,
   { backupAtMs, feed }: FieldsOf<"report-backup">,
@@ -17,13 +25,25 @@ export function reportBackup(
   const { lastAtMs, feeds = [] } = map.backups ?? {};
   const isNewer = backupAtMs !== undefined && backupAtMs > (lastAtMs ?? -1);
   if (!isNewer && feed === undefined) return done(map);
+  const before = feeds.find(({ target }) => target === feed?.target);
   const others = feeds.filter(({ target }) => target !== feed?.target);
   const newest = isNewer ? backupAtMs : lastAtMs;
   const backups = {
     ...(newest !== undefined && { lastAtMs: newest }),
-    feeds: feed === undefined ? feeds : [...others, feed].slice(-MAX_FEEDS),
+    feeds: feed === undefined ? feeds : [...others, succeeding(before, feed)].slice(-MAX_FEEDS),
   };
   return changed(map, { backups });
+}
+
+/** Remembers a backup that the target no longer has, as when its volume is not mounted. */
+function succeeding(
+  before: FeedReport | undefined,
+  { replacedId, ...feed }: FeedReport,
+): FeedReport {
+  const { id = before?.id } = feed;
+  if (id === undefined) return feed;
+  const original = before?.replacedId ?? replacedId ?? before?.id ?? id;
+  return { ...feed, id, ...(original !== id && { replacedId: original }) };
 }
 
 /** Without a target, it forgets everything. */
@@ -40,7 +60,7 @@ export interface BackupAges {
   readonly feeds: readonly FeedAges[];
 }
 
-interface FeedAges extends Pick<MapFeed, "target" | "lagMs" | "gaps" | "needsBase"> {
+interface FeedAges extends Omit<FeedReport, "reportedAtMs" | "lastGapAtMs"> {
   readonly isSilent: boolean;
   readonly lastGapAgeMs: number | undefined;
 }

@@ -76,6 +76,8 @@ export const FEATURE_LEVELS = {
   evictionByExpiry: 9,
   /** JSON comparisons can round fractions, and can carry a result that the node has found. */
   knownComparisons: 9,
+  /** The map records why a continuous backup saves nothing, and that its target was replaced. */
+  backupProblems: 9,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

@@ -4,6 +4,7 @@ import type {
   ClaimStandbyRequest,
   GetStandbyRequest,
   ListStandbyKeysRequest,
+  ProbeClusterRequest,
   PromoteStandbyRequest,
   UpdateStandbyRequest,
 } from "@titan/proto";
@@ -17,6 +18,7 @@ import { requireTerm, STANDBY_RESTORE } from "../../cluster/admin/standby-term.j
 import { invalidField } from "../../model/kv/kv-error.js";
 import { standbyRefusal } from "../../model/kv/standby-refusal.js";
 import type { AccessState } from "../../model/map/access-state.js";
+import { presentNodes } from "../../model/map/cluster-map.js";
 import { LINEARIZABLE } from "../../routing/replication.js";
 import type { Router } from "../../routing/router.js";
 import { PROMOTED_REVISION } from "../../shard/shard-clock.js";
@@ -54,10 +56,16 @@ export function createStandbyService(
     ),
     promoteStandby: calls.write(ADMIN_CALL, (request) => promote(parts(), request)),
     // It only confirms a random ID that the caller knows already.
-    probeCluster: calls.read(PUBLIC_CALL, async ({ clusterId }) => ({
-      isMember: parts().map.current.clusterId === clusterId,
+    probeCluster: calls.read(PUBLIC_CALL, async (request) => ({
+      isMember: isMember(parts(), request),
     })),
   };
+}
+
+function isMember({ map, self }: Parts, { clusterId, except }: ProbeClusterRequest): boolean {
+  if (map.current.clusterId !== clusterId) return false;
+  const own = presentNodes(map.current).find(({ number }) => number === self);
+  return except === undefined || (own !== undefined && !except.split(",").includes(own.grpcAddr));
 }
 
 async function listKeys({ router }: Parts, { keyspace, cursor }: ListStandbyKeysRequest) {

@@ -298,7 +298,23 @@ export interface ContinuousBackupStatus {
     | boolean
     | undefined;
   /** Set while its latest cut cannot be restored without a new base backup. From feature level 8. */
-  needsBase?: boolean | undefined;
+  needsBase?:
+    | boolean
+    | undefined;
+  /** Why its follower saves nothing, in at most 400 characters. From feature level 9, like the fields below. */
+  problem?:
+    | string
+    | undefined;
+  /** Set if its follower has exited because of that problem. */
+  failed?:
+    | boolean
+    | undefined;
+  /** The id of the backup that its follower writes to. */
+  id?:
+    | string
+    | undefined;
+  /** The id of another backup that the target had before. It stays until that one returns or is forgotten. */
+  replacedId?: string | undefined;
 }
 
 /** A rise of the number of shards that is in progress. */
@@ -520,7 +536,23 @@ export interface GetClusterMapRequest {
   /** Maximum wait, in milliseconds; at most 60,000. After it the current map is returned. */
   waitMs: number;
   /** Asks for `health`. Nodes, shards and keyspaces are then omitted unless the epoch exceeds `known_epoch`. */
-  probe?: boolean | undefined;
+  probe?:
+    | boolean
+    | undefined;
+  /** Asks for `site`. Shards are then omitted. */
+  site?: boolean | undefined;
+}
+
+/** With the addresses of its nodes, it lets a backup tell a cluster from one that runs on copies of its disks. */
+export interface ClusterSite {
+  /** Opaque. Each stands for one start of a node, and the first for that of the responding one. */
+  runs: string[];
+  /** The responding node has been running for at least this long, in milliseconds. */
+  uptimeMs: number;
+  /** Its clock, in milliseconds since the Unix epoch. */
+  wallMs: number;
+  /** The id that the next keyspace gets. */
+  nextKeyspaceId: number;
 }
 
 /** The state of the cluster's nodes, according to the responding one. */
@@ -555,7 +587,11 @@ export interface GetClusterMapResponse {
    * Set in the response to a `probe` if a client may combine independent puts into batches. It is false
    * while the node or a keyspace has a rate limit, which counts a batch as one call.
    */
-  combinesPuts?: boolean | undefined;
+  combinesPuts?:
+    | boolean
+    | undefined;
+  /** Set if it was asked for, except by older servers. */
+  site?: ClusterSite | undefined;
 }
 
 /** Takes a node out of the cluster. */

@@ -1880,6 +1880,10 @@ function writeContinuousBackupStatus($w: WireWriter, $m: cluster.DeepPartial<clu
   if ($m.lastGapAgeMs != null) { $w.uint64(32, $m.lastGapAgeMs); }
   if ($m.silent != null) { $w.bool(40, $m.silent); }
   if ($m.needsBase != null) { $w.bool(48, $m.needsBase); }
+  if ($m.problem != null) { $w.string(58, $m.problem); }
+  if ($m.failed != null) { $w.bool(64, $m.failed); }
+  if ($m.id != null) { $w.string(74, $m.id); }
+  if ($m.replacedId != null) { $w.string(82, $m.replacedId); }
 }
 
 function readContinuousBackupStatus($r: WireReader, $end: number): cluster.ContinuousBackupStatus {
@@ -1889,6 +1893,10 @@ function readContinuousBackupStatus($r: WireReader, $end: number): cluster.Conti
   let lastGapAgeMs: cluster.ContinuousBackupStatus["lastGapAgeMs"] = undefined;
   let silent: cluster.ContinuousBackupStatus["silent"] = undefined;
   let needsBase: cluster.ContinuousBackupStatus["needsBase"] = undefined;
+  let problem: cluster.ContinuousBackupStatus["problem"] = undefined;
+  let failed: cluster.ContinuousBackupStatus["failed"] = undefined;
+  let id: cluster.ContinuousBackupStatus["id"] = undefined;
+  let replacedId: cluster.ContinuousBackupStatus["replacedId"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1910,12 +1918,24 @@ function readContinuousBackupStatus($r: WireReader, $end: number): cluster.Conti
       case 48:
         needsBase = $r.bool();
         break;
+      case 58:
+        problem = $r.stringVerify();
+        break;
+      case 64:
+        failed = $r.bool();
+        break;
+      case 74:
+        id = $r.stringVerify();
+        break;
+      case 82:
+        replacedId = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { target, lagMs, gaps, lastGapAgeMs, silent, needsBase };
+  return { target, lagMs, gaps, lastGapAgeMs, silent, needsBase, problem, failed, id, replacedId };
 }
 
 function completeContinuousBackupStatus($m: cluster.DeepPartial<cluster.ContinuousBackupStatus>): cluster.ContinuousBackupStatus {
@@ -1926,6 +1946,10 @@ function completeContinuousBackupStatus($m: cluster.DeepPartial<cluster.Continuo
     lastGapAgeMs: $m.lastGapAgeMs ?? undefined,
     silent: $m.silent ?? undefined,
     needsBase: $m.needsBase ?? undefined,
+    problem: $m.problem ?? undefined,
+    failed: $m.failed ?? undefined,
+    id: $m.id ?? undefined,
+    replacedId: $m.replacedId ?? undefined,
   };
 }
 
@@ -2723,12 +2747,14 @@ function writeGetClusterMapRequest($w: WireWriter, $m: cluster.DeepPartial<clust
   if ($m.knownEpoch != null && !($m.knownEpoch === 0)) $w.uint64(8, $m.knownEpoch);
   if ($m.waitMs != null && !($m.waitMs === 0)) $w.uint64(16, $m.waitMs);
   if ($m.probe != null) { $w.bool(24, $m.probe); }
+  if ($m.site != null) { $w.bool(32, $m.site); }
 }
 
 function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClusterMapRequest {
   let knownEpoch: cluster.GetClusterMapRequest["knownEpoch"] = 0;
   let waitMs: cluster.GetClusterMapRequest["waitMs"] = 0;
   let probe: cluster.GetClusterMapRequest["probe"] = undefined;
+  let site: cluster.GetClusterMapRequest["site"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2741,12 +2767,15 @@ function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClus
       case 24:
         probe = $r.bool();
         break;
+      case 32:
+        site = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { knownEpoch, waitMs, probe };
+  return { knownEpoch, waitMs, probe, site };
 }
 
 function completeGetClusterMapRequest($m: cluster.DeepPartial<cluster.GetClusterMapRequest>): cluster.GetClusterMapRequest {
@@ -2754,6 +2783,7 @@ function completeGetClusterMapRequest($m: cluster.DeepPartial<cluster.GetCluster
     knownEpoch: $m.knownEpoch ?? 0,
     waitMs: $m.waitMs ?? 0,
     probe: $m.probe ?? undefined,
+    site: $m.site ?? undefined,
   };
 }
 
@@ -2762,6 +2792,60 @@ export const GetClusterMapRequest = /* @__PURE__ */ messageType<cluster.GetClust
   completeGetClusterMapRequest,
   writeGetClusterMapRequest,
   readGetClusterMapRequest,
+);
+
+function writeClusterSite($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterSite>): void {
+  if ($m.runs != null) {
+    checkCount($m.runs);
+    for (const $element of $m.runs) { $w.string(10, $element); }
+  }
+  if ($m.uptimeMs != null && !($m.uptimeMs === 0)) $w.uint64(16, $m.uptimeMs);
+  if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(24, $m.wallMs);
+  if ($m.nextKeyspaceId != null && !($m.nextKeyspaceId === 0)) $w.uint32(32, $m.nextKeyspaceId);
+}
+
+function readClusterSite($r: WireReader, $end: number): cluster.ClusterSite {
+  let runs: cluster.ClusterSite["runs"] = [];
+  let uptimeMs: cluster.ClusterSite["uptimeMs"] = 0;
+  let wallMs: cluster.ClusterSite["wallMs"] = 0;
+  let nextKeyspaceId: cluster.ClusterSite["nextKeyspaceId"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(runs, $r.stringVerify());
+        break;
+      case 16:
+        uptimeMs = $r.safeUint64();
+        break;
+      case 24:
+        wallMs = $r.safeUint64();
+        break;
+      case 32:
+        nextKeyspaceId = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { runs, uptimeMs, wallMs, nextKeyspaceId };
+}
+
+function completeClusterSite($m: cluster.DeepPartial<cluster.ClusterSite>): cluster.ClusterSite {
+  return {
+    runs: $m.runs?.slice() ?? [],
+    uptimeMs: $m.uptimeMs ?? 0,
+    wallMs: $m.wallMs ?? 0,
+    nextKeyspaceId: $m.nextKeyspaceId ?? 0,
+  };
+}
+
+export type ClusterSite = cluster.ClusterSite;
+export const ClusterSite = /* @__PURE__ */ messageType<cluster.ClusterSite, cluster.DeepPartial<cluster.ClusterSite>>(
+  completeClusterSite,
+  writeClusterSite,
+  readClusterSite,
 );
 
 function writeClusterHealth($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterHealth>): void {
@@ -2824,6 +2908,7 @@ function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<clus
   if ($m.health != null) { $w.open(50); writeClusterHealth($w, $m.health); $w.close(); }
   if ($m.pipelinesScans != null) { $w.bool(56, $m.pipelinesScans); }
   if ($m.combinesPuts != null) { $w.bool(64, $m.combinesPuts); }
+  if ($m.site != null) { $w.open(122); writeClusterSite($w, $m.site); $w.close(); }
 }
 
 function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClusterMapResponse {
@@ -2835,6 +2920,7 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
   let health: cluster.GetClusterMapResponse["health"] = undefined;
   let pipelinesScans: cluster.GetClusterMapResponse["pipelinesScans"] = undefined;
   let combinesPuts: cluster.GetClusterMapResponse["combinesPuts"] = undefined;
+  let site: cluster.GetClusterMapResponse["site"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2862,12 +2948,15 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
       case 64:
         combinesPuts = $r.bool();
         break;
+      case 122:
+        site = readClusterSite($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodes, shards, keyspaces, health, pipelinesScans, combinesPuts };
+  return { clusterId, epoch, nodes, shards, keyspaces, health, pipelinesScans, combinesPuts, site };
 }
 
 function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetClusterMapResponse>): cluster.GetClusterMapResponse {
@@ -2880,6 +2969,7 @@ function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetCluste
     health: $m.health == null ? undefined : completeClusterHealth($m.health),
     pipelinesScans: $m.pipelinesScans ?? undefined,
     combinesPuts: $m.combinesPuts ?? undefined,
+    site: $m.site == null ? undefined : completeClusterSite($m.site),
   };
 }
 
@@ -10936,27 +11026,33 @@ export const PromoteStandbyResponse = /* @__PURE__ */ messageType<standby.Promot
 
 function writeProbeClusterRequest($w: WireWriter, $m: standby.DeepPartial<standby.ProbeClusterRequest>): void {
   if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.except != null) { $w.string(18, $m.except); }
 }
 
 function readProbeClusterRequest($r: WireReader, $end: number): standby.ProbeClusterRequest {
   let clusterId: standby.ProbeClusterRequest["clusterId"] = "";
+  let except: standby.ProbeClusterRequest["except"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         clusterId = $r.stringVerify();
         break;
+      case 18:
+        except = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId };
+  return { clusterId, except };
 }
 
 function completeProbeClusterRequest($m: standby.DeepPartial<standby.ProbeClusterRequest>): standby.ProbeClusterRequest {
   return {
     clusterId: $m.clusterId ?? "",
+    except: $m.except ?? undefined,
   };
 }
 

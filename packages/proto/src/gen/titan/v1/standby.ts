@@ -162,6 +162,8 @@ export interface PromoteStandbyResponse {
 export interface ProbeClusterRequest {
   /** The ID of the cluster. */
   clusterId: string;
+  /** gRPC addresses, separated by commas. A node that has one of them, or has left, then answers no. */
+  except?: string | undefined;
 }
 
 /** It reveals nothing else about the node. */
