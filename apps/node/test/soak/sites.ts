@@ -96,16 +96,10 @@ export class Sites implements AsyncDisposable {
   }
 
   async intervals(): Promise<{ readonly fromMs: number; readonly toMs: number }[]> {
-    const { intervals, pauses = [] } = await inspectFeed(this.#target, {
+    const { intervals } = await inspectFeed(this.#target, {
       encryptionKey: this.#key,
     });
-    // The periods with cuts begin where an interval begins or a pause ends.
-    const starts = [...intervals.map(({ from }) => from), ...pauses.map(({ to }) => to)].sort();
-    const ends = [...intervals.map(({ to }) => to), ...pauses.map(({ from }) => from)].sort();
-    return starts.map((from, at) => ({
-      fromMs: Date.parse(from),
-      toMs: Date.parse(ends[at] ?? from),
-    }));
+    return intervals.map(({ from, to }) => ({ fromMs: Date.parse(from), toMs: Date.parse(to) }));
   }
 
   async verify(): Promise<void> {

@@ -1,21 +1,23 @@
 /** The follower's loop. It saves a cut at each interval, and starts bases and retention beside it. */
 
 import { backoffMs, onAbort, reasonOf, unlessAborted, waitFor } from "@titan/platform";
-import { reportFeed } from "../create/status-report.js";
+import { type FeedState, reportFailure, reportFeed } from "../create/status-report.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
-import { isClientError } from "../model/connection.js";
 import {
   BackupError,
   hasCode,
   isBackupError,
+  isDenial,
   isPermanent,
   isStorageOutage,
 } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
 import { anotherWriter, type BackupStorage } from "../model/storage.js";
+import { isUrl } from "../storage/open-storage.js";
 import { BaseKeeper } from "./base-keeper.js";
 import { CutWriter, type Purpose } from "./cut-writer.js";
 import type { CutRecord, FeedStore } from "./feed-store.js";
+import { explained, Outage } from "./outage.js";
 import { prune } from "./retention.js";
 import { Spool } from "./spool.js";
 import type { GuardedTarget } from "./target-guard.js";
@@ -45,12 +47,6 @@ const BASES_AT_STOP = 3;
 const CHECK_AT_STOP_MS = 10_000;
 const UNCHECKED =
   "the base backup is unchecked, because the follower stopped before it had read it: run `titan backup verify` before you rely on it";
-const FATAL = new Set([
-  "BACKUP_MISMATCH",
-  "BACKUP_NOT_EMPTY",
-  "CLIENT_CLOSED",
-  "CLIENT_PERMISSION_DENIED",
-]);
 
 export class BackupFollower {
   readonly #calls: ClusterCalls;
@@ -71,8 +67,8 @@ export class BackupFollower {
   /** When the target was last known to have the feed, by the monotonic clock. */
   #checkedMs: number;
   #error: string | undefined;
-  /** Set while cuts are not being saved. The time is when that began, by the monotonic clock. */
-  #outage: { readonly sinceMs: number; hasWarned: boolean } | undefined;
+  /** Set while cuts are not being saved. */
+  #outage: Outage | undefined;
 
   constructor(
     calls: ClusterCalls,
@@ -100,23 +96,32 @@ export class BackupFollower {
     });
   }
 
-  /** Resolves when the signal has stopped it. @param deadline ends the attempt to save a last cut */
-  async run(deadline: AbortSignal): Promise<FollowProgress> {
+  /**
+   * Resolves when the signal has stopped it.
+   * @param deadline ends the attempt to save a last cut
+   * @param replacedId the backup that the target had at the last run, if it was another
+   */
+  async run(deadline: AbortSignal, replacedId: string | undefined): Promise<FollowProgress> {
     const { signal } = this.#options;
     await this.#bases.load();
     // Otherwise a follower that keeps restarting would never report a lag.
     const { protectedMs } = this.#bases;
     this.#cuts.savedMs -= Math.max(0, this.#calls.wallMs() - (protectedMs ?? Infinity));
     const excusedMs = Math.max(0, this.#timing.intervalMs - USUAL_INTERVAL_MS);
-    const read = () => {
-      const { last, throughMs } = this.#cuts.stored;
-      const quorumLagMs = last ? this.#bases.quorumLagMs(last.cut, throughMs) : 0;
-      return { ...this.#progress(), protectedMs: this.#bases.protectedMs, quorumLagMs };
-    };
-    const reporting = reportFeed(this.#calls, read, excusedMs, this.#background.signal);
+    const read = () => this.#state();
+    const reporting = reportFeed(
+      this.#calls,
+      read,
+      { excusedMs, replacedId },
+      this.#background.signal,
+    );
+    let failure: { readonly error: unknown } | undefined;
     const stopListening = onAbort(deadline, () => this.#background.abort(deadline.reason));
     try {
-      await this.#loop();
+      await this.#loop().catch((error: unknown) => {
+        failure = { error };
+        throw error;
+      });
       await this.#finish().catch((cause: unknown) => {
         const reason = deadline.aborted
           ? (this.#spool.failure?.error ?? "it took too long")
@@ -133,7 +138,21 @@ export class BackupFollower {
       this.#background.abort(signal?.reason);
       this.#request?.reject(this.#background.signal.reason);
       await Promise.allSettled([reporting, ...this.#tasks.values()]);
+      // The report of a follower that has lost to another one would replace the winner's.
+      if (failure && this.#cuts.hasWritten && !hasCode(failure.error, "BACKUP_NOT_EMPTY"))
+        await reportFailure(this.#calls, this.#progress(), failure.error);
     }
+  }
+
+  #state(): FeedState {
+    const { last, throughMs } = this.#cuts.stored;
+    const progress = this.#progress();
+    return {
+      ...progress,
+      protectedMs: this.#bases.protectedMs,
+      quorumLagMs: last ? this.#bases.quorumLagMs(last.cut, throughMs) : 0,
+      problem: this.#outage?.reason ?? (progress.isRestorable ? undefined : this.#bases.problem),
+    };
   }
 
   async #loop(): Promise<void> {
@@ -142,7 +161,9 @@ export class BackupFollower {
     const isStopping = (): boolean => signal?.aborted === true;
     for (let failures = 0; !isStopping(); ) {
       const startedMs = clock.monotonicMs();
-      const failure = await this.#round().catch((error: unknown) => ({ error }));
+      const failure = await this.#round().catch((error: unknown) => ({
+        error: explained(error, this.#store.storage.location),
+      }));
       failures = failure === undefined ? 0 : failures + 1;
       if (this.#bases.fatal !== undefined) throw this.#bases.fatal;
       await this.#judge(failure ?? this.#spool.failure, startedMs);
@@ -161,7 +182,7 @@ export class BackupFollower {
   /** Reports the start and the end of an outage. @throws a failure that is not retried */
   async #judge(failure: { readonly error: unknown } | undefined, startedMs: number): Promise<void> {
     if (failure === undefined && !this.#spool.isBehind) {
-      if (this.#outage?.hasWarned) await this.#warn("cuts are being saved again");
+      if (this.#outage?.reason !== undefined) await this.#warn("cuts are being saved again");
       this.#outage = undefined;
       this.#error = undefined;
       return;
@@ -170,16 +191,17 @@ export class BackupFollower {
     const { error } = failure ?? { error: new BackupError("BACKUP_IO", slow) };
     this.#error = reasonOf(error);
     if (this.#options.signal?.aborted) return;
-    this.#outage ??= { sinceMs: startedMs, hasWarned: false };
+    this.#outage ??= new Outage(this.#calls.clock, startedMs);
     const sinceMs = Math.max(this.#outage.sinceMs, this.#spool.uploadedMs, this.#cuts.savedMs);
     const stalledMs = this.#calls.clock.monotonicMs() - sinceMs;
     const hasWorked =
       this.#spool.isInherited || (isFull(error) && this.#bases.newest !== undefined);
     const isAtStart = failure !== undefined && this.#rounds === 0 && !hasWorked;
-    if (isAtStart || stalledMs >= this.#timing.retryForMs || isFatal(error)) throw error;
-    if (this.#outage.hasWarned || (failure === undefined && stalledMs < WARN_AFTER_MS)) return;
-    this.#outage.hasWarned = true;
-    await this.#warn(`no cut is being saved; retrying: ${this.#error}`);
+    if (isAtStart || (isDenial(error) && !this.#cuts.hasWritten)) throw error;
+    if (stalledMs >= this.#timing.retryForMs || this.#outage.isFinal(error)) throw error;
+    if (failure === undefined && stalledMs < WARN_AFTER_MS) return;
+    const warning = this.#outage.warningFor(error);
+    if (warning !== undefined) await this.#warn(warning);
   }
 
   /** Stores a last cut, and a base if the backup would otherwise lack writes from before the stop. */
@@ -206,15 +228,18 @@ export class BackupFollower {
   /** Retries while the target fails, until the deadline of the stop. */
   async #lastCut(): Promise<CutRecord> {
     const { signal } = this.#background;
+    const isRetried = (error: unknown): boolean => isDenial(error) && this.#cuts.hasWritten;
     for (let failures = 1; ; failures += 1) {
       try {
         await this.#advance("last");
-        if (isPermanent(this.#spool.failure?.error)) await this.#spool.flush();
+        const { error } = this.#spool.failure ?? {};
+        if (isPermanent(error) && !isRetried(error)) await this.#spool.flush();
         const last = await this.#storedCut();
         await unlessAborted(this.#checkTarget(), signal);
         return last;
       } catch (error) {
-        if (!isStorageOutage(error) || this.#spool.failure === undefined) throw error;
+        const isOutage = isStorageOutage(error) && this.#spool.failure !== undefined;
+        if (!isOutage && !isRetried(error)) throw error;
         await waitFor(this.#calls.clock, backoffMs(failures, BACKOFF), signal);
         if (signal.aborted) throw error;
       }
@@ -244,9 +269,20 @@ export class BackupFollower {
     const request = this.#request;
     if (this.#calls.clock.monotonicMs() - this.#checkedMs >= CHECK_TARGET_MS)
       await this.#spool.ask(() => this.#checkTarget());
+    const before = this.#cuts.stored.last;
     await this.#advance(request === undefined ? "regular" : "base");
+    await this.#checkKept(before);
     if (request !== undefined) this.#request = undefined;
     request?.resolve(this.#storedCut());
+  }
+
+  /** A directory may have been emptied, or replaced by an older copy that has the same header. */
+  async #checkKept(record: CutRecord | undefined): Promise<void> {
+    if (record === undefined || isUrl(this.#store.storage.location)) return;
+    await this.#spool.ask(async () => {
+      const found = await this.#store.readableCut(record.cut.sequence);
+      if (found?.id !== record.id) this.#bases.distrust();
+    });
   }
 
   /** Resolves with the newest cut, once the target has it. */
@@ -287,7 +323,7 @@ export class BackupFollower {
   #startTasks(): void {
     const { last, throughMs } = this.#cuts;
     // A target that is merely slow must get its bases too.
-    const isWorking = this.#outage?.hasWarned !== true || this.#spool.uploadMs !== undefined;
+    const isWorking = this.#outage?.reason === undefined || this.#spool.uploadMs !== undefined;
     if (last === undefined) return;
     if (isWorking && this.#bases.isDue({ ...last.cut, timeMs: throughMs })) {
       this.#start("base", async () => {
@@ -352,9 +388,4 @@ export class BackupFollower {
 
 function isFull(error: unknown): boolean {
   return hasCode(error, "BACKUP_DISK_FULL");
-}
-
-function isFatal(error: unknown): boolean {
-  if (isPermanent(error)) return true;
-  return (isBackupError(error) || isClientError(error)) && FATAL.has(error.code);
 }

@@ -13,7 +13,8 @@ import {
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import { verifyBackup } from "../format/verify.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
-import { isBackupError, isPermanent } from "../model/errors.js";
+import { Denials } from "../model/denials.js";
+import { isBackupError } from "../model/errors.js";
 import type { BackupManifest } from "../model/manifest.js";
 import type { BackupOptions, BackupProgress } from "../model/options.js";
 import { FeedChecker, type Verdict } from "./feed-checker.js";
@@ -57,10 +58,13 @@ export class BaseKeeper {
   protectedMs: number | undefined;
   /** The failure of a base or a check that waiting cannot cure. */
   fatal: Error | undefined;
+  /** Why the last base failed, until one succeeds. */
+  problem: string | undefined;
   /** The check that is running, or else the last one. */
   checking: Promise<void> = Promise.resolve();
   readonly checker: FeedChecker;
   readonly #deps: BaseKeeperDeps;
+  readonly #denials: Readonly<Record<"check" | "base", Denials>>;
   #verdict: Verdict | undefined;
   /** The base from which the latest moment is restored. */
   #usable: FeedBase | undefined;
@@ -73,7 +77,9 @@ export class BaseKeeper {
 
   constructor(deps: BaseKeeperDeps) {
     this.#deps = deps;
-    this.checker = new FeedChecker(deps.store, deps.calls.clock, deps.options);
+    const { clock } = deps.calls;
+    this.checker = new FeedChecker(deps.store, clock, deps.options);
+    this.#denials = { check: new Denials(clock), base: new Denials(clock) };
   }
 
   async load(): Promise<void> {
@@ -89,6 +95,11 @@ export class BaseKeeper {
 
   leadsTo({ run }: FeedCut): boolean {
     return this.#usable?.run === run;
+  }
+
+  /** Counts the latest moment as not restorable, until a check or a new base shows otherwise. */
+  distrust(): void {
+    this.#usable = undefined;
   }
 
   /** How much older the quorum keyspaces are than a cut that is current at `throughMs`. */
@@ -107,8 +118,9 @@ export class BaseKeeper {
     try {
       this.checking = this.checker.check(isBeforeBase).then((verdict) => this.#accept(verdict));
       await this.checking;
+      this.#denials.check.clear();
     } catch (error) {
-      if (isPermanent(error)) this.fatal = error as Error;
+      if (this.#denials.check.isFinal(error)) this.fatal = error as Error;
       if (!options.signal?.aborted) await warn(`the backup was not checked: ${reasonOf(error)}`);
     }
   }
@@ -147,6 +159,8 @@ export class BaseKeeper {
     let isUseful = false;
     try {
       const entry = await this.#take();
+      this.#denials.base.clear();
+      this.problem = undefined;
       isUseful = entry.run !== 0;
       if (isUseful) {
         this.newest = entry;
@@ -155,8 +169,11 @@ export class BaseKeeper {
         this.protectedMs = entry.readyMs;
       }
     } catch (error) {
-      if (isPermanent(error)) this.fatal = error as Error;
-      if (!options.signal?.aborted) await warn(`a base backup failed: ${reasonOf(error)}`);
+      if (this.#denials.base.isFinal(error)) this.fatal = error as Error;
+      if (!options.signal?.aborted) {
+        this.problem = `a base backup failed: ${reasonOf(error)}`;
+        await warn(this.problem);
+      }
     } finally {
       this.copying = undefined;
     }

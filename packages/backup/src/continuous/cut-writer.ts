@@ -8,14 +8,16 @@ import type { TakeCutResponse } from "@titan/proto";
 import { IDLE_FILE, MAX_ENDPOINTS } from "../format/feed-names.js";
 import type { QuorumState } from "../format/quorum-state.js";
 import { type ClusterCalls, readSettings } from "../model/cluster-calls.js";
-import { BackupError, mismatch } from "../model/errors.js";
+import { mismatch } from "../model/errors.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
+import { type CurrentSite, readSite } from "../model/site.js";
 import { isUrl } from "../storage/open-storage.js";
 import { DeltaWriter } from "./delta-writer.js";
 import type { CutRecord, FeedStore, IdleRecord, Writer } from "./feed-store.js";
 import { copyQuorumChanges } from "./quorum-changes.js";
+import { anotherFollower, SiteGuard } from "./site-guard.js";
 import type { Spool } from "./spool.js";
-import { isoOf, lastResumption } from "./timeline.js";
+import { endsPause, isoOf, lastResumption } from "./timeline.js";
 import type { FeedCatalog } from "./types.js";
 
 /** After a delta with this many changes, it is not worth asking whether anything has changed. */
@@ -69,10 +71,13 @@ export class CutWriter {
   savedMs: number;
   /** Why the last round may have missed writes to quorum keyspaces. */
   quorumProblem: string | undefined;
+  /** Whether this process has written to the target. */
+  hasWritten = false;
   readonly saved = { changes: 0, bytes: 0 };
   readonly #calls: ClusterCalls;
   readonly #store: FeedStore;
   readonly #spool: Spool;
+  readonly #guard: SiteGuard;
   readonly #warn: (message: string) => Promise<unknown>;
   readonly #intervalMs: number;
   #writer: Writer | undefined;
@@ -101,6 +106,7 @@ export class CutWriter {
     this.#store = store;
     this.#warn = warn;
     this.#spool = spool;
+    this.#guard = new SiteGuard({ calls, store, warn, isOffline: () => spool.isBehind });
     this.savedMs = calls.clock.monotonicMs();
     this.#changedMs = this.savedMs;
   }
@@ -244,6 +250,7 @@ export class CutWriter {
     this.outcome = Promise.resolve(outcome).then((isStored) => {
       if (isStored) {
         this.stored = { head, last, throughMs };
+        this.hasWritten = true;
         this.savedMs = startedMs;
         this.saved.changes += changes;
         this.saved.bytes += bytes;
@@ -258,9 +265,7 @@ export class CutWriter {
     if (own === undefined) return;
     const isOlder = other.since < own.since || (other.since === own.since && other.id < own.id);
     if (isOlder) this.#sightings += 1;
-    if (this.#sightings < SIGHTINGS_TO_YIELD) return;
-    const message = `another follower is writing to ${this.#store.storage.location}`;
-    throw new BackupError("BACKUP_NOT_EMPTY", `${message}: stop it, or use another target`);
+    if (this.#sightings >= SIGHTINGS_TO_YIELD) throw anotherFollower(this.#store);
   }
 
   async #noteIdle({ id }: CutRecord, askedMs: number, nowMs: number): Promise<boolean> {
@@ -289,10 +294,13 @@ export class CutWriter {
   async #save(taken: Taken): Promise<boolean> {
     const { answer, id, delta } = taken;
     const sequence = this.#head + 1;
-    const catalog = await this.#catalogAt(answer);
+    const site = await readSite(this.#calls);
+    await this.#guard.admit(site, this.last);
+    const catalog = await this.#catalogAt(answer, site);
     const gap = await this.#copy(delta, taken, catalog);
+    if (gap === ROLLED_BACK) await this.#guard.admitRollback(site, this.last as CutRecord);
     const isNew = gap !== undefined || taken.purpose === "base" || catalog !== this.#known?.catalog;
-    const record = this.#recordOf(taken, { id, delta, gap, catalog: isNew ? catalog : undefined });
+    const record = this.#recordOf(taken, { site, gap, catalog: isNew ? catalog : undefined });
     const isDirect = (): boolean =>
       this.#checkedMs > -Infinity &&
       this.#drops === this.#spool.drops &&
@@ -304,12 +312,14 @@ export class CutWriter {
     }
     const lostFromMs = this.throughMs;
     this.#add(record, taken.startedMs);
+    this.#guard.own = record;
     // After a rollback, the same epoch may stand for another catalog.
     this.#known = gap === ROLLED_BACK ? undefined : { epoch: answer.epoch, catalog };
-    if (gap === undefined || sequence === 1) return true;
+    if (sequence === 1 || (gap === undefined && !endsPause(record))) return true;
     const from = lostFromMs === 0 ? "" : ` from ${isoOf(lostFromMs)}`;
+    const until = gap === undefined ? isoOf(record.cut.timeMs) : "the next base backup";
     await this.#warn(
-      `the backup has a gap, because ${gap}: moments${from} until the next base backup cannot be restored`,
+      `the backup has a gap, because ${gap ?? "keys changed while no cut was taken"}: moments${from} until ${until} cannot be restored`,
     );
     return true;
   }
@@ -335,16 +345,16 @@ export class CutWriter {
   }
 
   #recordOf(
-    { answer, timeMs: takenMs, purpose, quorum }: Taken,
-    made: Pick<CutRecord, "id" | "catalog"> & { delta: DeltaWriter; gap: string | undefined },
+    { answer, timeMs: takenMs, purpose, quorum, id, delta }: Taken,
+    made: Pick<CutRecord, "catalog"> & { site: CurrentSite; gap: string | undefined },
   ): CutRecord {
     const { last, throughMs } = this;
-    const { id, catalog, delta } = made;
+    const { catalog, site } = made;
     const sequence = this.#head + 1;
     const before = made.gap === undefined ? last : undefined;
     const timeMs = before === undefined ? takenMs : Math.max(takenMs, throughMs + 1);
     const gaps = { count: (last?.gaps.count ?? 0) + 1, lastMs: timeMs };
-    return {
+    const record: CutRecord = {
       cut: {
         sequence,
         timeMs,
@@ -367,11 +377,18 @@ export class CutWriter {
       catalogAt: catalog === undefined && before !== undefined ? before.catalogAt : sequence,
       catalog,
       isLast: purpose === "last" || undefined,
+      site: site.record,
+      keyspaces: site.keyspaces,
+      hasOtherKeyspaces: (last?.keyspaces ?? site.keyspaces) !== site.keyspaces || undefined,
     };
+    return endsPause(record) ? { ...record, gaps } : record;
   }
 
   /** @returns the very object of the last cut, if nothing in it has changed */
-  async #catalogAt({ epoch, keyspaces: all }: TakeCutResponse): Promise<FeedCatalog> {
+  async #catalogAt(
+    { epoch, keyspaces: all }: TakeCutResponse,
+    site: CurrentSite,
+  ): Promise<FeedCatalog> {
     const known = this.#known;
     if (known?.epoch === epoch) return known.catalog;
     const { selection, access } = this.#store.identity;
@@ -380,7 +397,7 @@ export class CutWriter {
     );
     const settings = await readSettings(this.#calls, { keyspaces }, access);
     const isRestoring = all.some(({ name }) => PROGRESS_KEYSPACE.test(name));
-    const endpoints = await endpointsOf(this.#calls);
+    const endpoints = endpointsOf(this.#calls, site);
     const catalog = { keyspaces, settings, endpoints, ...(isRestoring && { isRestoring }) };
     const isSame = known !== undefined && JSON.stringify(known.catalog) === JSON.stringify(catalog);
     return isSame ? known.catalog : catalog;
@@ -414,10 +431,9 @@ export class CutWriter {
 }
 
 /** The follower's own endpoints may be a load balancer, and the only ones that other sites reach. */
-async function endpointsOf(calls: ClusterCalls): Promise<string[]> {
-  const { nodes } = await calls.readMap();
+function endpointsOf(calls: ClusterCalls, { addresses }: CurrentSite): string[] {
   const given = calls.connection.endpoints.slice(0, MAX_ENDPOINTS / 2);
-  return [...new Set([...given, ...nodes.map(({ grpcAddr }) => grpcAddr)])].slice(0, MAX_ENDPOINTS);
+  return [...new Set([...given, ...addresses])].slice(0, MAX_ENDPOINTS);
 }
 
 export function checkCluster({ identity, storage }: FeedStore, clusterId: string): void {

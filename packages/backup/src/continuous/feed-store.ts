@@ -18,7 +18,7 @@ import {
 import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "../format/frames.js";
 import { bytesOf, DATA_FILE, MANIFEST_FILE } from "../format/sources.js";
 import { BackupError, corrupt, hasCode, isDamage } from "../model/errors.js";
-import type { BackupManifest } from "../model/manifest.js";
+import type { BackupManifest, BackupSite } from "../model/manifest.js";
 import type { VerifyOptions } from "../model/options.js";
 import { type BackupStorage, listNames, locationOf } from "../model/storage.js";
 import type { FeedBase, FeedCatalog, FeedCut, FeedIdentity } from "./types.js";
@@ -54,6 +54,12 @@ export interface CutRecord {
   readonly catalog?: FeedCatalog | undefined;
   /** Set if the follower took this cut in order to stop, so that no further one is due. */
   readonly isLast?: true | undefined;
+  /** Releases up to 0.3.0 omit this and the next two. */
+  readonly site?: BackupSite | undefined;
+  /** It differs from the previous cut's if a keyspace was created or dropped. */
+  readonly keyspaces?: string | undefined;
+  /** Set in that case. */
+  readonly hasOtherKeyspaces?: true | undefined;
 }
 
 /** Says that nothing has changed since a cut. */

@@ -5,7 +5,7 @@
  * A *span* is the cuts that one base leads to: from its cut `ready` until its run ends or a delta is
  * missing or damaged. A *finding* is damage that shows only when a file is read.
  *
- * - A moment can be restored if a span has it. The newest such base is used.
+ * - A moment can be restored if a span has it, outside its pauses. The newest such base is used.
  * - Spans follow from listings, a few records, and the findings. Reading whole files decides
  *   nothing by itself: it adds findings. So equal findings give equal answers to every caller.
  * - The latest moment is the last cut. If no span has it, it is refused, not replaced by an older one.
@@ -42,10 +42,8 @@ interface Span {
   readonly last: CutRecord;
   /** Until when `last` is known to have been the cluster's state. */
   readonly throughMs: number;
-  /** The last time that is listed. */
+  /** The last time that restores `last`. */
   readonly toMs: number;
-  /** The last time that restores `last`. It is after `toMs` only in a pause. */
-  readonly untilMs: number;
   /** Set if the delta after `last` is missing or damaged. */
   readonly damage: BackupError | undefined;
 }
@@ -75,7 +73,7 @@ export class Planner {
     this.#head = seen.head;
   }
 
-  /** The periods that can be restored, oldest first, their pauses, and the damage that is known. */
+  /** The periods that can be restored, oldest first, the pauses among the gaps, and the damage that is known. */
   async survey(): Promise<
     Record<"intervals" | "pauses", FeedInterval[]> & { damage: BackupError[] }
   > {
@@ -92,8 +90,13 @@ export class Planner {
         }
         if (entry.run === 0 || entry.ready <= covered) continue;
         const span = await this.#span(entry);
-        pauses.push(...(await pausesIn(this.#store, span)));
-        intervals.push({ from: isoOf(span.first.cut.timeMs), to: isoOf(span.toMs) });
+        let from = isoOf(span.first.cut.timeMs);
+        for (const pause of await pausesIn(this.#store, span)) {
+          pauses.push(pause);
+          intervals.push({ from, to: pause.from });
+          from = pause.to;
+        }
+        intervals.push({ from, to: isoOf(span.toMs) });
         covered = span.last.cut.sequence;
         if (span.damage !== undefined) throw span.damage;
         await this.#store.cutRecord(entry.from);
@@ -131,7 +134,7 @@ export class Planner {
       const lost = skipped.find(({ run }) => run !== entry.run && run <= this.#head)?.error;
       const damage = span.damage ?? (lost && withLastMoment(lost, span.toMs));
       if (at === "latest" && damage !== undefined) throw damage;
-      if (at === "latest" || at <= span.untilMs) {
+      if (at === "latest" || at <= span.toMs) {
         return this.#planOf(span, [...new Set(skipped.map(({ error }) => error.message))]);
       }
       if (triedRun === 0) refusal = damage;
@@ -278,7 +281,7 @@ export class Planner {
 
   async #endOf(last: CutRecord): Promise<Omit<Span, "base" | "first" | "last">> {
     const { sequence, timeMs, run } = last.cut;
-    const endAt = (ms: number) => ({ throughMs: ms, toMs: ms, untilMs: ms, damage: undefined });
+    const endAt = (ms: number) => ({ throughMs: ms, toMs: ms, damage: undefined });
     if (sequence >= this.#head) {
       // The follower may replace the record, and the end must not move back between two questions.
       this.#idleMs ??= await this.#store.idleThrough(last);
@@ -292,9 +295,8 @@ export class Planner {
     const throughMs = next.previous?.throughMs ?? timeMs;
     if (next.cut.run !== run) return endAt(throughMs);
     const finding = this.findings.get(sequence + 1);
-    const untilMs = next.cut.timeMs - 1;
-    const toMs = endsPause(next) ? throughMs : untilMs;
-    return { throughMs, toMs, untilMs, damage: finding && withLastMoment(finding, timeMs) };
+    const toMs = endsPause(next) ? throughMs : next.cut.timeMs - 1;
+    return { throughMs, toMs, damage: finding && withLastMoment(finding, timeMs) };
   }
 
   async #planOf({ base, last, throughMs }: Span, damage: string[]): Promise<FeedPlan> {

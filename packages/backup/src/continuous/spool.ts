@@ -16,7 +16,7 @@
 
 import { backoffMs, reasonOf, type Timers, unlessAborted, waitFor } from "@titan/platform";
 import { DELTAS, deltaName, parseDeltaName, partName } from "../format/feed-names.js";
-import { isPermanent } from "../model/errors.js";
+import { isDenial, isPermanent } from "../model/errors.js";
 import { type BackupStorage, readObject, type StoredObject } from "../model/storage.js";
 import { memoryStorage } from "../storage/memory-storage.js";
 import { type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
@@ -172,7 +172,8 @@ export class Spool {
         if (this.#entries.length === 0) break;
       } catch (error) {
         this.failure = { error };
-        if (isPermanent(error)) return;
+        // The follower decides how long a denial is retried.
+        if (isPermanent(error) && !isDenial(error)) return;
         failures += 1;
         await waitFor(clock, backoffMs(failures, BACKOFF), signal);
       }

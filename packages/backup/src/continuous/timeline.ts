@@ -14,10 +14,13 @@ export function isoOf(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 
-/** Whether keys changed during a pause before this cut, at times that nobody recorded. */
-export function endsPause({ cut, previous }: CutRecord): boolean {
+/**
+ * Whether keys changed during a pause before this cut, at times that nobody recorded. A delta omits
+ * the keys of a keyspace that was dropped.
+ */
+export function endsPause({ cut, previous, hasOtherKeyspaces }: CutRecord): boolean {
   const silentMs = cut.timeMs - (previous?.throughMs ?? cut.timeMs);
-  return cut.changes > 0 && silentMs > cut.intervalMs + MAX_LAG_MS;
+  return (cut.changes > 0 || hasOtherKeyspaces === true) && silentMs > cut.intervalMs + MAX_LAG_MS;
 }
 
 /** The last cut up to this one that may end a pause. Release 0.2.0 recorded only restarts. */

@@ -25,6 +25,7 @@ import {
 } from "../model/options.js";
 import { type BackupStorage, isStorage } from "../model/storage.js";
 import { openStorage } from "../storage/open-storage.js";
+import { checkOrigin, readSeries } from "./backup-origin.js";
 import { isSnapshotLost, Pins } from "./pins.js";
 import { reportBackup } from "./status-report.js";
 
@@ -43,6 +44,8 @@ interface Job {
   readonly calls: ClusterCalls;
   readonly writer: BackupWriter;
   readonly base: BackupManifest | undefined;
+  /** The other backups of its series. */
+  readonly others: readonly BackupManifest[];
   readonly options: BackupOptions;
 }
 
@@ -77,6 +80,7 @@ export async function backup(
   }
   const calls = new ClusterCalls(connection, options);
   const base = await loadBase(options);
+  const others = await readSeries(options.series, destination, signal);
   for (let starts = 1; ; starts += 1) {
     const sink = isDirectory
       ? await openDirectorySink(target, options.resume === true)
@@ -84,7 +88,7 @@ export async function backup(
     try {
       const writer = await BackupWriter.open(sink, options);
       return await run(
-        { calls, writer, base, options },
+        { calls, writer, base, others, options },
         (error) => isDirectory && mayResume(error),
       );
     } catch (cause) {
@@ -136,6 +140,7 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
       await warnOfRestore(job, all);
       const level = base === undefined ? 0 : base.level + 1;
       plan = { id: backupId, ...wanted, level, startedAt, keyspaces, ...(series && { series }) };
+      if (!stale) plan = { ...plan, ...(await checkOrigin(calls, pins.all, base, job.others)) };
       const rescue = stale ? await checkPins(calls, plan, pins.all) : undefined;
       pins.prefer(rescue?.pins ?? []);
       const settings = await readSettings(calls, plan, options.access ?? isEverything(selection));

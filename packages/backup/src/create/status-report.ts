@@ -1,9 +1,11 @@
 /** Tells the cluster about its backups, for metrics and `doctor`. A failed report fails no backup. */
 
-import { waitFor } from "@titan/platform";
+import { reasonOf, waitFor } from "@titan/platform";
 import type { ReportBackupRequest } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import type { FollowProgress } from "../model/feed-options.js";
+
+type FeedReport = NonNullable<ReportBackupRequest["feed"]>;
 
 const TIMEOUT_MS = 3_000;
 const INTERVAL_MS = 30_000;
@@ -15,48 +17,74 @@ export async function reportBackup(calls: ClusterCalls, momentMs: number): Promi
   await send(calls, { backupAgeMs: ageOf(calls, momentMs) });
 }
 
-type FeedState = Pick<
+export type FeedState = Pick<
   FollowProgress,
-  "location" | "lagMs" | "isRestorable" | "gaps" | "lastGapMs"
+  "id" | "location" | "lagMs" | "isRestorable" | "gaps" | "lastGapMs"
 > & {
   /** The last restorable time, which counts while the saved state is not restorable. */
   readonly protectedMs: number | undefined;
   /** How much older the quorum keyspaces are than the saved state. */
   readonly quorumLagMs: number;
+  /** Why nothing restorable is being saved. */
+  readonly problem: string | undefined;
 };
 
 /**
- * Reports a follower's state every 30 s, and soon after a gap, until `signal` fires.
- * @param excusedMs how much of the lag is due to a long interval
+ * Reports a follower's state every 30 s, and soon after a gap or a new problem, until `signal` fires.
+ * @param start `excusedMs` is how much of the lag is due to a long interval
  */
 export async function reportFeed(
   calls: ClusterCalls,
   read: () => FeedState,
-  excusedMs: number,
+  start: { readonly excusedMs: number; readonly replacedId: string | undefined },
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = calls;
   let restorableMs = clock.monotonicMs() - read().lagMs;
-  let last = { dueMs: restorableMs, gaps: 0, isRestorable: false };
+  let last = { dueMs: restorableMs, news: "" };
+  let { replacedId } = start;
   for (;;) {
     await waitFor(clock, LOOK_MS, signal);
     if (signal.aborted) return;
     const nowMs = clock.monotonicMs();
-    const { location, lagMs, isRestorable, gaps, lastGapMs, protectedMs, quorumLagMs } = read();
+    const state = read();
+    const { id, lagMs, isRestorable, gaps, protectedMs, quorumLagMs, problem } = state;
     // Deltas that no base leads to protect nothing yet.
     if (isRestorable) restorableMs = nowMs - lagMs - quorumLagMs;
     else if (protectedMs !== undefined) restorableMs = nowMs - ageOf(calls, protectedMs);
-    if (nowMs < last.dueMs && gaps === last.gaps && isRestorable === last.isRestorable) continue;
+    const news = `${gaps} ${isRestorable} ${problem}`;
+    if (nowMs < last.dueMs && news === last.news) continue;
     const feed = {
-      target: location.slice(-MAX_TARGET_LENGTH),
-      lagMs: Math.max(0, Math.round(nowMs - restorableMs - excusedMs)),
-      gaps,
+      ...statusOf(calls, state),
+      lagMs: Math.max(0, Math.round(nowMs - restorableMs - start.excusedMs)),
       ...(!isRestorable && { needsBase: true }),
-      lastGapAgeMs: lastGapMs === undefined ? undefined : ageOf(calls, lastGapMs),
+      id,
+      problem,
+      replacedId,
     };
-    if (await send(calls, { feed }, signal))
-      last = { dueMs: nowMs + INTERVAL_MS, gaps, isRestorable };
+    if (!(await send(calls, { feed }, signal))) continue;
+    last = { dueMs: nowMs + INTERVAL_MS, news };
+    // The cluster remembers it until an operator has it forgotten.
+    replacedId = undefined;
   }
+}
+
+type Saved = Pick<FeedState, "location" | "lagMs" | "gaps" | "lastGapMs">;
+
+/** Says why a follower is exiting. */
+export async function reportFailure(
+  calls: ClusterCalls,
+  saved: Saved,
+  error: unknown,
+): Promise<void> {
+  await send(calls, {
+    feed: { ...statusOf(calls, saved), problem: reasonOf(error), failed: true },
+  });
+}
+
+function statusOf(calls: ClusterCalls, { location, lagMs, gaps, lastGapMs }: Saved): FeedReport {
+  const lastGapAgeMs = lastGapMs === undefined ? undefined : ageOf(calls, lastGapMs);
+  return { target: location.slice(-MAX_TARGET_LENGTH), lagMs, gaps, lastGapAgeMs };
 }
 
 function ageOf(calls: ClusterCalls, atMs: number): number {

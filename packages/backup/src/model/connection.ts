@@ -36,7 +36,11 @@ export interface ClusterConnection {
 }
 
 /** Asks the node at any address whether it belongs to a cluster. */
-export type Probe = (address: string, clusterId: string, signal: AbortSignal) => Promise<boolean>;
+export type Probe = (
+  address: string,
+  request: RequestOf<"probeCluster">,
+  signal: AbortSignal,
+) => Promise<boolean>;
 
 interface Range extends CallOptions {
   readonly prefix: Uint8Array;

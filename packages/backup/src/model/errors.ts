@@ -71,6 +71,15 @@ export function isPermanent(error: unknown): boolean {
   return error.code === "BACKUP_KEY" || "isPermanent" in error || isPermanent(error.cause);
 }
 
+/** Marks a refusal of access, which may pass while a policy, a key or a file's mode is being changed. */
+export function denial<Failure extends BackupError>(error: Failure): Failure {
+  return Object.assign(permanent(error), { isDenial: true });
+}
+
+export function isDenial(error: unknown): boolean {
+  return isBackupError(error) && ("isDenial" in error || isDenial(error.cause));
+}
+
 /** The storage or its settings cannot work as they are. */
 export function unusable(message: string): BackupError {
   return permanent(new BackupError("BACKUP_IO", message));
@@ -111,6 +120,6 @@ export async function io<Result>(action: string, work: () => Promise<Result>): P
       throw new BackupError("BACKUP_DISK_FULL", `${message}; free some space`, { cause });
     const error = new BackupError("BACKUP_IO", message, { cause });
     // Windows also denies access to a file while another program has it open.
-    throw code === "EACCES" && process.platform !== "win32" ? permanent(error) : error;
+    throw code === "EACCES" && process.platform !== "win32" ? denial(error) : error;
   }
 }

@@ -76,8 +76,8 @@ export interface FeedSummary {
   /** The periods of which every time can be restored, oldest first. Gaps lie between them. */
   readonly intervals: readonly FeedInterval[];
   /**
-   * The periods inside the intervals in which keys changed but no cut was taken, oldest first. A time
-   * in one restores the state at its `from`. Its changes are restored from its `to` on.
+   * The gaps in which keys changed but no cut was taken, oldest first. Unlike others, they need no new
+   * base: their changes are restored from their `to` on.
    */
   readonly pauses?: readonly FeedInterval[];
   /** Files that are known to be missing or damaged. No listed moment needs them. */

@@ -29,6 +29,16 @@ export interface BackupShard extends BackupCounts {
   readonly pinnedAt: string;
 }
 
+/** Where a cluster was running. It tells the cluster from one that runs on copies of its disks. */
+export interface BackupSite {
+  /** Those of its first nodes. */
+  readonly addresses: readonly string[];
+  /** Opaque. Each stands for one start of a node. */
+  readonly runs: readonly string[];
+  /** A node's clock at the time, in milliseconds since the Unix epoch. */
+  readonly wallMs: number;
+}
+
 /** What is decided when a backup starts. */
 export interface BackupPlan {
   readonly id: string;
@@ -46,6 +56,10 @@ export interface BackupPlan {
   readonly keyspaces: readonly BackupKeyspace[];
   /** The directory of dated backups that this one was added to by `titan backup --keep`. */
   readonly series?: string;
+  /** The ids of the backups in that directory that came from another copy of the cluster. */
+  readonly foreign?: readonly string[];
+  /** Absent in stale backups, and in those of earlier releases. */
+  readonly site?: BackupSite;
   /**
    * Whether all shards were read at one instant. If not, the backup may hold a write and miss an
    * earlier one. It is set when the backup ends, except by earlier releases.

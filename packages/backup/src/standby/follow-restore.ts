@@ -6,7 +6,15 @@ import { type Feed, openFeed } from "../continuous/feed.js";
 import { isFeed } from "../continuous/location.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import { type ClusterConnection, isClientError } from "../model/connection.js";
-import { hasCode, isDamage, isPermanent, isStorageOutage, mismatch } from "../model/errors.js";
+import { Denials } from "../model/denials.js";
+import {
+  hasCode,
+  isDamage,
+  isDenial,
+  isPermanent,
+  isStorageOutage,
+  mismatch,
+} from "../model/errors.js";
 import type { TransferOptions } from "../model/options.js";
 import type { BackupStorage } from "../model/storage.js";
 import { isSuperseded } from "../restore/stepped-writer.js";
@@ -103,6 +111,7 @@ class Restorer {
   readonly #options: FollowRestoreOptions;
   readonly #pollMs: number;
   readonly #warnedMs = new Map<string, number>();
+  readonly #copyDenials: Denials;
   #reported = "";
   #momentMs = 0;
 
@@ -116,6 +125,7 @@ class Restorer {
     this.#location = location;
     this.#options = options;
     this.#pollMs = pollMs;
+    this.#copyDenials = new Denials(calls.clock);
   }
 
   async run(): Promise<"promoted"> {
@@ -223,11 +233,13 @@ class Restorer {
     work: (failures: number) => Promise<Result>,
     mayPass = isTransient,
   ): Promise<Result> {
+    const denials = new Denials(this.#calls.clock);
     for (let failures = 0; ; failures += 1) {
       try {
         return await work(failures);
       } catch (error) {
-        if (!mayPass(error) || this.#options.signal?.aborted === true) throw error;
+        const isFinal = !mayPass(error) || denials.isFinal(error);
+        if (isFinal || this.#options.signal?.aborted === true) throw error;
         await this.#warn(`trying again after a failure: ${reasonOf(error)}`);
         await this.#report("waiting");
       }
@@ -273,9 +285,10 @@ class Restorer {
   async #copy(loader: StandbyLoader): Promise<void> {
     try {
       await loader.copyQuorumKeyspaces();
+      this.#copyDenials.clear();
     } catch (error) {
       if (isSuperseded(error) || this.#options.signal?.aborted === true) return;
-      if (isPermanent(error) || hasCode(error, "BACKUP_MISMATCH")) throw error;
+      if (this.#copyDenials.isFinal(error) || hasCode(error, "BACKUP_MISMATCH")) throw error;
       await this.#warn(`the quorum keyspaces were not updated: ${reasonOf(error)}`);
     }
   }
@@ -288,5 +301,6 @@ function isOutage(error: unknown): boolean {
 /** A backup that has vanished may be on a volume that is not mounted. */
 function isTransient(error: unknown): boolean {
   const hasVanished = hasCode(error, "BACKUP_FORMAT");
+  if (isDenial(error)) return true;
   return isOutage(error) || (!isPermanent(error) && (isDamage(error) || hasVanished));
 }

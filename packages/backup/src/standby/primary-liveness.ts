@@ -61,7 +61,7 @@ async function askNode(
   clusterId: string,
   signal: AbortSignal,
 ): Promise<string> {
-  if (await probe(address, clusterId, signal)) return address;
+  if (await probe(address, { clusterId }, signal)) return address;
   throw new Error("it belongs to another cluster");
 }
 

@@ -19,7 +19,7 @@ import {
 } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { NodeFileSystem, posixCode, syncNames } from "@titan/platform";
-import { io } from "../model/errors.js";
+import { BackupError, io } from "../model/errors.js";
 import {
   anotherWriter,
   type BackupStorage,
@@ -34,6 +34,7 @@ const TEMPORARY = /^\.titan-([\da-f-]{36}\.tmp|.+\.claim)$/;
 /** A temporary file that is older than this was left by a crash. */
 const ABANDONED_MS = 3_600_000;
 const MAX_CLAIMS = 3;
+const GONE = "it was removed or replaced while it was being written";
 const NO_HARD_LINKS = new Set([
   "EPERM",
   "ENOSYS",
@@ -47,7 +48,7 @@ const NO_HARD_LINKS = new Set([
 ]);
 
 interface Hooks {
-  /** Runs before each change, and before something is reported as missing. It may throw. */
+  /** Runs before each change, after each write, and before something is reported as missing. It may throw. */
   readonly check?: () => Promise<void>;
   /** What root creates gets the owner of this file in the top directory. */
   readonly ownedLike?: string;
@@ -151,6 +152,9 @@ export class DirectoryStorage implements BackupStorage {
         await this.#handOver([temporary]);
         const result = await giveName(temporary, path);
         await syncNames(new NodeFileSystem(), directory);
+        // The directory may have been replaced since the first check.
+        await this.#hooks.check?.();
+        if ((await ifPresent(stat(path))) === undefined) throw new Error(GONE);
         return result;
       } finally {
         await rm(temporary, { force: true }).catch(() => {});
@@ -264,11 +268,15 @@ class FileWriter implements ObjectWriter {
   finish(): Promise<void> {
     const directory = dirname(this.#path);
     return io(`write to ${directory}`, async () => {
-      await (await this.#ownFile()).sync().catch(async (error: unknown) => {
+      const file = await this.#ownFile();
+      await file.sync().catch(async (error: unknown) => {
         // A resumed run would read from the cache what the disk may have lost.
         await rm(this.#path, { force: true });
         throw error;
       });
+      const named = await ifPresent(stat(this.#path));
+      if (named?.ino !== (await file.stat()).ino || named.size !== this.#size)
+        throw new BackupError("BACKUP_IO", `cannot write ${this.#path}: ${GONE}`);
       await syncNames(new NodeFileSystem(), directory);
       await syncNames(new NodeFileSystem(), dirname(directory));
     });

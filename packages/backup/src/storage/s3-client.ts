@@ -13,7 +13,7 @@ import {
   waitFor,
 } from "@titan/platform";
 import { AwsV4Signer } from "aws4fetch";
-import { BackupError, io, permanent } from "../model/errors.js";
+import { BackupError, denial, io, permanent } from "../model/errors.js";
 import { S3Credentials } from "./s3-credentials.js";
 import { exchange, RequestFailure, readXml, textOf, type Xml } from "./s3-http.js";
 import { bucketUrl, type Credentials, REGION, type S3Settings } from "./s3-settings.js";
@@ -28,6 +28,7 @@ const MAX_CORRECTIONS = 3;
 const MAX_SKEW_MS = 240_000;
 const CREDENTIALS_TIMEOUT_MS = 60_000;
 const REFUSED_CREDENTIALS = /^(ExpiredToken|InvalidToken|InvalidAccessKeyId|TokenRefreshRequired)$/;
+const DENYING_STATUSES = new Set([401, 403]);
 const HASHED_BYTES_PER_TURN = 4 * 1024 * 1024;
 const FULL = /Quota|StorageFull|InsufficientStorage/;
 const CHECK_ENDPOINT = "check AWS_ENDPOINT_URL";
@@ -260,7 +261,10 @@ export class S3Client {
     const advice = adviceFor(failure);
     const message = `cannot ${action} ${this.urlOf(key)} at ${host}${tried}: ${reason}`;
     const error = new S3Error(advice === undefined ? message : `${message}; ${advice}`, failure);
-    return failure.isPermanent && error.code === "BACKUP_IO" ? permanent(error) : error;
+    if (!failure.isPermanent || error.code !== "BACKUP_IO") return error;
+    // An expired token never works again, and only a restart can replace it.
+    const mayPass = DENYING_STATUSES.has(failure.status) && failure.code !== "ExpiredToken";
+    return mayPass ? denial(error) : permanent(error);
   }
 }
 

@@ -211,24 +211,27 @@ describe("create", () => {
     expect(await storage.create("theirs", A)).toBe(false);
   });
 
-  test.each(["ignores", "rejects", "lacks"])("refuses a store that %s If-None-Match", async (kind) => {
-    const mock = await MockS3.start();
-    await mock.storage().write("old", A);
-    mock.fault = ({ headers }, serve) => {
-      if (kind !== "ignores" && "if-none-match" in headers)
-        return failure(kind === "rejects" ? 501 : 400, "NotImplemented");
-      delete headers["if-none-match"];
-      return serve();
-    };
-    const storage = mock.storage();
-    expect(await storage.create("old", Buffer.from("b"))).toBe(false);
-    await expect(storage.create("new", A)).rejects.toThrow("does not support conditional writes");
-    const writer = await storage.openWriter("plain");
-    await writer.write(A);
-    await writer.finish();
-    const stored = [...mock.objects].map(([key, { bytes }]) => `${key}=${bytes.toString()}`);
-    expect(stored).toEqual(["top/old=a", "top/plain=a"]);
-  });
+  test.each(["ignores", "rejects", "lacks"])(
+    "refuses a store that %s If-None-Match",
+    async (kind) => {
+      const mock = await MockS3.start();
+      await mock.storage().write("old", A);
+      mock.fault = ({ headers }, serve) => {
+        if (kind !== "ignores" && "if-none-match" in headers)
+          return failure(kind === "rejects" ? 501 : 400, "NotImplemented");
+        delete headers["if-none-match"];
+        return serve();
+      };
+      const storage = mock.storage();
+      expect(await storage.create("old", Buffer.from("b"))).toBe(false);
+      await expect(storage.create("new", A)).rejects.toThrow("does not support conditional writes");
+      const writer = await storage.openWriter("plain");
+      await writer.write(A);
+      await writer.finish();
+      const stored = [...mock.objects].map(([key, { bytes }]) => `${key}=${bytes.toString()}`);
+      expect(stored).toEqual(["top/old=a", "top/plain=a"]);
+    },
+  );
 });
 
 describe("a download", () => {

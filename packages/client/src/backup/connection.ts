@@ -45,10 +45,10 @@ export function connectionOf(given: BackupClient): ClusterConnection {
 }
 
 function probeOver(transport: Transport, timeoutMs: number): Probe {
-  return async (address, clusterId, signal) => {
+  return async (address, request, signal) => {
     const connection = await transport.connect(parseEndpoint(address), signal, () => {});
     try {
-      return (await connection.call("probeCluster", { clusterId }, signal, timeoutMs)).isMember;
+      return (await connection.call("probeCluster", request, signal, timeoutMs)).isMember;
     } finally {
       connection.close();
     }

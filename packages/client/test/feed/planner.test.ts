@@ -198,8 +198,8 @@ test.each(["base", "delta"])("a lost %s counts as lag until it is replaced", asy
   expect(rig.reports.at(-1)?.needsBase).toBeUndefined();
 });
 
-test("periods without cuts are listed as pauses, and restore the state at their start", async () => {
-  const { rig } = await started();
+test("periods in which keys changed without cuts are gaps, and need no new base", async () => {
+  const { rig, follower } = await started();
   const ends: string[] = [];
   const states: object[] = [];
   for (let outage = 0; outage < 2; outage += 1) {
@@ -210,10 +210,14 @@ test("periods without cuts are listed as pauses, and restore the state at their 
     rig.onCall = undefined;
     await rig.busy(5);
   }
-  const { intervals, pauses = [] } = await verifyFeed(rig.storage);
-  expect([intervals.length, pauses.map(({ from }) => from)]).toEqual([1, ends]);
-  for (const [at, { to }] of pauses.entries()) {
-    expect(await rig.restored(Date.parse(to) - 1)).toEqual(states[at]);
+  const { intervals, bases, pauses = [] } = await verifyFeed(rig.storage);
+  expect([intervals.length, pauses.map(({ from }) => from)]).toEqual([3, ends]);
+  expect([bases.length, follower.progress?.gaps]).toEqual([1, 2]);
+  for (const [at, { from, to }] of pauses.entries()) {
+    expect([intervals[at]?.to, intervals[at + 1]?.from]).toEqual([from, to]);
+    expect(await rig.restored(Date.parse(from))).toEqual(states[at]);
+    for (const inside of [Date.parse(from) + 1, Date.parse(to) - 1])
+      await expect(rig.restored(inside)).rejects.toThrow(`that work are ${from} and ${to}`);
     expect(await rig.restored(Date.parse(to))).not.toEqual(states[at]);
   }
 });
@@ -230,4 +234,19 @@ test("a follower needs no deletes, and ends if it may not write a base", async (
     name.endsWith(".pending") ? Promise.reject(denied) : run();
   await rig.busy(8);
   expect(follower.error).toBe(denied);
+});
+
+test.each([
+  ["nothing changed", 1],
+  ["a keyspace was dropped", 2],
+])("a period without cuts in which %s leaves %i intervals", async (what, count) => {
+  const rig = new Rig();
+  rig.keyspaces.push({ name: "shop", id: 2, defaultTtlMs: 0 });
+  const follower = rig.follow();
+  await rig.busy(3);
+  await follower.stop();
+  await rig.clock.advanceAsync(20_000);
+  if (what !== "nothing changed") rig.keyspaces = rig.keyspaces.slice(0, 1);
+  await rig.follow().stop();
+  expect((await verifyFeed(rig.storage)).intervals).toHaveLength(count);
 });

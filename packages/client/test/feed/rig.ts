@@ -36,6 +36,9 @@ export class Rig {
   /** Runs before each call, and may delay it or fail it. */
   onCall: ((method: string) => unknown) | undefined;
   clusterId = "cluster-1";
+  address = "primary:7420";
+  /** When the node started. */
+  startedMs = this.clock.wallMs();
   /** The history has the changes after this revision. */
   floor = 0;
   cuts = 0;
@@ -124,7 +127,17 @@ export class Rig {
 
   #client(): BackupClient {
     const handlers: Record<string, Handler> = {
-      getClusterMap: () => ({ clusterId: this.clusterId, shards: [{}], nodes: [] }),
+      getClusterMap: () => ({
+        clusterId: this.clusterId,
+        shards: [{}],
+        nodes: [{ grpcAddr: this.address }],
+        keyspaces: this.keyspaces,
+        site: {
+          runs: [`${this.startedMs}`],
+          uptimeMs: this.nowMs - this.startedMs,
+          wallMs: this.nowMs,
+        },
+      }),
       getStatus: () => ({}),
       listQuotas: () => ({ quotas: [] }),
       exportAccess: () => ({ rules: new Uint8Array(0) }),
@@ -165,7 +178,12 @@ export class Rig {
       return { answer: handlers[method]?.(request) ?? {} };
     };
     const random = { nextInt: () => (this.#draws += 1) };
-    const caller = { context: { clock: this.clock, random }, options: { endpoints: [] }, call };
+    const caller = {
+      context: { clock: this.clock, random },
+      options: { endpoints: [] },
+      ports: { transport: {} },
+      call,
+    };
     return { shared: { caller } } as unknown as BackupClient;
   }
 

@@ -41,7 +41,13 @@ test.each(["fails", "hangs"])("a target that %s causes lag, but no gap", async (
   rig.onStorage = undefined;
   await forgetful(rig, 5);
   expect(follower.progress).toMatchObject({ gaps: 0, lagMs: 0, error: undefined });
-  expect([await rig.restored(during), files.size, rig.warnings.length]).toEqual([state, 0, 2]);
+  // A request that hangs and then fails gives two reasons.
+  const warnings = kind === "fails" ? 2 : 3;
+  expect([await rig.restored(during), files.size, rig.warnings.length]).toEqual([
+    state,
+    0,
+    warnings,
+  ]);
 });
 
 test.each(["intact", "damaged", "missing", "outdated"])(
@@ -60,12 +66,10 @@ test.each(["intact", "damaged", "missing", "outdated"])(
     if (kind === "outdated") await rig.follow().stop();
     const next = follow();
     await rig.busy(3);
-    await verifyFeed(rig.storage);
-    expect([await rig.restored("latest"), next.progress?.gaps, files.size]).toEqual([
-      rig.state(),
-      0,
-      0,
-    ]);
+    // The only gap is the time without a follower, whose changes are saved.
+    const { bases, pauses } = await verifyFeed(rig.storage);
+    expect([bases.length, pauses?.length, next.progress?.gaps]).toEqual([1, 1, 1]);
+    expect([await rig.restored("latest"), files.size]).toEqual([rig.state(), 0]);
   },
 );
 

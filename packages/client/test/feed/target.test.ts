@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { io, permanent } from "../../../backup/src/model/errors.js";
+import { denial, io, permanent } from "../../../backup/src/model/errors.js";
 import { S3Error } from "../../../backup/src/storage/s3-client.js";
 import { RequestFailure } from "../../../backup/src/storage/s3-http.js";
 import {
@@ -9,6 +9,7 @@ import {
   verifyBackup,
   verifyFeed,
 } from "../../src/backup/index.js";
+import { WrongCluster } from "../../src/routing/cluster-identity.js";
 import { Rig } from "./rig.js";
 
 async function started(options: Parameters<Rig["follow"]>[0] = {}) {
@@ -47,13 +48,29 @@ test("a follower ends if it may not read the base that it builds on", async () =
 });
 
 test.skipIf(process.platform === "win32")(
-  "a follower ends if its directory denies access",
+  "a follower waits out a directory that denies access, and ends after five minutes",
   async () => {
     const { rig, follower } = await started();
     const denied = Object.assign(new Error("permission denied"), { code: "EACCES" });
     rig.onStorage = () => io("write", () => Promise.reject(denied));
-    await rig.busy(2);
+    const deny = rig.onStorage;
+    await rig.busy(4);
+    const [during, state] = [rig.nowMs, rig.state()];
+    rig.onStorage = undefined;
+    await rig.busy(4);
+    expect([follower.error, await rig.restored(during)]).toEqual([undefined, state]);
+    rig.onStorage = deny;
+    await rig.clock.advanceAsync(299_000);
+    expect(follower.error).toBeUndefined();
+    await rig.clock.advanceAsync(5_000);
     expect(String(follower.error)).toContain("permission denied");
+    expect(rig.reports.at(-1)).toMatchObject({
+      failed: true,
+      problem: expect.stringContaining("denied"),
+    });
+    const next = rig.follow();
+    await rig.busy(1);
+    expect(String(next.error)).toContain("permission denied");
   },
 );
 
@@ -110,3 +127,74 @@ test.each([0, 1_000_000])(
     expect(await rig.restored("latest")).toEqual(rig.state());
   },
 );
+
+test("a brief denial fails neither a base nor a stop", async () => {
+  const { rig, follower } = await started({ baseIntervalMs: 4_000 });
+  const denied = denial(new BackupError("BACKUP_IO", "access denied"));
+  rig.onStorage = async (_, name, run) =>
+    name.startsWith("bases/") ? Promise.reject(denied) : run();
+  await rig.busy(4);
+  expect(rig.warnings).toContain("a base backup failed: access denied");
+  rig.onStorage = () => Promise.reject(denied);
+  const stopping = follower.stop();
+  await rig.clock.advanceAsync(4_000);
+  rig.onStorage = undefined;
+  await rig.clock.advanceAsync(15_000);
+  expect([follower.error, await stopping]).toMatchObject([undefined, { isRestorable: true }]);
+  expect(await rig.restored("latest")).toEqual(rig.state());
+});
+
+test("a follower gives and reports its current reason", async () => {
+  const { rig } = await started();
+  let attempt = 0;
+  for (const reason of ["no node", "no leader"]) {
+    rig.onCall = (method) =>
+      method === "takeCut" && Promise.reject(new Error(`${reason} in attempt ${(attempt += 1)}`));
+    await rig.busy(12);
+    expect(rig.reports.at(-1)?.problem).toContain(reason);
+  }
+  expect(rig.warnings).toEqual(["no node", "no leader"].map((one) => expect.stringContaining(one)));
+  rig.onCall = undefined;
+  await rig.busy(6);
+  expect(rig.reports.at(-1)?.problem).toBeUndefined();
+});
+
+test("a follower names another cluster at its endpoints, and ends unless that passes", async () => {
+  const { rig, follower } = await started();
+  const other = new WrongCluster("old", "new", "").toClientError({ outcome: "not-applied" });
+  const meet = async (seconds: number): Promise<void> => {
+    rig.onCall = () => Promise.reject(other);
+    await rig.busy(seconds);
+    rig.onCall = undefined;
+    await rig.busy(3);
+  };
+  await meet(3);
+  expect([follower.error, rig.warnings[0]]).toEqual([
+    undefined,
+    expect.stringContaining("another cluster, new"),
+  ]);
+  await meet(20);
+  expect(follower.error).toMatchObject({ code: "BACKUP_MISMATCH" });
+});
+
+test("a follower that is restarted after a rebuild tells the new cluster", async () => {
+  const spool = memoryStorage();
+  const { rig, follower } = await started({ spool });
+  await follower.stop();
+  rig.clusterId = "cluster-2";
+  await rig.follow({ spool }).stop();
+  const problem = expect.stringContaining("is the backup of cluster cluster-1");
+  expect(rig.reports.at(-1)).toMatchObject({ failed: true, problem });
+});
+
+test("cuts that go into an older copy of the directory get a new base at once", async () => {
+  const { rig, follower } = await started();
+  const copy = new Map(rig.objects);
+  await rig.busy(3);
+  rig.objects.clear();
+  for (const [name, bytes] of copy) rig.objects.set(name, bytes);
+  await rig.busy(1);
+  expect(follower.progress?.isRestorable).toBe(false);
+  await rig.busy(2);
+  expect(await rig.restored("latest")).toEqual(rig.state());
+});

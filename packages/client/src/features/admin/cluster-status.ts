@@ -171,6 +171,14 @@ export interface ContinuousBackupStatus {
    * Set while its latest moment cannot be restored without a new base backup. From feature level 8.
    */
   readonly needsBase?: boolean | undefined;
+  /** Why nothing is being saved. From feature level 9, like the next three. */
+  readonly problem?: string | undefined;
+  /** Whether the backup follower has exited because of that problem. */
+  readonly failed?: boolean | undefined;
+  /** Identifies the backup. */
+  readonly id?: string | undefined;
+  /** Another backup that the target had before, as when its volume is not mounted. */
+  readonly replacedId?: string | undefined;
   /** Whether that process has stopped reporting. */
   readonly silent?: boolean | undefined;
 }

@@ -1,0 +1,98 @@
+/** Keeps a copy of a cluster from adding to the original's series, or building on its backups. */
+
+import { resolve } from "node:path";
+import type { ShardPin } from "@titan/proto";
+import { MANIFEST_FILE } from "../format/sources.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { isStorageOutage, mismatch } from "../model/errors.js";
+import { type BackupManifest, type BackupPlan, parseManifest } from "../model/manifest.js";
+import {
+  type CurrentSite,
+  findOriginal,
+  isElsewhere,
+  ranBeside,
+  readSite,
+  sharesRun,
+} from "../model/site.js";
+import { listNames, readObject } from "../model/storage.js";
+import { isUrl, openStorage } from "../storage/open-storage.js";
+
+/** The finished backups of a series, if the new backup is being written into it. */
+export async function readSeries(
+  series: string | undefined,
+  destination: unknown,
+  signal: AbortSignal | undefined,
+): Promise<BackupManifest[]> {
+  if (!series || typeof destination !== "string") return [];
+  if (!(isUrl(destination) ? destination : resolve(destination)).startsWith(series)) return [];
+  const storage = openStorage(series, { signal });
+  const found: BackupManifest[] = [];
+  for (const name of await listNames(storage, { prefix: "titan-", shallow: true })) {
+    if (!name.endsWith("Z/")) continue;
+    try {
+      const bytes = await readObject(storage, name + MANIFEST_FILE);
+      if (bytes !== undefined) found.push(parseManifest(bytes, name));
+    } catch (error) {
+      // Retention neither counts nor removes a backup that it cannot read.
+      if (isUrl(series) && isStorageOutage(error)) throw error;
+    }
+  }
+  return found;
+}
+
+/**
+ * @returns what the new backup records about its origin
+ * @throws BackupError `BACKUP_MISMATCH` if its base or its whole series is another copy's
+ */
+export async function checkOrigin(
+  calls: ClusterCalls,
+  pins: readonly (ShardPin | undefined)[],
+  base: BackupManifest | undefined,
+  series: readonly BackupManifest[],
+): Promise<Pick<BackupPlan, "site" | "foreign">> {
+  const site = await readSite(calls);
+  const [ofBase] = await findRivals(calls, site, pins, base ? [base] : []);
+  if (ofBase !== undefined)
+    throw mismatch(
+      `the base is from another copy of this cluster, ${ofBase.why}: take a full backup`,
+    );
+  const all = series.filter(({ clusterId }) => clusterId === site.clusterId);
+  const rivals = await findRivals(calls, site, pins, all);
+  if (rivals.length === 0) return { site: site.record };
+  // Addresses prove nothing if the other copy has the same ones.
+  const isDistinct = rivals.every((rival) => rival.isElsewhere);
+  const foreign = all.filter(
+    ({ site: other }) =>
+      other === undefined || !(sharesRun(site, other) || (isDistinct && !isElsewhere(site, other))),
+  );
+  if (foreign.length < all.length)
+    return { site: site.record, foreign: foreign.map(({ id }) => id) };
+  throw mismatch(
+    `the directory has the backups of another copy of this cluster, ${rivals[0]?.why}: use another directory`,
+  );
+}
+
+/** The evidence that some of the backups came from a cluster that this one does not continue. */
+async function findRivals(
+  calls: ClusterCalls,
+  site: CurrentSite,
+  pins: readonly (ShardPin | undefined)[],
+  backups: readonly BackupManifest[],
+): Promise<{ why: string; isElsewhere: boolean }[]> {
+  const rivals: { why: string; isElsewhere: boolean }[] = [];
+  const addresses = new Set<string>();
+  for (const { site: other, startedAt, shards } of backups) {
+    if (other === undefined || sharesRun(site, other)) continue;
+    const hasMoved = isElsewhere(site, other);
+    const isAhead = shards.some(({ shard, revision }) => revision > (pins[shard]?.revision ?? -1));
+    if (ranBeside(site, other, calls.wallMs() - Date.parse(startedAt)))
+      rivals.push({ why: `which ran beside this one at ${startedAt}`, isElsewhere: hasMoved });
+    else if (hasMoved && isAhead)
+      rivals.push({ why: `which had later writes at ${other.addresses[0]}`, isElsewhere: true });
+    else if (hasMoved) for (const address of other.addresses) addresses.add(address);
+  }
+  const running = await findOriginal(calls, site, [...addresses]);
+  if (running !== undefined)
+    rivals.unshift({ why: `which is running at ${running}`, isElsewhere: true });
+  return rivals;
+}

@@ -1,0 +1,30 @@
+/** Decides when a storage that has worked, and now refuses access, is given up. */
+
+import type { Timers } from "@titan/platform";
+import { isDenial, isPermanent } from "./errors.js";
+
+/** Long enough for a change of a policy to spread. Afterwards, a restart may bring new credentials. */
+const RETRY_MS = 300_000;
+
+/** Tracks the failures of one kind of request. */
+export class Denials {
+  readonly #clock: Timers;
+  #sinceMs: number | undefined;
+
+  constructor(clock: Timers) {
+    this.#clock = clock;
+  }
+
+  /** Notes a failure. @returns whether it is permanent, as a denial is after five minutes */
+  isFinal(error: unknown): boolean {
+    if (!isDenial(error)) return isPermanent(error);
+    const nowMs = this.#clock.monotonicMs();
+    this.#sinceMs ??= nowMs;
+    return nowMs - this.#sinceMs >= RETRY_MS;
+  }
+
+  /** Notes a success. */
+  clear(): void {
+    this.#sinceMs = undefined;
+  }
+}

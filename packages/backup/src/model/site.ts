@@ -1,0 +1,87 @@
+/**
+ * Tells a cluster from one that runs on copies of its disks, and so has its id and its past. A backup
+ * records the *site* that it came from. A later backup compares its own, and looks for evidence that
+ * both exist. Without any, the cluster has been restarted, moved or rolled back.
+ */
+
+import { onTimeoutOrAbort } from "@titan/platform";
+import type { ClusterCalls } from "./cluster-calls.js";
+import type { BackupSite } from "./manifest.js";
+
+export interface CurrentSite {
+  readonly clusterId: string;
+  /** What a backup records. */
+  readonly record: BackupSite;
+  /** These two are not cut short. */
+  readonly addresses: readonly string[];
+  readonly runs: readonly string[];
+  /** That of the responding node; 0 for releases up to 0.3.0. */
+  readonly uptimeMs: number;
+  /** It changes whenever a keyspace is created or dropped. */
+  readonly keyspaces: string;
+}
+
+const MAX_RECORDED = 8;
+const PROBE_MS = 2_000;
+const CLOCK_MARGIN_MS = 5_000;
+
+export async function readSite(calls: ClusterCalls): Promise<CurrentSite> {
+  const map = await calls.read("getClusterMap", { knownEpoch: 0, waitMs: 0, site: true });
+  const { runs = [], uptimeMs = 0, wallMs = 0, nextKeyspaceId = 0 } = map.site ?? {};
+  const addresses = map.nodes.map(({ grpcAddr }) => grpcAddr);
+  const record = {
+    addresses: addresses.slice(0, MAX_RECORDED),
+    runs: runs.slice(0, MAX_RECORDED),
+    wallMs,
+  };
+  const keyspaces = `${map.keyspaces.length}/${nextKeyspaceId}`;
+  return { clusterId: map.clusterId, record, addresses, runs, uptimeMs, keyspaces };
+}
+
+/** Whether a node has been running ever since the record, which proves that it is the same cluster. */
+export function sharesRun(site: CurrentSite, earlier: BackupSite): boolean {
+  return earlier.runs.some((run) => site.runs.includes(run));
+}
+
+/** Whether no majority of the recorded nodes is still at its address. */
+export function isElsewhere(site: CurrentSite, { addresses }: BackupSite): boolean {
+  const { length: kept } = addresses.filter((address) => site.addresses.includes(address));
+  return addresses.length > 0 && 2 * kept <= addresses.length;
+}
+
+/**
+ * Whether this cluster was already running when other processes were recorded.
+ * @param ageMs the age of the record by the clients' clocks, which must agree with the nodes'
+ */
+export function ranBeside(site: CurrentSite, earlier: BackupSite, ageMs: number): boolean {
+  if (earlier.runs.length === 0 || sharesRun(site, earlier)) return false;
+  const ages = [ageMs, site.record.wallMs - earlier.wallMs];
+  return ages.every(
+    (age) => age > -CLOCK_MARGIN_MS && Math.max(age, 0) + CLOCK_MARGIN_MS < site.uptimeMs,
+  );
+}
+
+/** @returns a recorded address at which a node has this cluster's id, but is not part of it */
+export async function findOriginal(
+  calls: ClusterCalls,
+  site: CurrentSite,
+  earlier: readonly string[],
+): Promise<string | undefined> {
+  const others = earlier.filter((address) => !site.addresses.includes(address));
+  // A node of an earlier release would confirm that it is a member under another name of its own.
+  if (others.length === 0 || site.runs.length === 0) return undefined;
+  const probe = calls.connection.openProbe(PROBE_MS);
+  if (probe === undefined) return undefined;
+  const request = { clusterId: site.clusterId, except: site.addresses.join() };
+  const end = new AbortController();
+  const cancel = onTimeoutOrAbort(calls.clock, PROBE_MS, calls.options.signal, () => end.abort());
+  const ask = async (address: string): Promise<string> => {
+    if (await probe(address, request, end.signal)) return address;
+    throw new Error("it is not the original");
+  };
+  const found = await Promise.any(others.map(ask)).catch(() => undefined);
+  cancel();
+  end.abort();
+  calls.options.signal?.throwIfAborted();
+  return found;
+}
