@@ -168,10 +168,9 @@ function linesOf(summary: FeedSummary): string[] {
   lines.push(`bases      ${fulls} full, ${bases.length - fulls} incremental${newest}`);
   for (const [at, { from, to }] of intervals.entries()) {
     const before = intervals[at - 1];
-    if (before !== undefined) lines.push(`GAP        ${period(before.to, from)}`);
+    const why = summary.pauses?.some((pause) => pause.to === from) ? ", no cuts were taken" : "";
+    if (before !== undefined) lines.push(`GAP        ${period(before.to, from)}${why}`);
     lines.push(`restorable ${period(from, to)}`);
-    for (const pause of summary.pauses?.filter((one) => from <= one.from && one.to <= to) ?? [])
-      lines.push(`  no cuts  ${period(pause.from, pause.to)}, restores as its start`);
   }
   const reason = damage.length > 0 ? "" : " yet: no base backup is finished";
   if (intervals.length === 0) lines.push(`restorable nothing${reason}`);

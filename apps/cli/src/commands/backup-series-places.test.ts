@@ -28,7 +28,7 @@ test("a run removes an abandoned backup, but not that of a long run which it ove
   onTestFinished(() => rmSync(root, { recursive: true }));
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
-  const running = await directoryPlace(root);
+  const running = await directoryPlace(root, async () => {});
   const abandoned = join(root, `titan-${"0".repeat(36)}.partial`);
   for (const path of [running.partial, abandoned]) {
     mkdirSync(path);
@@ -36,8 +36,8 @@ test("a run removes an abandoned backup, but not that of a long run which it ove
   }
   vi.advanceTimersByTime(5_000);
   await vi.waitUntil(() => statSync(running.partial).mtimeMs > 0, { timeout: 20_000 });
-  await directoryPlace(root);
+  await directoryPlace(root, async () => {});
   expect([running.partial, abandoned].map(existsSync)).toEqual([true, false]);
-  await running.abandon?.();
+  await running.abandon();
   expect(readdirSync(root)).toEqual([]);
 });

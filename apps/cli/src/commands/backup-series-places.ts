@@ -25,14 +25,17 @@ export interface SeriesPlace {
   publish(manifest: BackupManifest): Promise<string>;
   remove(path: string): Promise<void>;
   /** Removes the new backup, and the empty directories that were made for it. It never fails. */
-  abandon?(): Promise<void>;
+  abandon(error?: unknown): Promise<void>;
 }
 
 export function datedName(startedAt: string): string {
   return `titan-${startedAt.replaceAll(/[-:.]/g, "")}`;
 }
 
-export async function directoryPlace(directory: string): Promise<SeriesPlace> {
+export async function directoryPlace(
+  directory: string,
+  warn: (text: string) => Promise<void>,
+): Promise<SeriesPlace> {
   const refuse = (cause: unknown): never => {
     throw new UsageError(`cannot keep backups in ${directory}: ${reasonOf(cause)}`, { cause });
   };
@@ -50,7 +53,11 @@ export async function directoryPlace(directory: string): Promise<SeriesPlace> {
   };
   for (const name of names.filter((one) => PARTIAL.test(one))) {
     const { mtimeMs = 0 } = (await stat(join(directory, name)).catch(() => undefined)) ?? {};
-    if (Math.abs(Date.now() - mtimeMs) > ABANDONED_MS) await remove(join(directory, name));
+    if (Math.abs(Date.now() - mtimeMs) <= ABANDONED_MS) continue;
+    // Another user may own it.
+    await remove(join(directory, name)).catch((error: unknown) =>
+      warn(`an unfinished backup was not removed: ${reasonOf(error)}`),
+    );
   }
   const partial = newPartial();
   const touch = (): void => void utimes(partial, new Date(), new Date()).catch(() => {});
@@ -108,6 +115,12 @@ export async function bucketPlace(
         if (still.endsWith(MARK) && COMPLETE.test(name) && names.includes(still)) await erase(name);
       }
       return child(url, own);
+    },
+    // After other failures the store may be down, and the next run cleans up.
+    abandon: async (failure) => {
+      const cause = (failure as Error | undefined)?.cause ?? failure;
+      if ((cause as { code?: unknown } | undefined)?.code === "BACKUP_MISMATCH")
+        await erase(own).catch(() => {});
     },
     remove: async (path) => {
       const name = path.slice(path.lastIndexOf("/") + 1);

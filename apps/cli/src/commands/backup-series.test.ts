@@ -171,3 +171,19 @@ test("a base in a copy of its series stays there, although the original exists",
   expect(copy.list()).toEqual([1, 2].map(nameOf));
   expect(original.list()).toEqual([1, 2].map(nameOf));
 });
+
+test("a backup that cannot be read, or is another copy's, stays with a warning", async () => {
+  const { directory, add, warnings, list } = series(2);
+  for (const day of [1, 2]) await add(day);
+  const manifest = join(directory, nameOf(1), "manifest.json");
+  rmSync(manifest);
+  // Root may read any file, but nobody can read a directory as one.
+  mkdirSync(manifest);
+  await add(3);
+  await add(4, { foreign: ["id2"] });
+  expect(list()).toEqual([1, 2, 3, 4].map(nameOf));
+  expect(warnings.slice(1)).toEqual([
+    expect.stringContaining(`${nameOf(1)} is neither counted nor removed: EISDIR`),
+    expect.stringContaining(`${nameOf(2)} is neither counted nor removed: it may be from another`),
+  ]);
+});

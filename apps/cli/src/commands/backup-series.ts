@@ -8,7 +8,7 @@ import { realpath } from "node:fs/promises";
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { BackupContents, BackupManifest } from "@titan/client/backup";
-import { reasonOf } from "@titan/platform";
+import { posixCode, reasonOf } from "@titan/platform";
 import { absolute, child, isGone, isUrl, namesIn, readAt, writeAt } from "./backup-locations.js";
 import { bucketPlace, COMPLETE, datedName, directoryPlace } from "./backup-series-places.js";
 
@@ -42,20 +42,27 @@ export async function addToSeries(
   const { nowMs = Date.now(), signal } = steps;
   const place = await (isUrl(directory)
     ? bucketPlace(directory, nowMs, signal)
-    : directoryPlace(directory));
+    : directoryPlace(directory, (text) => steps.warn(text)));
   const newest = await steps
     .create(place.partial)
     .then(() => steps.inspect(place.partial))
     .catch(async (error: unknown) => {
-      await place.abandon?.();
+      await place.abandon(error);
       throw error;
     });
   const { manifest } = newest;
   const path = await place.publish(manifest);
   const others: Dated[] = [];
   for (const other of place.earlier) {
-    const found = await manifestOf(other, signal);
-    if (found !== undefined) others.push({ path: other, manifest: found });
+    const onFailure = async (error: unknown): Promise<void> => {
+      // An overlapping run may have removed it.
+      if (!COMPLETE.test(basename(other)) || (await isGone(other, signal))) return;
+      await steps.warn(uncounted(other, error));
+    };
+    const found = await manifestOf(other, signal, onFailure);
+    if (found === undefined) continue;
+    if (!manifest.foreign?.includes(found.id)) others.push({ path: other, manifest: found });
+    else await steps.warn(uncounted(other, "it may be from another copy of this cluster"));
   }
   const removed = steps.keepsAll?.() ? [] : await findObsolete(newest, others, keep, steps);
   for (const old of removed) await place.remove(old);
@@ -115,7 +122,7 @@ async function findObsolete(
   for (const { path } of series) {
     const old = await steps.inspect(path).catch(async (error: unknown) => {
       if ((error as Error).name !== "BackupError") throw error;
-      await steps.warn(`${path} is neither counted nor removed: ${reasonOf(error)}`);
+      await steps.warn(uncounted(path, error));
     });
     if (old === undefined) continue;
     const successors = kept.filter(({ hasAccess }) => hasAccess || !old.hasAccess);
@@ -131,6 +138,12 @@ async function findObsolete(
     kept.push(old);
   }
   return obsolete;
+}
+
+function uncounted(path: string, reason: unknown): string {
+  const isDenied = posixCode(reason) === "EACCES";
+  const advice = isDenied ? "; if another user such as root made it, change its owner" : "";
+  return `${path} is neither counted nor removed: ${reasonOf(reason)}${advice}`;
 }
 
 /** The backups of a reinstalled, empty cluster must not displace those that restore it. */
@@ -187,11 +200,16 @@ async function dependentOf(
 }
 
 /** The manifest in a directory, or one that `--manifest` wrote, if it is readable. */
-async function manifestOf(path: string, signal: Signal): Promise<BackupManifest | undefined> {
+async function manifestOf(
+  path: string,
+  signal: Signal,
+  onFailure?: (error: unknown) => Promise<void>,
+): Promise<BackupManifest | undefined> {
   const file = path.endsWith(".json") ? path : child(path, "manifest.json");
   // A store that fails for a moment must not hide a backup that depends on another.
-  const bytes = await readAt(file, signal).catch((error: unknown) => {
+  const bytes = await readAt(file, signal).catch(async (error: unknown) => {
     if (isUrl(file)) throw error;
+    await onFailure?.(error);
   });
   if (bytes === undefined) return undefined;
   try {
@@ -200,6 +218,7 @@ async function manifestOf(path: string, signal: Signal): Promise<BackupManifest 
     const manifest = JSON.parse(text) as BackupManifest;
     return Array.isArray(manifest.shards) ? manifest : undefined;
   } catch {
+    await onFailure?.("its manifest is damaged");
     return undefined;
   }
 }

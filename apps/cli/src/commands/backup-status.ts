@@ -9,9 +9,10 @@ import { clusterOf } from "./cluster.js";
 
 export function backupRows({ backups }: ClusterStatus): [name: string, value: string][] {
   const { ageMs, continuous = [] } = backups ?? {};
-  const feeds = continuous.map(({ target, lagMs, gaps, silent }) => {
+  const feeds = continuous.map(({ target, lagMs, gaps, silent, problem }) => {
     const state = `${formatDuration(lagMs)} behind, ${counted(gaps, "gap")}`;
-    return `${target}: ${state}${silent === true ? "; its follower is silent" : ""}`;
+    const notes = [state, silent === true && "its follower is silent", problem];
+    return `${target}: ${notes.filter(Boolean).join("; ")}`;
   });
   const last = ageMs === undefined ? [] : [`the last one is ${formatDuration(ageMs)} old`];
   return [...last, ...feeds].map((text) => ["backup", text]);

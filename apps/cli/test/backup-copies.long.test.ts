@@ -1,0 +1,85 @@
+/** Backups of a lone node, of a copy of its disk that runs beside it, and of the node after a move. */
+import { cpSync, lstatSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { TitanClient } from "@titan/client";
+import { followBackup, inspectFeed } from "@titan/client/backup";
+import { startNode } from "@titan/node";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { runBash } from "./process.js";
+
+vi.setConfig({ testTimeout: 240_000 });
+
+function newHost() {
+  const directory = mkdtempSync(join(tmpdir(), "titan-copies-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const path = (name: string): string => join(directory, name);
+  const start = async (name: string) => {
+    const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
+    const node = await startNode({ nodeId: "n1", shards: 1, dataDir: path(name), ...addresses });
+    const client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
+    const stop = () => client.close().then(() => node.close());
+    onTestFinished(stop);
+    await client.put(name, "1");
+    const titan = async (words: string): Promise<string> => {
+      const { code, stdout, stderr } = await runBash(
+        `cd "${directory}"; titan ${words}`,
+        node.address,
+      );
+      return `${code}: ${stdout.toString()}${stderr}`;
+    };
+    /** Runs a follower until its latest cut is restorable and `isDone` holds. */
+    const follow = (isDone: () => unknown = () => true) => {
+      const stopping = new AbortController();
+      return followBackup(client, path("live"), {
+        spool: path("spool"),
+        signal: stopping.signal,
+        onProgress: async ({ isRestorable }) =>
+          isRestorable && (await isDone()) && stopping.abort(),
+      });
+    };
+    return { address: node.address, client, stop, titan, follow };
+  };
+  return { path, start };
+}
+
+test("a copy stays out of the original's backups, and a move continues them", async () => {
+  const { path, start } = newHost();
+  const original = await start("data");
+  await original.follow();
+  for (const words of ["nightly --keep 1", "full"])
+    expect(await original.titan(`backup ${words}`)).toMatch(/^0: /);
+  const dated = readdirSync(path("nightly"));
+  cpSync(path("data"), path("copy"), {
+    recursive: true,
+    filter: (one) => !lstatSync(one).isSocket(),
+  });
+  const copy = await start("copy");
+  const refusal = `another copy of this cluster, which is running at ${original.address}`;
+  await expect(copy.follow()).rejects.toThrow(refusal);
+  for (const words of ["nightly --keep 1", "more --base full"])
+    expect(await copy.titan(`backup ${words}`)).toContain(refusal);
+  expect(readdirSync(path("nightly"))).toEqual(dated);
+
+  await original.stop();
+  renameSync(path("data"), path("moved"));
+  const moved = await start("moved");
+  expect(await moved.follow()).toMatchObject({ isRestorable: true });
+  expect((await inspectFeed(path("live"))).bases).toHaveLength(1);
+  expect(await moved.titan("backup nightly --keep 1")).toContain(`removed    nightly/${dated[0]}`);
+  expect(await moved.titan("backup more --base full")).toMatch(/^0: /);
+});
+
+test("doctor reports a backup on the wrong disk, until the right one is back", async () => {
+  const { path, start } = newHost();
+  const { client, follow, titan } = await start("data");
+  const feed = async () => (await client.status()).cluster?.backups?.continuous[0];
+  const { id } = await follow();
+  renameSync(path("live"), path("share"));
+  await follow(async () => (await feed())?.replacedId === id);
+  expect(await titan("doctor")).toContain("may be on the wrong disk");
+  rmSync(path("live"), { recursive: true });
+  renameSync(path("share"), path("live"));
+  await follow(async () => (await feed())?.id === id);
+  expect(await titan("doctor")).not.toContain("wrong disk");
+});
