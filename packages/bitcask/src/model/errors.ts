@@ -78,7 +78,7 @@ export type BitcaskErrorCode =
   | "BITCASK_CONFLICT"
   /** A transaction read or wrote too many keys or bytes. Nothing was written; split it. */
   | "BITCASK_TRANSACTION_TOO_LARGE"
-  /** A transaction was nested, a read was not awaited, or `tx` was used after its callback. */
+  /** A transaction was nested, left a read pending, awaited `close()`, or used `tx` after its callback. */
   | "BITCASK_TRANSACTION_MISUSED"
   /** A watch exceeded `maxBufferedBytes`, was given `from`, or may have missed a change of a shared store. Watch again with `initial`. */
   | "BITCASK_COMPACTED"

@@ -53,9 +53,12 @@ export interface ClientOptions<
    * where more calls only make gRPC slower
    */
   readonly maxConcurrentCalls?: number | undefined;
-  /** Calls that wait in line; one more is refused with `CLIENT_OVERLOADED`. @default 65_536 */
+  /**
+   * Calls that wait in line; one more is refused with `CLIENT_OVERLOADED`. With the default, over a
+   * million transactions may wait. @default 65_536
+   */
   readonly maxQueuedCalls?: number | undefined;
-  /** Scans open at once; one more is refused with `CLIENT_OVERLOADED`. @default 64 */
+  /** Scans open at once. Further ones wait for as long as these advance. @default 64 */
   readonly maxConcurrentScans?: number | undefined;
   /** Watches open at once; one more is refused with `CLIENT_OVERLOADED`. @default 256 */
   readonly maxConcurrentWatches?: number | undefined;

@@ -6,7 +6,10 @@ import type { InputOf, ValueOf, ValuesOption } from "../values.js";
 export type { Key };
 
 export interface TransactionOptions {
-  /** The deadline for all attempts together. @default 5000, or the client's `timeoutMs` */
+  /**
+   * The deadline for all attempts together, and for the wait behind other transactions.
+   * @default 5000, or the client's `timeoutMs`, from the end of that wait
+   */
   readonly timeoutMs?: number | undefined;
   /** Ends the transaction with `…_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
