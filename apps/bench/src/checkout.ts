@@ -6,6 +6,7 @@ import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type * as bitcask from "@titan/bitcask";
 import type * as client from "@titan/client";
+import type * as collections from "@titan/collections";
 import type * as raft from "@titan/raft";
 
 /** This checkout. */
@@ -16,6 +17,7 @@ export const PEERS_DIRECTORY = join(ROOT, "apps", "bench", "peers");
 interface Modules {
   "packages/bitcask/dist/index.js": typeof bitcask;
   "packages/client/dist/index.js": typeof client;
+  "packages/collections/dist/index.js": typeof collections;
   "packages/raft/dist/index.js": typeof raft;
 }
 

@@ -1,4 +1,4 @@
-/** `bench:cluster`: compares Titan and its Raft library with etcd and Redis on this machine. */
+/** `bench:cluster`: compares Titan and its Raft library with other stores on this machine. */
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -28,6 +28,7 @@ import { readOnly } from "./parts/read-only.js";
 import { restart } from "./parts/restart.js";
 import { scaleOut } from "./parts/scale-out.js";
 import { security } from "./parts/security.js";
+import { shop } from "./parts/shop.js";
 import { split } from "./parts/split.js";
 import { transactions } from "./parts/transactions.js";
 import { transfer } from "./parts/transfer.js";
@@ -49,6 +50,7 @@ const PARTS = new Map<string, Part>([
   ["bursts-shared", bursts("shared", 100_000)],
   ["bursts", bursts("cluster", 5_000)],
   ["bursts-processes", bursts("cluster", 5_000, 4)],
+  ["shop", shop],
   ["read-only", readOnly],
   ["documents", documents],
   ["cost", cost],
@@ -81,9 +83,9 @@ Prints Markdown tables; see docs/benchmarks.md.
   --rounds n       number of interleaved rounds; medians are reported [3]
   --seconds s      duration of one measurement [1]
   --trials n       number of failovers and leadership transfers [20]
-  --before dir     compare with another built checkout instead of etcd and Redis
+  --before dir     compare with another built checkout instead of other stores
   --directory d    data directory, on the disk to measure [the temporary directory]
-  --no-etcd        skip etcd and Redis`;
+  --no-etcd        skip etcd and all other stores`;
 
 const flags = readFlags(USAGE, {
   parts: (given) => chosen("part", [...PARTS.keys()], given),
@@ -96,13 +98,14 @@ const flags = readFlags(USAGE, {
 });
 const ms = flags.seconds * 1_000;
 const dataDirectory = createDataDirectory(flags.directory);
-const etcd = flags["no-etcd"] || flags.before ? undefined : etcdVersion();
+const wantsPeers = !flags["no-etcd"] && !flags.before;
+const etcd = wantsPeers ? etcdVersion() : undefined;
 const checkouts = flags.before ? [ROOT, flags.before] : [ROOT];
 
 async function run(part: Part, checkout: string, sampler: Sampler) {
   const directory = await mkdtemp(join(dataDirectory, "part-"));
-  const hasEtcd = etcd !== undefined;
-  const stage = new Stage({ ...flags, ms, checkout, checkouts, directory, sampler, hasEtcd });
+  const peers = { wantsPeers, hasEtcd: etcd !== undefined };
+  const stage = new Stage({ ...flags, ms, checkout, checkouts, directory, sampler, ...peers });
   try {
     return await part(stage);
   } finally {

@@ -13,7 +13,9 @@ export interface Settings {
   readonly ms: number;
   /** How often a fault is repeated. */
   readonly trials: number;
-  /** Whether etcd is installed and wanted. Without it, no peer is measured. */
+  /** Whether other stores are to be measured. */
+  readonly wantsPeers: boolean;
+  /** Whether etcd is installed and wanted. Redis is measured only beside it. */
   readonly hasEtcd: boolean;
   readonly sampler: Sampler;
 }

@@ -56,11 +56,15 @@ interface Clients {
 }
 
 function load<Name extends keyof Clients>(name: Name): Clients[Name] {
+  return loadClient(name) as Clients[Name];
+}
+
+export function loadClient(name: string): unknown {
   const cwd = join(PEERS_DIRECTORY, "clients");
   if (!existsSync(join(cwd, "node_modules", name))) {
     execFileSync("npm", ["install", "--no-package-lock", "--no-audit", "--no-fund"], { cwd });
   }
-  return createRequire(join(cwd, "package.json"))(name) as Clients[Name];
+  return createRequire(join(cwd, "package.json"))(name);
 }
 
 type EtcdClient = Client & { readonly transfer: Transfer };

@@ -1,0 +1,95 @@
+/** An application on collections, with and without a hash tag, beside MongoDB and PostgreSQL. */
+import { spawnSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fixed, table } from "../../figures.js";
+import { measure, repeat } from "../../load.js";
+import { Titan } from "../servers/titan.js";
+import { startMongoShop } from "../shop/mongodb-shop.js";
+import { startPostgresShop } from "../shop/postgresql-shop.js";
+import { RECORDS_PER_LOAD, Shop } from "../shop/shop.js";
+import { openTitanShop } from "../shop/titan-shop.js";
+import type { Cell, Figures, Part, Stage } from "../stage.js";
+
+const MOST_CALLERS = 32;
+const LOADS_PER_SECOND = 64;
+/** Lets the replicas of one store catch up before the next store is measured. */
+const REST_MS = 50;
+const [TAGGED, UNTAGGED] = ["Titan", "Titan, no tag"];
+const PEERS = [
+  { name: "MongoDB", program: "mongod", start: startMongoShop },
+  { name: "PostgreSQL", program: "postgres", start: startPostgresShop },
+];
+const WORKS = [
+  ["Get by key", "get"],
+  ["Get by unique index", "lookUp"],
+  ["Newest ten orders", "newest"],
+  ["Insert, two indexes", "insert"],
+  ["Read-modify-write", "update"],
+  ["Checkout", "checkout"],
+  ["Checkout, half of one product", "contendedCheckout"],
+  ["Bulk load, records", "load"],
+  ["Mixed", "mixed"],
+] as const;
+type Work = (typeof WORKS)[number][1];
+
+async function run(shop: Shop, work: Work, callers: number, ms: number): Promise<Figures> {
+  await sleep(REST_MS);
+  // Titan paces its snapshots only after a burst, so the mix runs for longer.
+  if (work !== "load") return measure(() => shop[work](), callers, work === "mixed" ? 3 * ms : ms);
+  // A fixed amount keeps a fast store from ending up with far more data.
+  const calls = Math.ceil((LOADS_PER_SECOND * ms) / 1_000);
+  const start = performance.now();
+  await repeat(() => shop.load(), callers, calls);
+  return { opsPerSecond: (calls * RECORDS_PER_LOAD * 1_000) / (performance.now() - start) };
+}
+
+/** Returns the shops of the peers that are installed, and their versions. */
+async function startPeers(stage: Stage): Promise<{ shops: Shop[]; versions: string[] }> {
+  const [shops, versions]: [Shop[], string[]] = [[], []];
+  for (const { name, program, start } of stage.settings.wantsPeers ? PEERS : []) {
+    const { stdout, status } = spawnSync(program, ["--version"], { encoding: "utf8" });
+    if (status !== 0) {
+      console.error(`skipping ${name}: ${program} is not installed`);
+      continue;
+    }
+    shops.push(new Shop(name, await start(stage, MOST_CALLERS)));
+    versions.push(`${name} ${/\d+(\.\d+)+/.exec(stdout)?.[0]}`);
+  }
+  return { shops, versions };
+}
+
+export const shop: Part = async (stage) => {
+  const { checkout, ms } = stage.settings;
+  const peers = await startPeers(stage);
+  const titan = await Titan.start(stage);
+  await titan.leaders();
+  const shops = [
+    new Shop(TAGGED, await openTitanShop(checkout, await titan.connect(), "{shop}")),
+    new Shop(UNTAGGED, await openTitanShop(checkout, await titan.connect(), "")),
+    ...peers.shops,
+  ];
+  for (const one of shops) await one.fill();
+  for (const one of shops) for (const [, work] of WORKS) await run(one, work, MOST_CALLERS, ms);
+  const loads = WORKS.flatMap(([title, work]) =>
+    [1, MOST_CALLERS].map((callers) => {
+      const labelOf = (store: string): string => `${title}, ${callers}, ${store}`;
+      return { title, work, callers, labelOf };
+    }),
+  );
+  await stage.interleave(
+    loads.flatMap(({ work, callers, labelOf }) =>
+      shops.map((one): Cell => [labelOf(one.name), () => run(one, work, callers, ms)]),
+    ),
+  );
+  for (const one of shops) await one.checkTotals();
+  const others = PEERS.map(({ name }) => name);
+  const stores = [TAGGED, UNTAGGED, ...others];
+  const rows = loads.map(({ title, callers, labelOf }) => [
+    title,
+    callers,
+    ...stores.map((store) => fixed(stage.median(labelOf(store)))),
+    ...others.map((peer) => stage.ratio(labelOf(TAGGED), labelOf(peer))),
+  ]);
+  const head = ["Workload", "Callers", ...stores, ...others.map((peer) => `Titan ÷ ${peer}`)];
+  return `${table(head, rows)}\n\nPeers: ${peers.versions.join(", ") || "none"}.`;
+};
