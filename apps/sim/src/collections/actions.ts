@@ -160,7 +160,7 @@ export function remove(id: number): Action {
   };
 }
 
-function update(item: Item, how: "replace" | "remove" | "keep" | "throw"): Action {
+export function update(item: Item, how: "replace" | "remove" | "keep" | "throw"): Action {
   return {
     text: `update to ${how} ${how === "replace" ? show(item) : item.id}`,
     ...((how === "replace" || how === "remove") && { isWrite: true }),

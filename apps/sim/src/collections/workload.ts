@@ -26,6 +26,7 @@ import {
   Refusal,
   remove,
   type Table,
+  update,
   versionOf,
 } from "./actions.js";
 import { readWhileLagging } from "./lagging-reader.js";
@@ -125,7 +126,7 @@ class Application {
     return report !== undefined;
   }
 
-  async readWhileLagging(client: SimClient): Promise<void> {
+  async listWhileLagging(client: SimClient): Promise<void> {
     const { dice } = client;
     const query = { ...anyQuery(dice, false), limit: IDS };
     const write = (): Promise<void> => {
@@ -135,6 +136,16 @@ class Application {
       return this.#call(client, [0, dice.chance(0.7) ? put(item) : remove(item.id)]);
     };
     await readWhileLagging(client, write, () => this.#call(client, [0, page(query)]));
+  }
+
+  /** What a callback reads first may be stale, but must not reach its caller. */
+  async getWhileLagging(client: SimClient): Promise<void> {
+    const item = { ...anyItem(client.dice, ""), email: client.unique() };
+    const write = (): Promise<void> =>
+      this.#call(client, [0, put({ ...item, version: client.unique() })]);
+    for (const action of [update(item, "throw"), update(item, "keep"), lookUp(item.email)]) {
+      await readWhileLagging(client, write, () => this.#call(client, [0, action]));
+    }
   }
 
   async judge(judge: SimClient): Promise<void> {
@@ -342,7 +353,8 @@ export const collections: Workload = (cluster) => {
   return async (judge) => {
     // These writes could repair an index, so it is checked before them too.
     await application.verify(judge, 0);
-    for (let count = 0; count < LAGGING_READS; count++) await application.readWhileLagging(judge);
+    for (let count = 0; count < LAGGING_READS; count++) await application.listWhileLagging(judge);
+    await application.getWhileLagging(judge);
     await application.judge(judge);
   };
 };
