@@ -33,6 +33,7 @@ const PRODUCTS = 1_000;
 const PAGE = 10;
 const FIRST_ORDERS = PAGE * CUSTOMERS;
 const STOCK = 1_000_000;
+const FIRST_TIME = 1e9;
 const STATUSES = ["new", "paid", "packed", "shipped"];
 /** Of 20 operations, 15 are reads. */
 const SHARES = { get: 7, lookUp: 3, newest: 5, insert: 1, update: 2, checkout: 2 };
@@ -146,7 +147,7 @@ export class Shop {
 
   async checkTotals(): Promise<void> {
     for (const [table, field, expected] of [
-      ["orders", "id", (this.#orders * (this.#orders - 1)) / 2],
+      ["orders", "placed", this.#orders * (FIRST_TIME + (this.#orders - 1) / 2)],
       ["orders", "version", this.#updates.reduce((sum, one) => sum + one)],
       ["products", "stock", PRODUCTS * STOCK - this.#sold],
     ] as const) {
@@ -157,7 +158,7 @@ export class Shop {
 
   #newOrder(customer: number, product = randomInt(PRODUCTS)): Order {
     const id = this.#orders++;
-    const [placed, note] = [1e9 + id, textOf(id)];
+    const [placed, note] = [FIRST_TIME + id, textOf(id)];
     return { id, customer, product, placed, status: "new", version: 0, total: 0, note };
   }
 
