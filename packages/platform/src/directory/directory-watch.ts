@@ -4,10 +4,11 @@
  */
 
 import { readFileSync } from "node:fs";
-import { dirname, sep } from "node:path";
+import { basename, dirname, sep } from "node:path";
 import { isError } from "../any-realm.js";
 import type { BasicFileHandle, DirectoryHold } from "../ports.js";
 import type { CheckDepth } from "./check-pace.js";
+import { DirectoryLock } from "./directory-lock.js";
 import { stampOf, statusOf, unlessRefused } from "./disk-hold.js";
 import { type FileWatcher, WatchedFile } from "./watched-file.js";
 
@@ -72,6 +73,8 @@ export class DirectoryWatch implements FileWatcher {
 
   /** Paths, here and below, are the operating system's. */
   add(file: BasicFileHandle, path: string): void {
+    // Rivals remove the temporary files of the lock, which is no loss.
+    if (DirectoryLock.owns(basename(path))) return;
     this.#files.add(new WatchedFile(file, path, this));
   }
 
@@ -81,13 +84,13 @@ export class DirectoryWatch implements FileWatcher {
 
   /**
    * Runs a rename by this process, or a removal if there is no `to`. A manifest must not describe
-   * files that were replaced, so all are checked before it is renewed.
+   * files that were replaced, so all synced ones are checked before it is renewed.
    */
   async move(from: string, to: string | undefined, run: () => unknown): Promise<void> {
     const manifest = to === this.#manifest?.path ? this.#manifest : undefined;
     if (manifest !== undefined) {
       this.#checkDirectory("full");
-      for (const file of this.#files) this.#checkFile(file, "full", true);
+      for (const file of this.#files) if (file.wasSynced) this.#checkFile(file, "full", true);
       manifest.isBeingReplaced = true;
     }
     const next = manifest && { path: manifest.path, bytes: contentOf(from) };

@@ -125,6 +125,15 @@ test("harmless changes, and those of this process, stop nothing", async () => {
   await expect(file.sync()).resolves.toBeUndefined();
 });
 
+test("a temporary file of the lock may be tidied away while it is written", async () => {
+  const aside = join(directory, "lock.0123456789abcdef.tmp");
+  await file.close();
+  file = await held.fileSystem.open(aside, "create-exclusive");
+  fs.unlinkSync(aside);
+  append();
+  await expect(file.sync()).resolves.toBeUndefined();
+});
+
 // Windows cannot move or delete a directory that is in use.
 describe.skipIf(process.platform === "win32")("a directory", () => {
   test.each([false, true])("that is deleted is reported as such (APFS: %s)", async (isApfs) => {

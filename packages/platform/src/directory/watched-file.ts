@@ -21,6 +21,7 @@ export class WatchedFile {
   moveCount = 0;
   /** False once this process has removed the name. */
   hasName = true;
+  wasSynced = false;
   /** The directory's count of changes when the name was last checked. */
   checkedChange = -1;
   readonly #file: BasicFileHandle;
@@ -107,12 +108,14 @@ export class WatchedFile {
     file.sync = async () => {
       const followsWrite = this.#pace.hasJustWritten;
       await sync();
+      this.wasSynced = true;
       this.#check(this.#pace.afterSync(followsWrite));
     };
     file.syncSync = () => {
       const followsWrite = this.#isSyncNext || this.#pace.hasJustWritten;
       this.#isSyncNext = false;
       syncSync();
+      this.wasSynced = true;
       this.#check(this.#pace.afterSync(followsWrite));
     };
     if (writeDurably === undefined) return;
