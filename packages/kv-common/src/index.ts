@@ -50,6 +50,18 @@ export {
 } from "./kv-messages.js";
 export { listEntries } from "./put-entries.js";
 export { restoreHidden } from "./restore-hidden.js";
+export {
+  type FetchedPage,
+  type FetchedRow,
+  type FetchOptions,
+  type FetchOutcome,
+  type FetchRequest,
+  fetchedBytes,
+  fillPage,
+  offerScanAndFetch,
+  type ScanAndFetch,
+  scanAndFetchOf,
+} from "./scan-and-fetch.js";
 export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
 export { SpanTree } from "./span-tree.js";
 export { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";

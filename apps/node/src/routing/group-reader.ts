@@ -9,20 +9,12 @@ import { storeRange } from "../shard/state/buffered-store.js";
 import type { GroupAnswer, GroupCall } from "./group-bodies.js";
 import { enqueue } from "./key-order.js";
 import { ENTRY_OVERHEAD_BYTES } from "./merged-scan.js";
+import { SharedBarriers } from "./shared-barriers.js";
 
 const DECLINED: GroupAnswer = { type: "declined", isLarge: false };
-const LINEARIZABLE: Freshness = { type: "linearizable" };
 /** After this many rows or bytes, other work gets a turn. */
 const SLICE_ROWS = 1024;
 const SLICE_BYTES = 512 * 1024;
-
-/** Read barriers that have not begun yet, so that more scans may join. */
-interface SharedBarriers {
-  readonly replicas: readonly RowSource[];
-  /** The shortest of its scans. */
-  timeoutMs: number;
-  readonly revisions: Promise<number[]>;
-}
 
 interface Replicas {
   replica(shard: number): { readonly rows?: RowSource | undefined } | undefined;
@@ -30,7 +22,7 @@ interface Replicas {
 
 export class GroupReader {
   readonly #view: Replicas;
-  readonly #gathering = new Set<SharedBarriers>();
+  readonly #barriers = new SharedBarriers();
 
   constructor(view: Replicas) {
     this.#view = view;
@@ -75,30 +67,8 @@ export class GroupReader {
   #confirm(call: GroupCall, replicas: readonly RowSource[], scope: RequestScope) {
     const revisions = call.isStale
       ? Promise.all(replicas.map((rows, at) => rows.confirm(freshnessOf(call, at), scope)))
-      : this.#join(replicas, scope.timeoutMs);
+      : this.#barriers.join(replicas, scope.timeoutMs);
     return unlessCancelled(revisions, scope, "not-applied");
-  }
-
-  /** The barriers begin after all their scans have arrived, and so hold for each of them. */
-  #join(replicas: readonly RowSource[], timeoutMs: number): Promise<number[]> {
-    for (const shared of this.#gathering) {
-      // Only timeouts within a factor of two are alike.
-      if (Math.clz32(shared.timeoutMs) !== Math.clz32(timeoutMs)) continue;
-      if (shared.replicas.length !== replicas.length) continue;
-      if (!replicas.every((rows, at) => rows === shared.replicas[at])) continue;
-      shared.timeoutMs = Math.min(shared.timeoutMs, timeoutMs);
-      return shared.revisions;
-    }
-    const revisions = new Promise<number[]>((resolve) => {
-      process.nextTick(() => {
-        this.#gathering.delete(shared);
-        const scope = { timeoutMs: shared.timeoutMs };
-        resolve(Promise.all(replicas.map((rows) => rows.confirm(LINEARIZABLE, scope))));
-      });
-    });
-    const shared: SharedBarriers = { replicas, timeoutMs, revisions };
-    this.#gathering.add(shared);
-    return revisions;
   }
 }
 

@@ -17,6 +17,7 @@ import { encodeCursor, toShardRange } from "./scan-range.js";
 import type { SessionUpkeep } from "./session-upkeep.js";
 import { shardsOfRange } from "./shard-table.js";
 import { runTake } from "./take.js";
+import { FetchReader } from "./transactions/scan-and-fetch.js";
 import { Transactions, type TransactionsDeps } from "./transactions/transactions.js";
 import { HistoryFeeds } from "./watch/history-feed.js";
 import { HistoryReader } from "./watch/history-reader.js";
@@ -45,10 +46,12 @@ function shardCalls(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication 
   const reader = new HistoryReader(deps);
   const watches = { reader, feeds: new HistoryFeeds(reader), clock };
   const transactions = new Transactions(deps, kvLimits.responseBytes);
+  const fetches = new FetchReader(deps, kvLimits.responseBytes);
   return {
     ...raftReads(deps, kvLimits),
     commit: (request, call) => transactions.commit(request, call),
     getMany: (keyspace, request, scope) => transactions.getMany(keyspace, request, scope),
+    scanAndFetch: (keyspace, request, scope) => fetches.read(keyspace.number, request, scope),
     watch: (request) => new ShardWatch(watches, request, table),
     write: (body, call) => requests.writeKey(body, call.writeId, call.limits),
 

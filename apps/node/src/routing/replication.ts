@@ -1,7 +1,7 @@
 /** The boundary between request validation and the protocol that replicates a keyspace. */
 
-import type { KeyBounds, TxnStepResult } from "@titan/kv-common";
-import type { Commit, ConsistentRead } from "../model/kv/commit.js";
+import type { FetchedRow, KeyBounds, TxnStepResult } from "@titan/kv-common";
+import type { Commit, ConsistentRead, ScanAndFetch } from "../model/kv/commit.js";
 import type { Entry, Revision, ScanRequest, WriteOperation } from "../model/kv/requests.js";
 import type { MapKeyspace, QuorumLevel } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
@@ -62,6 +62,16 @@ export interface CommitResult {
   readonly revisions: ShardPosition[];
 }
 
+/** After "declined" the next call may succeed, whereas "unsupported" is likely to last. */
+export type FetchResult =
+  | {
+      readonly reads: Located<ReadEntry>[];
+      readonly rows: FetchedRow<Uint8Array>[];
+      readonly hasMore: boolean;
+    }
+  | "declined"
+  | "unsupported";
+
 export interface TakeRequest extends KeyBounds {
   readonly reverse: boolean;
   /** 0 means one key. */
@@ -90,6 +100,11 @@ export interface Replication {
     request: ConsistentRead,
     scope: RequestScope,
   ): Promise<Located<ReadEntry>[] | undefined>;
+  scanAndFetch(
+    keyspace: MapKeyspace,
+    request: ScanAndFetch,
+    scope: RequestScope,
+  ): Promise<FetchResult>;
   /** With `allowNonAtomic`, only each shard's part is atomic. @returns one position per shard */
   batch(
     operations: readonly WriteOperation[],

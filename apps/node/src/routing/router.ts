@@ -4,7 +4,7 @@
  */
 
 import type { BasicClock } from "@titan/platform";
-import type { Commit, ConsistentRead } from "../model/kv/commit.js";
+import type { Commit, ConsistentRead, ScanAndFetch } from "../model/kv/commit.js";
 import { invalidField, KvError, started } from "../model/kv/kv-error.js";
 import {
   checkBatch,
@@ -39,6 +39,7 @@ import { raftReplication } from "./raft-replication.js";
 import { onShards, type ReplanDeps } from "./replan.js";
 import type {
   CommitResult,
+  FetchResult,
   Located,
   RangeDeletion,
   ReadLevel,
@@ -253,6 +254,17 @@ export class Router {
   ): Promise<Located<ReadEntry>[] | undefined> {
     checkConsistentRead(request, this.limits);
     return this.#replicationOf(keyspace.number).getMany(keyspace, request, scope);
+  }
+
+  /** @throws KvError as {@link Router.getMany} */
+  async scanAndFetch(
+    keyspace: MapKeyspace,
+    request: ScanAndFetch,
+    scope: RequestScope,
+  ): Promise<FetchResult> {
+    checkConsistentRead({ keys: request.keys, ranges: [request] }, this.limits);
+    if (request.fetchPrefix?.length) checkKey(request.fetchPrefix, this.limits);
+    return this.#replicationOf(keyspace.number).scanAndFetch(keyspace, request, scope);
   }
 
   async take(request: TakeRequest, call: WriteCall): Promise<readonly MergedEntry[]> {

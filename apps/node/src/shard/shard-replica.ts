@@ -2,8 +2,9 @@
 
 import { z } from "zod";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
-import type { RequestScope } from "../model/request-scope.js";
+import type { Deadline, RequestScope } from "../model/request-scope.js";
 import type { ReplicaLayout } from "./state/layout-record.js";
+import type { Footprint } from "./state/lock-index.js";
 import type { KeyRange } from "./store/shard-store.js";
 import type { Part, PreparedSummary, Vote } from "./transaction-types.js";
 
@@ -69,6 +70,17 @@ export interface RowSource {
   open(request: RowScanRequest): RowCursor;
   /** Gives other work a turn. */
   pause(): Promise<void>;
+}
+
+/** Reads a replica's current state without waiting, for a caller that validates what it has read. */
+export interface CurrentRows extends RowSource {
+  readonly revision: number;
+  /** @returns undefined if the key is due to expire, and the log has yet to confirm that */
+  get(keyspace: number, key: Uint8Array): ReadEntry | undefined;
+  /** As {@link ShardReplica.validate}, after the caller has passed the read barrier. */
+  isUnchanged(footprint: Footprint, revision: number, generation: number): boolean;
+  /** Waits for the transactions that have locked a part of `footprint` for writing. */
+  awaitLocks(footprint: Footprint, deadline: Deadline): Promise<void>;
 }
 
 /** The rows of one state of a shard. */
@@ -177,7 +189,7 @@ export interface ShardReplica {
     scope: RequestScope,
   ): Promise<ShardPage>;
   /** Reads row by row, for a merge with the other shards of this node. */
-  readonly rows?: RowSource;
+  readonly rows?: CurrentRows;
   /**
    * Changes behind `from`, of all keyspaces; waits up to `waitMs` for one.
    * @param from a revision, all of whose changes the caller has; "now" for the state of the call

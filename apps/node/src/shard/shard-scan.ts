@@ -11,15 +11,18 @@ import type { LockedReads } from "./locked-reads.js";
 import type { ReadBarrier } from "./read-barrier.js";
 import type { ShardClock } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
+import { readKeys } from "./shard-reads.js";
 import type {
+  CurrentRows,
   Freshness,
+  ReadEntry,
   RowCursor,
   RowScanRequest,
-  RowSource,
   ShardRange,
   TimedEntry,
 } from "./shard-replica.js";
 import type { GenerationCheck } from "./split/generation-check.js";
+import type { Footprint } from "./state/lock-index.js";
 import { decodeStoredRecord } from "./state/stored-record.js";
 
 export interface RowScansDeps {
@@ -38,7 +41,7 @@ const MAX_EXPIRED = 64;
 /** V8 keeps an array up to this size in its heap, and a view would first move it out. */
 const HEAP_ARRAY_BYTES = 64;
 
-export class RowScans implements RowSource {
+export class RowScans implements CurrentRows {
   readonly #deps: RowScansDeps;
 
   constructor(deps: RowScansDeps) {
@@ -66,6 +69,30 @@ export class RowScans implements RowSource {
 
   pause(): Promise<void> {
     return sleep(this.#deps.timers, 0);
+  }
+
+  get revision(): number {
+    return this.#deps.machine.revision;
+  }
+
+  get(keyspace: number, key: Uint8Array): ReadEntry | undefined {
+    const { machine, shardClock, onRequest } = this.#deps;
+    if (machine.loss !== undefined) throw machine.loss;
+    onRequest();
+    const [read] = readKeys(machine, keyspace, [key]);
+    const expiresAtMs = read?.entry?.expiresAtMs;
+    return expiresAtMs !== undefined && expiresAtMs <= shardClock.latestMs() ? undefined : read;
+  }
+
+  isUnchanged(footprint: Footprint, revision: number, generation: number): boolean {
+    const { machine, generations, locks } = this.#deps;
+    if (machine.loss !== undefined) throw machine.loss;
+    generations.assert(generation);
+    return locks.isUnchanged(footprint, revision);
+  }
+
+  awaitLocks(footprint: Footprint, deadline: Deadline): Promise<void> {
+    return this.#deps.locks.whenFree(footprint, { type: "linearizable" }, deadline, () => {});
   }
 }
 

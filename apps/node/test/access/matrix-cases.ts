@@ -99,6 +99,10 @@ export const CASES: {
   getMany: [
     ...everywhere("read", (key) => ({ gets: list({ key }) })),
     ...everywhere("read", (prefix) => ({ ranges: list({ prefix }) })),
+    ...everywhere("read", (prefix) => ({ scan: range(prefix) })),
+    ...everywhere("read", (fetchPrefix) => ({
+      scan: { ...range(Buffer.from("in/other")), fetchPrefix },
+    })),
   ],
   scan: everywhere("read", range),
   watch: everywhere("read", range),

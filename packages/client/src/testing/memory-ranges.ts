@@ -1,17 +1,20 @@
 /** Takes, deletes and scans ranges. The answers are bounded as those of a node are. */
 
-import { fromEntry, type KeySpan, spanOf } from "@titan/kv-common";
+import { fetchedBytes, fillPage, fromEntry, type KeySpan, spanOf } from "@titan/kv-common";
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
+  FetchedPage,
+  FetchedRow,
   KeyValue,
+  ScanAndFetch,
   ScanRequest,
   ScanResponse,
   TakeRequest,
   TakeResponse,
 } from "@titan/proto";
 import { keyAfter, NO_BYTES } from "../model/keys.js";
-import type { StoredEntry } from "./key-table.js";
+import type { KeyTable, StoredEntry } from "./key-table.js";
 import { readVersions } from "./memory-quorum.js";
 import type { MemoryState } from "./memory-store.js";
 import { checkTtl, invalidField } from "./refusal.js";
@@ -84,6 +87,24 @@ export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest
       ? readVersions(store, number, stored.key, request.quorum)
       : fromEntry(stored.key, stored, nowMs),
   );
+}
+
+/** @returns undefined if not even one row fits into `roomBytes` */
+export function fetchPage(
+  table: KeyTable,
+  { range, reverse, limit, maxBytes, fetchPrefix }: ScanAndFetch,
+  roomBytes: number,
+): FetchedPage | undefined {
+  const span = spanOf(range);
+  const toRow = ({ key, value }: StoredEntry): FetchedRow => ({
+    key,
+    value,
+    fetched: fetchPrefix && table.get(Buffer.concat([fetchPrefix, value]))?.value,
+  });
+  const limits = { limit, maxBytes: Math.max(1, Math.min(maxBytes || roomBytes, roomBytes)) };
+  const { rows, next } = fillPage(span ? table.within(span, reverse) : [], toRow, limits);
+  if (rows[0] !== undefined && fetchedBytes(rows[0]) > roomBytes) return undefined;
+  return { rows, hasMore: next !== undefined };
 }
 
 /** A `pageSize` of 0 means the default. */

@@ -21,6 +21,7 @@ import type {
 import { toLatin1 } from "../model/keys.js";
 import type { KeyTable, StoredEntry } from "./key-table.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
+import { fetchPage } from "./memory-ranges.js";
 import type { MemoryState, MemoryStore } from "./memory-store.js";
 import { checkTogether, invalidField, Refusal } from "./refusal.js";
 
@@ -105,11 +106,12 @@ function firstPhantom(
 
 export function getMany(
   state: MemoryState,
-  { gets, ranges, keyspace }: GetManyRequest,
+  { gets, ranges, keyspace, scan }: GetManyRequest,
 ): GetManyResponse {
   const { store, keyspaces, limits } = state;
   const table = store.table(keyspaces.get(keyspace).number);
-  checkTogether(gets, limits, ranges.length);
+  if (scan && ranges.length > 0) throw invalidField("scan", "cannot be combined with ranges");
+  checkTogether(gets, limits, scan ? 1 : ranges.length);
   const rangesDiffer = ranges.some((range) => {
     const span = spanOf(range);
     const expected = gets.filter(({ key }) => span !== undefined && isWithin(span, key));
@@ -125,7 +127,10 @@ export function getMany(
     const { number, revision } = store.shardOf(key);
     return fromRead(entry, { shard: number, shardRevision: revision, nowMs: store.nowMs() });
   });
-  return { results, rangesDiffer };
+  if (scan === undefined) return { results, rangesDiffer };
+  const usedBytes = results.reduce((sum, { value }) => sum + value.length, 0);
+  const page = fetchPage(table, scan, limits.maxResponseBytes - usedBytes);
+  return page ? { results, rangesDiffer, page } : { results: [], rangesDiffer: true };
 }
 
 class TxnRun {

@@ -356,11 +356,14 @@ function bytesOnTheWire({ $case, value }: PipelinedCall): number {
       }
       return sum;
     }
-    case "getMany":
-      return value.ranges.reduce(
+    case "getMany": {
+      const { gets, ranges, scan } = value;
+      const scanBytes = scan ? bytesOfRange(scan.range) + (scan.fetchPrefix?.length ?? 0) : 0;
+      return ranges.reduce(
         (sum, range) => sum + bytesOfRange(range),
-        bytes + bytesOfKeys(value.gets),
+        bytes + bytesOfKeys(gets) + scanBytes,
       );
+    }
     case "scan": {
       const positions = OPERATION_BYTES * (value.read?.atLeast.length ?? 0);
       return bytes + bytesOfRange(value.range) + value.cursor.length + positions;

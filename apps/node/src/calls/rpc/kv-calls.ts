@@ -27,6 +27,7 @@ import {
 } from "./access-rules.js";
 import type { UnaryCall } from "./call-definition.js";
 import type { MethodName, RequestOf, ResponseOf } from "./calls.js";
+import { getMany, rangesOf } from "./get-many.js";
 import {
   checkSessionId,
   fromTxnAnswer,
@@ -43,8 +44,7 @@ import {
   bytesOfEntry,
   bytesOfValues,
   ENTRIES,
-  mostOfGets,
-  RESULTS,
+  GET_MANY_RESULTS,
   SMALL,
   sum,
   TXN_RESULTS,
@@ -66,8 +66,6 @@ export type KvMethod = UnaryOnKeys | "openSession" | "closeSession";
 type Call<Name extends KvMethod> = UnaryCall<RequestOf<Name>, ResponseOf<Name>>;
 export type KvCallTable = { readonly [Name in KvMethod]: Call<Name> };
 
-/** What a result takes beside its value. */
-const RESULT_BYTES = 24;
 const DEFAULT_SESSION_IDLE_MS = 60_000;
 const MIN_SESSION_IDLE_MS = 1_000;
 const MAX_SESSION_IDLE_MS = 24 * 3_600_000;
@@ -259,30 +257,16 @@ export class KvCalls implements KvCallTable {
     kind: "read",
     access: onKeys(
       "read on every key and range",
-      ({ read }, { gets, ranges }) =>
+      ({ read }, request) =>
         !read.isEmpty &&
-        ranges.every((range) => covers(read, range)) &&
-        gets.every(({ key }) => read.has(key)),
+        rangesOf(request).every((range) => covers(read, range)) &&
+        request.gets.every(({ key }) => read.has(key)),
     ),
     onStandby: "consistentRead",
-    requestBytes: ({ gets, ranges }) =>
-      sum(gets, bytesOfKey) + sum(ranges, (range) => bytesOfRange({ range })),
-    responseBytes: {
-      of: RESULTS.of,
-      inPipeline: ({ results }) => sum(results, ({ value }) => value.length + RESULT_BYTES),
-      atMost: ({ gets }, limits) => mostOfGets(gets.length, limits),
-    },
-    serve: async ({ keyspace, gets, ranges }, scope) => {
-      const router = this.#router;
-      const request = { keys: gets.map(({ key }) => key), ranges: ranges.map(toBounds) };
-      const reads = await router.getMany(router.keyspace(keyspace), request, scope);
-      if (reads === undefined) return { results: [], rangesDiffer: true };
-      const nowMs = this.#later(reads[0]?.nowMs ?? 0);
-      return {
-        results: reads.map((read) => fromRead(read.entry, { ...read, nowMs })),
-        rangesDiffer: false,
-      };
-    },
+    requestBytes: (request) =>
+      sum(request.gets, bytesOfKey) + sum(rangesOf(request), (range) => bytesOfRange({ range })),
+    responseBytes: GET_MANY_RESULTS,
+    serve: (request, scope) => getMany(this.#shards(), request, scope),
   };
 
   readonly take: Call<"take"> = {

@@ -1,6 +1,13 @@
 /** How much memory the answer to a call takes, or may take. */
 
-import type { KeyValue, TxnRequest, TxnResponse } from "@titan/proto";
+import { fetchedBytes } from "@titan/kv-common";
+import type {
+  GetManyRequest,
+  GetManyResponse,
+  KeyValue,
+  TxnRequest,
+  TxnResponse,
+} from "@titan/proto";
 import type { KvLimits } from "../../model/kv/limits.js";
 
 type Limits = Pick<KvLimits, "valueBytes" | "responseBytes">;
@@ -22,6 +29,8 @@ type Valued = Pick<KeyValue, "value" | "versions"> & { readonly key?: Uint8Array
 
 /** What an entry takes beside its key and values. */
 const ENTRY_BYTES = 48;
+/** What a result takes in a pipeline beside its value. */
+const RESULT_BYTES = 24;
 /** A page of a backup has 1 MiB, and is held both decoded and as a peer sent it. */
 export const BACKUP_PAGE_BYTES = 2 * 1024 * 1024;
 
@@ -34,6 +43,14 @@ export const ENTRIES: ResponseSize<unknown, { readonly entries: readonly Valued[
 
 export const RESULTS: ResponseSize<unknown, { readonly results: readonly Valued[] }> = {
   of: ({ results }) => sum(results, bytesOfEntry),
+};
+
+export const GET_MANY_RESULTS: ResponseSize<GetManyRequest, GetManyResponse> = {
+  of: (response) => RESULTS.of(response) + sum(response.page?.rows ?? [], fetchedBytes),
+  inPipeline: ({ results, page }) =>
+    sum(results, ({ value }) => value.length + RESULT_BYTES) + sum(page?.rows ?? [], fetchedBytes),
+  // A scan asks for all of its memory at once, so its need is known when it is refused.
+  atMost: ({ gets, scan }, limits) => (scan ? 0 : mostOfGets(gets.length, limits)),
 };
 
 export const TXN_RESULTS: ResponseSize<TxnRequest, TxnResponse> = {

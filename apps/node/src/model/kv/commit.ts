@@ -24,3 +24,14 @@ export interface ConsistentRead {
   readonly keys: readonly Uint8Array[];
   readonly ranges: readonly KeyBounds[];
 }
+
+/** Reads `keys`, a page of a range, and the keys that its values refer to, all at one instant. */
+export interface ScanAndFetch extends KeyBounds {
+  readonly keys: readonly Uint8Array[];
+  readonly reverse: boolean;
+  /** For both limits, 0 means the most that is allowed. */
+  readonly limit: number;
+  readonly maxBytes: number;
+  /** Precedes a value to form the key that is fetched. Without it, nothing is fetched. */
+  readonly fetchPrefix: Uint8Array | undefined;
+}

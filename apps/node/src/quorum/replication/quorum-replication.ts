@@ -136,6 +136,10 @@ export class QuorumReplication implements Replication {
     return Promise.reject(needsConsensus("a consistent read", keyspace));
   }
 
+  scanAndFetch(keyspace: MapKeyspace): Promise<never> {
+    return this.getMany(keyspace);
+  }
+
   take(_request: unknown, call: WriteCall): Promise<never> {
     return Promise.reject(needsConsensus("take", call.keyspace));
   }

@@ -6814,12 +6814,14 @@ function writeGetManyRequest($w: WireWriter, $m: kv.DeepPartial<kv.GetManyReques
     checkCount($m.ranges);
     for (const $element of $m.ranges) { $w.open(26); writeKeyRange($w, $element); $w.close(); }
   }
+  if ($m.scan != null) { $w.open(34); writeScanAndFetch($w, $m.scan); $w.close(); }
 }
 
 function readGetManyRequest($r: WireReader, $end: number): kv.GetManyRequest {
   let gets: kv.GetManyRequest["gets"] = [];
   let keyspace: kv.GetManyRequest["keyspace"] = "";
   let ranges: kv.GetManyRequest["ranges"] = [];
+  let scan: kv.GetManyRequest["scan"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6832,12 +6834,15 @@ function readGetManyRequest($r: WireReader, $end: number): kv.GetManyRequest {
       case 26:
         append(ranges, readKeyRange($r, $r.nestedEnd()));
         break;
+      case 34:
+        scan = readScanAndFetch($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { gets, keyspace, ranges };
+  return { gets, keyspace, ranges, scan };
 }
 
 function completeGetManyRequest($m: kv.DeepPartial<kv.GetManyRequest>): kv.GetManyRequest {
@@ -6845,6 +6850,7 @@ function completeGetManyRequest($m: kv.DeepPartial<kv.GetManyRequest>): kv.GetMa
     gets: $m.gets?.map(completeGetOperation) ?? [],
     keyspace: $m.keyspace ?? "",
     ranges: $m.ranges?.map(completeKeyRange) ?? [],
+    scan: $m.scan == null ? undefined : completeScanAndFetch($m.scan),
   };
 }
 
@@ -6855,17 +6861,163 @@ export const GetManyRequest = /* @__PURE__ */ messageType<kv.GetManyRequest, kv.
   readGetManyRequest,
 );
 
+function writeScanAndFetch($w: WireWriter, $m: kv.DeepPartial<kv.ScanAndFetch>): void {
+  if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
+  if ($m.reverse != null && !($m.reverse === false)) $w.bool(16, $m.reverse);
+  if ($m.limit != null && !($m.limit === 0)) $w.uint32(24, $m.limit);
+  if ($m.maxBytes != null && !($m.maxBytes === 0)) $w.uint32(32, $m.maxBytes);
+  if ($m.fetchPrefix != null) { $w.bytes(42, $m.fetchPrefix); }
+}
+
+function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
+  let range: kv.ScanAndFetch["range"] = undefined;
+  let reverse: kv.ScanAndFetch["reverse"] = false;
+  let limit: kv.ScanAndFetch["limit"] = 0;
+  let maxBytes: kv.ScanAndFetch["maxBytes"] = 0;
+  let fetchPrefix: kv.ScanAndFetch["fetchPrefix"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        range = readKeyRange($r, $r.nestedEnd());
+        break;
+      case 16:
+        reverse = $r.bool();
+        break;
+      case 24:
+        limit = $r.uint32();
+        break;
+      case 32:
+        maxBytes = $r.uint32();
+        break;
+      case 42:
+        fetchPrefix = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { range, reverse, limit, maxBytes, fetchPrefix };
+}
+
+function completeScanAndFetch($m: kv.DeepPartial<kv.ScanAndFetch>): kv.ScanAndFetch {
+  return {
+    range: $m.range == null ? undefined : completeKeyRange($m.range),
+    reverse: $m.reverse ?? false,
+    limit: $m.limit ?? 0,
+    maxBytes: $m.maxBytes ?? 0,
+    fetchPrefix: $m.fetchPrefix ?? undefined,
+  };
+}
+
+export type ScanAndFetch = kv.ScanAndFetch;
+export const ScanAndFetch = /* @__PURE__ */ messageType<kv.ScanAndFetch, kv.DeepPartial<kv.ScanAndFetch>>(
+  completeScanAndFetch,
+  writeScanAndFetch,
+  readScanAndFetch,
+);
+
+function writeFetchedPage($w: WireWriter, $m: kv.DeepPartial<kv.FetchedPage>): void {
+  if ($m.rows != null) {
+    checkCount($m.rows);
+    for (const $element of $m.rows) { $w.open(10); writeFetchedRow($w, $element); $w.close(); }
+  }
+  if ($m.hasMore != null && !($m.hasMore === false)) $w.bool(16, $m.hasMore);
+}
+
+function readFetchedPage($r: WireReader, $end: number): kv.FetchedPage {
+  let rows: kv.FetchedPage["rows"] = [];
+  let hasMore: kv.FetchedPage["hasMore"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(rows, readFetchedRow($r, $r.nestedEnd()));
+        break;
+      case 16:
+        hasMore = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { rows, hasMore };
+}
+
+function completeFetchedPage($m: kv.DeepPartial<kv.FetchedPage>): kv.FetchedPage {
+  return {
+    rows: $m.rows?.map(completeFetchedRow) ?? [],
+    hasMore: $m.hasMore ?? false,
+  };
+}
+
+export type FetchedPage = kv.FetchedPage;
+export const FetchedPage = /* @__PURE__ */ messageType<kv.FetchedPage, kv.DeepPartial<kv.FetchedPage>>(
+  completeFetchedPage,
+  writeFetchedPage,
+  readFetchedPage,
+);
+
+function writeFetchedRow($w: WireWriter, $m: kv.DeepPartial<kv.FetchedRow>): void {
+  if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
+  if ($m.value != null && !($m.value.length === 0)) $w.bytes(18, $m.value);
+  if ($m.fetched != null) { $w.bytes(26, $m.fetched); }
+}
+
+function readFetchedRow($r: WireReader, $end: number): kv.FetchedRow {
+  let key: kv.FetchedRow["key"] = EMPTY_BYTES;
+  let value: kv.FetchedRow["value"] = EMPTY_BYTES;
+  let fetched: kv.FetchedRow["fetched"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        key = $r.bytes();
+        break;
+      case 18:
+        value = $r.bytes();
+        break;
+      case 26:
+        fetched = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { key, value, fetched };
+}
+
+function completeFetchedRow($m: kv.DeepPartial<kv.FetchedRow>): kv.FetchedRow {
+  return {
+    key: $m.key ?? EMPTY_BYTES,
+    value: $m.value ?? EMPTY_BYTES,
+    fetched: $m.fetched ?? undefined,
+  };
+}
+
+export type FetchedRow = kv.FetchedRow;
+export const FetchedRow = /* @__PURE__ */ messageType<kv.FetchedRow, kv.DeepPartial<kv.FetchedRow>>(
+  completeFetchedRow,
+  writeFetchedRow,
+  readFetchedRow,
+);
+
 function writeGetManyResponse($w: WireWriter, $m: kv.DeepPartial<kv.GetManyResponse>): void {
   if ($m.results != null) {
     checkCount($m.results);
     for (const $element of $m.results) { $w.open(10); writeGetResponse($w, $element); $w.close(); }
   }
   if ($m.rangesDiffer != null && !($m.rangesDiffer === false)) $w.bool(16, $m.rangesDiffer);
+  if ($m.page != null) { $w.open(26); writeFetchedPage($w, $m.page); $w.close(); }
 }
 
 function readGetManyResponse($r: WireReader, $end: number): kv.GetManyResponse {
   let results: kv.GetManyResponse["results"] = [];
   let rangesDiffer: kv.GetManyResponse["rangesDiffer"] = false;
+  let page: kv.GetManyResponse["page"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6875,18 +7027,22 @@ function readGetManyResponse($r: WireReader, $end: number): kv.GetManyResponse {
       case 16:
         rangesDiffer = $r.bool();
         break;
+      case 26:
+        page = readFetchedPage($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { results, rangesDiffer };
+  return { results, rangesDiffer, page };
 }
 
 function completeGetManyResponse($m: kv.DeepPartial<kv.GetManyResponse>): kv.GetManyResponse {
   return {
     results: $m.results?.map(completeGetResponse) ?? [],
     rangesDiffer: $m.rangesDiffer ?? false,
+    page: $m.page == null ? undefined : completeFetchedPage($m.page),
   };
 }
 

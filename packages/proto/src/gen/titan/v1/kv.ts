@@ -830,14 +830,61 @@ export interface GetManyRequest {
   keyspace: string;
   /** Each range must hold exactly those keys of `gets` that lie within it, at the same instant. */
   ranges: KeyRange[];
+  /** Also reads a page of a range at that instant. It cannot be combined with `ranges`. */
+  scan?: ScanAndFetch | undefined;
+}
+
+/** The first entries of a range, and the keys that their values refer to. */
+export interface ScanAndFetch {
+  /** The key range. */
+  range:
+    | KeyRange
+    | undefined;
+  /** From the end to the beginning. */
+  reverse: boolean;
+  /** Rows at most. 0, or more than 1,000: 1,000. */
+  limit: number;
+  /** Bytes of the rows at most, unless there is only one. 0, or more than 1 MiB: 1 MiB. */
+  maxBytes: number;
+  /**
+   * For each entry, also reads the key that consists of this prefix and the entry's value. It needs
+   * the read permission on all keys with the prefix.
+   */
+  fetchPrefix?: Uint8Array | undefined;
+}
+
+/** The result of a ScanAndFetch. */
+export interface FetchedPage {
+  /** The rows, in the scan's order. */
+  rows: FetchedRow[];
+  /** Whether the range holds a further key. If so, there is at least one row. */
+  hasMore: boolean;
+}
+
+/** An entry of a range. */
+export interface FetchedRow {
+  /** The entry's key. */
+  key: Uint8Array;
+  /** The entry's value. */
+  value: Uint8Array;
+  /** The value of the key that the entry refers to; absent if there is none. */
+  fetched?: Uint8Array | undefined;
 }
 
 /** Response to a GetManyRequest. */
 export interface GetManyResponse {
   /** One result for each key, in order. */
   results: GetResponse[];
-  /** A range holds other keys than expected. There are no results. */
+  /**
+   * A range holds other keys than expected, or `scan` could not be served this time, for example
+   * because its keys kept changing. There are no results.
+   */
   rangesDiffer: boolean;
+  /**
+   * The result of `scan`. Absent with `ranges_differ`, and from a node that is older than 0.4.0 or
+   * lacks a replica that is needed. The caller then reads a snapshot instead.
+   */
+  page?: FetchedPage | undefined;
 }
 
 export interface KvServiceImplementation<CallContextExt = {}> {

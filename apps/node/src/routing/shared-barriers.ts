@@ -1,0 +1,39 @@
+/** Lets the reads that arrive together share one linearizable read barrier on each replica. */
+
+import type { Freshness, RowSource } from "../shard/shard-replica.js";
+
+const LINEARIZABLE: Freshness = { type: "linearizable" };
+
+/** Read barriers that have not begun yet, so that more reads may join. */
+interface Gathering {
+  readonly replicas: readonly RowSource[];
+  /** The shortest of its reads. */
+  timeoutMs: number;
+  readonly revisions: Promise<number[]>;
+}
+
+export class SharedBarriers {
+  readonly #gathering = new Set<Gathering>();
+
+  /** The barriers begin after all their reads have arrived, and so hold for each of them. */
+  join(replicas: readonly RowSource[], timeoutMs: number): Promise<number[]> {
+    for (const shared of this.#gathering) {
+      // Only timeouts within a factor of two are alike.
+      if (Math.clz32(shared.timeoutMs) !== Math.clz32(timeoutMs)) continue;
+      if (shared.replicas.length !== replicas.length) continue;
+      if (!replicas.every((rows, at) => rows === shared.replicas[at])) continue;
+      shared.timeoutMs = Math.min(shared.timeoutMs, timeoutMs);
+      return shared.revisions;
+    }
+    const revisions = new Promise<number[]>((resolve) => {
+      process.nextTick(() => {
+        this.#gathering.delete(shared);
+        const scope = { timeoutMs: shared.timeoutMs };
+        resolve(Promise.all(replicas.map((rows) => rows.confirm(LINEARIZABLE, scope))));
+      });
+    });
+    const shared: Gathering = { replicas, timeoutMs, revisions };
+    this.#gathering.add(shared);
+    return revisions;
+  }
+}
