@@ -11,7 +11,10 @@ export interface Operation<State> {
   readonly returnedAt: number;
   /** True if it leaves every state as it is. */
   readonly isReadOnly: boolean;
-  /** Returns the next state, or nothing if the answer is impossible in this one. */
+  /**
+   * Returns the next state, or nothing if the answer is impossible in this one. It returns `state`
+   * itself only if the answer shows that nothing was changed.
+   */
   apply(state: State): State | undefined;
 }
 
@@ -51,8 +54,11 @@ export function findContradiction<State>(
     const earlier = visited.get(key) ?? [];
     if (earlier.some((bits) => (bits & assumed) === bits)) continue;
     visited.set(key, [...earlier, assumed]);
-    // A read that fits now loses nothing by going first.
-    const read = candidates.find((one) => one.isReadOnly && one.apply(state) !== undefined);
+    // A read that fits now loses nothing by going first, and neither does a refused write.
+    const read = candidates.find((one) => {
+      const next = one.apply(state);
+      return next === state || (one.isReadOnly && next !== undefined);
+    });
     for (const one of read ? [read] : candidates) {
       const next = one.apply(state);
       if (next === undefined) continue;

@@ -319,7 +319,7 @@ function applySteps(
   for (const [number, [at, action]] of steps.entries()) {
     const [answer, table] = action.model(current[at] as Table);
     if (answers !== undefined && answer !== answers[number]) return undefined;
-    current = current.with(at, table);
+    if (table !== current[at]) current = current.with(at, table);
   }
   return current;
 }
