@@ -3,6 +3,7 @@ import {
   type Change,
   type KeyValueStore,
   listEntries,
+  offerScanAndFetch,
   RECORD_WRITE,
   type RunOptions,
   type TransactionCoding,
@@ -73,6 +74,9 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
     this.#backend = backend;
     this.#coding = coding;
     this.#transactionCoding = transactionCoding(coding, backend.options);
+    offerScanAndFetch(this, (request, options) =>
+      backend.admit(() => backend.scanAndFetch(request, options), "read"),
+    );
   }
 
   abstract batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void>;

@@ -35,6 +35,11 @@ export class DefinitionParser {
     this.#layout = layout;
   }
 
+  /** The definition that was parsed last, which may be outdated. */
+  get last(): Definition | undefined {
+    return this.#last?.definition;
+  }
+
   parse(text: string | undefined): Definition {
     if (this.#last !== undefined && text === this.#last.text) return this.#last.definition;
     const { name, keyPath, definitionKey } = this.#layout;

@@ -1,11 +1,19 @@
 /** The query methods of an index, or of the records by primary key. */
-import type { TransactionRange } from "@titan/kv-common";
-import { compareKeys } from "../format/key-values.js";
-import { dataOf, type IndexLayout } from "../format/layout.js";
+import { scanAndFetchOf } from "@titan/kv-common";
 import type { Index, RecordOptions } from "../model/api.js";
-import { CollectionError, show } from "../model/errors.js";
 import { type Context, nextTurn, readDefinition, type TextTransaction } from "./context.js";
-import { cursorAt, isInRange, planQuery, type QueryPlan, type QueryTarget } from "./query-plan.js";
+import { fetchRows, type Wanted } from "./query-fetch.js";
+import { cursorAt, planQuery, type QueryPlan, type QueryTarget } from "./query-plan.js";
+import {
+  type Entry,
+  firstOfEachRecord,
+  type Row,
+  type Rows,
+  readyIndex,
+  type Source,
+  storedRange,
+  toRows,
+} from "./query-rows.js";
 import { checkCall, type Scope } from "./scopes.js";
 
 const DEFAULT_LIMIT = 100;
@@ -17,25 +25,9 @@ const MAX_REMEMBERED = 1_000_000;
 
 const decoder = new TextDecoder();
 
-interface Row {
-  readonly position: string;
-  readonly id: string;
-  readonly text: string;
-  /** The parsed text, if the query needed it. */
-  readonly data?: unknown;
-}
-
-/** `last` is the position of the last row, if more follow. */
-type Rows = { readonly rows: Row[]; readonly last: string | undefined };
-
-/** One query within one transaction. Without `index`, it goes by primary key. */
-interface Reading {
-  readonly context: Context;
+/** One query within one transaction. */
+interface Reading extends Source {
   readonly tx: TextTransaction;
-  readonly plan: QueryPlan;
-  readonly index: IndexLayout | undefined;
-  /** What the keys have before their positions. */
-  readonly start: string;
 }
 
 export function queryMethods(
@@ -44,13 +36,14 @@ export function queryMethods(
   target: QueryTarget,
 ): Index<unknown, []> & { get(value: unknown, options?: RecordOptions): Promise<unknown> } {
   const decode = ({ text, id, data }: Row): unknown => context.codec.decode(text, id, data);
-  const read = <R>(plan: QueryPlan, work: (reading: Reading) => Promise<R>): Promise<R> =>
+  const read = pageReader(context, scope, target);
+  const inSnapshot = <R>(plan: QueryPlan, work: (reading: Reading) => Promise<R>): Promise<R> =>
     scope.snapshot(async (tx) => work(await begin(context, tx, target, plan)), plan.options);
   return {
     async list(query) {
       const plan = planQuery(target, query, "list()");
       const { after, limit = DEFAULT_LIMIT } = plan;
-      const { rows, last } = await read(plan, (reading) => readRows(reading, after, limit));
+      const { rows, last } = await read(plan, { after, limit, kind: "page" });
       return { items: rows.map(decode), cursor: last && cursorAt(target, plan, last) };
     },
 
@@ -60,11 +53,11 @@ export function queryMethods(
       // A loop that changes the indexed value of a record would otherwise meet it again.
       const yielded = target.index && new Set<string>();
       for (let size = FIRST_PAGE; left > 0; size = Math.min(4 * size, LARGEST_PAGE)) {
-        const [from, limit] = [after, Math.min(size, left)];
-        const { rows, last } = await read(plan, (reading) => readRows(reading, from, limit));
+        const limit = Math.min(size, left);
+        const { rows, last } = await read(plan, { after, limit, kind: "part" });
         for (const row of rows) {
           // The store refuses this read with its own error for an aborted call.
-          if (plan.options.signal?.aborted === true) await read(plan, async () => undefined);
+          if (plan.options.signal?.aborted === true) await inSnapshot(plan, async () => undefined);
           if (yielded?.has(row.id) === true) continue;
           if (yielded !== undefined && yielded.size < MAX_REMEMBERED) yielded.add(row.id);
           left -= 1;
@@ -76,7 +69,7 @@ export function queryMethods(
       }
     },
 
-    count: async (query) => read(planQuery(target, query, "count()"), countRows),
+    count: async (query) => inSnapshot(planQuery(target, query, "count()"), countRows),
 
     async get(value, options) {
       checkCall(options, "get()");
@@ -88,31 +81,51 @@ export function queryMethods(
       if (!Array.isArray(prefix) || prefix.length !== length) {
         throw new TypeError(`${target.label} has ${length} fields; give an array of their values`);
       }
-      const plan = planQuery(target, { prefix }, "get()");
-      const work = async (tx: TextTransaction): Promise<Row[]> => {
-        const reading = await begin(context, tx, target, plan);
-        const id = await tx.get(reading.start + plan.prefix);
-        return id === undefined ? [] : rowsOf(reading, [[plan.prefix, id]]);
-      };
-      const [row] = await scope.transaction((tx) => scope.exclusively(tx, work), options);
-      return row && decode(row);
+      const { timeoutMs, signal, independent } = options ?? {};
+      const plan = planQuery(target, { prefix, timeoutMs, signal, independent }, "get()");
+      const { rows } = await read(plan, { after: undefined, limit: 1, kind: "unique" });
+      return rows[0] && decode(rows[0]);
     },
+  };
+}
+
+/** Reads in one call where that is possible, and otherwise in a transaction. */
+function pageReader(
+  context: Context,
+  scope: Scope,
+  target: QueryTarget,
+): (plan: QueryPlan, wanted: Wanted) => Promise<Rows> {
+  const inTransaction = (plan: QueryPlan, wanted: Wanted, options: RecordOptions) => {
+    const { after, limit, kind } = wanted;
+    const work = async (tx: TextTransaction): Promise<Rows> => {
+      const reading = await begin(context, tx, target, plan);
+      return kind === "unique" ? readUnique(reading) : readRows(reading, after, limit);
+    };
+    if (kind !== "unique") return scope.snapshot(work, options);
+    return scope.transaction((tx) => scope.exclusively(tx, work), options);
+  };
+  return async (plan, wanted) => {
+    const call = scope.isShared ? undefined : scanAndFetchOf(context.store);
+    const fetched = call ? await fetchRows({ context, target, call }, plan, wanted) : plan;
+    return "rows" in fetched ? fetched : inTransaction(plan, wanted, fetched.options);
   };
 }
 
 async function begin(
   context: Context,
   tx: TextTransaction,
-  { index: declared, label }: QueryTarget,
+  target: QueryTarget,
   plan: QueryPlan,
 ): Promise<Reading> {
-  const index = declared && context.definitions.find(await readDefinition(context, tx), declared);
-  if (declared === undefined || index?.stored.state === "ready") {
-    return { context, tx, plan, index, start: index?.prefix ?? context.layout.recordPrefix };
-  }
-  const reason = index ? "is not built yet" : "has been dropped, or its build has failed";
-  const message = `${label} ${reason}; build() completes it`;
-  throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, { index: declared.name });
+  const index = target.index && readyIndex(context, await readDefinition(context, tx), target);
+  return { context, tx, plan, index, start: index?.prefix ?? context.layout.recordPrefix };
+}
+
+async function readUnique(reading: Reading): Promise<Rows> {
+  const key = reading.start + reading.plan.prefix;
+  const value = await reading.tx.get(key);
+  const rows = value === undefined ? [] : await rowsOf(reading, [{ key, value }]);
+  return { rows, last: undefined };
 }
 
 async function readRows(reading: Reading, from: string | undefined, limit: number): Promise<Rows> {
@@ -120,12 +133,9 @@ async function readRows(reading: Reading, from: string | undefined, limit: numbe
   let rows: Row[] = [];
   // One more than wanted tells whether this is the last page.
   for (let [after, size] = [from, limit + 1]; ; size = Math.min(4 * size, LARGEST_PAGE)) {
-    const found: [position: string, value: string][] = [];
+    const found: Entry[] = [];
     for await (const { key, value } of tx.entries(storedRange(reading, after, size))) {
-      found.push([
-        (typeof key === "string" ? key : decoder.decode(key)).slice(start.length),
-        value,
-      ]);
+      found.push({ key: typeof key === "string" ? key : decoder.decode(key), value });
     }
     const isFull = found.length === size;
     if (isFull && !plan.mayRepeat) found.pop();
@@ -134,7 +144,7 @@ async function readRows(reading: Reading, from: string | undefined, limit: numbe
       return { rows: rows.slice(0, limit), last: rows[limit - 1]?.position };
     }
     if (!isFull) return { rows, last: undefined };
-    after = found.at(-1)?.[0];
+    after = found.at(-1)?.key.slice(start.length);
     if (size >= LARGEST_PAGE) await nextTurn();
   }
 }
@@ -159,52 +169,12 @@ async function countRows(reading: Reading): Promise<number> {
   }
 }
 
-function storedRange(
-  { start, plan: { prefix, from, to, reverse } }: Reading,
-  after: string | undefined,
-  count: number,
-): TransactionRange {
-  const resumed = after === undefined ? undefined : start + after;
-  return {
-    // Only `startsWith` selects fewer keys than the bounds do.
-    prefix: from.startsWith(prefix) && to.startsWith(prefix) ? undefined : start + prefix,
-    gte: start + from,
-    gt: reverse ? undefined : resumed,
-    lt: (reverse ? resumed : undefined) ?? start + to,
-    reverse,
-    limit: Number.isSafeInteger(count) ? count : undefined,
-  };
-}
-
-/** Reads the records of index entries, and checks that each record has its entry. */
-async function rowsOf(
-  { context: { layout }, tx, plan, index, start }: Reading,
-  found: readonly (readonly [position: string, value: string])[],
-): Promise<Row[]> {
-  if (index === undefined) return found.map(([id, text]) => ({ position: id, id, text }));
-  // A record that matches through several elements appears only at the first of them.
-  const entries = plan.mayRepeat ? firstOfEachRecord(found) : found;
-  const texts = await tx.getMany(entries.map(([, id]) => layout.recordPrefix + id));
-  const rows: Row[] = [];
-  for (const [at, [position, id]] of entries.entries()) {
-    const [key, text] = [start + position, texts[at]];
-    const data = dataOf(text);
-    const keys = index.entriesOfStored(data, id);
-    if (text === undefined || !keys.includes(key)) {
-      const message = `the index entry ${show(key)} does not match its record, because a write or restore has bypassed the collection ${layout.name}; call rebuild()`;
-      throw new CollectionError("COLLECTION_INCONSISTENT", message, { index: index.stored.name });
-    }
-    const isEarlier = (other: string): boolean =>
-      compareKeys(other, key) * (plan.reverse ? -1 : 1) < 0 &&
-      isInRange(plan, other.slice(start.length));
-    if (!plan.mayRepeat || !keys.some(isEarlier)) rows.push({ position, id, text, data });
-  }
-  return rows;
-}
-
-function firstOfEachRecord<Found extends readonly [string, string]>(
-  found: readonly Found[],
-): Found[] {
-  const ids = new Set<string>();
-  return found.filter(([, id]) => !ids.has(id) && ids.add(id));
+/** Reads the records of index entries. */
+async function rowsOf(reading: Reading, found: readonly Entry[]): Promise<Row[]> {
+  const { context, tx, index } = reading;
+  if (index === undefined) return toRows(reading, found);
+  const entries = firstOfEachRecord(reading, found);
+  const texts = await tx.getMany(entries.map(({ value }) => context.layout.recordPrefix + value));
+  const fetched = entries.map(({ key, value }, at) => ({ key, value, fetched: texts[at] }));
+  return toRows(reading, fetched);
 }

@@ -10,6 +10,7 @@ import {
 } from "@titan/platform";
 import { Admission } from "../admission.js";
 import { KeyTurns } from "../key-turns.js";
+import type { FetchOptions, FetchOutcome } from "../scan-and-fetch.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
 import { checkPositive } from "./attempt.js";
 import type {
@@ -20,6 +21,7 @@ import type {
   TransactionHost,
 } from "./backend.js";
 import { Call, type Lane, type Writers } from "./call.js";
+import { type FetchBackend, FetchCall } from "./fetch-call.js";
 import { Priority } from "./priority.js";
 import { type Readers, ReadOnlyCall } from "./read-only.js";
 import { RECORD_WRITE, type RunOptions } from "./record-write.js";
@@ -93,6 +95,17 @@ export class TransactionRunner {
     this.#reading.add(call);
     try {
       return await call.run(callback);
+    } finally {
+      this.#reading.delete(call);
+    }
+  }
+
+  async scanAndFetch(backend: FetchBackend, options: FetchOptions): Promise<FetchOutcome> {
+    const { admission } = this.#laneFor("reads", backend.read, options);
+    const call = new FetchCall(this.#readers, admission, backend, options);
+    this.#reading.add(call);
+    try {
+      return await call.run();
     } finally {
       this.#reading.delete(call);
     }

@@ -7,6 +7,7 @@ import type { ByteBackend } from "./byte-backend.js";
 import { FrozenBackend } from "./frozen-backend.js";
 import { LatestState } from "./latest-state.js";
 import { deleteRange } from "./range-walk.js";
+import { scanAndFetch } from "./scan-and-fetch.js";
 import { increment, setExpiry } from "./single-key.js";
 import { Takes } from "./takes.js";
 import { transact } from "./transaction.js";
@@ -34,6 +35,12 @@ export function localBackend(changes: Changes): ByteBackend {
           ? transactions.runReadOnly(new FrozenBackend(backend), coding, callback, limits)
           : transactions.run(backend, coding, callback, limits);
       }, "read"),
+    scanAndFetch: (request, options) =>
+      changes.run(
+        ({ state, transactions }) =>
+          transactions.scanAndFetch({ read: () => scanAndFetch(state, request) }, options),
+        "read",
+      ),
     watch: (coding, options) => new StoreWatch(changes.store, coding, options),
     txn: (request, options) => transact(changes.begin().state, request, options),
     increment: (codec, key, delta, options) =>

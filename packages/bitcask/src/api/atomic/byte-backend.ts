@@ -3,6 +3,7 @@ import type {
   Change,
   ResolvedCodec,
   RunOptions,
+  ScanAndFetch,
   TransactionCoding,
 } from "@titan/kv-common";
 import type { Coding } from "../../model/coding.js";
@@ -40,6 +41,7 @@ export interface ByteBackend {
     limits: RunOptions,
     sync: SyncMode,
   ): Promise<T>;
+  readonly scanAndFetch: ScanAndFetch;
   watch<V, K extends Key>(
     coding: Coding<V, K, never>,
     options?: WatchOptions,

@@ -1,5 +1,11 @@
 /** The backend of a shared store: it sends each call to the owner, which may be this process. */
-import { type CallOptions, checkCounter, constrainsCounters, RECORD_WRITE } from "@titan/kv-common";
+import {
+  type CallOptions,
+  checkCounter,
+  constrainsCounters,
+  RECORD_WRITE,
+  type TransactionCall,
+} from "@titan/kv-common";
 import type { ByteBackend } from "../../api/atomic/byte-backend.js";
 import type { ByteStore } from "../../api/typed-api.js";
 import {
@@ -44,6 +50,12 @@ export function ownerBackend(handle: Handle): ByteBackend {
         const timeoutMs = limits.timeoutMs && Math.max(1, limits.timeoutMs - tookMs);
         return this.transaction(coding, callback, { ...limits, timeoutMs }, sync);
       });
+    },
+    scanAndFetch(request, options) {
+      const backend = new SharedBackend(handle, "never", false);
+      const read = (call: TransactionCall) => backend.scanAndFetch(request, call);
+      const reader = { read, release: () => backend.release() };
+      return handle.membership.transactions.scanAndFetch(reader, options);
     },
     watch: (coding, options) => new SharedWatch(handle, coding, options),
     txn: (request, options) => transact(handle, request, options),

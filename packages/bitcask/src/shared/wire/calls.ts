@@ -11,6 +11,7 @@ import type { ByteResult } from "../../api/atomic/transaction.js";
 import type { MergeResult } from "../../engine/merge/merge.js";
 import type { ScanOptions, SyncMode } from "../../model/options.js";
 import type { BitcaskStats } from "../../model/stats.js";
+import type { WireFetch, WirePage } from "./fetched-page.js";
 import type {
   Mark,
   Operation,
@@ -53,10 +54,13 @@ interface Calls {
   ): number;
   stats(): BitcaskStats;
   readLatest(id: number, keys: Keys, isFrozen?: boolean): WireRead[];
+  /** With `fetch`, the span is empty. An owner that declines it, or is older, sends no `page`. */
   scanLatest(
     id: number,
-    ...rest: [from: Bytes, to: Bytes, reverse: boolean, limit: number, isFrozen: boolean]
-  ): readonly [entries: WireRead[], hasMore: boolean];
+    from: Bytes,
+    to: Bytes,
+    ...rest: [reverse: boolean, limit: number, isFrozen: boolean, fetch?: WireFetch]
+  ): readonly [entries: WireRead[], hasMore: boolean, page?: WirePage | undefined];
   freeze(id: number): void;
   /** @returns the keys in conflict, if any */
   validate(id: number, reads: WireRead[], ranges: WireRange[]): Keys | undefined;

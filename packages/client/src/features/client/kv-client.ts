@@ -4,6 +4,7 @@ import {
   type ActiveTransactionCallback,
   type Change,
   listEntries,
+  offerScanAndFetch,
   resolveValues,
   type TransactionOptions,
   type ValuesOption,
@@ -137,6 +138,9 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     this.alter = shared.alter;
     this.quotas = shared.quotas;
     this.codec = codec;
+    offerScanAndFetch(this, (request, options) =>
+      shared.transactions.scanAndFetch(keyspace, request, options),
+    );
   }
 
   async put(key: Key, value: V, options?: api.PutOptions): Promise<api.WriteResult> {

@@ -65,7 +65,7 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
 }
 
 /** A read that begins late outlasts the transaction, whose own error then advises more time. */
-function boundsOf(call: TransactionCall): CallOptions {
+export function boundsOf(call: TransactionCall): CallOptions {
   const leftMs = call.remainingMs();
   const timeoutMs = wholeMs(leftMs < LATE_MS ? LATE_MS : leftMs - MARGIN_MS);
   return { timeoutMs, signal: call.signal };

@@ -1,6 +1,9 @@
 /** Runs the transactions of a client and its views, with the loop that the embedded store uses. */
 import {
   type ActiveTransactionCallback,
+  type FetchOptions,
+  type FetchOutcome,
+  type FetchRequest,
   resolveValues,
   spanOf,
   TRANSACTION_SLOTS,
@@ -19,16 +22,19 @@ import { transactionError } from "../../model/transaction-refusals.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
 import { CommitQueue } from "./commit-queue.js";
+import { PageFetcher } from "./page-fetcher.js";
 import { RecentReads } from "./recent-reads.js";
 import { ClusterSnapshotBackend } from "./snapshot-backend.js";
 
 export class Transactions {
   readonly #deps: BackendDeps;
   readonly #snapshots: SnapshotOpener;
+  readonly #pages: PageFetcher;
   readonly #runner: TransactionRunner;
 
   constructor(caller: Caller, scanner: Scanner, snapshots: SnapshotOpener) {
     this.#snapshots = snapshots;
+    this.#pages = new PageFetcher(caller);
     const { clock, random } = caller.context;
     const { timeoutMs, maxConcurrentCalls } = caller.options;
     this.#deps = {
@@ -75,6 +81,18 @@ export class Transactions {
         });
     };
     return tracerOf(interceptors)?.traceTransaction?.(keyspace || undefined, run) ?? run();
+  }
+
+  scanAndFetch(
+    keyspace: string,
+    request: FetchRequest,
+    options: FetchOptions,
+  ): Promise<FetchOutcome> {
+    if (this.#deps.caller.isClosed) return Promise.reject(closedError());
+    return this.#runner.scanAndFetch(
+      { read: (call) => this.#pages.fetch(keyspace, request, call) },
+      options,
+    );
   }
 }
 

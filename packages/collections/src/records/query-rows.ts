@@ -1,0 +1,92 @@
+/** What a query reads, and how stored entries become its rows. */
+import type { FetchedRow, TransactionRange } from "@titan/kv-common";
+import type { Definition } from "../format/definition.js";
+import { compareKeys } from "../format/key-values.js";
+import { dataOf, type IndexLayout } from "../format/layout.js";
+import { CollectionError, show } from "../model/errors.js";
+import type { Context } from "./context.js";
+import { isInRange, type QueryPlan, type QueryTarget } from "./query-plan.js";
+
+export interface Row {
+  readonly position: string;
+  readonly id: string;
+  readonly text: string;
+  /** The parsed text, if the query needed it. */
+  readonly data?: unknown;
+}
+
+/** If more may follow, `last` is the position after which they do. */
+export type Rows = { readonly rows: Row[]; readonly last: string | undefined };
+
+/** One query at one instant. Without `index`, it goes by primary key. */
+export interface Source {
+  readonly context: Context;
+  readonly plan: QueryPlan;
+  readonly index: IndexLayout | undefined;
+  /** What the keys have before their positions. */
+  readonly start: string;
+}
+
+/** A key of the range with its value, and for an index entry the text of its record. */
+export type Entry = FetchedRow<string>;
+
+/** @throws CollectionError `COLLECTION_INDEX_NOT_READY`, `COLLECTION_DEFINITION_CHANGED` */
+export function readyIndex(
+  context: Context,
+  definition: Definition,
+  { index: declared, label }: QueryTarget,
+): IndexLayout | undefined {
+  if (declared === undefined) return undefined;
+  const index = context.definitions.find(definition, declared);
+  if (index?.stored.state === "ready") return index;
+  const reason = index ? "is not built yet" : "has been dropped, or its build has failed";
+  const message = `${label} ${reason}; build() completes it`;
+  throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, { index: declared.name });
+}
+
+export function storedRange(
+  { start, plan: { prefix, from, to, reverse } }: Pick<Source, "start" | "plan">,
+  after: string | undefined,
+  count: number,
+): TransactionRange {
+  const resumed = after === undefined ? undefined : start + after;
+  return {
+    // Only `startsWith` selects fewer keys than the bounds do.
+    prefix: from.startsWith(prefix) && to.startsWith(prefix) ? undefined : start + prefix,
+    gte: start + from,
+    gt: reverse ? undefined : resumed,
+    lt: (reverse ? resumed : undefined) ?? start + to,
+    reverse,
+    limit: Number.isSafeInteger(count) ? count : undefined,
+  };
+}
+
+/** A record that matches through several elements appears only at the first of them. */
+export function firstOfEachRecord({ plan }: Source, entries: readonly Entry[]): readonly Entry[] {
+  if (!plan.mayRepeat) return entries;
+  const ids = new Set<string>();
+  return entries.filter(({ value: id }) => !ids.has(id) && ids.add(id));
+}
+
+/** Checks that each record has its index entry. */
+export function toRows({ context, plan, index, start }: Source, entries: readonly Entry[]): Row[] {
+  const rows: Row[] = [];
+  for (const { key, value, fetched: text } of entries) {
+    const position = key.slice(start.length);
+    if (index === undefined) {
+      rows.push({ position, id: position, text: value, data: undefined });
+      continue;
+    }
+    const data = dataOf(text);
+    const keys = index.entriesOfStored(data, value);
+    if (text === undefined || !keys.includes(key)) {
+      const message = `the index entry ${show(key)} does not match its record, because a write or restore has bypassed the collection ${context.layout.name}; call rebuild()`;
+      throw new CollectionError("COLLECTION_INCONSISTENT", message, { index: index.stored.name });
+    }
+    const isEarlier = (other: string): boolean =>
+      compareKeys(other, key) * (plan.reverse ? -1 : 1) < 0 &&
+      isInRange(plan, other.slice(start.length));
+    if (!plan.mayRepeat || !keys.some(isEarlier)) rows.push({ position, id: value, text, data });
+  }
+  return rows;
+}
