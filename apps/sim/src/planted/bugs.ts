@@ -1,5 +1,6 @@
 /** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that mended them. */
 
+import { COLLECTION_BUGS } from "./collection-bugs.js";
 import { FORK_BUGS } from "./fork-bugs.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
 import { QUORUM_BUGS } from "./quorum-bugs.js";
@@ -376,4 +377,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...SPLIT_BUGS,
   ...RECOVERY_BUGS,
   ...FORK_BUGS,
+  ...COLLECTION_BUGS,
 ];

@@ -1,0 +1,26 @@
+/** The bugs that `pnpm sim --planted --collections` has to find. */
+import type { Scenario } from "../scenario.js";
+import { inPart, type PlantedBug } from "./planted-bug.js";
+
+const FETCH = "apps/node/src/routing/transactions/scan-and-fetch.ts";
+
+/** Each node has all shards of a collection without a tag. */
+const readsSeveralReplicas = ({ collections, nodes, settings }: Scenario): boolean =>
+  collections?.[0] === "orders" && nodes === 3 && settings.replicationFactor === 3;
+
+export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
+  {
+    name: "fetched-range-is-not-validated",
+    file: FETCH,
+    before: "{ keys, spans, writesSpans",
+    after: "{ keys, spans: [], writesSpans",
+    suits: readsSeveralReplicas,
+  },
+  {
+    name: "fetch-takes-its-barriers-before-the-read",
+    file: FETCH,
+    before: "const isBarrierFirst = planned.length === 1;",
+    after: "const isBarrierFirst = true;",
+    suits: readsSeveralReplicas,
+  },
+]);
