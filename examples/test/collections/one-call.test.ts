@@ -163,7 +163,9 @@ test.skipIf(IS_QUICK)(
     );
     await admin.access.createUser("reader", { roles: ["one"] });
     const { token } = await admin.access.createToken("reader");
-    await admin.access.setMode("on", { force: true });
+    await admin.access.createUser("operator", { roles: ["admin"] });
+    const { token: adminToken } = await admin.access.createToken("operator");
+    await admin.access.setMode("on", { adminToken });
     const { code } = (await open(connect({ token }) as Db, "things")).by;
     expect(await code.get("é1")).toMatchObject({ id: 1 });
     await expect(code.get("é2")).rejects.toMatchObject({ code: "CLIENT_PERMISSION_DENIED" });
