@@ -19,6 +19,7 @@ import { budgetOf, sharedCacheBudget } from "./read/cache-budget.js";
 import { ReadSlab } from "./read/read-slab.js";
 import { RecordReader } from "./read/record-reader.js";
 import { Scans } from "./read/scan.js";
+import { ScanViews } from "./read/scan-views.js";
 import { ValueCache } from "./read/value-cache.js";
 import type { StoreParts } from "./store-parts.js";
 import { WatchFeed } from "./watch-feed.js";
@@ -43,6 +44,7 @@ export class Store {
   readonly time: StoreTime;
   readonly reader: RecordReader;
   readonly scans = new Scans(this);
+  readonly scanViews: ScanViews = new ScanViews(this);
   readonly feed = new WatchFeed();
   readonly queue: WriteQueue;
   readonly merger: Merger;

@@ -52,6 +52,23 @@ test("scans that were forgotten half-way never keep others from starting", async
   await db.close();
 });
 
+test("a burst of more scans than may be open finishes, and leaves nothing open", async () => {
+  const bench = new Bench();
+  const db = await bench.open({ sync: "never" });
+  await db.batch(["a", "b", "c"].map((key) => ({ type: "put", key, value: key })));
+  const scan = async (at: number) =>
+    (await collect(at % 2 ? db.keys() : db.values())).map(text).join();
+  const burst = Promise.all(Array.from({ length: MANY }, (_, at) => scan(at)));
+  await db.put("a", "new");
+  expect(new Set(await burst)).toEqual(new Set(["a,b,c"]));
+  expect(await scan(0)).toBe("new,b,c");
+  await db.merge();
+  expect(bench.names().filter((name) => name.endsWith(".data"))).toHaveLength(
+    db.stats().files.length,
+  );
+  await db.close();
+});
+
 test.each([
   ["scan", (db: Bitcask) => db.entries()],
   ["backup", (db: Bitcask) => db.backup()],

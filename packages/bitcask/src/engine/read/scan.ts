@@ -22,6 +22,7 @@ import type { StoreParts } from "../store-parts.js";
 import { ScanProgress } from "./read-ahead.js";
 import { isLostValue, type RecordReader } from "./record-reader.js";
 import { AsyncScan, DecodedScan, END, SyncScan } from "./scan-iterators.js";
+import type { ScanViews } from "./scan-views.js";
 
 const NO_KEY = new Uint8Array(0);
 const ROWS_PER_STEP = 32;
@@ -42,9 +43,10 @@ export interface EncodedRow {
   readonly expiresAtMs?: number | undefined;
 }
 
-interface ScannedStore extends Pick<StoreParts, "keydir" | "files" | "time"> {
+export interface ScannedStore extends Pick<StoreParts, "keydir" | "files" | "time"> {
   readonly parts: Pick<StoreParts, "options">;
   readonly reader: RecordReader;
+  readonly scanViews: ScanViews;
   assertReadable(): void;
 }
 
@@ -225,7 +227,7 @@ class Walk {
     this.#store.assertReadable();
     if (this.#limits?.signal?.aborted) throw callAborted(this.#limits.signal);
     if (this.#remaining === 0 || this.#range === undefined) return undefined;
-    this.#view ??= this.#freeze();
+    this.#view ??= this.#store.scanViews.take(this.#hasValues);
     return this.#cursor ?? this.#open(this.#range, this.#view);
   }
 
@@ -271,13 +273,6 @@ class Walk {
     this.#cursor = undefined;
     this.#view = undefined;
     return false;
-  }
-
-  #freeze(): FrozenView {
-    const view = new FrozenView(this.#store);
-    view.snapshot.markAsScan();
-    if (!this.#hasValues) view.releaseFiles();
-    return view;
   }
 
   #open(range: CursorOptions, view: FrozenView): IndexCursor {
@@ -359,6 +354,7 @@ export class FrozenView {
   readonly #time: StoreTime;
   /** Expiry is judged as of one time, so that no key vanishes while the view is open. */
   readonly #now: number;
+  #users = 1;
 
   /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` */
   constructor(parts: ScannedStore) {
@@ -393,8 +389,14 @@ export class FrozenView {
     this.files.release();
   }
 
-  /** Idempotent. */
+  /** Adds a user, who must release it exactly once. */
+  share(): this {
+    this.#users += 1;
+    return this;
+  }
+
+  /** Idempotent, unless it is shared. */
   release(): void {
-    this.snapshot.release();
+    if (--this.#users <= 0) this.snapshot.release();
   }
 }
