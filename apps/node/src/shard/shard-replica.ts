@@ -1,10 +1,10 @@
 /** A shard's replica on this node, for those who route to it. */
 
+import type { TextSpan } from "@titan/kv-common";
 import { z } from "zod";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
 import type { Deadline, RequestScope } from "../model/request-scope.js";
 import type { ReplicaLayout } from "./state/layout-record.js";
-import type { Footprint } from "./state/lock-index.js";
 import type { KeyRange } from "./store/shard-store.js";
 import type { Part, PreparedSummary, Vote } from "./transaction-types.js";
 
@@ -30,6 +30,15 @@ export interface ShardRange {
   /** It is not included. Empty means the end of the keyspace. */
   readonly to: Uint8Array;
   readonly reverse: boolean;
+}
+
+/** What a command reads and writes. Keys and spans are store keys as `toMapKey` names them. */
+export interface Footprint {
+  /** Whether each key may be written. */
+  readonly keys: ReadonlyMap<string, boolean>;
+  /** Sorted and disjoint. */
+  readonly spans: readonly TextSpan[];
+  readonly writesSpans: boolean;
 }
 
 export interface PageSize {

@@ -4,17 +4,10 @@ import { AFTER_ALL_KEYS, SpanTree, type TextSpan } from "@titan/kv-common";
 import { ChurnMap } from "@titan/platform";
 import { countBefore } from "../../model/collections.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
-import type { ShardRange } from "../shard-replica.js";
+import type { Footprint, ShardRange } from "../shard-replica.js";
 import { storeRange } from "./buffered-store.js";
 
-/** What a command reads and writes. Keys and spans are store keys as `toMapKey` names them. */
-export interface Footprint {
-  /** Whether each key may be written. */
-  readonly keys: ReadonlyMap<string, boolean>;
-  /** Sorted and disjoint. */
-  readonly spans: readonly TextSpan[];
-  readonly writesSpans: boolean;
-}
+export type { Footprint };
 
 /** @param isWritten whether either side writes what both use */
 type Conflicts<Owner> = (owner: Owner, isWritten: boolean) => boolean;
