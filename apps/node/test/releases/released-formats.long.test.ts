@@ -89,19 +89,22 @@ describe.each(["2d6265e2"])("the data of release %s", (release) => {
       expect(await client.keyspace("carts").get("base")).toBe("in the base");
     }));
 
-  test("has journals from which its continuous backup goes on without a gap", () =>
+  test("has journals from which its continuous backup goes on without a new base", () =>
     withNodes(async (nodes) => {
       const { writtenAtMs } = unpack(release, nodes);
       await using source = await connect(nodes, "n1");
       const stop = new AbortController();
+      const warnings: string[] = [];
       const last = await followBackup(source, nodes.dataDir("feed"), {
         intervalMs: 100,
         spoolBytes: 0,
         signal: stop.signal,
+        onWarning: (message) => warnings.push(message),
         onProgress: ({ throughMs, isRestorable }) =>
           isRestorable && throughMs > writtenAtMs && stop.abort(),
       });
-      expect(last.gaps).toBe(0);
+      // The follower's absence is a gap, but one that ends with its first cut.
+      expect(warnings.join()).not.toContain("until the next base backup");
       expect(last.lastBaseMs).toBeLessThan(writtenAtMs);
       await using client = await connect(nodes, "restored");
       await restore(client, nodes.dataDir("feed"));
