@@ -1,6 +1,7 @@
 /** Release 2d6265e2 runs here itself, with the features that 9c69d673 did not have. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import * as collections from "@titan/collections";
 import { expect, test } from "vitest";
@@ -15,6 +16,35 @@ const ORDERS = {
   key: "id",
   indexes: { state: { fields: ["state"] } },
 } as const;
+
+const SEATS = {
+  schema: z.object({ id: z.number(), holder: z.string(), sold: z.number() }),
+  key: "id",
+  indexes: { holder: { fields: ["holder"], unique: true } },
+} as const;
+
+type Seats = collections.Collection<
+  z.infer<typeof SEATS.schema>,
+  z.infer<typeof SEATS.schema>,
+  "id",
+  typeof SEATS.indexes
+>;
+
+/** Resells three seats until it is stopped. Another program does the same. @returns its sales */
+async function resell(seats: Seats, name: string, stop: AbortSignal): Promise<number> {
+  let rounds = 0;
+  for (; !stop.aborted; rounds += 1) {
+    const holder = `${name} ${rounds}`;
+    const sell = (id: number) =>
+      seats.update(id, (seat) => ({ id, holder: `${holder} ${id}`, sold: (seat?.sold ?? 0) + 1 }));
+    await Promise.all([0, 1, 2].map(sell));
+    const { items } = await seats.by.holder.list();
+    expect(items.map(({ id }) => id).toSorted((a, b) => a - b)).toEqual([0, 1, 2]);
+    expect([0, undefined]).toContain((await seats.by.holder.get(`${holder} 0`))?.id);
+    await sleep(50);
+  }
+  return 3 * rounds;
+}
 
 test.runIf(canInstallRelease(from))(
   "both releases share a collection at every step of a rolling upgrade and a rollback",
@@ -45,6 +75,14 @@ test.runIf(canInstallRelease(from))(
           expect(await sdk.keyspace("q").get("1")).toBe("stored");
         }
       };
+      const stop = new AbortController();
+      const seats = await collections.openCollection(client, "seats", SEATS);
+      const sales = Promise.all([
+        resell(await old.openCollection(oldClient, "seats", SEATS), "old", stop.signal),
+        resell(seats, "new", stop.signal),
+      ]);
+      // A failure is reported where the sales are awaited.
+      sales.catch(() => undefined);
       await use();
       await client.admin.pauseBalancer();
       for (const node of nodes) {
@@ -57,6 +95,11 @@ test.runIf(canInstallRelease(from))(
       await client.admin.resumeBalancer();
       await expect.poll(level).toBe(FEATURE_LEVEL);
       await use();
+      stop.abort();
+      const [oldSales, newSales] = await sales;
+      const { items } = await seats.list();
+      expect(items.reduce((sum, { sold }) => sum + sold, 0)).toBe(oldSales + newSales);
+      expect(await seats.verify()).toMatchObject({ problemCount: 0 });
       await first.process.terminate();
       start(first, from);
       await expect(first.process.listening()).rejects.toThrow("nothing was changed");

@@ -3,6 +3,7 @@ import type { Scenario } from "../scenario.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
 
 const FETCH = "apps/node/src/routing/transactions/scan-and-fetch.ts";
+const BACKEND = "packages/client/src/features/transaction/cluster-backend.ts";
 
 /** Each node has all shards of a collection without a tag. */
 const readsSeveralReplicas = ({ collections, nodes, settings }: Scenario): boolean =>
@@ -22,5 +23,17 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     before: "const isBarrierFirst = planned.length === 1;",
     after: "const isBarrierFirst = true;",
     suits: readsSeveralReplicas,
+  },
+  {
+    name: "guessed-absence-is-not-validated",
+    file: BACKEND,
+    before: "reads: [...attempt.reads],",
+    after: 'reads: attempt.reads.filter((read) => "ttlMs" in read),',
+  },
+  {
+    name: "guess-is-not-validated-without-writes",
+    file: BACKEND,
+    before: "if (this.#snapshot?.isSufficient === true)",
+    after: "if (this.#snapshot?.isSufficient ?? this.hasGuessed)",
   },
 ]);
