@@ -133,7 +133,8 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
       checkOptions(options, TRANSACTION_OPTIONS, "transaction()");
       const sync = toSyncMode(options, this.#backend.options.sync);
       const { timeoutMs, signal, maxAttempts, readOnly, independent } = options ?? {};
-      const write = (options as RunOptions | undefined)?.[RECORD_WRITE];
+      const given: RunOptions = options ?? {};
+      const write = given[RECORD_WRITE];
       const limits = {
         timeoutMs,
         signal,

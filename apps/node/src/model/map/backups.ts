@@ -10,14 +10,6 @@ const MAX_FEEDS = 8;
  */
 const SILENCE_MS = 45_000;
 
-/** A report from feature level 9 on. The map keeps fields that its schema does not name. */
-interface FeedReport extends MapFeed {
-  readonly problem?: string | undefined;
-  readonly failed?: boolean | undefined;
-  readonly id?: string | undefined;
-  readonly replacedId?: string | undefined;
-}
-
 export function reportBackup(
   map: ClusterMap,
   { backupAtMs, feed }: FieldsOf<"report-backup">,
@@ -37,9 +29,9 @@ export function reportBackup(
 
 /** Remembers a backup that the target no longer has, as when its volume is not mounted. */
 function succeeding(
-  before: FeedReport | undefined,
-  { replacedId, ...feed }: FeedReport,
-): FeedReport {
+  before: MapFeed | undefined,
+  { replacedId, ...feed }: MapFeed,
+): MapFeed {
   const { id = before?.id } = feed;
   if (id === undefined) return feed;
   const original = before?.replacedId ?? replacedId ?? before?.id ?? id;
@@ -60,7 +52,7 @@ export interface BackupAges {
   readonly feeds: readonly FeedAges[];
 }
 
-interface FeedAges extends Omit<FeedReport, "reportedAtMs" | "lastGapAtMs"> {
+interface FeedAges extends Omit<MapFeed, "reportedAtMs" | "lastGapAtMs"> {
   readonly isSilent: boolean;
   readonly lastGapAgeMs: number | undefined;
 }

@@ -173,6 +173,10 @@ export const feedSchema = record({
   gaps: z.int().min(0),
   lastGapAtMs: z.int().optional(),
   needsBase: z.boolean().optional(),
+  problem: text.optional(),
+  failed: z.boolean().optional(),
+  id: text.optional(),
+  replacedId: text.optional(),
 });
 export type MapFeed = z.output<typeof feedSchema>;
 
