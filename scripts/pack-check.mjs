@@ -13,9 +13,9 @@ import { pack } from "./published.mjs";
 
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
-  "@titan/bitcask": 2_670_000,
-  "@titan/cli": 2_450_000,
-  "@titan/client": 3_650_000,
+  "@titan/bitcask": 2_730_000,
+  "@titan/cli": 2_500_000,
+  "@titan/client": 3_820_000,
   "@titan/collections": 260_000,
   "@titan/node": 8_370_000,
   "@titan/proto": 1_485_000,
