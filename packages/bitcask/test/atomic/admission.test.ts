@@ -164,7 +164,7 @@ test("a waiting callback keeps its caller's context, and close() waits for it", 
 
 test("a callback cannot wait for close(), and the store stays open", async () => {
   const { raw, db, finish } = await open();
-  await expect(finish(db.transaction(async () => void (await raw.close())))).rejects.toMatchObject({
+  await expect(finish(db.transaction(async () => await raw.close()))).rejects.toMatchObject({
     code: "BITCASK_TRANSACTION_MISUSED",
     message: expect.stringContaining("close()"),
   });

@@ -28,10 +28,7 @@ export function reportBackup(
 }
 
 /** Remembers a backup that the target no longer has, as when its volume is not mounted. */
-function succeeding(
-  before: MapFeed | undefined,
-  { replacedId, ...feed }: MapFeed,
-): MapFeed {
+function succeeding(before: MapFeed | undefined, { replacedId, ...feed }: MapFeed): MapFeed {
   const { id = before?.id } = feed;
   if (id === undefined) return feed;
   const original = before?.replacedId ?? replacedId ?? before?.id ?? id;
