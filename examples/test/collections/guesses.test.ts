@@ -30,23 +30,29 @@ async function start() {
 test("an insert is one request, and an update two", async () => {
   const { server, db, users, sent } = await start();
   expect(await sent(() => users.insert({ id: 2, email: "bob" }))).toEqual(["commit"]);
-  const inTransaction = () => db.transaction((tx) => users.in(tx).insert({ id: 3, email: "cy" }));
-  expect(await sent(inTransaction)).toEqual(["commit"]);
+  const inTransaction = () => db.transaction((tx) => users.in(tx).insert({ id: 3 }));
+  expect(await sent(inTransaction)).toEqual(["get", "commit"]);
   expect(await sent(() => users.update(2, (old) => ({ ...old, n: 1 })))).toEqual(["get", "commit"]);
   await server.advance(1_000);
   expect(await sent(() => users.insert({ id: 4 }))).toEqual(["get", "commit"]);
 });
 
-test("an existing key or value is a duplicate, also if the callback then throws", async () => {
+test("an existing key or value is a duplicate, and a caller's callback does not get past it", async () => {
   const { db, users } = await start();
   const duplicate = { code: "COLLECTION_DUPLICATE" };
   await expect(users.insert({ id: 1, email: "new" })).rejects.toMatchObject(duplicate);
   await expect(users.put({ id: 2, email: "ada" })).rejects.toMatchObject(duplicate);
-  const failing = db.transaction(async (tx) => {
-    await users.in(tx).insert({ id: 1 });
-    throw new Error("inserted");
-  });
-  await expect(failing).rejects.toMatchObject(duplicate);
+  let continued = 0;
+  for (const user of [{ id: 1 }, { id: 2, email: "ada" }]) {
+    const failing = db.transaction((tx) =>
+      users
+        .in(tx)
+        .insert(user)
+        .then(() => ++continued),
+    );
+    await expect(failing).rejects.toMatchObject(duplicate);
+  }
+  expect(continued).toBe(0);
   expect((await users.list()).items).toEqual([{ id: 1, email: "ada" }]);
 });
 
@@ -58,9 +64,13 @@ test("a refusal of the guessed writes is not reported in place of the duplicate"
 });
 
 test("a transaction whose attempts are counted does not guess", async () => {
-  const { db, users } = await start();
-  const once = db.transaction((tx) => users.in(tx).insert({ id: 1 }), { maxAttempts: 1 });
-  await expect(once).rejects.toMatchObject({ code: "COLLECTION_DUPLICATE" });
+  const { server, db, users } = await start();
+  await openCollection(server.client(), "users", {
+    key: "id",
+    indexes: { age: { fields: ["age"] } },
+  });
+  const once = db.transaction((tx) => users.in(tx).insert({ id: 2 }), { maxAttempts: 1 });
+  expect(await once).toEqual({ id: 2 });
 });
 
 test("a write with a remembered definition maintains an index that another client has added", async () => {

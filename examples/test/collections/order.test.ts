@@ -108,6 +108,14 @@ describe.each(
     expect(seen.filter(({ id }) => id === 7).map(({ n }) => n)).toEqual(range(21));
   });
 
+  test("a write from a transaction's callback follows an earlier one", async () => {
+    const rows = await open("independent");
+    const put = rows.put({ id: 1, slug: "a", n: 0 });
+    await view().transaction(() => rows.delete(1, { independent: true }));
+    await put;
+    expect(await rows.get(1)).toBeUndefined();
+  });
+
   test("an update's function can write its own record independently", async () => {
     const rows = await open("inner");
     let runs = 0;

@@ -1,5 +1,6 @@
 /** Bursts of transactions and scans. See also the store's admission.test.ts. */
 import { RECORD_WRITE } from "@titan/kv-common";
+import { waitFor } from "@titan/platform";
 import { beforeEach, expect, test } from "vitest";
 import { TitanClient, type Transaction, type Transport } from "../src/index.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
@@ -116,6 +117,21 @@ test("an aborted call says whether its shared commit had been sent", async () =>
   expect(await finish(client.getMany(["k10", "k11", "k12"]))).toEqual([undefined, "v", "v"]);
 });
 
+test("writes that are stuck on a failed shard do not hold back the others of their group", async () => {
+  const stuck = new Promise<never>(() => {});
+  let commits = 0;
+  const client = server.client({
+    interceptors: [(call, next) => (call.method === "commit" && ++commits <= 4 ? stuck : next())],
+  });
+  const options = { [RECORD_WRITE]: { group: "rows", keys: [], bytes: 0, isOneStep: true } };
+  const calls = Array.from({ length: 10 }, (_, at) =>
+    client.transaction((tx) => tx.put(`k${at}`, "v"), options as object),
+  );
+  await server.advance(1_500);
+  await Promise.all(calls.slice(4));
+  expect(commits).toBe(10);
+});
+
 test("a queue that does not move fails as a whole, and names both causes", async () => {
   const client = server.client();
   server.stop();
@@ -152,7 +168,8 @@ test.each([
     const isFirst = ++made === 1;
     connection.call = async (method, request, signal, leftMs) => {
       if (isFirst && isSlow && (isFrozen || method === "commit"))
-        await new Promise<void>((resolve) => server.ports.clock.schedule(3_000, resolve));
+        await waitFor(server.ports.clock, 4_000, signal);
+      signal.throwIfAborted();
       const answer = await call(method, request, signal, leftMs);
       if (method !== "getClusterMap") return answer;
       return {

@@ -3,8 +3,9 @@
  * burst do not all run at once.
  *
  * A call may wait for anything, even for a call that is behind it. One that stays idle is therefore
- * parked: it gives up its slot, and takes one again before it continues. It is not parked while
- * older calls finish, since it then probably waits for a resource that more calls would only flood.
+ * parked: it gives up its slot, and takes one again before it continues. While older calls finish, it
+ * probably waits for a resource that more calls would only flood. So it is not parked then, unless its
+ * deadline has been running since it was made.
  */
 
 import { ChurnSet, type Timers } from "@titan/platform";
@@ -15,6 +16,10 @@ export const MAX_WAITING_CALLS: number = 2 ** 20;
 
 /** While calls wait, the running ones are inspected at this interval. */
 const TICK_MS = 10;
+/** A call is parked after so many idle ticks, by the kind of its deadline. */
+const IDLE_TICKS = { default: 10, own: 2 };
+/** Each parked call admits two more, since those are probably idle too. This bounds one such wave. */
+const MAX_WAVE = 1_024;
 /** Calls that need no I/O are admitted for this long before timers and sockets get their turn. */
 const SLICE_MS = 2 * TICK_MS;
 /** A late tick shows that this process was blocked, which does not count as a stalled queue. */
@@ -42,8 +47,10 @@ export interface AdmissionOptions {
 export interface Applicant {
   /** Whether it waits for something other than the store. */
   readonly isIdle: boolean;
-  /** Whether its deadline is longer than the default. */
-  readonly isLong: boolean;
+  /** The deadline that its caller gave, if any. */
+  readonly ownTimeoutMs?: number | undefined;
+  /** The slots that it takes. @default 1 */
+  readonly weight?: number;
   /** Called when its wait for a slot is over. */
   onSlot(): void;
   /** Called while it waits for its first slot in a queue that has stalled. */
@@ -53,7 +60,7 @@ export interface Applicant {
 export class Ticket {
   /** A "free" call runs without a slot, and needs none again. */
   state: "queued" | "running" | "parked" | "returning" | "free" | "ended" = "queued";
-  wasIdle = false;
+  idleTicks = 0;
 
   /** @param sinceMs when it last began to wait or to run */
   constructor(
@@ -83,6 +90,8 @@ export class Admission {
   readonly #returning = new Line();
   readonly #queued = new Line();
   #limit: number;
+  /** The slots of the running calls. */
+  #load = 0;
   #issued = 0;
   #fastestMs = Number.POSITIVE_INFINITY;
   /** The number of the oldest call that has finished since the last tick. */
@@ -110,10 +119,13 @@ export class Admission {
     return this.#queued.tickets.size + this.#returning.tickets.size;
   }
 
-  /** The ticket is "running" or "queued". It must be passed to `leave` in the end. */
-  enter(applicant: Applicant, nowMs: number): Ticket {
+  /**
+   * @param isAwaited whether others wait for this call, which then runs even beyond the limit
+   * @returns a ticket that is "running" or "queued", and must be passed to `leave` in the end
+   */
+  enter(applicant: Applicant, nowMs: number, isAwaited = false): Ticket {
     const ticket = new Ticket(applicant, ++this.#issued, nowMs);
-    if (this.#isFree) {
+    if (isAwaited || this.#isFree) {
       this.#run(ticket, nowMs);
       return ticket;
     }
@@ -125,13 +137,9 @@ export class Admission {
     return ticket;
   }
 
-  /**
-   * Notes that a call is no longer idle.
-   * @param isAwaited whether others wait for this call, which then runs even beyond the limit
-   * @returns false if it has to wait for `onSlot`
-   */
+  /** Notes that a call is no longer idle. @returns false if it has to wait for `onSlot` */
   resume(ticket: Ticket, isAwaited: boolean): boolean {
-    ticket.wasIdle = false;
+    ticket.idleTicks = 0;
     if (ticket.state !== "parked") return ticket.state !== "returning";
     const nowMs = this.#options.clock.monotonicMs();
     if (isAwaited || this.#isFree) {
@@ -148,7 +156,7 @@ export class Admission {
     const { state } = ticket;
     if (state === "ended") return;
     ticket.state = "ended";
-    if (state === "running") this.#running.delete(ticket);
+    if (state === "running") this.#stop(ticket);
     if (state === "queued") this.#queued.tickets.delete(ticket);
     else if (state === "returning") this.#returning.tickets.delete(ticket);
     else this.#finished(ticket, state === "running", error);
@@ -162,14 +170,14 @@ export class Admission {
   }
 
   get #isFree(): boolean {
-    return this.#running.size < this.#limit && this.waiting === 0;
+    return this.#load < this.#limit && this.waiting === 0;
   }
 
   #finished(ticket: Ticket, hadSlot: boolean, error: unknown): void {
     const { clock, timeoutMs, slots } = this.#options;
     const nowMs = clock.monotonicMs();
     const tookMs = nowMs - ticket.sinceMs;
-    const isFailure = error !== undefined && NO_PROGRESS.includes(classifyError(error).kind);
+    const isFailure = showsNoProgress(error);
     this.failure = isFailure ? error : undefined;
     if (!isFailure) {
       this.noteProgress(nowMs);
@@ -180,7 +188,7 @@ export class Admission {
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
     const wantedMs = Math.max(2 * this.#fastestMs, TARGET_SHARE.least * timeoutMs);
     const isQuick = tookMs <= Math.min(wantedMs, TARGET_SHARE.most * timeoutMs);
-    const limit = this.#limit + (isQuick && !isFailure ? 1 : -1);
+    const limit = this.#limit + (isQuick && !isFailure ? 1 : -1) * (ticket.applicant.weight ?? 1);
     this.#limit = Math.max(slots.least, Math.min(slots.most, limit));
   }
 
@@ -193,7 +201,14 @@ export class Admission {
   #run(ticket: Ticket, nowMs: number): void {
     ticket.state = "running";
     ticket.sinceMs = nowMs;
+    ticket.idleTicks = 0;
     this.#running.add(ticket);
+    this.#load += ticket.applicant.weight ?? 1;
+  }
+
+  #stop(ticket: Ticket): void {
+    this.#running.delete(ticket);
+    this.#load -= ticket.applicant.weight ?? 1;
   }
 
   #join(line: Line, ticket: Ticket, nowMs: number): void {
@@ -203,11 +218,11 @@ export class Admission {
     this.#scheduleTick(nowMs);
   }
 
-  #admit(): void {
+  #admit(wave = 0): void {
     const nowMs = this.#options.clock.monotonicMs();
     const isSliceOver = this.#options.isLocal === true && nowMs - this.#tickedMs > SLICE_MS;
-    const limit = isSliceOver ? 0 : this.#limit;
-    while (this.#running.size < limit) {
+    const limit = isSliceOver ? 0 : Math.max(this.#limit, wave);
+    while (this.#load < limit) {
       const ticket = this.#returning.shift() ?? this.#queued.shift();
       if (ticket === undefined) break;
       this.#run(ticket, nowMs);
@@ -232,7 +247,7 @@ export class Admission {
     const { clock, timeoutMs } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#quietMs += Math.min(nowMs - this.#tickedMs, LONGEST_TICK_MS);
-    for (const ticket of this.#running.values()) this.#inspect(ticket, nowMs);
+    const parked = this.#running.values().filter((ticket) => this.#inspect(ticket, nowMs));
     this.#scheduleTick(nowMs);
     if (this.#quietMs >= timeoutMs) {
       for (const { sinceMs, applicant, state } of this.#queued.tickets) {
@@ -240,18 +255,25 @@ export class Admission {
         if (state === "queued") applicant.onStall();
       }
     }
-    this.#admit();
+    this.#admit(Math.min(2 * parked.length, MAX_WAVE));
   };
 
-  #inspect(ticket: Ticket, nowMs: number): void {
-    const { slots, timeoutMs } = this.#options;
-    const { isIdle, isLong } = ticket.applicant;
-    const isParked = isIdle && ticket.wasIdle && ticket.number < this.#oldestFinished;
+  /** @returns whether it has parked the call */
+  #inspect(ticket: Ticket, nowMs: number): boolean {
+    const { timeoutMs } = this.#options;
+    const { isIdle, ownTimeoutMs } = ticket.applicant;
+    const isInLine = ownTimeoutMs === undefined && this.#oldestFinished < ticket.number;
+    ticket.idleTicks = isIdle && !isInLine ? ticket.idleTicks + 1 : 0;
+    const isParked = ticket.idleTicks >= IDLE_TICKS[ownTimeoutMs === undefined ? "default" : "own"];
     const stuckMs = Math.min(this.#quietMs, nowMs - ticket.sinceMs);
-    ticket.wasIdle = isIdle;
-    if (!isParked && !(isLong && stuckMs >= LONG_SHARE * timeoutMs)) return;
+    const isLong = (ownTimeoutMs ?? 0) > timeoutMs && stuckMs >= LONG_SHARE * timeoutMs;
+    if (!isParked && !isLong) return false;
     ticket.state = isParked ? "parked" : "free";
-    this.#running.delete(ticket);
-    if (isParked) this.#limit = Math.min(slots.most, this.#limit + 1);
+    this.#stop(ticket);
+    return isParked;
   }
+}
+
+export function showsNoProgress(error: unknown): boolean {
+  return error !== undefined && NO_PROGRESS.includes(classifyError(error).kind);
 }

@@ -53,6 +53,8 @@ export class Turn {
   readonly expectedMs: number;
   /** Whether the turn was requested before it was known which keys would be written. */
   isSpeculative = false;
+  /** How many turns in a row have failed, up to this one. Its user counts them; it passes them on. */
+  failures = 0;
   onEnd: (() => void) | undefined;
   /** Also resolves if the turn is given up. */
   readonly begun = new Promise<void>((resolve) => {
@@ -160,6 +162,7 @@ export class Turn {
       if (ahead !== undefined) ahead.behind = behind;
       if (behind !== undefined) {
         behind.ahead = ahead;
+        if (hasBegun) behind.turn.failures = Math.max(behind.turn.failures, this.failures);
         if (ahead === undefined && --behind.turn.#blockedKeys === 0) behind.turn.renew();
       } else if (ahead === undefined) this.#last.delete(key);
       else this.#last.set(key, ahead);

@@ -9,6 +9,7 @@ export type Settled<T> = { readonly value: T } | { readonly error: unknown };
 /** One run of a callback. Long-lived timers and sockets may keep it, so it is emptied at its end. */
 interface Run {
   owner: object | undefined;
+  attempt: object | undefined;
   ended?: Promise<void>;
   onEnd?: () => void;
 }
@@ -33,7 +34,7 @@ export function runCallback<T>(
   callback: () => T | PromiseLike<T>,
   attempt: { close(hasReturned: boolean): void },
 ): Promise<Settled<T>> {
-  const run: Run = { owner };
+  const run: Run = { owner, attempt };
   const outer = ancestors.getStore()?.filter((one) => one.owner !== undefined);
   runs += 1;
   const all = outer === undefined ? [run] : [...outer, run];
@@ -48,6 +49,7 @@ export function runCallback<T>(
       return { error };
     } finally {
       run.owner = undefined;
+      run.attempt = undefined;
       run.onEnd?.();
       // Before Node 24, an enabled storage slows down every promise of the process.
       if (--runs === 0) ancestors.disable();
@@ -62,12 +64,21 @@ export function resumeInCallback<T>(attempt: object, read: Promise<T>): Promise<
 }
 
 export function isInsideCallback(owner: object): boolean {
-  return runs > 0 && (ancestors.getStore()?.some((run) => run.owner === owner) ?? false);
+  return enclosingRun(owner) !== undefined;
 }
 
-/** The end of the callback of `owner` that the current code descends from, if there is one. */
+function enclosingRun(owner: object): Run | undefined {
+  return runs > 0 ? ancestors.getStore()?.find((one) => one.owner === owner) : undefined;
+}
+
+/** The attempt of the outermost callback of `owner` that the current code descends from. */
+export function enclosingAttempt(owner: object): object | undefined {
+  return enclosingRun(owner)?.attempt;
+}
+
+/** The end of that callback. */
 export function endOfCallback(owner: object): Promise<void> | undefined {
-  const run = runs > 0 ? ancestors.getStore()?.find((one) => one.owner === owner) : undefined;
+  const run = enclosingRun(owner);
   if (run !== undefined) run.ended ??= new Promise((resolve) => (run.onEnd = resolve));
   return run?.ended;
 }

@@ -1,6 +1,7 @@
 /** Bursts of transactions. The clock moves only when a test moves it. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate as tick } from "node:timers/promises";
+import { RECORD_WRITE, type RecordWrite } from "@titan/kv-common";
 import { expect, test } from "vitest";
 import type { BitcaskOptions } from "../../src/index.js";
 import { Bench } from "../behaviour/bench-store.js";
@@ -24,6 +25,8 @@ async function open(options?: BitcaskOptions) {
   }
   return { raw, db: raw.view<number>({ values: "json" }), clock, sleep, finish };
 }
+
+type Db = Awaited<ReturnType<typeof open>>["db"];
 
 test.each([false, true])(
   "a burst outlasts the default deadline, with few calls running (readOnly: %s)",
@@ -90,11 +93,8 @@ test("callbacks that hang do not delay the others for long", async () => {
 test("callbacks that share a slow resource are not all started", async () => {
   const { db, sleep, finish } = await open();
   let queue = Promise.resolve();
-  const use = () => (queue = queue.then(() => sleep(5)));
-  await finish(
-    times(1_500, () => db.transaction(use)),
-    5,
-  );
+  const use = () => (queue = queue.then(() => sleep(30)));
+  await finish(times(400, () => db.transaction(use)));
 });
 
 test("callbacks can await independent transactions, with no timer", async () => {
@@ -126,6 +126,49 @@ test("read-only transactions wait when their snapshots reach the store's limit",
     50,
   );
   for (const one of others) one.release();
+});
+
+test("holders of snapshots continue while all slots wait for one", async () => {
+  const { raw, db, sleep, finish } = await open();
+  const others = Array.from({ length: 3_996 }, () => raw.snapshot());
+  const read = () =>
+    db.transaction((tx) => sleep(2_000).then(() => tx.get("k")), { readOnly: true });
+  await finish(times(400, read), 50);
+  for (const one of others) one.release();
+});
+
+test("idle callbacks with short deadlines of their own all start in time", async () => {
+  const { db, sleep, finish } = await open();
+  await finish(times(3_000, () => db.transaction(() => sleep(200), { timeoutMs: 500 })));
+});
+
+/** Runs steps as a collection does for one call on the record "r". */
+async function writeRecord(db: Db, steps: (() => unknown)[], timeoutMs?: number) {
+  const write: RecordWrite = { group: "g", keys: ["r"], bytes: 0, isOneStep: steps.length === 1 };
+  try {
+    for (const step of steps)
+      await db.transaction(step, { timeoutMs, [RECORD_WRITE]: write } as object);
+  } finally {
+    write.turn?.end();
+  }
+}
+
+test("a write outlasts a slow or hung write of its record, but not a series of hung ones", async () => {
+  const { db, clock, sleep, finish } = await open();
+  const quick = () => writeRecord(db, [() => 1]);
+  const hung = () => writeRecord(db, [never]).catch(({ message }) => message as string);
+  await finish(
+    Promise.all([writeRecord(db, [() => sleep(6_000)], 30_000), quick(), hung(), quick()]),
+    100,
+  );
+  const startMs = clock.monotonicMs();
+  expect((await finish(times(10, hung), 100)).at(-1)).toContain("earlier writes of its record");
+  expect(clock.monotonicMs() - startMs).toBeLessThan(11_000);
+});
+
+test("the steps of a large write do not queue behind the calls that wait for it", async () => {
+  const { db } = await open();
+  await Promise.all([writeRecord(db, [tick, tick]), times(300, () => writeRecord(db, [() => 1]))]);
 });
 
 test("an explicit deadline and a signal cover the wait, and the callback never runs", async () => {

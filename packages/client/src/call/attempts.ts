@@ -6,7 +6,7 @@
  * - A write whose outcome is unknown is sent again only if its retry policy allows that.
  * - Once any try of a write had an unknown outcome, so has the error of the call.
  */
-import { equalJitterMs, fullJitterMs, reasonOf, within } from "@titan/platform";
+import { equalJitterMs, fullJitterMs, reasonOf } from "@titan/platform";
 import type { CallScope } from "../model/call-scope.js";
 import {
   abortedError,
@@ -24,8 +24,6 @@ import type { RetryBudget } from "./backoff.js";
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
-/** A silent server keeps its connection if it answers a probe within this time. */
-const PROBE_MS = 1_000;
 /** A node that has not been heard for this long is probed before it gets a call. */
 const TRUST_MS = 1_000;
 /** Quorum writes that cannot move to another node risk more, since no election ends their wait. */
@@ -250,7 +248,7 @@ export class Attempts {
     const { link } = route;
     if (!routes.health.isReported || link.isBalanced) return false;
     const sinceMs = clock.monotonicMs();
-    void within(clock, PROBE_MS, routes.health.probe(route)).then(() => {
+    void routes.health.probe(route).then(() => {
       if (Math.max(link.heardAtMs, link.checkedAtMs) < sinceMs)
         this.#dropConnection(route, problem);
     });

@@ -59,7 +59,7 @@ export class Scanner {
     const admission = this.#admission;
     const { clock } = caller.context;
     const scope = caller.openScope(options);
-    const applicant = { isIdle: false, isLong: false, onSlot: nothing, onStall: nothing };
+    const applicant = { isIdle: false, onSlot: nothing, onStall: nothing };
     const ticket = admission.enter(applicant, clock.monotonicMs());
     // The reader of a last page needs no slot, and may itself wait for a scan.
     const onPage = (isLast: boolean): void =>

@@ -142,6 +142,8 @@ async function detectingOverlap<R>(
   try {
     return await work({
       ...tx,
+      // After a wrong guess, the caller's callback would continue past a duplicate.
+      [EXPECT]: undefined,
       getMany,
       put: (key, text) => beforeWrite().put(key, text),
       delete: (key) => beforeWrite().delete(key),

@@ -12,7 +12,7 @@ import type { TransactionErrorFactory, TransactionHost } from "./backend.js";
 export abstract class AdmittedCall extends Deadline implements Applicant {
   readonly error: TransactionErrorFactory;
   readonly signal: AbortSignal | undefined;
-  readonly isLong: boolean;
+  readonly ownTimeoutMs: number | undefined;
   protected readonly admission: Admission;
   protected ended: { readonly error: Error } | undefined;
   readonly #hasDefaultDeadline: boolean;
@@ -23,6 +23,7 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   /** The admission's `blockedMs` when the deadline began. */
   #blockedMs = 0;
   #waitingSinceMs: number | undefined;
+  #isSuspended = false;
   #cancelTimer: (() => void) | undefined;
   #cancelAbort: (() => void) | undefined;
 
@@ -30,7 +31,7 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     super(host.clock, timeoutMs ?? host.timeoutMs, signal);
     this.error = host.error;
     this.signal = signal;
-    this.isLong = this.timeoutMs > host.timeoutMs;
+    this.ownTimeoutMs = timeoutMs;
     this.admission = admission;
     this.#hasDefaultDeadline = timeoutMs === undefined;
   }
@@ -56,6 +57,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
 
   /** @throws if the call has ended */
   check(): void {
+    // A loop over rows that it has already read is not idle either.
+    if (this.#ticket !== undefined) this.#ticket.idleTicks = 0;
     if (this.ended === undefined && this.remainingMs() === 0) this.#expire();
     if (this.ended !== undefined) throw this.ended.error;
   }
@@ -79,12 +82,12 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   }
 
   /** @returns a promise if the call must wait. It also resolves if the call ends. */
-  protected enter(): Promise<void> | undefined {
+  protected enter(isAwaited = false): Promise<void> | undefined {
     const { signal, timeoutMs } = this;
     if (signal !== undefined) this.#cancelAbort = onAbort(signal, () => this.#expire());
     if (this.ended !== undefined) return undefined;
     if (!this.#hasDefaultDeadline) this.#arm(timeoutMs);
-    this.#ticket = this.admission.enter(this, this.endMs - timeoutMs);
+    this.#ticket = this.admission.enter(this, this.endMs - timeoutMs, isAwaited);
     if (this.#ticket.state === "queued") return this.#waitForSlot();
     this.#begin();
     return undefined;
@@ -98,7 +101,9 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     if (this.#ticket !== undefined) this.admission.leave(this.#ticket, error);
   }
 
-  protected beginWait(): void {
+  /** @param isSuspended whether the wait is bounded otherwise, so that none of it is counted */
+  protected beginWait(isSuspended = false): void {
+    this.#isSuspended = isSuspended;
     this.#waitingSinceMs ??= this.clock.monotonicMs();
   }
 
@@ -119,7 +124,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
 
   #waitedMs(): number {
     if (this.#waitingSinceMs === undefined || !this.#hasDefaultDeadline) return 0;
-    return Math.max(0, this.admission.movedMs - this.#waitingSinceMs);
+    const untilMs = this.#isSuspended ? this.clock.monotonicMs() : this.admission.movedMs;
+    return Math.max(0, untilMs - this.#waitingSinceMs);
   }
 
   #waitForSlot(): Promise<void> {

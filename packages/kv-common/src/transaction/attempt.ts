@@ -54,6 +54,8 @@ export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends
   readonly limits: TransactionLimits | undefined;
   /** A validated transaction is read-only, too, if it stands in for a snapshot. */
   readonly isReadOnly: boolean;
+  /** Whether later writes of some records wait for this call. */
+  readonly writesRecords: boolean;
   readonly coding: TransactionCoding<V, K, W>;
   readonly error: TransactionErrorFactory;
   /** @throws if the call has ended */
@@ -114,6 +116,10 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
         this.#owner.backend.expect?.(nameOfGiven(key, this.#keyBytes(key)), expected);
     };
     return Object.assign(tx, { [EXPECT]: expect } satisfies Expecting);
+  }
+
+  get writesRecords(): boolean {
+    return this.#owner.writesRecords;
   }
 
   /** Whether the callback waits for something other than a read. */

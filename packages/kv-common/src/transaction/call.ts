@@ -5,7 +5,7 @@
  */
 
 import { backoffMs, type ChurnSet, counted, runCallback, type Settled } from "@titan/platform";
-import type { Admission } from "../admission.js";
+import { type Admission, showsNoProgress } from "../admission.js";
 import { classifyError } from "../api/errors.js";
 import { isWithin, toLatin1 } from "../key-span.js";
 import type { KeyTurns, Turn } from "../key-turns.js";
@@ -33,6 +33,11 @@ const MAX_TURN_KEYS = 1024;
 const MAX_TURN_RANGES = 64;
 /** The share of its remaining time that a transaction waits for any one other. */
 const PATIENCE = 0.25;
+/** After so many failed writes of a record in a row, those that have waited for long fail too. */
+const MAX_FAILURES_AHEAD = 2;
+/** A large write takes one slot for so many records, and one for so many bytes. */
+const PER_SLOT = { records: 32, bytes: 64 * 1024 };
+const MAX_WEIGHT = 16;
 const KEYS_IN_MESSAGE = 3;
 
 /** What the read-write transactions of one store or client share. */
@@ -62,6 +67,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   readonly isReadOnly: boolean;
   readonly group: string | undefined;
   readonly mayGiveWay: boolean;
+  readonly writesRecords: boolean;
+  readonly weight: number;
   attempt = 0;
   onEndInCommit: ((error: Error) => void) | undefined;
   readonly #shared: Writers;
@@ -99,6 +106,10 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     this.#records = lane.records;
     this.#write = options[RECORD_WRITE];
     this.group = this.#write?.group;
+    this.writesRecords = this.#write !== undefined;
+    const { keys, bytes = 0 } = this.#write ?? {};
+    const size = (keys?.length ?? 1) / PER_SLOT.records + bytes / PER_SLOT.bytes;
+    this.weight = Math.min(Math.ceil(size), MAX_WEIGHT);
   }
 
   get isIdle(): boolean {
@@ -121,7 +132,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     try {
       this.#shared.running.add(this);
       this.#shared.recordBytes += this.#write?.bytes ?? 0;
-      const slot = this.enter();
+      // A later step of a large write already has its records, which others wait for.
+      const slot = this.enter(this.#write?.turn !== undefined);
       if (slot !== undefined) await slot;
       if (this.#recordWait !== undefined) await this.#recordWait;
       this.#attemptStartMs = this.clock.monotonicMs();
@@ -195,13 +207,18 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     );
     write.turn = turn;
     if (turn.hasBegun) return;
+    const dueMs = this.clock.monotonicMs() + this.timeoutMs;
     this.#recordWait = this.#waitFor(turn).then(() => {
+      const isStuck = turn.failures >= MAX_FAILURES_AHEAD && this.clock.monotonicMs() >= dueMs;
+      if (isStuck) this.end(this.timeoutError());
       this.#recordWait = undefined;
     });
   }
 
   beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined {
-    return this.#turnWait ?? this.resume() ?? this.#queueForKeys(names, isFirst);
+    // A callback that polls a known key stays idle.
+    const slot = this.#turnWait ?? (names.length > 0 ? this.resume() : undefined);
+    return slot ?? this.#queueForKeys(names, isFirst);
   }
 
   /** A transaction that starts with a contended key queues at once, which saves it an attempt. */
@@ -229,7 +246,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   }
 
   async #waitFor(turn: Turn): Promise<void> {
-    if (turn === this.#write?.turn || this.isInBurst) this.beginWait();
+    const isForRecords = turn === this.#write?.turn;
+    if (isForRecords || this.isInBurst) this.beginWait(isForRecords);
     this.#isQueuedForKeys = true;
     await turn.begun;
     this.#isQueuedForKeys = false;
@@ -245,7 +263,11 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   }
 
   #release(error: unknown): void {
-    if (this.#shared.running.delete(this)) this.#shared.recordBytes -= this.#write?.bytes ?? 0;
+    const write = this.#write;
+    if (this.#shared.running.delete(this) && write !== undefined) {
+      this.#shared.recordBytes -= write.bytes;
+      if (write.turn) write.turn.failures = showsNoProgress(error) ? write.turn.failures + 1 : 0;
+    }
     this.#current?.close(false);
     this.#shared.queue.leave(this.#place);
     this.#turn?.end();

@@ -16,6 +16,8 @@ export interface Readers extends TransactionHost {
   readonly owner: object;
   /** The number of calls that have a snapshot, or are taking one. */
   snapshots: number;
+  /** The number of calls that wait for one of those to end. */
+  lacking: number;
 }
 
 export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
@@ -27,6 +29,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   readonly attempt = 1;
   readonly limits = undefined;
   readonly isReadOnly = true;
+  readonly writesRecords = false;
   onEndInCommit: undefined;
   readonly #readers: Readers;
   #hasSnapshot = false;
@@ -96,13 +99,20 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
     const isFull = classifyError(error).kind === "overloaded" && this.#readers.snapshots > 0;
     const mayWait = isFull && this.remainingMs() > 2 * REOPEN_MS;
     if (!mayWait && !this.isEarlyTimeout(error)) throw error;
+    this.#readers.lacking += 1;
     await sleep(this.clock, REOPEN_MS);
+    this.#readers.lacking -= 1;
     this.check();
   }
 
   #count(hasSnapshot: boolean): void {
     this.#readers.snapshots += Number(hasSnapshot) - Number(this.#hasSnapshot);
     this.#hasSnapshot = hasSnapshot;
+  }
+
+  /** The slots may all belong to calls that wait for this one's snapshot. */
+  override resume(): Promise<void> | undefined {
+    return super.resume(this.#readers.lacking > 0);
   }
 
   beforeRead(): Promise<void> | undefined {

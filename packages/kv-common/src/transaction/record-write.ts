@@ -17,7 +17,12 @@ export interface RecordWrite {
   /** Whether a commit completes the call, so that later calls need not wait until it is synced. */
   readonly isOneStep: boolean;
   /** Set by the runner. The collection ends it when the call is over. */
-  turn?: { readonly hasEnded: boolean; readonly hasFollowers: boolean; end(): void };
+  turn?: {
+    readonly hasEnded: boolean;
+    readonly hasFollowers: boolean;
+    failures: number;
+    end(): void;
+  };
 }
 
 export interface RunOptions extends TransactionOptions {

@@ -3,6 +3,7 @@
 import {
   ChurnSet,
   checkOptions,
+  enclosingAttempt,
   endOfCallback,
   isAbortSignal,
   isInsideCallback,
@@ -12,7 +13,7 @@ import { Admission } from "../admission.js";
 import { KeyTurns } from "../key-turns.js";
 import type { FetchOptions, FetchOutcome } from "../scan-and-fetch.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
-import { checkPositive } from "./attempt.js";
+import { Attempt, checkPositive } from "./attempt.js";
 import type {
   KeyRead,
   SnapshotBackend,
@@ -34,6 +35,8 @@ const OPTIONS: OptionNames<TransactionOptions> = {
   readOnly: true,
   independent: true,
 };
+/** Read-only calls have no size limit, so fewer of them start at once. */
+const FIRST_READERS = 32;
 const MAX_RECORD_BYTES = 512 * 2 ** 20;
 /** A callback that has not ended so long after it awaited `close()` is taken to wait for it. */
 const CLOSE_PATIENCE_MS = 250;
@@ -44,11 +47,11 @@ export class TransactionRunner {
   readonly #writers: Writers;
   readonly #readers: Readers;
   readonly #reading = new ChurnSet<{ end(error: Error): void }>();
-  readonly #lanes: Record<"writes" | "reads" | "inner", Lane>;
+  readonly #lanes: Record<"writes" | "reads" | "inner" | "inUpdate", Lane>;
 
   constructor(host: TransactionHost) {
     const owner = host.owner ?? this;
-    this.#readers = { ...host, owner, snapshots: 0 };
+    this.#readers = { ...host, owner, snapshots: 0, lacking: 0 };
     this.#writers = {
       ...host,
       owner,
@@ -58,11 +61,12 @@ export class TransactionRunner {
       running: new ChurnSet(),
       recordBytes: 0,
     };
-    const lane = (): Lane => ({
-      admission: new Admission(host),
-      records: new KeyTurns(NO_TIME_LIMIT),
-    });
-    this.#lanes = { writes: lane(), reads: lane(), inner: lane() };
+    const records = new KeyTurns(NO_TIME_LIMIT);
+    const lane = (turns = records): Lane => ({ admission: new Admission(host), records: turns });
+    const inUpdate = lane(new KeyTurns(NO_TIME_LIMIT));
+    const slots = { ...host.slots, first: FIRST_READERS };
+    const reads = { admission: new Admission({ ...host, slots }), records };
+    this.#lanes = { writes: lane(), reads, inner: lane(), inUpdate };
   }
 
   /** The number of read-write transactions that have neither committed nor failed. */
@@ -123,7 +127,9 @@ export class TransactionRunner {
         : `${calls} transactions are already running or waiting (${maxCalls?.option})`;
       throw error("OVERLOADED", `the program has too many calls in flight: ${load}`);
     }
-    return this.#lanes[options.independent === true && isInsideCallback(owner) ? "inner" : kind];
+    const outer = options.independent === true ? enclosingAttempt(owner) : undefined;
+    if (!(outer instanceof Attempt)) return this.#lanes[kind];
+    return this.#lanes[outer.writesRecords ? "inUpdate" : "inner"];
   }
 
   #checkCall(callback: unknown, options: TransactionOptions): void {

@@ -28,6 +28,8 @@ const MAX_SHARED = { operations: 1_024, bytes: 256 * 1024 };
 const FAILS_ALL = ["timeout", "unavailable", "overloaded", "closed"];
 /** The share of its remaining time that a commit waits for another that writes its keys. */
 const PATIENCE = 0.25;
+/** A request is overdue after this time, or four times that of the slowest recent one. */
+const OVERDUE_MS = 1_000;
 const MARGIN_MS = 10;
 
 export interface CommitSender {
@@ -66,6 +68,8 @@ export class CommitQueue {
   readonly #writers = new ChurnMap<string, Commit>();
   readonly #groups = new ChurnMap<string, { waiting: Commit[]; requests: number }>();
   #requests = 0;
+  /** These may be stuck on a failed shard, so no commit has to share the fate of another meanwhile. */
+  #overdue = 0;
   /** The duration of the slowest recent request, which fades with each faster one. */
   #slowestMs = 0;
 
@@ -94,7 +98,7 @@ export class CommitQueue {
     }
     const names = request.writes.map(nameOf);
     for (const name of names) if (!this.#writers.has(name)) this.#writers.set(name, commit);
-    const isAlone = call.group === undefined || request.ranges.length > 0;
+    const isAlone = call.group === undefined || request.ranges.length > 0 || this.#overdue > 0;
     void (isAlone ? this.#send([commit]) : this.#share(commit));
     try {
       return await commit.result;
@@ -127,7 +131,7 @@ export class CommitQueue {
     // The request itself then observes the deadline and the signal, and knows the outcome.
     if (isAlone) first.call.onEndInCommit = undefined;
     let changed = new Set<string>();
-    this.#requests += 1;
+    const finish = this.#begin();
     try {
       const result = await (isAlone
         ? first.sender.send(first.request, leftMs, first.call.signal)
@@ -140,7 +144,7 @@ export class CommitQueue {
       if (isAlone || outcome !== "not-applied" || FAILS_ALL.includes(kind))
         return commits.forEach(({ reject }) => reject(error));
     } finally {
-      this.#requests -= 1;
+      finish();
     }
     const rest = commits.filter((commit) => {
       const keys = commit.request.reads
@@ -152,6 +156,26 @@ export class CommitQueue {
     });
     const count = rest.length < commits.length ? rest.length : rest.length >> 1;
     await Promise.all([this.#send(rest.slice(0, count)), this.#send(rest.slice(count))]);
+  }
+
+  /** Counts a request until the returned function is called. */
+  #begin(): () => void {
+    let isOverdue = false;
+    const cancel = this.#clock.schedule(
+      Math.max(OVERDUE_MS, Math.ceil(4 * this.#slowestMs)),
+      () => {
+        isOverdue = true;
+        this.#overdue += 1;
+        for (const { waiting } of this.#groups.values())
+          for (const commit of waiting.splice(0)) void this.#send([commit]);
+      },
+    );
+    this.#requests += 1;
+    return () => {
+      cancel();
+      this.#requests -= 1;
+      this.#overdue -= Number(isOverdue);
+    };
   }
 
   /** A commit that its deadline cuts off has an unknown outcome. One that is never sent has not. */
