@@ -1,37 +1,45 @@
 /**
  * A process that ends the work under a lock if `titan lock` cannot, because it was killed or is
- * suspended. Its arguments are the mark of the work and the lock's time to live. Its input is the
- * command's process ID, and then heartbeats. `titan lock` kills it when the work has ended.
+ * suspended. Its argument is the mark of the work. `titan lock` kills it when the work has ended.
+ *
+ * Each line of its input replaces the one before, and has four numbers: the command's process ID or
+ * 0, the `machineMs` at which SIGTERM and SIGKILL are due, and 1 if SIGTERM was already sent.
  */
 
-import { systemClock } from "./system/clock.js";
-import { endProcesses, GRACE_MS } from "./system/end-processes.js";
+import { createInterface } from "node:readline";
+import { machineMs, systemClock } from "./system/clock.js";
+import { endProcesses, type KillAll } from "./system/end-processes.js";
 import { ProcessTree } from "./system/process-tree.js";
 
-const [mark = "", ttl] = process.argv.slice(2);
-const ttlMs = Number(ttl);
+const [mark = ""] = process.argv.slice(2);
 let tree: ProcessTree | undefined;
-let heartbeats = 0;
+let due = { termAtMs: 0, killAtMs: 0, isTerminated: false };
+let timer: NodeJS.Timeout | undefined;
 let isEnding = false;
 
 function endWork(): void {
   if (isEnding) return;
   isEnding = true;
   const work = tree ?? new ProcessTree(mark);
-  // A lock whose holder dies has about two thirds of its time to live left.
-  const graceMs = Math.min(GRACE_MS, ttlMs / 2);
-  void endProcesses((signal) => work.kill(signal), systemClock, graceMs).then(() => process.exit());
+  // Many programs take a second SIGTERM as an order to skip their cleanup.
+  const killAll: KillAll = (signal) =>
+    work.kill(signal === "SIGTERM" && due.isTerminated ? 0 : signal);
+  const leftMs = (): number => due.killAtMs - machineMs();
+  void endProcesses(killAll, systemClock, leftMs).then(() => process.exit());
 }
 
-const silence = setTimeout(() => {
-  // If this process was the one that paused, heartbeats are waiting in its input.
-  const before = heartbeats;
-  setImmediate(() => heartbeats === before && endWork());
-}, ttlMs);
+function follow(line: string): void {
+  const [pid = 0, termAtMs = 0, killAtMs = 0, terminated] = line.split(" ").map(Number);
+  if (pid > 0) tree ??= new ProcessTree(mark, pid);
+  const current = { termAtMs, killAtMs, isTerminated: terminated === 1 };
+  due = current;
+  clearTimeout(timer);
+  // If this process was the one that paused, a later line is waiting in its input.
+  const check = (): void => void setImmediate(() => due === current && endWork());
+  timer = setTimeout(check, Math.max(0, termAtMs - machineMs()));
+}
 
-process.stdin.on("close", endWork).on("error", endWork);
-process.stdin.on("data", (chunk: Buffer) => {
-  tree ??= new ProcessTree(mark, Number.parseInt(chunk.toString(), 10));
-  heartbeats += 1;
-  silence.refresh();
-});
+createInterface({ input: process.stdin })
+  .on("line", follow)
+  .on("close", endWork)
+  .on("error", endWork);

@@ -28,6 +28,14 @@ export type EndingSignal = "SIGTERM" | "SIGKILL" | 0;
 
 export type ProcessEnd = { readonly code: number } | { readonly signal: NodeJS.Signals };
 
+/** The current lease of a lock, counted from when its last successful renewal was sent. */
+export interface LeaseTerm {
+  /** Milliseconds until `share` of the lease has passed, or 0. It counts on after the lock is lost. */
+  leftMs(share: number): number;
+  /** Sets the one listener that is called after each renewal. */
+  onRenewal(listener: () => void): void;
+}
+
 /** A child process that shares this one's input and output. */
 export interface RunningProcess {
   /** Rejects with LockFailure `NOT_STARTED` when it could not be started. */
@@ -72,13 +80,13 @@ export interface CliPorts {
   readonly createFile: (path: string, options?: { isSecret: boolean }) => Promise<NewFile>;
   /**
    * Runs a command with our environment, and `env` on top of it. A watchdog ends the command and its
-   * children if this process dies, or is suspended for `ttlMs`.
+   * children if this process dies, or is suspended until the lease is about to expire.
    */
   readonly runProcess: (
     command: string,
     args: readonly string[],
     env: Environment,
-    ttlMs: number,
+    lease: LeaseTerm,
   ) => RunningProcess;
   /** Rejects with the code `ENOTFOUND` if the name does not exist. */
   readonly lookupHost: (name: string) => Promise<unknown>;

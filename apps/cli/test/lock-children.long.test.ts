@@ -1,8 +1,11 @@
 /** However the lock of `titan lock` ends, the children of its command end too. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { machineMs } from "../src/system/clock.js";
 import { BINARY, environment, runTitan, Server } from "./process.js";
 
 const WAIT = { timeout: 60_000, interval: 50 };
@@ -23,6 +26,28 @@ function isRunning(pid: number): boolean {
     return false;
   }
 }
+
+test.runIf(process.platform === "linux").each([
+  { sent: 0, graceMs: 100_000, signal: "SIGTERM" },
+  // The watchdog sends no second SIGTERM, so the work lives until the deadline.
+  { sent: 1, graceMs: 0, signal: "SIGKILL" },
+])(
+  "the watchdog sends $signal at its deadline, though lines keep arriving",
+  { timeout: 120_000 },
+  async ({ sent, graceMs, signal }) => {
+    const work = spawn("sleep", ["100"]);
+    const script = join(dirname(BINARY), "..", "dist", "lock-watchdog.cjs");
+    const watchdog = spawn(process.execPath, [script, randomUUID()]);
+    watchdog.stdin.on("error", () => {});
+    const line = `${work.pid} ${machineMs()} ${machineMs() + graceMs} ${sent}\n`;
+    const lines = setInterval(() => watchdog.stdin.write(line), 100);
+    onTestFinished(() => {
+      clearInterval(lines);
+      for (const child of [work, watchdog]) child.kill("SIGKILL");
+    });
+    expect(await once(work, "exit")).toEqual([null, signal]);
+  },
+);
 
 describe.runIf(process.platform === "linux")("lock", { timeout: 120_000 }, () => {
   let server: Server;

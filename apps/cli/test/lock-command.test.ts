@@ -1,7 +1,7 @@
 import { ClientError, type Lock } from "@titan/client";
 import { VirtualClock } from "@titan/platform/testing";
 import { describe, expect, test, vi } from "vitest";
-import type { CliPorts, Environment, PassedSignal, ProcessEnd } from "../src/ports.js";
+import type { CliPorts, Environment, LeaseTerm, PassedSignal, ProcessEnd } from "../src/ports.js";
 import { GRACE_MS } from "../src/system/end-processes.js";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
@@ -16,6 +16,9 @@ class FakeSystem {
   readonly kills: string[] = [];
   /** The IDs of the command, 1, and its children, for as long as they run. */
   pids = [1];
+  /** The IDs of the children that have detached themselves. */
+  detached: number[] = [];
+  lease: LeaseTerm | undefined;
   end: (end: ProcessEnd) => void = () => {};
   press = (): void => {};
   /** Sends a signal to the process; undefined where nobody hears it. */
@@ -24,7 +27,8 @@ class FakeSystem {
   get ports(): Partial<CliPorts> {
     return {
       clock: this.clock,
-      runProcess: (command, args, env) => {
+      runProcess: (command, args, env, lease) => {
+        this.lease = lease;
         this.started.push({ command, args, env });
         const ended = new Promise<ProcessEnd>((resolve) => {
           this.end = (end) => {
@@ -35,9 +39,9 @@ class FakeSystem {
         return {
           ended,
           kill: (signal) => void this.kills.push(signal),
-          killAll: (signal) => {
+          killAll: (signal, sparesDetached) => {
             if (signal !== 0 && this.pids.length > 0) this.kills.push(signal);
-            return this.pids;
+            return sparesDetached ? this.pids : [...this.pids, ...this.detached];
           },
           stopWatchdog() {},
         };
@@ -143,6 +147,34 @@ describe("lock", () => {
     expect(stderr).toContain("could not be terminated: 2");
   });
 
+  test("warns of detached processes, which it leaves running", async () => {
+    const { system, ended } = await locking(["k", "--", "cmd"]);
+    system.detached = [2, 3];
+    system.end({ code: 0 });
+    const { code, stderr } = await ended;
+    expect([code, system.kills]).toEqual([0, []]);
+    expect(stderr).toContain("setsid or nohup (2, 3), which keep running without the lock");
+  });
+
+  test("gives the whole grace period while a short lease is being renewed", async () => {
+    const { system, client, ended } = await locking(["k", "--ttl", "1s", "--", "cmd"]);
+    const deadlines: unknown[] = [];
+    system.lease?.onRenewal(() => deadlines.push(system.lease?.leftMs(1)));
+    system.pids.push(2);
+    system.signal?.("SIGINT");
+    system.end({ signal: "SIGINT" });
+    for (let ms = 0; ms < GRACE_MS; ms += 100) {
+      expect(system.kills).not.toContain("SIGKILL");
+      await client.server.advance(100);
+      await system.advance(100);
+    }
+    expect(system.kills).toEqual(["SIGINT", "SIGTERM", "SIGKILL"]);
+    expect(deadlines.at(-1)).toBeCloseTo(1_000);
+    system.pids = [];
+    await system.advance(100);
+    expect((await ended).code).toBe(130);
+  });
+
   test("says when the lock could not be freed, and ends as the command did", async () => {
     const { system, release, ended } = await locking(["k", "--", "cmd"]);
     const failure = {
@@ -175,6 +207,22 @@ describe("a lock that is lost", () => {
     );
     expect(stderr).toContain("TITAN_LOCK_TOKEN");
     expect(system.clock.nextInMs).toBeUndefined();
+  });
+
+  test("kills a command that is cut off before its lease expires", async () => {
+    const { system, client, ended } = await locking(["k", "--", "cmd"]);
+    client.gate = new Promise(() => {});
+    await client.server.advance(9_500);
+    for (let ms = 9_500; ms < 9_900; ms += 100) {
+      if (ms === 9_700) expect(system.kills).toEqual(["SIGTERM"]);
+      await client.server.advance(100);
+      await system.advance(100);
+    }
+    expect(system.kills.slice(0, 2)).toEqual(["SIGTERM", "SIGKILL"]);
+    expect(await client.other.tryLock("k")).toBeUndefined();
+    system.end({ signal: "SIGKILL" });
+    await system.advance(100);
+    expect((await ended).code).toBe(122);
   });
 
   test("kills a command that does not end in time", async () => {

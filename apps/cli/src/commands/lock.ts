@@ -10,14 +10,16 @@ import { formatDuration } from "../output/format.js";
 import { jsonBytes } from "../output/json.js";
 import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import type { RunningProcess } from "../ports.js";
+import type { LeaseTerm, RunningProcess } from "../ports.js";
 import { DAY_MS, parseDuration } from "../quantities.js";
-import { endProcesses, type KillAll, untilNone } from "../system/end-processes.js";
+import { endProcesses, KILL_SHARE, type KillAll, untilNone } from "../system/end-processes.js";
 
 const DEFAULT_TTL_MS = 10_000;
 const MIN_TTL_MS = 1_000;
 /** How long processes that outlive the command may take to finish, such as a `tee` of its output. */
 const LINGER_MS = 2_000;
+/** An internal method of the SDK's locks. The SDK is bundled, so it always has it. */
+const LEASE_TERM: unique symbol = Symbol.for("titan.leaseTerm");
 
 interface LockFlags {
   readonly ttl?: number;
@@ -73,11 +75,9 @@ async function lockAndRun(
     await print.status("");
     call.signal.throwIfAborted();
     const env = { TITAN_LOCK_KEY: keyText, TITAN_LOCK_TOKEN: String(lock.token) };
-    exitCode = await supervise(
-      () => ports.runProcess(command, args, env, ttlMs),
-      lock.signal,
-      context,
-    );
+    const lease = (lock as Lock & { [LEASE_TERM](): LeaseTerm })[LEASE_TERM]();
+    const start = (): RunningProcess => ports.runProcess(command, args, env, lease);
+    exitCode = await supervise(start, lock.signal, lease, context);
   } finally {
     await lock.release().catch((error: unknown) => (failure = failureOf(error, endpoints)));
   }
@@ -122,6 +122,7 @@ function isTimeout(error: unknown): boolean {
 async function supervise(
   start: () => RunningProcess,
   lost: AbortSignal,
+  lease: LeaseTerm,
   { ports, print }: CommandContext,
 ): Promise<ExitCode> {
   let isSignalled = false;
@@ -138,12 +139,19 @@ async function supervise(
     const lingering = () => (lost.aborted || isSignalled ? [] : killAll(0));
     const late = isOwnEnd ? await untilNone(lingering, ports.clock, LINGER_MS) : [];
     const isLost = lost.aborted;
-    const survivors = await endProcesses(killAll, ports.clock);
+    const survivors = await endProcesses(killAll, ports.clock, () => lease.leftMs(KILL_SHARE));
     const result = await running.ended;
+    const detached = running.killAll(0, false).filter((pid) => !survivors.includes(pid));
     if (late.length > 0) {
       await print.warn(
         `the command left processes running (${late.join(", ")}), which were terminated; ` +
           "wait for them in the command, or start a service with setsid",
+      );
+    }
+    if (isOwnEnd && detached.length > 0) {
+      await print.warn(
+        `the command detached processes with setsid or nohup (${detached.join(", ")}), ` +
+          "which keep running without the lock",
       );
     }
     if (survivors.length > 0) {
@@ -196,12 +204,14 @@ SIGTERM are forwarded to the command, and then the lock is released.
 
 Exits with the command's exit code, or 128 plus the signal number. Other exit codes:
   121  the lock was not acquired in time; the command was not run
-  122  the lock was lost while the command ran: it was sent SIGTERM and, 5s later, SIGKILL
+  122  the lock was lost while the command ran: it was sent SIGTERM, and SIGKILL after 5s
+       or just before the lock expires, whichever comes first
   126  the command could not be run
   127  the command was not found
 
-The command's child processes end with the lock too, even if titan is killed. Those that outlive the command
-get 2s to finish; only a service that it has detached with setsid keeps running.
+The command's child processes end with the lock too, even if titan is killed or suspended. Those that
+outlive the command get 2s to finish. If the command exits by itself, processes that it has detached with
+setsid or, on Linux, nohup keep running without the lock, and titan prints a warning.
 
 Examples:
   titan lock jobs/report -- ./report.sh --daily

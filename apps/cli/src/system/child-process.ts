@@ -8,28 +8,35 @@ import { fileURLToPath } from "node:url";
 import { posixCode, reasonOf } from "@titan/platform";
 import { LockFailure } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
-import type { Environment, ProcessEnd, RunningProcess } from "../ports.js";
+import type { Environment, LeaseTerm, ProcessEnd, RunningProcess } from "../ports.js";
+import { machineMs } from "./clock.js";
+import { KILL_SHARE } from "./end-processes.js";
 import { ProcessTree } from "./process-tree.js";
 
 const IS_WINDOWS = process.platform === "win32";
 /** Holds a mark for each `titan lock` that a process runs under. */
 const MARKS = "TITAN_LOCK_RUNS";
-const HEARTBEATS_PER_TTL = 20;
+/** The watchdog steps in at this share of the lease, when this process should have reacted. */
+const WATCHDOG_SHARE = 0.965;
 
 /** See `CliPorts.runProcess`. */
 export function runProcess(
   command: string,
   args: readonly string[],
   env: Environment,
-  ttlMs: number,
+  lease: LeaseTerm,
 ): RunningProcess {
   const mark = randomUUID();
   const marks = `${process.env[MARKS] ?? ""} ${mark}`.trim();
-  const watchdog = IS_WINDOWS ? undefined : startWatchdog(mark, ttlMs);
-  const tellWatchdog = (): void => {
-    if (watchdog?.stdin?.writableLength === 0) watchdog.stdin.write(`${child?.pid}\n`);
-  };
+  const watchdog = IS_WINDOWS ? undefined : startWatchdog(mark);
   let child: ChildProcess | undefined;
+  let isTerminated = false;
+  const tellWatchdog = (): void => {
+    if (watchdog?.stdin?.writableLength !== 0) return;
+    const times = [WATCHDOG_SHARE, KILL_SHARE].map((share) => machineMs() + lease.leftMs(share));
+    watchdog.stdin.write(`${[child?.pid ?? 0, ...times, Number(isTerminated)].join(" ")}\n`);
+  };
+  tellWatchdog();
   const run = async (): Promise<ProcessEnd> => {
     child = spawn(command, args, {
       stdio: "inherit",
@@ -44,7 +51,7 @@ export function runProcess(
   const ended = run().catch((error: unknown) => Promise.reject(notStarted(command, error)));
   const tree = IS_WINDOWS ? undefined : new ProcessTree(mark, child?.pid);
   tellWatchdog();
-  const heartbeats = setInterval(tellWatchdog, ttlMs / HEARTBEATS_PER_TTL);
+  lease.onRenewal(tellWatchdog);
   return {
     ended,
     kill(signal) {
@@ -55,6 +62,10 @@ export function runProcess(
     },
     killAll(signal, sparesDetached) {
       const pids = tree?.kill(signal, sparesDetached) ?? [];
+      if (signal === "SIGTERM") {
+        isTerminated = true;
+        tellWatchdog();
+      }
       const pid = child?.exitCode === null && child.signalCode === null ? child.pid : undefined;
       if (pid === undefined || pids.includes(pid)) return pids;
       // The processes of this system cannot be listed, or the command has only just ended.
@@ -63,16 +74,16 @@ export function runProcess(
       return [pid, ...pids];
     },
     stopWatchdog() {
-      clearInterval(heartbeats);
+      lease.onRenewal(() => {});
       watchdog?.kill("SIGKILL");
     },
   };
 }
 
 /** It has a session of its own, so that signals for the terminal or our process group miss it. */
-function startWatchdog(mark: string, ttlMs: number): ChildProcess {
+function startWatchdog(mark: string): ChildProcess {
   const script = fileURLToPath(new URL("lock-watchdog.cjs", import.meta.url));
-  const watchdog = spawn(process.execPath, [script, mark, String(ttlMs)], {
+  const watchdog = spawn(process.execPath, [script, mark], {
     detached: true,
     stdio: ["pipe", "ignore", "ignore"],
   });

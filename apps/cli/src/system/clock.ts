@@ -15,6 +15,11 @@ export const systemClock: Clock = Object.freeze({
   schedule,
 });
 
+/** A monotonic time that, unlike `monotonicMs`, is the same in all processes of this machine. */
+export function machineMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}
+
 /**
  * Resolves after `delayMs`. Rejects with the reason of `signal` when it fires, also when it already
  * has.

@@ -73,9 +73,9 @@ export class LeaseTimer {
     this.#check();
   }
 
-  /** Milliseconds until the lease ends unless it is renewed. */
-  leftMs(): number {
-    const endsAtMs = Math.min(this.#asked.monotonicMs + this.#leaseMs, this.#doubtEndsMs);
+  /** Milliseconds until the lease ends unless it is renewed, were it `scale` times as long. */
+  leftMs(scale = 1): number {
+    const endsAtMs = Math.min(this.#asked.monotonicMs + this.#leaseMs * scale, this.#doubtEndsMs);
     return Math.max(0, endsAtMs - this.#clock.monotonicMs());
   }
 

@@ -73,6 +73,8 @@ export interface LockRequest {
 const ENDINGS: ReadonlySet<string> = new Set(["CLIENT_TIMEOUT", "CLIENT_ABORTED"]);
 /** Waiters spread their tries over this time after a lease expires. */
 const JITTER_MS = 50;
+/** Not public: `titan lock` uses it to end its command before the lease expires. */
+const LEASE_TERM: unique symbol = Symbol.for("titan.leaseTerm");
 
 /** Takes the lock once it is free, or rejects when `scope` ends or a call fails for good. */
 export async function acquire(
@@ -209,6 +211,7 @@ export class HeldLock implements Lock, HeldLease {
   readonly #lost = new AbortController();
   readonly #hold: LeaseTimer;
   #cancelRenewal: () => void = nothing;
+  #onRenewal: () => void = nothing;
   #releasing: Promise<void> | undefined;
 
   constructor(claim: Claim, { token, asked, leaseMs }: Taken, deps: LockDeps) {
@@ -229,6 +232,16 @@ export class HeldLock implements Lock, HeldLease {
 
   get signal(): AbortSignal {
     return this.#lost.signal;
+  }
+
+  /** See `LeaseTerm` in the CLI. */
+  [LEASE_TERM](): { leftMs(share: number): number; onRenewal(listener: () => void): void } {
+    return {
+      leftMs: (share) => this.#hold.leftMs(share / TRUSTED_SHARE),
+      onRenewal: (listener) => {
+        this.#onRenewal = listener;
+      },
+    };
   }
 
   release(): Promise<void> {
@@ -255,6 +268,7 @@ export class HeldLock implements Lock, HeldLease {
   #trust(asked: Moment, leaseMs: number): void {
     this.#hold.trust(asked, leaseMs * TRUSTED_SHARE);
     this.#renewIn(Math.min(this.#claim.ttlMs, this.#hold.leftMs()) / RENEWALS);
+    this.#onRenewal();
   }
 
   #renewIn(delayMs: number): void {
