@@ -1,5 +1,6 @@
 import { mkdir, readdir, rename, stat } from "node:fs/promises";
 import { join, relative } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { startNode } from "../src/index.js";
 import { bytes, connect, withDirectory } from "./support/test-node.js";
@@ -51,6 +52,26 @@ test.skipIf(process.platform === "win32")(
       expect((await node.storeFailed).message).toContain(
         "log was moved or deleted while it was open",
       );
+      await node.close().catch(() => undefined);
+    }),
+);
+
+// Windows cannot move a directory that is in use.
+test.skipIf(process.platform === "win32").each(["node.json", "cluster-map.json", "shards/0"])(
+  "a node acknowledges no write after %s is gone",
+  (name) =>
+    withDirectory(async (folder) => {
+      const dataDir = join(folder, "data");
+      const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
+      const node = await startNode({ ...addresses, shards: 1, dataDir });
+      const put = () =>
+        withKv(node.address, (kv) => kv.put({ key: bytes("a"), value: bytes("1") }));
+      await put();
+      await rename(join(dataDir, name), join(folder, "gone"));
+      // The check is made at most once per millisecond.
+      await pause(2);
+      await expect(put()).rejects.toThrow();
+      expect((await node.storeFailed).message).toContain(`${name} was removed or renamed`);
       await node.close().catch(() => undefined);
     }),
 );

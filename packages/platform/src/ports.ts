@@ -99,6 +99,8 @@ export interface DirectoryHold {
   readonly isGoneIfMoved?: boolean;
   /** Changes when a name in the directory does; `undefined` unless `path` leads to it. */
   stamp?(path: string): bigint | undefined;
+  /** @throws if a held directory around this one has lost a file that it requires */
+  checkOuter?(): void;
   /** Whether it was deleted. */
   isGone(): boolean;
   /** Idempotent. */

@@ -66,13 +66,16 @@ export async function openData(
     const fileSystem = keys ? withSealedFiles(held.fileSystem, keys) : held.fileSystem;
     const directory = nodeDirectory(fileSystem, path, keys);
     if (keys !== undefined) await directory.raiseLayout();
+    const indexed = await adoptIndex();
+    held.requireNames(/^(node|cluster-map)\.json$/);
+    held.requireNames(/^\d+$/, directory.shardsPath);
     return {
       path,
       directory,
       log,
       logs,
       keys,
-      shard: await adoptIndex(),
+      shard: indexed,
       memory,
       ports: { ...ports, fileSystem },
       close: () => directory.close().then(close),

@@ -133,6 +133,10 @@ export class RunningNode {
       await closeLog();
     }
     const totals = { ...front.status.totals(), connections: server.connections.accepted };
-    logger.info(totals, "stopped; all data is on disk");
+    const { hasLostFiles } = this.#parts.failure;
+    logger.info(
+      totals,
+      hasLostFiles ? "stopped; files are missing" : "stopped; all data is on disk",
+    );
   }
 }

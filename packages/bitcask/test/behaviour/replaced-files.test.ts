@@ -2,7 +2,7 @@
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Bitcask } from "../../src/index.js";
 import { openShared } from "../../src/shared/index.js";
 
@@ -83,6 +83,14 @@ describe.skipIf(process.platform === "win32")("a write fails and says why", () =
     );
   });
 
+  test("after an older data file was removed", async () => {
+    const db = await Bitcask.open(directory, { dataFileMaxBytes: 4096 });
+    for (const key of ["a", "b", "c"]) await db.put(key, "x".repeat(3000));
+    fs.rmSync(at(DATA));
+    await expect(db.put("after", "1")).rejects.toThrow(`${DATA} was removed or renamed`);
+    await expect(db.close()).rejects.toThrow(`${DATA} was removed or renamed`);
+  });
+
   test("in a shared store too", async () => {
     const db = await openShared(directory);
     await db.put("before", "1");
@@ -91,6 +99,25 @@ describe.skipIf(process.platform === "win32")("a write fails and says why", () =
     await db.close().catch(() => undefined);
   });
 });
+
+// Windows cannot move a directory that is in use.
+test.skipIf(process.platform === "win32")(
+  "a store warns once if another takes its path",
+  async () => {
+    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    onTestFinished(() => warn.mockRestore());
+    const db = await Bitcask.open(directory);
+    fs.renameSync(directory, join(folder, "old"));
+    await db.put("moved", "1");
+    expect(warn).not.toHaveBeenCalled();
+    await (await Bitcask.open(directory)).close();
+    await db.put("displaced", "1");
+    await db.close();
+    expect(warn.mock.calls).toEqual([
+      [expect.stringContaining("other data has taken its place"), "TitanDirectoryWarning"],
+    ]);
+  },
+);
 
 test("a manifest that is touched, or replaced by the same text, stops nothing", async () => {
   const db = await Bitcask.open(directory);

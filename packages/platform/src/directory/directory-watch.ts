@@ -10,13 +10,11 @@ import type { BasicFileHandle, DirectoryHold } from "../ports.js";
 import type { CheckDepth } from "./check-pace.js";
 import { DirectoryLock } from "./directory-lock.js";
 import { stampOf, statusOf, unlessRefused } from "./disk-hold.js";
+import { RequiredNames, TRUST_MS } from "./required-names.js";
 import { type FileWatcher, WatchedFile } from "./watched-file.js";
 
-/**
- * Timestamps are coarse, and some file systems cache them. So an unchanged one is trusted only
- * when it is this old, and only for this long.
- */
-const TRUST_MS = 25;
+/** How often writes in an inner directory check the required names of the outer one. */
+const OUTER_CHECK_MS = 1;
 
 /** Libraries have their own copies of this class, so it is recognized by its name. */
 class DisplacedFile extends Error {
@@ -51,6 +49,9 @@ export class DirectoryWatch implements FileWatcher {
   readonly #hold: DirectoryHold;
   readonly #path: string;
   readonly #files = new Set<WatchedFile>();
+  readonly #required: RequiredNames[] = [];
+  #checkedForInnerAtMs = Number.NEGATIVE_INFINITY;
+  #hasWarned = false;
   #identity: IdentityFile | undefined;
   #manifest: Manifest | undefined;
   #stamp: bigint | undefined;
@@ -72,6 +73,18 @@ export class DirectoryWatch implements FileWatcher {
   }
 
   /** Paths, here and below, are the operating system's. */
+  requireNames(directory: string, pattern: RegExp): void {
+    if (this.#hold.stamp !== undefined) this.#required.push(new RequiredNames(directory, pattern));
+  }
+
+  /** Called for the writes in a directory that is held inside this one. */
+  checkForInner(): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#checkedForInnerAtMs < OUTER_CHECK_MS) return;
+    this.#checkRequired(nowMs, undefined);
+    this.#checkedForInnerAtMs = nowMs;
+  }
+
   add(file: BasicFileHandle, path: string): void {
     // Rivals remove the temporary files of the lock, which is no loss.
     if (DirectoryLock.owns(basename(path))) return;
@@ -96,6 +109,7 @@ export class DirectoryWatch implements FileWatcher {
     const next = manifest && { path: manifest.path, bytes: contentOf(from) };
     const moved = [...this.#files].filter(({ path }) => isWithin(path, from) || path === to);
     for (const file of moved) file.moveCount += 1;
+    const excuses = this.#required.map((names) => names.excuse(from));
     try {
       await run();
       if (next !== undefined) this.#manifest = next;
@@ -106,6 +120,7 @@ export class DirectoryWatch implements FileWatcher {
     } finally {
       if (manifest !== undefined) manifest.isBeingReplaced = false;
       for (const file of moved) file.moveCount -= 1;
+      for (const end of excuses) end();
     }
   }
 
@@ -132,6 +147,7 @@ export class DirectoryWatch implements FileWatcher {
     const nowMs = performance.now();
     if (stamp === undefined || stamp !== this.#stamp) this.#changedAtMs = nowMs;
     this.#stamp = stamp;
+    // Names are looked up again after a while, in case the timestamp comes from a cache.
     const isTrusted = nowMs - this.#changedAtMs >= TRUST_MS && nowMs - this.#countedAtMs < TRUST_MS;
     if (!isTrusted) {
       this.#changeCount += 1;
@@ -139,9 +155,21 @@ export class DirectoryWatch implements FileWatcher {
     }
     if (stamp === undefined) this.#checkMoved();
     const manifest = this.#manifest;
-    if (manifest === undefined || (isTrusted && depth === "brief")) return;
-    const change = unlessRefused(() => findChange(manifest));
-    if (change !== undefined) throw this.#changed(manifest.path, change);
+    if (manifest !== undefined && (!isTrusted || depth === "full")) {
+      const change = unlessRefused(() => findChange(manifest));
+      if (change !== undefined) throw this.#changed(manifest.path, change);
+    }
+    this.#checkRequired(nowMs, stamp);
+    this.#hold.checkOuter?.();
+  }
+
+  /** @param stamp that of the held directory, if it was just read */
+  #checkRequired(nowMs: number, stamp: bigint | undefined): void {
+    for (const names of this.#required) {
+      const known = names.path === this.#hold.systemPath ? stamp : undefined;
+      const missing = names.findMissing(nowMs, known);
+      if (missing !== undefined) throw this.#changed(missing, "removed or renamed");
+    }
   }
 
   /** A directory may move. But if a copy takes its path, the next opening there misses later writes. */
@@ -149,10 +177,17 @@ export class DirectoryWatch implements FileWatcher {
     if (this.#hold.isGone()) throw this.gone();
     if (this.#identity === undefined || this.#hold.stamp === undefined) return;
     const { name, id } = this.#identity;
-    if (contentOf(this.#path + sep + name)?.includes(id) !== true) return;
+    const isCopy = contentOf(this.#path + sep + name)?.includes(id);
+    if (isCopy === undefined || (!isCopy && this.#hasWarned)) return;
     // The directory itself may be back, or the first attempt to look at it may have failed.
     if (unlessRefused(() => this.#hold.stamp?.(this.#path) === undefined) !== true) return;
-    throw this.#changed(this.#hold.systemPath, "replaced by a copy");
+    if (isCopy) throw this.#changed(this.#hold.systemPath, "replaced by a copy");
+    this.#hasWarned = true;
+    process.emitWarning(
+      `${this.#path} was moved while it was open, and other data has taken its place. Writes still go to ` +
+        "the moved directory, so the next opening of this path will not find them. Close it before you replace it",
+      "TitanDirectoryWarning",
+    );
   }
 
   #changed(systemPath: string, what: string): Error {

@@ -125,6 +125,21 @@ test("harmless changes, and those of this process, stop nothing", async () => {
   await expect(file.sync()).resolves.toBeUndefined();
 });
 
+test.each([2, 50])("of %i required files, only this process may remove one", async (count) => {
+  const old = (number: number): string => join(directory, `${number}.old`);
+  held.requireNames(/\.old$/);
+  for (let number = 0; number < count; number++) fs.writeFileSync(old(number), "");
+  append();
+  const removing = held.fileSystem.unlink(old(0));
+  while (fs.existsSync(old(0)));
+  append();
+  await removing;
+  append();
+  fs.unlinkSync(old(1));
+  nowMs += 25;
+  expect(append).toThrow(`${old(1)} was removed or renamed while it was open`);
+});
+
 test("a temporary file of the lock may be tidied away while it is written", async () => {
   const aside = join(directory, "lock.0123456789abcdef.tmp");
   await file.close();

@@ -41,6 +41,14 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     this.#watch?.identify(identity);
   }
 
+  /**
+   * From now on, writes also fail if another program removes a name that matches `pattern` from
+   * `directory`. That includes the writes in directories that are held inside this one.
+   */
+  requireNames(pattern: RegExp, directory: string = this.path): void {
+    this.#watch?.requireNames(this.#toSystem(directory) as string, pattern);
+  }
+
   /** To be called when no file of the directory is used any more. */
   release(): void {
     this.#isReleased = true;
@@ -60,9 +68,10 @@ export class HeldDirectory<Files extends BasicFileSystem> {
           const run = (): unknown => Reflect.apply(member, target, redirected);
           if (!this.#isInside(args[0])) return this.#call(run);
           const [path, second] = redirected as [string, string | undefined];
-          if (name === "rename" || name === "unlink")
+          if (name === "rename" || name === "unlink" || name === "removeDirectory")
             return this.#call(() => watch.move(path, second, run));
-          if (name === "holdDirectory") return this.#call(run, (hold) => keptAt(path, hold));
+          if (name === "holdDirectory")
+            return this.#call(run, (hold) => keptAt(path, hold, this.#checkForInner));
           if (second !== "read-write" && second !== "create-exclusive") return this.#call(run);
           return this.#call(run, (file) => {
             watch.add(file as BasicFileHandle, path);
@@ -105,6 +114,10 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     if (this.#isReleased && this.#callCount === 0) this.#hold?.release();
   }
 
+  readonly #checkForInner = (): void => {
+    if (!this.#isReleased) this.#watch?.checkForInner();
+  };
+
   #isInside(path: unknown): path is string {
     return typeof path === "string" && isWithin(path, this.path);
   }
@@ -132,7 +145,7 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
 }
 
 /** A directory inside a held one is only found again at its path, so it must not move. */
-function keptAt(path: string, result: unknown): DirectoryHold | undefined {
+function keptAt(path: string, result: unknown, checkOuter: () => void): DirectoryHold | undefined {
   const hold = result as DirectoryHold | undefined;
   const stamp = hold?.stamp?.bind(hold);
   if (hold === undefined || stamp === undefined) return hold;
@@ -140,6 +153,7 @@ function keptAt(path: string, result: unknown): DirectoryHold | undefined {
     systemPath: hold.systemPath,
     isGoneIfMoved: true,
     stamp,
+    checkOuter,
     isGone: () => unlessRefused(() => stamp(path) === undefined) ?? false,
     release: () => hold.release(),
   };

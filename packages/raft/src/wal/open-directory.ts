@@ -6,12 +6,13 @@ import type { FileSystem, WalPorts } from "./ports.js";
 import { encodeIdentity, IDENTITY_NAME } from "./recovery/log-identity.js";
 import type { LogId } from "./segment-header.js";
 
+const SEGMENT_NAMES = /^raft-\d{10}\.wal$/;
 const MAX_ANCESTORS = 64;
 
 export interface LockedDirectory {
   /** Its paths below the directory lead to this very directory, wherever that is moved. */
   readonly fileSystem: FileSystem;
-  /** Makes appends fail once a copy of this log has taken the directory's path. */
+  /** Makes appends fail once a copy of this log has taken the directory's path, or a segment is removed. */
   watchPath(logId: LogId): void;
   release(): Promise<void>;
 }
@@ -45,8 +46,10 @@ async function lockDirectory(ports: WalPorts, directory: string): Promise<Locked
     await lock.removeLeftovers(await fileSystem.list(directory));
     return {
       fileSystem,
-      watchPath: (logId) =>
-        held.identify({ name: IDENTITY_NAME, id: encodeIdentity(logId), isManifest: false }),
+      watchPath: (logId) => {
+        held.identify({ name: IDENTITY_NAME, id: encodeIdentity(logId), isManifest: false });
+        held.requireNames(SEGMENT_NAMES);
+      },
       release: () => lock.release().finally(() => held.release()),
     };
   } catch (error) {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { toLogIndex, toTerm } from "../../src/core/ids.js";
 import { nodePorts, RaftWal } from "../../src/wal/index.js";
+import { entryRange } from "./support/workload.js";
 
 const OPTIONS = { segmentBytes: 1024 * 1024, maxBatchBytes: 128 * 1024 };
 const vote = (term: number) => [
@@ -91,6 +92,14 @@ test.skipIf(process.platform === "win32").each<[string, (older: Buffer) => Promi
     code: "RAFT_WAL_SYNC_FAILED",
     message: expect.stringContaining(`${reason} while it was open`) as string,
   });
+  await log.close();
+});
+
+test("an append fails if an older segment was removed", async () => {
+  const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
+  for (const one of entryRange(1, 15, 1, 100_000)) await log.append([{ group: 1, entries: [one] }]);
+  await rm(at(SEGMENT));
+  await expect(log.append(vote(2))).rejects.toThrow(`${SEGMENT} was removed or renamed`);
   await log.close();
 });
 

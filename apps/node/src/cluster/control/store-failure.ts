@@ -15,6 +15,8 @@ const DISPLACED =
 export class StoreFailure {
   /** Resolves when the disk has failed or the node has withdrawn. Never rejects. */
   readonly happened: Promise<NodeError>;
+  /** Whether the failure is that another program has changed files of the node. */
+  hasLostFiles = false;
   readonly #logger: Logger;
   #resolve: (error: NodeError) => void = () => undefined;
   #admissions: readonly Admission[] = [];
@@ -46,6 +48,7 @@ export class StoreFailure {
   ): void {
     if (this.#hasFailed) return;
     const displacement = findDisplacement(cause);
+    this.hasLostFiles = displacement !== undefined;
     const message = displacement
       ? DISPLACED
       : `${what}. No further writes are acknowledged; check the disk, then restart: ${outlook}`;

@@ -12,6 +12,7 @@ import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import type { BitcaskPorts, ResolvedOptions } from "../../model/options.js";
 import { writeFailure } from "../../model/system/io-errors.js";
 
+const DATA_NAMES = /^\d{10}\.data$/;
 const LOCK_POLLS = { baseMs: 2, maxMs: 100 };
 const WAYS_OUT =
   "To use the store from several processes or modules, open it everywhere with openShared() of " +
@@ -21,7 +22,7 @@ export interface StoreLock {
   /** Its paths below the directory lead to this very directory, wherever it is moved. */
   readonly fileSystem: FileSystem;
   readonly directoryLock: DirectoryLock;
-  /** Makes writes fail once another program has changed the manifest of this store. */
+  /** Makes writes fail once another program has changed the manifest or removed a data file. */
   watchManifest(storeId: string): void;
   release(): Promise<void>;
 }
@@ -43,8 +44,10 @@ export async function lockStore(ports: BitcaskPorts, directory: string): Promise
         held?.release();
       }
     };
-    const watchManifest = (storeId: string): void =>
+    const watchManifest = (storeId: string): void => {
       held?.identify({ name: MANIFEST_NAME, id: Buffer.from(storeId), isManifest: true });
+      held?.requireNames(DATA_NAMES);
+    };
     return { fileSystem, directoryLock, watchManifest, release };
   } catch (error) {
     held?.release();
