@@ -2,8 +2,12 @@ import { Socket } from "node:net";
 import { expect, test, vi } from "vitest";
 import { ClientConnections } from "./client-connections.js";
 
-function connectionsWith(limit: number, stores: number) {
-  const connections = new ClientConnections(() => limit);
+function connectionsWith(
+  limit: number,
+  stores: number,
+  countInUse = (): number | undefined => undefined,
+) {
+  const connections = new ClientConnections(() => limit, countInUse);
   const warn = vi.fn();
   connections.reserve({ needs: () => ({ stores, maxOpenFiles: 32, peers: 2 }), logger: { warn } });
   const connect = (count: number, admission = {}): Socket[] => {
@@ -23,6 +27,13 @@ test("clients get what files and peers leave, and the log says why others are re
   expect(connect(2)).toHaveLength(1);
   expect(connect(5, { extra: 2 })).toHaveLength(2);
   expect(connect(1, { makeRoom: () => true })).toHaveLength(1);
+});
+
+test("clients get what the stores do not use, less some headroom", () => {
+  // The descriptors are counted when the connections that always fit, a quarter, are open.
+  const { connect } = connectionsWith(1024, 18, () => 256 + 75);
+  expect(connect(1000)).toHaveLength(1024 - 75 - 128 - 18 * 4 - 2 * 8);
+  expect(connect(5, { extra: 2 })).toHaveLength(2);
 });
 
 test("a node with many shards still takes clients", () => {

@@ -3,12 +3,14 @@
  * limit is the process's, so all ports of all its nodes share one count.
  */
 
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Logger } from "./logger.js";
 
 /** For the runtime, the log, snapshots, probes and handshakes of peers. */
 const BASE_RESERVE = 160;
+/** Kept free beside the descriptors in use, where those can be counted. */
+const BASE_HEADROOM = 128;
 /** A store's lock and directory, and a shard's journal, beside `--max-open-files`. */
 const EXTRA_PER_STORE = 4;
 /** Four connections, and as many streams. */
@@ -39,15 +41,22 @@ interface Admission {
 
 export class ClientConnections {
   readonly #readLimit: () => number;
+  readonly #countInUse: () => number | undefined;
   readonly #reservations = new Set<Reservation>();
   #open = 0;
   #openFileLimit = Number.POSITIVE_INFINITY;
-  #maxConnections = Number.POSITIVE_INFINITY;
+  /** This many connections fit even if every store has all its files open. */
+  #safeConnections = Number.POSITIVE_INFINITY;
+  /** This many fit beside the descriptors in use, which are counted only beyond the safe number. */
+  #maxConnections = 0;
+  #headroom = 0;
+  #isCounted = false;
   #computedAtMs = Number.NEGATIVE_INFINITY;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(readLimit: () => number) {
+  constructor(readLimit: () => number, countInUse: () => number | undefined) {
     this.#readLimit = readLimit;
+    this.#countInUse = countInUse;
   }
 
   /** Keeps descriptors for a node. @returns a function that gives them up */
@@ -60,27 +69,51 @@ export class ClientConnections {
   /** Counts a new connection until it closes, or closes it if there is no room. */
   admit(socket: Socket, { extra = 0, makeRoom }: Admission = {}): void {
     if (socket.destroyed) return;
-    const nowMs = performance.now();
-    if (nowMs - this.#computedAtMs >= LIMIT_MS) this.#compute(nowMs);
-    if (this.#open >= this.#maxConnections + extra) {
-      this.#warn(nowMs);
+    if (!this.hasRoom(extra)) {
       if (makeRoom?.() !== true) socket.destroy();
       if (socket.destroyed) return;
     }
+    this.count(socket);
+  }
+
+  /** Whether another connection fits. If not, the log says so. */
+  hasRoom(extra = 0): boolean {
+    const nowMs = performance.now();
+    if (nowMs - this.#computedAtMs >= LIMIT_MS) this.#compute(nowMs);
+    if (this.#open < this.#safeConnections + extra) return true;
+    if (!this.#isCounted) this.#measure();
+    if (this.#open < this.#maxConnections + extra) return true;
+    this.#warn(nowMs);
+    return false;
+  }
+
+  /** Counts an open connection until it closes. */
+  count(socket: Socket): void {
     this.#open += 1;
     socket.once("close", () => (this.#open -= 1));
   }
 
   #compute(nowMs: number): void {
     let reserved = 0;
+    this.#headroom = 0;
     for (const { needs } of this.#reservations) {
       const { stores, maxOpenFiles, peers } = needs();
       reserved += BASE_RESERVE + stores * (maxOpenFiles + EXTRA_PER_STORE) + peers * PER_PEER;
+      this.#headroom += BASE_HEADROOM + stores * EXTRA_PER_STORE + peers * PER_PEER;
     }
     const limit = this.#readLimit();
     this.#openFileLimit = limit;
-    this.#maxConnections = Math.max(limit - reserved, Math.floor(limit * MIN_CLIENT_SHARE));
+    this.#safeConnections = Math.max(limit - reserved, Math.floor(limit * MIN_CLIENT_SHARE));
+    this.#isCounted = false;
     this.#computedAtMs = nowMs;
+  }
+
+  #measure(): void {
+    const free = this.#openFileLimit - (this.#countInUse() ?? this.#openFileLimit);
+    // Admitted connections are not held against the extra ones of a port.
+    const admitted = Math.min(this.#maxConnections, this.#open);
+    this.#maxConnections = Math.max(this.#open + free - this.#headroom, admitted);
+    this.#isCounted = true;
   }
 
   #warn(nowMs: number): void {
@@ -126,4 +159,16 @@ function reportedLimit(): number {
   }
 }
 
-export const clientConnections: ClientConnections = new ClientConnections(openFileLimit);
+function descriptorsInUse(): number | undefined {
+  if (process.platform !== "linux" && process.platform !== "darwin") return undefined;
+  try {
+    return readdirSync(process.platform === "linux" ? "/proc/self/fd" : "/dev/fd").length;
+  } catch {
+    return undefined;
+  }
+}
+
+export const clientConnections: ClientConnections = new ClientConnections(
+  openFileLimit,
+  descriptorsInUse,
+);

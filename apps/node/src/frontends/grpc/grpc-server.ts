@@ -25,6 +25,7 @@ import type { HealthState } from "./health-service.js";
 import { checkInternals, unwrapBindError } from "./internals.js";
 import { requestBounds } from "./request-bounds.js";
 import { SecureGrpcPort } from "./secure-grpc-port.js";
+import { SurplusConnections } from "./surplus-connections.js";
 
 type MethodEntry = [MethodName, Methods[MethodName]];
 type StreamHandler = (request: unknown, context: StreamContext) => AsyncIterable<unknown>;
@@ -61,13 +62,14 @@ export async function listenGrpc(
   checkInternals();
   const messageBytes = maxMessageBytes(settings);
   const secure = tls && new SecureGrpcPort(tls);
+  const surplus = new SurplusConnections(clientConnections);
   const routes = new Map<string, Route>();
   const deps: GrpcCallDeps = {
     routes,
     bounds: await requestBounds(uploads, settings.requestTimeout, messageBytes),
     batch: new CallBatch(),
     outlets: new Map(),
-    refusalOf: (path, peer) => secure?.refusalOf(path, peer),
+    refusalOf: (path, peer) => secure?.refusalOf(path, peer) ?? surplus.refusalOf(path, peer),
   };
   const intercept: ServerInterceptor = (method, call) => new GrpcCall(deps, method, call);
   const server = createServer({
@@ -94,7 +96,7 @@ export async function listenGrpc(
   }
   server.add(HealthDefinition, health.service());
   addExtraServices(server, routes, extra);
-  const sockets = new ServerSockets(address);
+  const sockets = new ServerSockets(address, surplus);
   let port: number;
   try {
     port = await (secure?.listen(server, address) ?? server.listen(address));
@@ -186,12 +188,14 @@ const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
 class ServerSockets {
   accepted = 0;
   readonly #sockets = new Set<Socket>();
+  readonly #surplus: SurplusConnections;
   readonly #host: string | undefined;
   /** Where the server listens. It is set later if the system chooses it. */
   port: number;
 
   /** It must be made before the server listens, so that it sees every connection. */
-  constructor(address: string) {
+  constructor(address: string, surplus: SurplusConnections) {
+    this.#surplus = surplus;
     const plain = hostOf(address);
     // A name may stand for several addresses.
     this.#host = isIP(plain) > 0 && !ALL_ADDRESSES.has(plain) ? plain : undefined;
@@ -214,9 +218,8 @@ class ServerSockets {
     const isOurs =
       socket.localPort === this.port &&
       (this.#host === undefined || socket.localAddress === this.#host);
-    if (!isOurs) return;
-    clientConnections.admit(socket);
-    if (socket.destroyed) return;
+    if (!isOurs || socket.destroyed) return;
+    this.#surplus.admit(socket);
     this.accepted += 1;
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
