@@ -26,7 +26,9 @@ export function localBackend(changes: Changes): ByteBackend {
       }
     },
     update: (coding, key, change, options) =>
-      changes.run(({ state, turns }) => new Update(state, coding, key, change, options).run(turns)),
+      changes.run(({ state, turns }) =>
+        new Update(state, coding, key, change, options).run(turns, changes),
+      ),
     transaction: (coding, callback, limits, sync) =>
       changes.run(({ state, transactions }) => {
         const asText = limits.readOnly === true && coding.isText === true;
@@ -65,6 +67,8 @@ type Access = "read" | "write";
 export class Changes {
   /** @internal */
   readonly store: Store;
+  /** @internal */
+  isClosing = false;
   /** Calls of several steps that are under way. Closing the store waits for them. */
   #running = 0;
   #onIdle: (() => void) | undefined;
@@ -104,6 +108,7 @@ export class Changes {
 
   /** Ends the waiting of takes. Called once. @returns what closing has to wait for */
   stop(): Iterable<Promise<unknown>> {
+    this.isClosing = true;
     this.#parts?.takes.waiting.stop();
     if (this.#running === 0) return [];
     const idle = new Promise<void>((resolve) => {

@@ -31,6 +31,10 @@ interface Finished<V> {
   answer(): V | undefined;
 }
 
+interface Closable {
+  readonly isClosing: boolean;
+}
+
 export class Update<V, W> {
   readonly #state: LatestState;
   readonly #coding: UpdateCoding<V, W>;
@@ -60,7 +64,8 @@ export class Update<V, W> {
     this.#deadline = new UpdateDeadline(settings.clock, timeoutMs ?? DEFAULT_TIMEOUT_MS, signal);
   }
 
-  async run(turns: KeyTurns): Promise<V | undefined> {
+  async run(turns: KeyTurns, store: Closable): Promise<V | undefined> {
+    this.#deadline.store = store;
     const { clock } = this.#state.store.options;
     const keys = [this.#keyText];
     const deadline = this.#deadline;
@@ -139,6 +144,8 @@ export function updateCoding<V, W>(
 
 /** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */
 export class UpdateDeadline extends Deadline {
+  /** If it is closing at the timeout, the message says so. */
+  store: Closable | undefined;
   #failure: BitcaskError | undefined;
   #isLifted = false;
 
@@ -164,12 +171,15 @@ export class UpdateDeadline extends Deadline {
   }
 
   #fail(): BitcaskError {
+    const advice = this.store?.isClosing
+      ? ". The store is closing, and close() waits for all updates, so an update's function cannot wait for it; close the store after the update"
+      : "";
     this.#failure ??= this.isAborted
       ? notApplied("BITCASK_ABORTED", "update() was aborted", this.callerSignal?.reason)
       : notApplied(
           "BITCASK_TIMEOUT",
           `update() did not write within ${this.timeoutMs} ms: its function did not return, ` +
-            "the key kept changing, or the write queue stayed full",
+            `the key kept changing, or the write queue stayed full${advice}`,
         );
     return this.#failure;
   }
