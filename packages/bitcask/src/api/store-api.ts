@@ -93,7 +93,9 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
   ): Promise<void> {
     checkOptions(options, PUT_OPTIONS, "putMany()");
     const { sync, timeoutMs, signal } = options ?? {};
-    await this.batch(toPuts(entries, options ?? {}), { sync, timeoutMs, signal });
+    // Every `batch` takes any iterable.
+    const puts = toPuts(entries, options ?? {}) as readonly WriteOperation<W>[];
+    await this.batch(puts, { sync, timeoutMs, signal });
   }
 
   /**
@@ -284,11 +286,19 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
 function toPuts<W>(
   entries: Iterable<PutEntry<W> | readonly [Key, W]>,
   options: PutOptions,
-): WriteOperation<W>[] {
-  return listEntries<PutEntry<W>, Key, W>(entries).map((entry: PutEntry<W>) => {
+): Iterable<WriteOperation<W>> {
+  const toPut = (entry: PutEntry<W>): WriteOperation<W> => {
     checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
     const hasExpiry = entry.ttlMs !== undefined || entry.expiresAtMs !== undefined;
     const { ttlMs, expiresAtMs } = hasExpiry ? entry : options;
     return { type: "put", key: entry.key, value: entry.value, ttlMs, expiresAtMs };
-  });
+  };
+  const list = (some: typeof entries) =>
+    listEntries<PutEntry<W>, Key, W, WriteOperation<W>>(some, toPut);
+  const isIterable = typeof entries === "object" && entries?.[Symbol.iterator] !== undefined;
+  if (!isIterable || Array.isArray(entries) || entries instanceof Map) return list(entries);
+  // A generator may reuse a value, so `batch` must encode each one before the next is read.
+  return (function* puts() {
+    for (const entry of entries) yield* list([entry]);
+  })();
 }

@@ -97,7 +97,7 @@ export abstract class TypedApi<
 
   /** Applies all operations in order, or none; see {@link Bitcask.batch}. */
   async batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void> {
-    const encoded = toArray(operations, "batch()", "operations").map((one) =>
+    const encoded = toArray(operations, "batch()", "operations", (one) =>
       one.type === "put" ? { ...one, value: this.#coding.encodeForQueue(one.value) } : one,
     );
     await this.#bytes.batch(encoded, options);

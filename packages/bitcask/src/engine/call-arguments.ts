@@ -1,7 +1,7 @@
 /** Checks the options and operations that calls of a store take. Unknown names are refused. */
 
 import type { CallOptions } from "@titan/kv-common";
-import { checkOptions, type OptionNames, reasonOf } from "@titan/platform";
+import { checkOptions, isBytes, isRecord, type OptionNames, reasonOf } from "@titan/platform";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../files/format/record-format.js";
 import { checkKey, checkValue } from "../model/bytes.js";
 import { notApplied } from "../model/errors.js";
@@ -146,12 +146,34 @@ export function checkDuration(ms: number | undefined, name: string): void {
 
 /**
  * Reads any iterable once. A string is refused, since its characters would count as items.
+ * A generator may reuse an object or a buffer, so each item is converted and copied before the next.
  * @throws TypeError
  */
-export function toArray<T>(list: Iterable<T>, call: string, items: string): readonly T[] {
-  if (Array.isArray(list)) return list as readonly T[];
-  if (typeof list === "object" && list?.[Symbol.iterator] !== undefined) return [...list];
-  throw new TypeError(`${call} requires an array of ${items}`);
+export function toArray<T, R = T>(
+  list: Iterable<T>,
+  call: string,
+  items: string,
+  convert?: (item: T) => R,
+): readonly R[] {
+  if (Array.isArray(list)) return convert ? (list as T[]).map(convert) : (list as R[]);
+  if (typeof list !== "object" || list?.[Symbol.iterator] === undefined)
+    throw new TypeError(`${call} requires an array of ${items}`);
+  return Array.from(list, (item) => copyItem(convert ? convert(item) : item) as R);
+}
+
+/** These are read by name, since a class may have getters for them. */
+const ITEM_FIELDS = ["type", "key", "value", "ttl", "ttlMs", "expiresAtMs"];
+
+/** Copies a key, or an operation with its bytes. */
+function copyItem(item: unknown): unknown {
+  if (isBytes(item)) return Buffer.from(item);
+  if (!isRecord(item) || !("key" in item)) return item;
+  const copy = { ...item } as Record<string, unknown>;
+  for (const name of ITEM_FIELDS) {
+    const field = item[name];
+    if (field !== undefined) copy[name] = isBytes(field) ? Buffer.from(field) : field;
+  }
+  return copy;
 }
 
 /** @throws TypeError unless `list` is left out or an array */

@@ -46,6 +46,23 @@ describe.each(
     await Promise.resolve(snapshot.release());
   });
 
+  test("takes a generator that reuses its object and buffers", async () => {
+    const entry = { key: Buffer.alloc(2), value: "" };
+    function* reusing<T>(prefix: string, item: T): Generator<T> {
+      for (const digit of ["1", "2"]) {
+        entry.key.write(prefix + digit);
+        entry.value = digit;
+        yield item;
+      }
+    }
+    await db.putMany(reusing("p", entry));
+    await db.batch(reusing("b", Object.assign(entry, { type: "put" })) as never);
+    for (const prefix of ["p", "b"]) {
+      const values = await db.getMany(reusing(prefix, entry.key) as never);
+      expect(values.map(textOf)).toEqual(["1", "2"]);
+    }
+  });
+
   test("refuses what is no list", async () => {
     await expect(db.getMany("ab" as never)).rejects.toThrow("getMany() requires an array of keys");
     await expect(db.batch({} as never)).rejects.toThrow("batch() requires an array of operations");
@@ -56,6 +73,16 @@ describe.each(
     await db.putMany(entries.values());
     expect((await db.getMany(["key 0", "key 1"])).map(textOf)).toEqual(["2998", "2999"]);
   });
+});
+
+test("putMany encodes a value before its generator changes it", async () => {
+  await using db = await Bitcask.open(join(folder, "json"), { sync: "never", values: "json" });
+  function* entries(): Generator<[string, { count: number }]> {
+    for (const value = { count: 1 }; value.count <= 2; value.count++)
+      yield [`${value.count}`, value];
+  }
+  await db.putMany(entries());
+  expect(await db.getMany(["1", "2"])).toEqual([{ count: 1 }, { count: 2 }]);
 });
 
 test.each(FORMS)("the Keyv adapter takes a %s", async (form, as) => {
