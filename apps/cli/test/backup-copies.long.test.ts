@@ -70,6 +70,23 @@ test("a copy stays out of the original's backups, and a move continues them", as
   expect(await moved.titan("backup more --base full")).toMatch(/^0: /);
 });
 
+test("older disks on a new machine continue a series, and keep the original's backups", async () => {
+  const { path, start } = newHost();
+  await (await start("data")).stop();
+  cpSync(path("data"), path("older"), {
+    recursive: true,
+    filter: (one) => !lstatSync(one).isSocket(),
+  });
+  const original = await start("data");
+  for (let key = 0; key < 20; key += 1) await original.client.put(`later/${key}`, "v");
+  expect(await original.titan("backup nightly --keep 1")).toMatch(/^0: /);
+  const dated = readdirSync(path("nightly"));
+  await original.stop();
+  const older = await start("older");
+  expect(await older.titan("backup nightly --keep 1")).toMatch(/^0: .*had later writes/s);
+  expect(readdirSync(path("nightly"))).toEqual(expect.arrayContaining(dated));
+});
+
 test("doctor reports a backup on the wrong disk, until the right one is back", async () => {
   const { path, start } = newHost();
   const { client, follow, titan } = await start("data");

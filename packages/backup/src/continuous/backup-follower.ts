@@ -21,6 +21,7 @@ import { explained, Outage } from "./outage.js";
 import { prune } from "./retention.js";
 import { Spool } from "./spool.js";
 import type { GuardedTarget } from "./target-guard.js";
+import { STALL_MS } from "./timeline.js";
 
 export type Timing = Readonly<
   Record<"intervalMs" | "baseIntervalMs" | "fullIntervalMs" | "retryForMs", number>
@@ -144,6 +145,11 @@ export class BackupFollower {
     }
   }
 
+  /** From then on, it reports its own failure. */
+  get hasWritten(): boolean {
+    return this.#cuts.hasWritten;
+  }
+
   #state(): FeedState {
     const { last, throughMs } = this.#cuts.stored;
     const progress = this.#progress();
@@ -175,8 +181,17 @@ export class BackupFollower {
       const paceMs = Math.min(MAX_PACE_MS, 2 * (this.#spool.uploadMs ?? 0));
       const dueMs = startedMs + Math.max(this.#timing.intervalMs, paceMs);
       if (failures > 0) await waitFor(clock, backoffMs(failures, BACKOFF), signal);
-      else await this.#pause(dueMs - clock.monotonicMs(), signal);
+      else await this.#awaitRound(dueMs - clock.monotonicMs());
     }
+  }
+
+  /** Only a process that was frozen wakes much too late. */
+  async #awaitRound(delayMs: number): Promise<void> {
+    const { clock } = this.#calls;
+    const dueMs = clock.monotonicMs() + Math.max(0, delayMs);
+    await this.#pause(delayMs, this.#options.signal);
+    const lateMs = clock.monotonicMs() - dueMs;
+    if (lateMs > STALL_MS) this.#cuts.stalledMs = this.#calls.wallMs() - lateMs + STALL_MS;
   }
 
   /** Reports the start and the end of an outage. @throws a failure that is not retried */

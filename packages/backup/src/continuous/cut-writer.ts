@@ -10,14 +10,14 @@ import type { QuorumState } from "../format/quorum-state.js";
 import { type ClusterCalls, readSettings } from "../model/cluster-calls.js";
 import { mismatch } from "../model/errors.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
-import { type CurrentSite, readSite } from "../model/site.js";
+import { type CurrentSite, readSite, sharesRun } from "../model/site.js";
 import { isUrl } from "../storage/open-storage.js";
 import { DeltaWriter } from "./delta-writer.js";
 import type { CutRecord, FeedStore, IdleRecord, Writer } from "./feed-store.js";
 import { copyQuorumChanges } from "./quorum-changes.js";
 import { anotherFollower, SiteGuard } from "./site-guard.js";
 import type { Spool } from "./spool.js";
-import { endsPause, isoOf, lastResumption } from "./timeline.js";
+import { endsPause, isoOf, lastResumption, RESTART_MS, STALL_MS } from "./timeline.js";
 import type { FeedCatalog } from "./types.js";
 
 /** After a delta with this many changes, it is not worth asking whether anything has changed. */
@@ -73,6 +73,8 @@ export class CutWriter {
   quorumProblem: string | undefined;
   /** Whether this process has written to the target. */
   hasWritten = false;
+  /** A time at which this process was frozen, and did not ask for a cut that was due. */
+  stalledMs = 0;
   readonly saved = { changes: 0, bytes: 0 };
   readonly #calls: ClusterCalls;
   readonly #store: FeedStore;
@@ -118,6 +120,7 @@ export class CutWriter {
   async advance(purpose: Purpose): Promise<boolean> {
     const calls = this.#calls;
     const startedMs = calls.clock.monotonicMs();
+    this.#guard.watch();
     await this.#checkHead();
     const id = randomHex(calls.random, 16);
     const delta = new DeltaWriter(this.#store, this.#spool, this.#head + 1, id);
@@ -259,10 +262,10 @@ export class CutWriter {
     });
   }
 
-  /** Of two followers, the one that started later stops. */
+  /** Of two followers, the one that started later stops, unless the other is a copy's. */
   #checkWriter(other: Writer): void {
     const own = this.#writer;
-    if (own === undefined) return;
+    if (own === undefined || this.#guard.isReturning) return;
     const isOlder = other.since < own.since || (other.since === own.since && other.id < own.id);
     if (isOlder) this.#sightings += 1;
     if (this.#sightings >= SIGHTINGS_TO_YIELD) throw anotherFollower(this.#store);
@@ -295,12 +298,13 @@ export class CutWriter {
     const { answer, id, delta } = taken;
     const sequence = this.#head + 1;
     const site = await readSite(this.#calls);
-    await this.#guard.admit(site, this.last);
+    const formerSites = await this.#guard.admit(site, this.last);
     const catalog = await this.#catalogAt(answer, site);
     const gap = await this.#copy(delta, taken, catalog);
     if (gap === ROLLED_BACK) await this.#guard.admitRollback(site, this.last as CutRecord);
     const isNew = gap !== undefined || taken.purpose === "base" || catalog !== this.#known?.catalog;
-    const record = this.#recordOf(taken, { site, gap, catalog: isNew ? catalog : undefined });
+    const made = { site, formerSites, gap, catalog: isNew ? catalog : undefined };
+    const record = this.#recordOf(taken, made);
     const isDirect = (): boolean =>
       this.#checkedMs > -Infinity &&
       this.#drops === this.#spool.drops &&
@@ -346,7 +350,10 @@ export class CutWriter {
 
   #recordOf(
     { answer, timeMs: takenMs, purpose, quorum, id, delta }: Taken,
-    made: Pick<CutRecord, "catalog"> & { site: CurrentSite; gap: string | undefined },
+    made: Pick<CutRecord, "catalog" | "formerSites"> & {
+      site: CurrentSite;
+      gap: string | undefined;
+    },
   ): CutRecord {
     const { last, throughMs } = this;
     const { catalog, site } = made;
@@ -380,8 +387,17 @@ export class CutWriter {
       site: site.record,
       keyspaces: site.keyspaces,
       hasOtherKeyspaces: (last?.keyspaces ?? site.keyspaces) !== site.keyspaces || undefined,
+      formerSites: made.formerSites?.length ? made.formerSites : undefined,
+      maxLagMs: this.#maxLagMs(site),
     };
     return endsPause(record) ? { ...record, gaps } : record;
+  }
+
+  /** A cluster takes no writes while all its nodes restart, but it does while the follower is frozen. */
+  #maxLagMs(site: CurrentSite): number | undefined {
+    if (this.stalledMs > this.throughMs) return STALL_MS;
+    const earlier = this.last === this.#guard.own ? this.last?.site : undefined;
+    return earlier?.runs.length && !sharesRun(site, earlier) ? RESTART_MS : undefined;
   }
 
   /** @returns the very object of the last cut, if nothing in it has changed */

@@ -30,6 +30,15 @@ export interface Writer {
   readonly since: number;
 }
 
+/** Where the cluster was before it moved, or before a copy took its place. */
+export interface FormerSite {
+  readonly addresses: readonly string[];
+  /** When the first cut came from elsewhere. */
+  readonly leftMs: number;
+  /** Set if the addresses include the follower's endpoints, as in releases up to 0.3.0. */
+  readonly isMixed?: true | undefined;
+}
+
 /** Closes a delta. The rest of its object is the delta's last data. */
 export interface CutRecord {
   readonly cut: FeedCut;
@@ -60,6 +69,10 @@ export interface CutRecord {
   readonly keyspaces?: string | undefined;
   /** Set in that case. */
   readonly hasOtherKeyspaces?: true | undefined;
+  /** Oldest first. Each outranks the later ones and `site`. */
+  readonly formerSites?: readonly FormerSite[] | undefined;
+  /** How late this cut may be without ending a pause, if that is not the usual time. */
+  readonly maxLagMs?: number | undefined;
 }
 
 /** Says that nothing has changed since a cut. */

@@ -4,11 +4,11 @@ import { createHash } from "node:crypto";
 import { homedir } from "node:os";
 import { isAbsolute, join, resolve, sep } from "node:path";
 import { checkOptions, onAbort, randomHex, reasonOf } from "@titan/platform";
-import { reportFailure } from "../create/status-report.js";
+import { reportFailedStart } from "../create/status-report.js";
 import { FEED_FILE } from "../format/feed-names.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
-import { BackupError, hasCode, mismatch } from "../model/errors.js";
+import { BackupError, mismatch } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
 import { isEverything, selectKeyspaces, TRANSFER_OPTIONS, toSelection } from "../model/options.js";
 import { type BackupStorage, isStorage, listNames } from "../model/storage.js";
@@ -63,6 +63,8 @@ export async function followBackup(
     cancel = calls.clock.schedule(STOP_MS, () => end.abort(signal?.reason));
   };
   const stopListening = signal && onAbort(signal, stop);
+  let known: FeedStore | undefined;
+  let follower: BackupFollower | undefined;
   try {
     const { root, maxBytes } = await openSpool(storage, options);
     const place = isUrl(storage.location) ? storage.location : resolve(storage.location);
@@ -74,16 +76,11 @@ export async function followBackup(
       maxBytes,
     });
     const copy = root.at(`targets/${hash}`);
-    const known = await FeedStore.open(copy, options.encryptionKey).catch(() => undefined);
+    known = await FeedStore.open(copy, options.encryptionKey).catch(() => undefined);
     const warn = async (message: string) => options.onWarning?.(message);
     const deps = known && { ...spoolOf(known), clock: calls.clock, signal: end.signal, warn };
     const open = () => openOrCreate(calls, storage, options);
-    const store = await (deps ? openWhileSpooling(calls, deps, timing, open) : open()).catch(
-      async (error: unknown) => {
-        if (known !== undefined) await reportRebuild(calls, known, storage, error);
-        throw error;
-      },
-    );
+    const store = await (deps ? openWhileSpooling(calls, deps, timing, open) : open());
     const replacedId = known?.identity.id === store.identity.id ? undefined : known?.identity.id;
     if (replacedId !== undefined) {
       await warn(
@@ -93,27 +90,18 @@ export async function followBackup(
     // Without this copy, only a start during an outage fails.
     await copy.write(FEED_FILE, await store.header()).catch(() => {});
     const target = guardTarget(store, calls.clock);
-    const follower = new BackupFollower(calls, target, options, timing, spoolOf(store));
+    follower = new BackupFollower(calls, target, options, timing, spoolOf(store));
     return await follower.run(end.signal, replacedId);
+  } catch (error) {
+    if (!follower?.hasWritten)
+      await reportFailedStart(calls, storage.location, known !== undefined, error);
+    throw error;
   } finally {
     stopListening?.();
     cancel?.();
     // A request to the target may still hang.
     end.abort();
   }
-}
-
-/** A cluster that was rebuilt has no record of the follower, so nothing else shows that it lacks a backup. */
-async function reportRebuild(
-  calls: ClusterCalls,
-  known: FeedStore,
-  { location }: BackupStorage,
-  error: unknown,
-): Promise<void> {
-  if (!hasCode(error, "BACKUP_MISMATCH")) return;
-  const map = await calls.readMap().catch(() => undefined);
-  if (map === undefined || map.clusterId === known.identity.clusterId) return;
-  await reportFailure(calls, { location, lagMs: 0, gaps: 0, lastGapMs: undefined }, error);
 }
 
 /** Tries the directory at once, so that an outage is not the first to show that it is unusable. */

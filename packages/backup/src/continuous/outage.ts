@@ -4,7 +4,7 @@ import { reasonOf, type Timers } from "@titan/platform";
 import { hasReason } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
 import { Denials } from "../model/denials.js";
-import { isBackupError, mismatch } from "../model/errors.js";
+import { isBackupError, kindOf, mismatch } from "../model/errors.js";
 
 /** A reason that keeps changing is repeated no more often than this. */
 const REWARN_MS = 5_000;
@@ -61,9 +61,4 @@ export function explained(error: unknown, location: string): unknown {
   const { cluster_id: found, expected } = error.metadata;
   const message = `the endpoints now lead to another cluster, ${found}, and ${location} is the backup of ${expected}: if the cluster was recreated, start the follower with a new target`;
   return Object.assign(mismatch(message), { cause: error });
-}
-
-/** Leaves out the numbers and random names that differ from one attempt to the next. */
-function kindOf(reason: string): string {
-  return reason.replaceAll(/[\w-]*\d[\w-]*/g, "");
 }

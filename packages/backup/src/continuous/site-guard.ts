@@ -2,9 +2,11 @@
  * Keeps a follower from adding the cuts of a copy of its cluster to the original's feed.
  *
  * Once every node has been restarted, the cluster may be such a copy. It is refused if the original
- * answers at its addresses, or if another follower is still extending the feed. If it lacks the last
- * cut, it must also be at the recorded addresses, and have started after that cut, like a cluster that
- * was rolled back.
+ * answers at its addresses, if another follower is still extending the feed, or if it lacks the last
+ * cut although it was already running then.
+ *
+ * A cluster that is admitted at other addresses may still be a copy of one that is down. So its cuts
+ * list the former sites for a week. If one of them returns, it takes the feed back.
  */
 
 import { IDLE_FILE } from "../format/feed-names.js";
@@ -16,9 +18,16 @@ import {
   findOriginal,
   isElsewhere,
   ranBeside,
+  readSite,
   sharesRun,
 } from "../model/site.js";
-import { type CutRecord, type FeedStore, type IdleRecord, unlessDamaged } from "./feed-store.js";
+import {
+  type CutRecord,
+  type FeedStore,
+  type FormerSite,
+  type IdleRecord,
+  unlessDamaged,
+} from "./feed-store.js";
 
 /** How long a follower must be silent to count as stopped. */
 const QUIET = { intervals: 2.5, minMs: 2_500, maxMs: 15_000 };
@@ -27,6 +36,8 @@ const POLL_MS = 250;
 const SIGNS_OF_LIFE = 2;
 /** A node that has just started may still report the runs of the disk that it was copied from. */
 const SETTLED_MS = 10_000;
+/** After `keptMs`, a move is final, and a forgotten machine that starts again gains nothing. */
+const FORMER = { keptMs: 7 * 24 * 3_600_000, max: 4, probeEveryMs: 3_000 };
 
 interface SiteGuardDeps {
   readonly calls: ClusterCalls;
@@ -39,38 +50,114 @@ interface SiteGuardDeps {
 export class SiteGuard {
   /** The last cut of this process. It outranks those that a copy's follower has added since. */
   own: CutRecord | undefined;
+  /** Whether the last admission found that this cluster is taking the feed back. */
+  isReturning = false;
   readonly #deps: SiteGuardDeps;
+  /** By the monotonic clock. */
+  #probeDueMs = -Infinity;
+  /** The address at which a former site has answered. */
+  #returned: string | undefined;
 
   constructor(deps: SiteGuardDeps) {
     this.#deps = deps;
   }
 
-  /** Must precede the copying of changes. @throws BackupError if the cluster is a copy */
-  async admit(site: CurrentSite, last: CutRecord | undefined): Promise<void> {
-    const { calls, warn } = this.#deps;
-    const record = this.own ?? last;
-    const earlier = record && (await this.#siteOf(record, site));
-    if (record === undefined || earlier === undefined || isSettledIn(site, earlier)) return;
-    const hasMoved = isElsewhere(site, earlier);
-    const running = hasMoved ? await findOriginal(calls, site, earlier.addresses) : undefined;
-    if (running !== undefined) throw this.#refusal(`which is running at ${running}`);
-    if (hasMoved || earlier.runs.length > 0) await this.#awaitSilence(record);
-    if (!hasMoved) return;
-    await warn(
-      `the cluster was at ${earlier.addresses.join(", ")}, and is now at ${site.record.addresses.join(", ")}: if it is a copy and has not moved, stop this follower`,
-    );
+  /**
+   * Probes the former sites in the background, since an address that is gone may not even refuse.
+   * @throws BackupError if one has answered
+   */
+  watch(): void {
+    const { calls } = this.#deps;
+    if (this.#returned !== undefined) throw this.#yielding(this.#returned);
+    const addresses = this.#formerSites(this.own).flatMap((former) => former.addresses);
+    if (addresses.length === 0 || calls.clock.monotonicMs() < this.#probeDueMs) return;
+    this.#probeDueMs = Infinity;
+    void readSite(calls)
+      .then((site) => findOriginal(calls, site, addresses))
+      .catch(() => undefined)
+      .then((address) => {
+        this.#returned = address;
+        this.#probeDueMs = calls.clock.monotonicMs() + FORMER.probeEveryMs;
+      });
   }
 
-  /** For a cluster that lacks the last cut. @throws BackupError unless it was rolled back */
+  /**
+   * Must precede the copying of changes.
+   * @returns the former sites that the next cut records
+   * @throws BackupError if the cluster is a copy
+   */
+  async admit(site: CurrentSite, last: CutRecord | undefined): Promise<readonly FormerSite[]> {
+    const { calls, warn } = this.#deps;
+    const record = this.own ?? last;
+    const formers = this.#formerSites(record);
+    const hasWarned = this.isReturning;
+    this.isReturning = false;
+    this.#checkTakenBack(site, last);
+    const earlier = record && (await this.#siteOf(record, site));
+    if (record === undefined || earlier === undefined) return formers;
+    if (isSettledIn(site, earlier) && record === this.own) return formers;
+    const hasMoved = !isSettledIn(site, earlier) && isElsewhere(site, earlier);
+    const [was, now] = [earlier.addresses.join(", "), site.record.addresses.join(", ")];
+    const returned = this.#placeAmongFormer(site, record);
+    if (returned >= 0) {
+      this.isReturning = true;
+      if (!hasWarned)
+        await warn(
+          `the cluster is back at ${now}, and takes its backup back from the one at ${was}: moments in between restore that one's data`,
+        );
+      return formers.slice(0, returned);
+    }
+    const rivals = [...formers, ...(hasMoved ? [earlier] : [])].flatMap((one) => one.addresses);
+    const running = await findOriginal(calls, site, rivals);
+    if (running !== undefined) throw this.#refusal(`which is running at ${running}`);
+    if (isSettledIn(site, earlier)) return formers;
+    if (hasMoved || earlier.runs.length > 0) await this.#awaitSilence(record);
+    if (!hasMoved) return formers;
+    await warn(
+      `the cluster was at ${was}, and is now at ${now}: if it is a copy and has not moved, stop this follower`,
+    );
+    const isMixed = record.site === undefined || undefined;
+    const left = { addresses: earlier.addresses, leftMs: calls.wallMs(), isMixed };
+    return [...formers, left].slice(-FORMER.max);
+  }
+
+  /** For a cluster that lacks the last cut. @throws BackupError if it has run beside the original */
   async admitRollback(site: CurrentSite, last: CutRecord): Promise<void> {
     const record = this.own ?? last;
     const earlier = await this.#siteOf(record, site);
     if (earlier === undefined || sharesRun(site, earlier)) return;
-    if (isElsewhere(site, earlier))
-      throw this.#refusal(`which was at ${earlier.addresses[0]} with writes that this one lacks`);
+    if (this.#placeAmongFormer(site, record) >= 0) return;
     if (ranBeside(site, earlier, this.#deps.calls.wallMs() - record.cut.timeMs))
       throw this.#refusal("which has run beside this one");
     if (earlier.runs.length === 0) await this.#awaitSilence(record);
+  }
+
+  #formerSites(record: CutRecord | undefined): readonly FormerSite[] {
+    const sinceMs = this.#deps.calls.wallMs() - FORMER.keptMs;
+    return record?.formerSites?.filter(({ leftMs }) => leftMs > sinceMs) ?? [];
+  }
+
+  /** @returns -1 unless the cluster is at a former site of the cut, instead of at its own */
+  #placeAmongFormer(site: CurrentSite, record: CutRecord): number {
+    if (record.site === undefined || !isElsewhere(site, record.site)) return -1;
+    return this.#formerSites(record).findIndex((former) => isAt(site.addresses, former));
+  }
+
+  /** A former site that cannot be reached from here shows by its cuts that it has returned. */
+  #checkTakenBack(site: CurrentSite, last: CutRecord | undefined): void {
+    const { own } = this;
+    if (own === undefined || last?.site === undefined || last.writer.id === own.writer.id) return;
+    if (last.cut.sequence < own.cut.sequence || !isElsewhere(site, last.site)) return;
+    const { addresses } = last.site;
+    if (this.#formerSites(own).some((former) => isAt(addresses, former)))
+      throw this.#yielding(addresses.join(", "));
+  }
+
+  #yielding(address: string): BackupError {
+    const { location } = this.#deps.store.storage;
+    return mismatch(
+      `${location} is the backup of another copy of this cluster, which is running again at ${address}: use another target, or stop that copy if it is outdated`,
+    );
   }
 
   /** Releases up to 0.3.0 recorded only a mixture of the nodes' and the follower's endpoints. */
@@ -113,6 +200,11 @@ export class SiteGuard {
       `${location} is the backup of another copy of this cluster, ${evidence}: use another target`,
     );
   }
+}
+
+function isAt(addresses: readonly string[], former: FormerSite): boolean {
+  const { length: kept } = former.addresses.filter((address) => addresses.includes(address));
+  return former.isMixed ? kept > 0 : 2 * kept > former.addresses.length;
 }
 
 function isSettledIn(site: CurrentSite, earlier: BackupSite): boolean {

@@ -6,6 +6,9 @@ import type { CutRecord, FeedStore } from "./feed-store.js";
 
 /** A cut may be this much later than its interval without counting as a pause. */
 export const MAX_LAG_MS = 5_000;
+/** The same if the follower was frozen, and if it kept asking a cluster that was being restarted. */
+export const STALL_MS = 2_000;
+export const RESTART_MS = 15_000;
 
 export const HALF_RESTORED =
   "a restore into the original cluster was unfinished at this moment, so it may have only a part of the keys";
@@ -18,9 +21,10 @@ export function isoOf(timeMs: number): string {
  * Whether keys changed during a pause before this cut, at times that nobody recorded. A delta omits
  * the keys of a keyspace that was dropped.
  */
-export function endsPause({ cut, previous, hasOtherKeyspaces }: CutRecord): boolean {
+export function endsPause(record: CutRecord): boolean {
+  const { cut, previous, hasOtherKeyspaces, maxLagMs = MAX_LAG_MS } = record;
   const silentMs = cut.timeMs - (previous?.throughMs ?? cut.timeMs);
-  return (cut.changes > 0 || hasOtherKeyspaces === true) && silentMs > cut.intervalMs + MAX_LAG_MS;
+  return (cut.changes > 0 || hasOtherKeyspaces === true) && silentMs > cut.intervalMs + maxLagMs;
 }
 
 /** The last cut up to this one that may end a pause. Release 0.2.0 recorded only restarts. */

@@ -6,6 +6,7 @@ import { MANIFEST_FILE } from "../format/sources.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isStorageOutage, mismatch } from "../model/errors.js";
 import { type BackupManifest, type BackupPlan, parseManifest } from "../model/manifest.js";
+import type { BackupOptions } from "../model/options.js";
 import {
   type CurrentSite,
   findOriginal,
@@ -16,6 +17,20 @@ import {
 } from "../model/site.js";
 import { listNames, readObject } from "../model/storage.js";
 import { isUrl, openStorage } from "../storage/open-storage.js";
+
+interface Related {
+  readonly base: BackupManifest | undefined;
+  /** The other backups of the series. */
+  readonly others: readonly BackupManifest[];
+  readonly options: BackupOptions;
+}
+
+interface Rival {
+  readonly why: string;
+  readonly isElsewhere: boolean;
+  /** Set if nothing shows that both ran at once. This cluster may have replaced it, from older disks. */
+  readonly mayBeGone?: true;
+}
 
 /** The finished backups of a series, if the new backup is being written into it. */
 export async function readSeries(
@@ -47,8 +62,7 @@ export async function readSeries(
 export async function checkOrigin(
   calls: ClusterCalls,
   pins: readonly (ShardPin | undefined)[],
-  base: BackupManifest | undefined,
-  series: readonly BackupManifest[],
+  { base, others: series, options }: Related,
 ): Promise<Pick<BackupPlan, "site" | "foreign">> {
   const site = await readSite(calls);
   const [ofBase] = await findRivals(calls, site, pins, base ? [base] : []);
@@ -65,11 +79,15 @@ export async function checkOrigin(
     ({ site: other }) =>
       other === undefined || !(sharesRun(site, other) || (isDistinct && !isElsewhere(site, other))),
   );
-  if (foreign.length < all.length)
-    return { site: site.record, foreign: foreign.map(({ id }) => id) };
-  throw mismatch(
-    `the directory has the backups of another copy of this cluster, ${rivals[0]?.why}: use another directory`,
+  const result = { site: site.record, foreign: foreign.map(({ id }) => id) };
+  if (foreign.length < all.length) return result;
+  const proven = rivals.find(({ mayBeGone }) => !mayBeGone);
+  const found = `the directory has the backups of another copy of this cluster, ${(proven ?? rivals[0])?.why}`;
+  if (proven !== undefined) throw mismatch(`${found}: use another directory`);
+  await options.onWarning?.(
+    `${found}: unless this cluster replaces that one, use another directory`,
   );
+  return result;
 }
 
 /** The evidence that some of the backups came from a cluster that this one does not continue. */
@@ -78,8 +96,8 @@ async function findRivals(
   site: CurrentSite,
   pins: readonly (ShardPin | undefined)[],
   backups: readonly BackupManifest[],
-): Promise<{ why: string; isElsewhere: boolean }[]> {
-  const rivals: { why: string; isElsewhere: boolean }[] = [];
+): Promise<Rival[]> {
+  const rivals: Rival[] = [];
   const addresses = new Set<string>();
   for (const { site: other, startedAt, shards } of backups) {
     if (other === undefined || sharesRun(site, other)) continue;
@@ -87,9 +105,11 @@ async function findRivals(
     const isAhead = shards.some(({ shard, revision }) => revision > (pins[shard]?.revision ?? -1));
     if (ranBeside(site, other, calls.wallMs() - Date.parse(startedAt)))
       rivals.push({ why: `which ran beside this one at ${startedAt}`, isElsewhere: hasMoved });
-    else if (hasMoved && isAhead)
-      rivals.push({ why: `which had later writes at ${other.addresses[0]}`, isElsewhere: true });
-    else if (hasMoved) for (const address of other.addresses) addresses.add(address);
+    else if (hasMoved) {
+      const why = `which had later writes at ${other.addresses[0]}`;
+      if (isAhead) rivals.push({ why, isElsewhere: true, mayBeGone: true });
+      for (const address of other.addresses) addresses.add(address);
+    }
   }
   const running = await findOriginal(calls, site, [...addresses]);
   if (running !== undefined)

@@ -140,7 +140,7 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
       await warnOfRestore(job, all);
       const level = base === undefined ? 0 : base.level + 1;
       plan = { id: backupId, ...wanted, level, startedAt, keyspaces, ...(series && { series }) };
-      if (!stale) plan = { ...plan, ...(await checkOrigin(calls, pins.all, base, job.others)) };
+      if (!stale) plan = { ...plan, ...(await checkOrigin(calls, pins.all, job)) };
       const rescue = stale ? await checkPins(calls, plan, pins.all) : undefined;
       pins.prefer(rescue?.pins ?? []);
       const settings = await readSettings(calls, plan, options.access ?? isEverything(selection));

@@ -3,6 +3,7 @@
 import { reasonOf, waitFor } from "@titan/platform";
 import type { ReportBackupRequest } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import { hasCode, isBackupError, kindOf } from "../model/errors.js";
 import type { FollowProgress } from "../model/feed-options.js";
 
 type FeedReport = NonNullable<ReportBackupRequest["feed"]>;
@@ -80,6 +81,34 @@ export async function reportFailure(
   await send(calls, {
     feed: { ...statusOf(calls, saved), problem: reasonOf(error), failed: true },
   });
+}
+
+/**
+ * Says why a follower is exiting before its first cut. A mistyped target leaves no record.
+ * @param hasRun whether this machine has used the target, which a rebuilt cluster does not know
+ */
+export async function reportFailedStart(
+  calls: ClusterCalls,
+  location: string,
+  hasRun: boolean,
+  error: unknown,
+): Promise<void> {
+  if (!isBackupError(error)) return;
+  const target = location.slice(-MAX_TARGET_LENGTH);
+  const status = await calls.read("getStatus", {}, { timeoutMs: TIMEOUT_MS }).catch(() => {});
+  const before = status?.cluster?.backups?.continuous.find((feed) => feed.target === target);
+  if (status === undefined || (before === undefined && !hasRun)) return;
+  // The report of a follower that has lost to another one would replace the winner's.
+  if (hasCode(error, "BACKUP_NOT_EMPTY") && !before?.silent) return;
+  // Below feature level 9, a record has no id and keeps no reason, so this would pass for a sign of life.
+  if (before !== undefined && before.id === undefined && !before.failed) return;
+  // The recorded lag grows only during a silence, which frequent restarts must not prevent.
+  const isKnown =
+    before?.failed && kindOf(reasonOf(error)).startsWith(kindOf(before.problem ?? ""));
+  if (isKnown && !before.silent) return;
+  const { lagMs = 0, gaps = 0, lastGapAgeMs } = before ?? {};
+  const lastGapMs = lastGapAgeMs === undefined ? undefined : calls.wallMs() - lastGapAgeMs;
+  await reportFailure(calls, { location, lagMs, gaps, lastGapMs }, error);
 }
 
 function statusOf(calls: ClusterCalls, { location, lagMs, gaps, lastGapMs }: Saved): FeedReport {

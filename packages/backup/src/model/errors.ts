@@ -123,3 +123,8 @@ export async function io<Result>(action: string, work: () => Promise<Result>): P
     throw code === "EACCES" && process.platform !== "win32" ? denial(error) : error;
   }
 }
+
+/** Leaves out the numbers and random names that differ from one attempt to the next. */
+export function kindOf(reason: string): string {
+  return reason.replaceAll(/[\w-]*\d[\w-]*/g, "");
+}

@@ -21,7 +21,7 @@ const calls = {
 async function replace(name: string, idleMs: number, more: object, options: RestoreOptions) {
   const startedAt = new Date(CUT_MS).toISOString();
   const manifest = { startedAt, keyspaces, selection: { prefix: "" }, missingShards: [], ...more };
-  const cut = { timeMs: CUT_MS, revisions: [] };
+  const cut = { timeMs: CUT_MS, intervalMs: 1_000, revisions: [] };
   const times = { asOfMs: CUT_MS, throughMs: CUT_MS + idleMs };
   const plan = { cut, ...times, catalog: { keyspaces }, base: { manifest }, damage: [] };
   const feed = {
@@ -33,7 +33,7 @@ async function replace(name: string, idleMs: number, more: object, options: Rest
 }
 
 test.each([
-  ["shop", 0, {}, "the follower took no cut"],
+  ["shop", 0, {}, "the follower took no cut.* 60 s older than requested"],
   ["carts", 60_000, {}, "60 s before the requested time"],
   ["carts", 60_000, { incomplete: ["carts"] }, "may lack acknowledged writes"],
 ])("a replace of %s that would undo too much needs force", async (name, idleMs, more, reason) => {

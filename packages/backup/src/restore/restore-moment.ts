@@ -7,7 +7,7 @@ import { sleep, throwIfAborted } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
 import type { Planner } from "../continuous/planner.js";
-import { HALF_RESTORED, isoOf, MAX_LAG_MS } from "../continuous/timeline.js";
+import { HALF_RESTORED, isoOf, MAX_LAG_MS, STALL_MS } from "../continuous/timeline.js";
 import type { DeltaPage, FeedPlan } from "../continuous/types.js";
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import type { Chain, Page } from "../format/verify.js";
@@ -79,7 +79,7 @@ async function momentSource(
   const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
   // Before level 8, quorum writes cause no cuts, so the cut's time would understate a copy's age.
   const askedMs = atMs ?? plan.throughMs;
-  const lags = lagWarnings(plan, askedMs);
+  const lags = lagWarnings(plan, askedMs, MAX_LAG_MS);
   const quorumMs = quorumThroughMs(plan);
   // If the deltas have all quorum writes since the base, they have all of a newer keyspace.
   const hasChanges = cut.quorum !== undefined && !needsQuorumBase(cut, plan.base);
@@ -99,7 +99,7 @@ async function momentSource(
     warnings: [
       ...fallbacks,
       ...(catalog.isRestoring ? [HALF_RESTORED] : []),
-      ...lags,
+      ...lagWarnings(plan, askedMs, Math.min(MAX_LAG_MS, cut.intervalMs + STALL_MS)),
       ...clockWarnings(plan, atMs ?? Infinity),
       ...copies,
     ],
@@ -139,11 +139,12 @@ async function awaitMoment(calls: ClusterCalls, feed: Feed, atMs: number): Promi
   }
 }
 
-function lagWarnings({ throughMs }: FeedPlan, atMs: number): string[] {
-  if (atMs - throughMs <= MAX_LAG_MS) return [];
+function lagWarnings({ throughMs }: FeedPlan, atMs: number, toleratedMs: number): string[] {
+  if (atMs - throughMs <= toleratedMs) return [];
   const [from, to] = [isoOf(throughMs), isoOf(atMs)];
+  const seconds = Math.round((atMs - throughMs) / 1000);
   return [
-    `the follower took no cut from ${from} to ${to}, so writes of that time are not restored`,
+    `the follower took no cut from ${from} to ${to}, so writes of that time are not restored, and the state is ${seconds} s older than requested`,
   ];
 }
 

@@ -1,5 +1,7 @@
 /** A cluster that runs on copies of another's disks is given the original's continuous backup. */
 import { expect, test } from "vitest";
+import { permanent } from "../../../backup/src/model/errors.js";
+import { BackupError } from "../../src/backup/index.js";
 import { Rig } from "./rig.js";
 
 async function followed() {
@@ -37,23 +39,23 @@ test.each([
   expect(await rig.restored("latest")).toEqual(rig.state());
 });
 
-test.each([
-  ["staging:7420", "with writes that this one lacks"],
-  ["primary:7420", "has run beside this one"],
-])("a copy at %s is refused while the original's follower is down", async (address, evidence) => {
-  const { rig, follower } = await followed();
-  const copy = copyOf(rig, address);
-  await rig.busy(8);
-  await follower.stop();
-  const before = new Map(rig.objects);
-  const stray = copy.follow();
-  await rig.busy(1);
-  expect(stray.error).toMatchObject({
-    code: "BACKUP_MISMATCH",
-    message: expect.stringContaining(evidence),
-  });
-  expect(rig.objects).toEqual(before);
-});
+test.each(["staging:7420", "primary:7420"])(
+  "a copy at %s is refused while the original's follower is down",
+  async (address) => {
+    const { rig, follower } = await followed();
+    const copy = copyOf(rig, address);
+    await rig.busy(8);
+    await follower.stop();
+    const before = new Map(rig.objects);
+    const stray = copy.follow();
+    await rig.busy(1);
+    expect(stray.error).toMatchObject({
+      code: "BACKUP_MISMATCH",
+      message: expect.stringContaining("has run beside this one"),
+    });
+    expect(rig.objects).toEqual(before);
+  },
+);
 
 test("a cluster that has moved continues without a gap", async () => {
   const { rig, follower } = await followed();
@@ -66,15 +68,87 @@ test("a cluster that has moved continues without a gap", async () => {
   expect(await rig.restored("latest")).toEqual(moved.state());
 });
 
-test("a cluster that is restarted from older disks at its addresses continues after a gap", async () => {
+test.each(["primary:7420", "elsewhere:7420"])(
+  "a cluster that is restarted from older disks at %s continues after a gap",
+  async (address) => {
+    const { rig, follower } = await followed();
+    const older = copyOf(rig, address);
+    await rig.busy(8);
+    await follower.stop();
+    older.startedMs = rig.nowMs;
+    await rig.clock.advanceAsync(60_000);
+    const next = older.follow();
+    await older.busy(3);
+    expect(next.progress).toMatchObject({ gaps: 1, isRestorable: true });
+    expect(await rig.restored("latest")).toEqual(older.state());
+  },
+);
+
+/** The original and its follower are down, and a copy is taken for a move. */
+async function displaced() {
   const { rig, follower } = await followed();
-  const older = copyOf(rig);
-  await rig.busy(8);
   await follower.stop();
-  older.startedMs = rig.nowMs;
-  await rig.clock.advanceAsync(60_000);
-  const next = older.follow();
-  await older.busy(3);
-  expect(next.progress).toMatchObject({ gaps: 1, isRestorable: true });
-  expect(await rig.restored("latest")).toEqual(older.state());
+  const copy = copyOf(rig, "staging:7420");
+  const stray = copy.follow();
+  await copy.busy(10);
+  Object.assign(rig, { startedMs: rig.nowMs, era: 2 });
+  return { rig, copy, stray };
+}
+
+test("the follower of a copy exits when the original answers, also after a restart", async () => {
+  const { copy, stray } = await displaced();
+  copy.reachable.add("primary:7420");
+  await copy.clock.advanceAsync(6_000);
+  expect(String(stray.error)).toContain("running again at primary:7420");
+  const again = copy.follow();
+  await copy.busy(1);
+  expect(String(again.error)).toContain("running at primary:7420");
+  expect(copy.reports.at(-1)).toMatchObject({ failed: true });
 });
+
+test("the original takes its backup back from a copy that cannot reach it", async () => {
+  const { rig, copy, stray } = await displaced();
+  rig.reachable.add("staging:7420");
+  await copy.busy(8);
+  await rig.clock.advanceAsync(500);
+  const follower = rig.follow();
+  await rig.busy(8);
+  expect(String(stray.error)).toContain("running again at primary:7420");
+  expect([follower.error, follower.progress?.isRestorable]).toEqual([undefined, true]);
+  expect(await rig.restored("latest")).toEqual(rig.state());
+});
+
+test("a move is final after a week", async () => {
+  const { rig, copy, stray } = await displaced();
+  await stray.stop();
+  await rig.clock.advanceAsync(7 * 24 * 3_600_000);
+  copy.reachable.add("primary:7420");
+  const next = copy.follow();
+  await copy.busy(6);
+  expect([next.error, next.progress?.isRestorable]).toEqual([undefined, true]);
+});
+
+test("a follower that loses to a running one reports no failure", async () => {
+  const { rig } = await followed();
+  const second = rig.follow();
+  await rig.busy(10);
+  expect(second.error).toMatchObject({ code: "BACKUP_NOT_EMPTY" });
+  expect(rig.reports.filter(({ failed }) => failed)).toEqual([]);
+});
+
+test.each([true, false])(
+  "a failed start is reported once if the target is known: %s",
+  async (isKnown) => {
+    const { rig, follower } = await followed();
+    await follower.stop();
+    if (!isKnown) rig.reports.length = 0;
+    rig.onStorage = () => Promise.reject(permanent(new BackupError("BACKUP_IO", "wrong secret")));
+    for (let start = 0; start < 2; start += 1) {
+      const next = rig.follow();
+      await rig.busy(1);
+      expect(next.error).toMatchObject({ code: "BACKUP_IO" });
+    }
+    const problems = rig.reports.flatMap(({ failed, problem }) => (failed ? [problem] : []));
+    expect(problems).toEqual(isKnown ? [expect.stringContaining("wrong secret")] : []);
+  },
+);

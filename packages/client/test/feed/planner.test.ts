@@ -250,3 +250,25 @@ test.each([
   await rig.follow().stop();
   expect((await verifyFeed(rig.storage)).intervals).toHaveLength(count);
 });
+
+test.each([
+  ["the follower is frozen", 4, 1],
+  ["the cluster is unavailable", 4, 0],
+  ["the cluster is unavailable", 9, 1],
+  ["the cluster restarts", 9, 0],
+  ["the cluster restarts", 20, 1],
+])("if %s for %i s, there are %i gaps", async (what, seconds, gaps) => {
+  const { rig, follower } = await started();
+  await rig.busy(2);
+  rig.put("order", "1");
+  if (what === "the follower is frozen") rig.clock.stall(seconds * 1_000);
+  else {
+    const back = new Promise<void>((resolve) => rig.clock.schedule(seconds * 1_000, resolve));
+    rig.onCall = () => back;
+    if (what === "the cluster restarts") rig.startedMs = rig.nowMs + seconds * 1_000;
+    await rig.clock.advanceAsync(seconds * 1_000);
+  }
+  await rig.busy(3);
+  const { intervals } = await verifyFeed(rig.storage);
+  expect([follower.progress?.gaps, intervals.length - 1]).toEqual([gaps, gaps]);
+});

@@ -37,6 +37,8 @@ export class Rig {
   onCall: ((method: string) => unknown) | undefined;
   clusterId = "cluster-1";
   address = "primary:7420";
+  /** The addresses at which other copies of the cluster answer. */
+  readonly reachable = new Set<string>();
   /** When the node started. */
   startedMs = this.clock.wallMs();
   /** The history has the changes after this revision. */
@@ -138,7 +140,9 @@ export class Rig {
           wallMs: this.nowMs,
         },
       }),
-      getStatus: () => ({}),
+      getStatus: () => ({
+        cluster: { nodes: [], backups: { continuous: this.reports.slice(-1) } },
+      }),
       listQuotas: () => ({ quotas: [] }),
       exportAccess: () => ({ rules: new Uint8Array(0) }),
       renewPins: () => ({ pins: [] }),
@@ -178,10 +182,16 @@ export class Rig {
       return { answer: handlers[method]?.(request) ?? {} };
     };
     const random = { nextInt: () => (this.#draws += 1) };
+    const connect = async ({ host, port }: { host: string; port: number }) => ({
+      call: async () => ({ isMember: this.reachable.has(`${host}:${port}`) }),
+      close: () => {},
+    });
     const caller = {
       context: { clock: this.clock, random },
       options: { endpoints: [] },
-      ports: { transport: {} },
+      ports: {
+        transport: { withoutToken: () => (this.reachable.size > 0 ? { connect } : undefined) },
+      },
       call,
     };
     return { shared: { caller } } as unknown as BackupClient;
