@@ -110,19 +110,34 @@ describe.each(
 
   test("a write from a transaction's callback follows an earlier one", async () => {
     const rows = await open("independent");
-    const put = rows.put({ id: 1, slug: "a", n: 0 });
-    await view().transaction(() => rows.delete(1, { independent: true }));
-    await put;
-    expect(await rows.get(1)).toBeUndefined();
+    const outer = view().transaction(async () => {
+      await Promise.resolve();
+      await rows.delete(99, { independent: true });
+    });
+    await Promise.all([outer, ...range(100).map((id) => rows.put({ id, slug: `${id}`, n: 0 }))]);
+    expect(await rows.get(99)).toBeUndefined();
+  });
+
+  test("a unique value passes to another record without an await in between", async () => {
+    const rows = await open("handover");
+    await rows.putMany(range(40).map((id) => ({ id, slug: `${id}`, n: 0 })));
+    await Promise.all(
+      range(40).flatMap((id) => [
+        rows.delete(id),
+        rows.insert({ id: 100 + id, slug: `${id}`, n: 0 }),
+      ]),
+    );
+    expect((await rows.by.slug.get("7"))?.id).toBe(107);
   });
 
   test("an update's function can write its own record independently", async () => {
     const rows = await open("inner");
     let runs = 0;
-    const result = await rows.update(1, async (old) => {
+    const change = async (old?: Row) => {
       if (++runs === 1) await rows.put({ id: 1, slug: "a", n: 10 }, { independent: true });
       return { id: 1, slug: "a", n: (old?.n ?? 0) + 1 };
-    });
+    };
+    const result = await view().transaction(() => rows.update(1, change, { independent: true }));
     expect(result?.n).toBe(11);
   });
 });

@@ -17,7 +17,7 @@ export const MAX_WAITING_CALLS: number = 2 ** 20;
 /** While calls wait, the running ones are inspected at this interval. */
 const TICK_MS = 10;
 /** A call is parked after so many idle ticks, by the kind of its deadline. */
-const IDLE_TICKS = { default: 10, own: 2 };
+const IDLE_TICKS = { default: 25, own: 2, most: 100 };
 /** Each parked call admits two more, since those are probably idle too. This bounds one such wave. */
 const MAX_WAVE = 1_024;
 /** Calls that need no I/O are admitted for this long before timers and sockets get their turn. */
@@ -40,8 +40,8 @@ export interface AdmissionOptions {
   readonly timeoutMs: number;
   /** The limit starts at `first`. It rises while calls finish quickly, and falls otherwise. */
   readonly slots: Readonly<Record<"first" | "least" | "most", number>>;
-  /** Whether calls can finish without returning to the event loop. */
-  readonly isLocal?: boolean | undefined;
+  /** Given where calls can finish without returning to the event loop. */
+  readonly turnOfEventLoop?: (() => Promise<void>) | undefined;
 }
 
 export interface Applicant {
@@ -71,15 +71,15 @@ export class Ticket {
 }
 
 /** A first-in, first-out set. One iterator serves all calls, as a new one would pass all removed items. */
-class Line {
-  readonly tickets = new Set<Ticket>();
-  #cursor: Iterator<Ticket, undefined> | undefined;
+export class Line<Item> {
+  readonly items = new Set<Item>();
+  #cursor: Iterator<Item, undefined> | undefined;
 
-  shift(): Ticket | undefined {
-    if (this.tickets.size === 0) return undefined;
-    this.#cursor ??= this.tickets.values();
-    const first = this.#cursor.next().value as Ticket;
-    this.tickets.delete(first);
+  shift(): Item | undefined {
+    if (this.items.size === 0) return undefined;
+    this.#cursor ??= this.items.values();
+    const first = this.#cursor.next().value as Item;
+    this.items.delete(first);
     return first;
   }
 }
@@ -87,8 +87,8 @@ class Line {
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #running = new ChurnSet<Ticket>();
-  readonly #returning = new Line();
-  readonly #queued = new Line();
+  readonly #returning = new Line<Ticket>();
+  readonly #queued = new Line<Ticket>();
   #limit: number;
   /** The slots of the running calls. */
   #load = 0;
@@ -98,10 +98,14 @@ export class Admission {
   #oldestFinished = Number.POSITIVE_INFINITY;
   #quietMs = 0;
   #tickedMs = 0;
+  /** It exceeds the gaps between finished calls, which show how slow a shared resource is. */
+  #idleTicks = IDLE_TICKS.default;
+  /** Undefined while timers and sockets have their turn. */
+  #sliceEndMs: number | undefined = 0;
   #cancelTick: (() => void) | undefined;
-  /** The time of the last call that was queued, until the program yields. */
+  /** The time of the last call of a burst, until the program yields. */
   #arrivedMs: number | undefined;
-  /** The total time that the program has spent queueing calls, during which none could proceed. */
+  /** The total time that the program has spent making the calls of bursts, during which none could proceed. */
   blockedMs = 0;
   /** The number of the last call that had to wait. */
   lastQueued = 0;
@@ -116,7 +120,7 @@ export class Admission {
   }
 
   get waiting(): number {
-    return this.#queued.tickets.size + this.#returning.tickets.size;
+    return this.#queued.items.size + this.#returning.items.size;
   }
 
   /**
@@ -125,13 +129,15 @@ export class Admission {
    */
   enter(applicant: Applicant, nowMs: number, isAwaited = false): Ticket {
     const ticket = new Ticket(applicant, ++this.#issued, nowMs);
+    if (this.#load >= this.#options.slots.least || this.waiting > 0) {
+      if (this.#arrivedMs === undefined) void Promise.resolve().then(this.#onYield);
+      else this.blockedMs += nowMs - this.#arrivedMs;
+      this.#arrivedMs = nowMs;
+    }
     if (isAwaited || this.#isFree) {
       this.#run(ticket, nowMs);
       return ticket;
     }
-    if (this.#arrivedMs === undefined) void Promise.resolve().then(this.#onYield);
-    else this.blockedMs += nowMs - this.#arrivedMs;
-    this.#arrivedMs = nowMs;
     this.lastQueued = ticket.number;
     this.#join(this.#queued, ticket, nowMs);
     return ticket;
@@ -157,14 +163,16 @@ export class Admission {
     if (state === "ended") return;
     ticket.state = "ended";
     if (state === "running") this.#stop(ticket);
-    if (state === "queued") this.#queued.tickets.delete(ticket);
-    else if (state === "returning") this.#returning.tickets.delete(ticket);
+    if (state === "queued") this.#queued.items.delete(ticket);
+    else if (state === "returning") this.#returning.items.delete(ticket);
     else this.#finished(ticket, state === "running", error);
     if (this.#cancelTick !== undefined) this.#admit();
     else if (this.#running.size === 0) this.#reset();
   }
 
   noteProgress(nowMs: number): void {
+    const gapTicks = Math.min(Math.ceil((2 * this.#quietMs) / TICK_MS), IDLE_TICKS.most);
+    this.#idleTicks = Math.max(this.#idleTicks, gapTicks);
     this.movedMs = nowMs;
     this.#quietMs = 0;
   }
@@ -177,7 +185,7 @@ export class Admission {
     const { clock, timeoutMs, slots } = this.#options;
     const nowMs = clock.monotonicMs();
     const tookMs = nowMs - ticket.sinceMs;
-    const isFailure = showsNoProgress(error);
+    const isFailure = error !== undefined && NO_PROGRESS.includes(classifyError(error).kind);
     this.failure = isFailure ? error : undefined;
     if (!isFailure) {
       this.noteProgress(nowMs);
@@ -195,6 +203,8 @@ export class Admission {
   /** The next burst may have much slower calls. */
   #reset(): void {
     this.#limit = this.#options.slots.first;
+    this.#idleTicks = IDLE_TICKS.default;
+    this.#quietMs = 0;
     this.#fastestMs = Number.POSITIVE_INFINITY;
   }
 
@@ -211,16 +221,22 @@ export class Admission {
     this.#load -= ticket.applicant.weight ?? 1;
   }
 
-  #join(line: Line, ticket: Ticket, nowMs: number): void {
-    line.tickets.add(ticket);
+  #join(line: Line<Ticket>, ticket: Ticket, nowMs: number): void {
+    line.items.add(ticket);
     if (this.#cancelTick !== undefined) return;
     this.#quietMs = 0;
+    this.#sliceEndMs = nowMs + SLICE_MS;
     this.#scheduleTick(nowMs);
   }
 
   #admit(wave = 0): void {
     const nowMs = this.#options.clock.monotonicMs();
-    const isSliceOver = this.#options.isLocal === true && nowMs - this.#tickedMs > SLICE_MS;
+    const { turnOfEventLoop } = this.#options;
+    if (turnOfEventLoop !== undefined && nowMs > (this.#sliceEndMs ?? nowMs)) {
+      this.#sliceEndMs = undefined;
+      void turnOfEventLoop().then(this.#onTurn);
+    }
+    const isSliceOver = this.#sliceEndMs === undefined;
     const limit = isSliceOver ? 0 : Math.max(this.#limit, wave);
     while (this.#load < limit) {
       const ticket = this.#returning.shift() ?? this.#queued.shift();
@@ -239,6 +255,11 @@ export class Admission {
     this.#cancelTick = this.#options.clock.schedule(TICK_MS, this.#tick, true);
   }
 
+  readonly #onTurn = (): void => {
+    this.#sliceEndMs = this.#options.clock.monotonicMs() + SLICE_MS;
+    this.#admit();
+  };
+
   readonly #onYield = (): void => {
     this.#arrivedMs = undefined;
   };
@@ -249,8 +270,9 @@ export class Admission {
     this.#quietMs += Math.min(nowMs - this.#tickedMs, LONGEST_TICK_MS);
     const parked = this.#running.values().filter((ticket) => this.#inspect(ticket, nowMs));
     this.#scheduleTick(nowMs);
+    this.#sliceEndMs = nowMs + SLICE_MS;
     if (this.#quietMs >= timeoutMs) {
-      for (const { sinceMs, applicant, state } of this.#queued.tickets) {
+      for (const { sinceMs, applicant, state } of this.#queued.items) {
         if (nowMs - sinceMs < timeoutMs) break;
         if (state === "queued") applicant.onStall();
       }
@@ -264,7 +286,7 @@ export class Admission {
     const { isIdle, ownTimeoutMs } = ticket.applicant;
     const isInLine = ownTimeoutMs === undefined && this.#oldestFinished < ticket.number;
     ticket.idleTicks = isIdle && !isInLine ? ticket.idleTicks + 1 : 0;
-    const isParked = ticket.idleTicks >= IDLE_TICKS[ownTimeoutMs === undefined ? "default" : "own"];
+    const isParked = ticket.idleTicks >= (ownTimeoutMs ? IDLE_TICKS.own : this.#idleTicks);
     const stuckMs = Math.min(this.#quietMs, nowMs - ticket.sinceMs);
     const isLong = (ownTimeoutMs ?? 0) > timeoutMs && stuckMs >= LONG_SHARE * timeoutMs;
     if (!isParked && !isLong) return false;
@@ -272,8 +294,4 @@ export class Admission {
     this.#stop(ticket);
     return isParked;
   }
-}
-
-export function showsNoProgress(error: unknown): boolean {
-  return error !== undefined && NO_PROGRESS.includes(classifyError(error).kind);
 }

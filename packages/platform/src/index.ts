@@ -28,7 +28,7 @@ export { isRecord } from "./is-record.js";
 export { withLineFeeds } from "./line-ends.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export {
-  enclosingAttempt,
+  enclosingAttempts,
   endOfCallback,
   isInsideCallback,
   outsideTransactions,

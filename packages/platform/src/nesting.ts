@@ -71,12 +71,14 @@ function enclosingRun(owner: object): Run | undefined {
   return runs > 0 ? ancestors.getStore()?.find((one) => one.owner === owner) : undefined;
 }
 
-/** The attempt of the outermost callback of `owner` that the current code descends from. */
-export function enclosingAttempt(owner: object): object | undefined {
-  return enclosingRun(owner)?.attempt;
+/** The attempts of the callbacks of `owner` that the current code descends from. */
+export function enclosingAttempts(owner: object): unknown[] {
+  return (ancestors.getStore() ?? [])
+    .filter((run) => run.owner === owner)
+    .map((run) => run.attempt);
 }
 
-/** The end of that callback. */
+/** The end of the outermost of those callbacks, if there is one. */
 export function endOfCallback(owner: object): Promise<void> | undefined {
   const run = enclosingRun(owner);
   if (run !== undefined) run.ended ??= new Promise((resolve) => (run.onEnd = resolve));

@@ -86,7 +86,7 @@ test("callbacks that hang do not delay the others for long", async () => {
   const hung = times(300, () => db.transaction(never).catch(({ code }) => code));
   const startMs = clock.monotonicMs();
   await finish(db.transaction((tx) => tx.put("k", 1)));
-  expect(clock.monotonicMs() - startMs).toBeLessThan(500);
+  expect(clock.monotonicMs() - startMs).toBeLessThan(1_000);
   expect(new Set(await finish(hung, 100))).toEqual(new Set(["BITCASK_TIMEOUT"]));
 });
 
@@ -164,6 +164,22 @@ test("a write outlasts a slow or hung write of its record, but not a series of h
   const startMs = clock.monotonicMs();
   expect((await finish(times(10, hung), 100)).at(-1)).toContain("earlier writes of its record");
   expect(clock.monotonicMs() - startMs).toBeLessThan(11_000);
+});
+
+test("writes that their callers end do not fail the rest of a record's queue", async () => {
+  const { db, sleep, finish } = await open();
+  const slow = (index: number) =>
+    index === 6 || index === 7
+      ? writeRecord(db, [never], 1_000 * index + 500).catch(() => {})
+      : writeRecord(db, [() => sleep(1_000)]);
+  await finish(times(12, slow), 100);
+});
+
+test("callbacks that share a pool of slow connections are not all started", async () => {
+  const { db, sleep, finish } = await open();
+  const pool = Array.from({ length: 10 }, () => Promise.resolve());
+  const use = (at: number) => (pool[at] = pool[at]!.then(() => sleep(200)));
+  await finish(times(600, (index) => db.transaction(() => use(index % 10))));
 });
 
 test("the steps of a large write do not queue behind the calls that wait for it", async () => {

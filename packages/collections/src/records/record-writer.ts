@@ -1,7 +1,8 @@
 /** Runs the transactions that write records, in the order of the calls. */
 import { classifyError, EXPECT, type RecordWrite } from "@titan/kv-common";
+import { ChurnMap } from "@titan/platform";
 import type { RecordOptions } from "../model/api.js";
-import { CollectionError, messageOf } from "../model/errors.js";
+import { CollectionError, isCollectionError, messageOf } from "../model/errors.js";
 import type { Context, TextTransaction } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
 import type { Scope } from "./scopes.js";
@@ -14,6 +15,12 @@ export class RecordWriter {
   readonly #scope: Scope;
   /** Whether the last step of a `putMany` had only new records, as in a first load. */
   #isLoading = false;
+  /** The last unfinished call on each record, among those that write one record. */
+  readonly #pending = new ChurnMap<
+    string,
+    { readonly number: number; readonly end: Promise<unknown> }
+  >();
+  #calls = 0;
 
   constructor(context: Context, scope: Scope) {
     this.#context = context;
@@ -57,9 +64,31 @@ export class RecordWriter {
       isOneStep: changes.length === 1,
     };
     try {
-      return await call(order);
+      return await (order.isOneStep && !this.#scope.isShared
+        ? this.#afterOwners((changes[0] as RecordChange).id, () => call(order))
+        : call(order));
     } finally {
       order.turn?.end();
+    }
+  }
+
+  /** A unique value is no duplicate if an earlier call is taking it from its owner. */
+  async #afterOwners<R>(id: string, call: () => Promise<R>): Promise<R> {
+    const pending = this.#pending;
+    const number = ++this.#calls;
+    const retry = async (error: unknown): Promise<R> => {
+      if (!isCollectionError(error, "COLLECTION_DUPLICATE") || error.index === undefined)
+        throw error;
+      const owner = pending.get(this.#context.layout.idOf(error.key));
+      if (owner !== undefined && owner.number < number) await Promise.allSettled([owner.end]);
+      return call();
+    };
+    const own = { number, end: pending.size === 0 ? call() : call().catch(retry) };
+    pending.set(id, own);
+    try {
+      return await own.end;
+    } finally {
+      if (pending.get(id) === own) pending.delete(id);
     }
   }
 

@@ -5,7 +5,7 @@
  */
 
 import { backoffMs, type ChurnSet, counted, runCallback, type Settled } from "@titan/platform";
-import { type Admission, showsNoProgress } from "../admission.js";
+import type { Admission } from "../admission.js";
 import { classifyError } from "../api/errors.js";
 import { isWithin, toLatin1 } from "../key-span.js";
 import type { KeyTurns, Turn } from "../key-turns.js";
@@ -22,6 +22,7 @@ import type {
   TransactionLimits,
 } from "./backend.js";
 import type { Priority } from "./priority.js";
+import type { RecordOrder } from "./record-order.js";
 import { RECORD_WRITE, type RecordWrite, type RunOptions } from "./record-write.js";
 import type { QueuePlace, RunQueue } from "./run-queue.js";
 
@@ -54,8 +55,7 @@ export interface Writers extends TransactionHost {
 /** Where calls wait before their first attempt. */
 export interface Lane {
   readonly admission: Admission;
-  /** Orders the writes of each record. Its turns have no time limit. */
-  readonly records: KeyTurns;
+  readonly records: RecordOrder;
 }
 
 export class Call<V, K extends Key, W, Read extends KeyRead>
@@ -72,7 +72,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   attempt = 0;
   onEndInCommit: ((error: Error) => void) | undefined;
   readonly #shared: Writers;
-  readonly #records: KeyTurns;
+  readonly #records: RecordOrder;
   readonly #write: RecordWrite | undefined;
   #reject: ((error: unknown) => void) | undefined;
   readonly #maxAttempts: number;
@@ -132,8 +132,10 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     try {
       this.#shared.running.add(this);
       this.#shared.recordBytes += this.#write?.bytes ?? 0;
-      // A later step of a large write already has its records, which others wait for.
-      const slot = this.enter(this.#write?.turn !== undefined);
+      // A later step of a write already has its records, which others wait for.
+      const isLaterStep = this.#write?.turn !== undefined;
+      if (this.#write && !isLaterStep) this.#records.add(this.#write, this.backend.keyspace);
+      const slot = this.enter(isLaterStep);
       if (slot !== undefined) await slot;
       if (this.#recordWait !== undefined) await this.#recordWait;
       this.#attemptStartMs = this.clock.monotonicMs();
@@ -170,7 +172,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     } finally {
       this.#release(failure);
     }
-    if (this.#write?.isOneStep === true && this.#write.turn?.hasFollowers) this.#write.turn.end();
+    const turn = this.#write?.isOneStep === true ? this.#write.turn : undefined;
+    if ("value" in settled && turn?.hasFollowers === true) turn.end();
     if (result.durable !== undefined) await result.durable;
     if ("error" in settled) throw settled.error;
     return settled.value;
@@ -199,14 +202,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   }
 
   protected override onAdmitted(): void {
-    const write = this.#write;
-    if (write === undefined || write.turn !== undefined) return;
-    const turn = this.#records.join(
-      write.keys.map((key) => this.#turnKey(key)),
-      0,
-    );
-    write.turn = turn;
-    if (turn.hasBegun) return;
+    const turn = this.#write && this.#records.turnOf(this.#write);
+    if (turn === undefined || turn.hasBegun) return;
     const dueMs = this.clock.monotonicMs() + this.timeoutMs;
     this.#recordWait = this.#waitFor(turn).then(() => {
       const isStuck = turn.failures >= MAX_FAILURES_AHEAD && this.clock.monotonicMs() >= dueMs;
@@ -266,7 +263,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     const write = this.#write;
     if (this.#shared.running.delete(this) && write !== undefined) {
       this.#shared.recordBytes -= write.bytes;
-      if (write.turn) write.turn.failures = showsNoProgress(error) ? write.turn.failures + 1 : 0;
+      this.#records.finish(write, error, this.ownTimeoutMs === undefined);
     }
     this.#current?.close(false);
     this.#shared.queue.leave(this.#place);
@@ -363,6 +360,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     else if (this.#turnWait !== undefined) reason = `it waited for others on the same keys${busy}`;
     else if (conflicts !== undefined) reason = this.#describeConflicts(conflicts);
     else if (this.#isCommitting) reason = `its commit could not start in time${busy}`;
+    else if (this.#write?.turn?.hasFollowers === true)
+      reason += ". Later writes of its record wait for it, so it must not wait for them";
     else reason += busy;
     const message = `the transaction did not commit within ${this.timeoutMs} ms: ${reason}`;
     return this.error("TIMEOUT", message, { key: conflicts?.[0] });

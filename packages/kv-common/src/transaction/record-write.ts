@@ -16,6 +16,8 @@ export interface RecordWrite {
   readonly bytes: number;
   /** Whether a commit completes the call, so that later calls need not wait until it is synced. */
   readonly isOneStep: boolean;
+  /** Set by the runner. */
+  keyspace?: string;
   /** Set by the runner. The collection ends it when the call is over. */
   turn?: {
     readonly hasEnded: boolean;

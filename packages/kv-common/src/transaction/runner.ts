@@ -3,7 +3,7 @@
 import {
   ChurnSet,
   checkOptions,
-  enclosingAttempt,
+  enclosingAttempts,
   endOfCallback,
   isAbortSignal,
   isInsideCallback,
@@ -25,6 +25,7 @@ import { Call, type Lane, type Writers } from "./call.js";
 import { type FetchBackend, FetchCall } from "./fetch-call.js";
 import { Priority } from "./priority.js";
 import { type Readers, ReadOnlyCall } from "./read-only.js";
+import { RecordOrder } from "./record-order.js";
 import { RECORD_WRITE, type RunOptions } from "./record-write.js";
 import { RunQueue } from "./run-queue.js";
 
@@ -40,7 +41,6 @@ const FIRST_READERS = 32;
 const MAX_RECORD_BYTES = 512 * 2 ** 20;
 /** A callback that has not ended so long after it awaited `close()` is taken to wait for it. */
 const CLOSE_PATIENCE_MS = 250;
-const NO_TIME_LIMIT = { schedule: () => () => undefined };
 
 /** Runs the transactions of one store or client, including those of its views. */
 export class TransactionRunner {
@@ -61,9 +61,9 @@ export class TransactionRunner {
       running: new ChurnSet(),
       recordBytes: 0,
     };
-    const records = new KeyTurns(NO_TIME_LIMIT);
-    const lane = (turns = records): Lane => ({ admission: new Admission(host), records: turns });
-    const inUpdate = lane(new KeyTurns(NO_TIME_LIMIT));
+    const records = new RecordOrder();
+    const lane = (order = records): Lane => ({ admission: new Admission(host), records: order });
+    const inUpdate = lane(new RecordOrder());
     const slots = { ...host.slots, first: FIRST_READERS };
     const reads = { admission: new Admission({ ...host, slots }), records };
     this.#lanes = { writes: lane(), reads, inner: lane(), inUpdate };
@@ -127,9 +127,11 @@ export class TransactionRunner {
         : `${calls} transactions are already running or waiting (${maxCalls?.option})`;
       throw error("OVERLOADED", `the program has too many calls in flight: ${load}`);
     }
-    const outer = options.independent === true ? enclosingAttempt(owner) : undefined;
-    if (!(outer instanceof Attempt)) return this.#lanes[kind];
-    return this.#lanes[outer.writesRecords ? "inUpdate" : "inner"];
+    if (options.independent !== true || !isInsideCallback(owner)) return this.#lanes[kind];
+    const isInUpdate = enclosingAttempts(owner).some(
+      (one) => one instanceof Attempt && one.writesRecords,
+    );
+    return this.#lanes[isInUpdate ? "inUpdate" : "inner"];
   }
 
   #checkCall(callback: unknown, options: TransactionOptions): void {

@@ -21,6 +21,7 @@ import {
   type TransactionLimits,
   TransactionRunner,
 } from "@titan/kv-common";
+import { turnOfEventLoop } from "@titan/platform";
 import { ScanProgress } from "../../engine/read/read-ahead.js";
 import { FrozenView, toRange } from "../../engine/read/scan.js";
 import { plainBytes } from "../../engine/write/record-buffer.js";
@@ -71,7 +72,7 @@ export function createRunner(
     random,
     timeoutMs,
     slots: { ...TRANSACTION_SLOTS, most: MOST_SLOTS },
-    isLocal: true,
+    turnOfEventLoop,
     error: (code, message, details) =>
       new BitcaskError({ ...details, ...NOT_APPLIED, code: `BITCASK_${code}`, message }),
   });
