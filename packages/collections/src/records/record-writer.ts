@@ -76,10 +76,10 @@ export class RecordWriter {
   async #afterOwners<R>(id: string, call: () => Promise<R>): Promise<R> {
     const pending = this.#pending;
     const number = ++this.#calls;
-    const retry = async (error: unknown): Promise<R> => {
-      if (!isCollectionError(error, "COLLECTION_DUPLICATE") || error.index === undefined)
-        throw error;
-      const owner = pending.get(this.#context.layout.idOf(error.key));
+    const retry = async (failure: unknown): Promise<R> => {
+      if (!isCollectionError(failure, "COLLECTION_DUPLICATE") || failure.index === undefined)
+        throw failure;
+      const owner = pending.get(this.#context.layout.idOf(failure.key));
       if (owner !== undefined && owner.number < number) await Promise.allSettled([owner.end]);
       return call();
     };
