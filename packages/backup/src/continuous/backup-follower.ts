@@ -10,6 +10,7 @@ import {
   isDenial,
   isPermanent,
   isStorageOutage,
+  isWaiting,
 } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
 import { anotherWriter, type BackupStorage } from "../model/storage.js";
@@ -157,7 +158,8 @@ export class BackupFollower {
       ...progress,
       protectedMs: this.#bases.protectedMs,
       quorumLagMs: last ? this.#bases.quorumLagMs(last.cut, throughMs) : 0,
-      problem: this.#outage?.reason ?? (progress.isRestorable ? undefined : this.#bases.problem),
+      problem:
+        this.#outage?.reason ?? (progress.isRestorable ? this.#cuts.rivalry : this.#bases.problem),
     };
   }
 
@@ -175,21 +177,22 @@ export class BackupFollower {
       await this.#judge(failure ?? this.#spool.failure, startedMs);
       // Only retention can make room in a full target.
       if (failure === undefined || isFull(failure.error)) this.#rounds += 1;
-      if (!isStopping()) this.#startTasks();
+      if (!isStopping() && !isWaiting(failure?.error)) this.#startTasks();
       await this.#options.onProgress?.(this.#progress());
       // The spool empties only if cuts are taken more slowly than they are uploaded.
       const paceMs = Math.min(MAX_PACE_MS, 2 * (this.#spool.uploadMs ?? 0));
       const dueMs = startedMs + Math.max(this.#timing.intervalMs, paceMs);
-      if (failures > 0) await waitFor(clock, backoffMs(failures, BACKOFF), signal);
-      else await this.#awaitRound(dueMs - clock.monotonicMs());
+      const delayMs = failures > 0 ? backoffMs(failures, BACKOFF) : dueMs - clock.monotonicMs();
+      await this.#awaitRound(delayMs, failures > 0);
     }
   }
 
   /** Only a process that was frozen wakes much too late. */
-  async #awaitRound(delayMs: number): Promise<void> {
+  async #awaitRound(delayMs: number, isBackoff: boolean): Promise<void> {
     const { clock } = this.#calls;
+    const { signal } = this.#options;
     const dueMs = clock.monotonicMs() + Math.max(0, delayMs);
-    await this.#pause(delayMs, this.#options.signal);
+    await (isBackoff ? waitFor(clock, delayMs, signal) : this.#pause(delayMs, signal));
     const lateMs = clock.monotonicMs() - dueMs;
     if (lateMs > STALL_MS) this.#cuts.stalledMs = this.#calls.wallMs() - lateMs + STALL_MS;
   }
@@ -212,7 +215,8 @@ export class BackupFollower {
     const hasWorked =
       this.#spool.isInherited || (isFull(error) && this.#bases.newest !== undefined);
     const isAtStart = failure !== undefined && this.#rounds === 0 && !hasWorked;
-    if (isAtStart || (isDenial(error) && !this.#cuts.hasWritten)) throw error;
+    if ((isAtStart && !isWaiting(error)) || (isDenial(error) && !this.#cuts.hasWritten))
+      throw error;
     if (stalledMs >= this.#timing.retryForMs || this.#outage.isFinal(error)) throw error;
     if (failure === undefined && stalledMs < WARN_AFTER_MS) return;
     const warning = this.#outage.warningFor(error);

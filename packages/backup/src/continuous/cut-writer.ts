@@ -17,7 +17,7 @@ import type { CutRecord, FeedStore, IdleRecord, Writer } from "./feed-store.js";
 import { copyQuorumChanges } from "./quorum-changes.js";
 import { anotherFollower, SiteGuard } from "./site-guard.js";
 import type { Spool } from "./spool.js";
-import { endsPause, isoOf, lastResumption, RESTART_MS, STALL_MS } from "./timeline.js";
+import { endsPause, isoOf, lastResumption, MAX_LAG_MS, RESTART_MS, STALL_MS } from "./timeline.js";
 import type { FeedCatalog } from "./types.js";
 
 /** After a delta with this many changes, it is not worth asking whether anything has changed. */
@@ -113,6 +113,11 @@ export class CutWriter {
     this.#changedMs = this.savedMs;
   }
 
+  /** Set while a former site of the cluster answers. */
+  get rivalry(): string | undefined {
+    return this.#guard.rivalry;
+  }
+
   /**
    * Saves a cut, or notes that the last one is still current.
    * @returns false if another follower was faster, and the call should be repeated
@@ -120,7 +125,7 @@ export class CutWriter {
   async advance(purpose: Purpose): Promise<boolean> {
     const calls = this.#calls;
     const startedMs = calls.clock.monotonicMs();
-    this.#guard.watch();
+    await this.#guard.watch();
     await this.#checkHead();
     const id = randomHex(calls.random, 16);
     const delta = new DeltaWriter(this.#store, this.#spool, this.#head + 1, id);
@@ -298,7 +303,7 @@ export class CutWriter {
     const { answer, id, delta } = taken;
     const sequence = this.#head + 1;
     const site = await readSite(this.#calls);
-    const formerSites = await this.#guard.admit(site, this.last);
+    const formerSites = await this.#guard.admit(site, this.last, answer);
     const catalog = await this.#catalogAt(answer, site);
     const gap = await this.#copy(delta, taken, catalog);
     if (gap === ROLLED_BACK) await this.#guard.admitRollback(site, this.last as CutRecord);
@@ -396,6 +401,7 @@ export class CutWriter {
   /** A cluster takes no writes while all its nodes restart, but it does while the follower is frozen. */
   #maxLagMs(site: CurrentSite): number | undefined {
     if (this.stalledMs > this.throughMs) return STALL_MS;
+    if (site.uptimeMs > this.#intervalMs + MAX_LAG_MS) return undefined;
     const earlier = this.last === this.#guard.own ? this.last?.site : undefined;
     return earlier?.runs.length && !sharesRun(site, earlier) ? RESTART_MS : undefined;
   }

@@ -4,7 +4,7 @@ import { reasonOf, type Timers } from "@titan/platform";
 import { hasReason } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
 import { Denials } from "../model/denials.js";
-import { isBackupError, kindOf, mismatch } from "../model/errors.js";
+import { isBackupError, isWaiting, kindOf, mismatch } from "../model/errors.js";
 
 /** A reason that keeps changing is repeated no more often than this. */
 const REWARN_MS = 5_000;
@@ -41,6 +41,7 @@ export class Outage {
     this.#otherClusterMs = isOther ? (this.#otherClusterMs ?? nowMs) : undefined;
     if (this.#otherClusterMs !== undefined) return nowMs - this.#otherClusterMs >= OTHER_CLUSTER_MS;
     if (this.#denials.isFinal(error)) return true;
+    if (isWaiting(error)) return false;
     return (isBackupError(error) || isClientError(error)) && FATAL.has(error.code);
   }
 

@@ -6,12 +6,14 @@
  * cut although it was already running then.
  *
  * A cluster that is admitted at other addresses may still be a copy of one that is down. So its cuts
- * list the former sites for a week. If one of them returns, it takes the feed back.
+ * list the former sites for a week. If one of them returns, it takes the feed back as soon as a client
+ * writes to it. A machine that was abandoned after a move has no clients.
  */
 
+import { ChangeSet, type ListChangesResponse, type TakeCutResponse } from "@titan/proto";
 import { IDLE_FILE } from "../format/feed-names.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
-import { BackupError, mismatch } from "../model/errors.js";
+import { BackupError, mismatch, waiting } from "../model/errors.js";
 import type { BackupSite } from "../model/manifest.js";
 import {
   type CurrentSite,
@@ -38,6 +40,7 @@ const SIGNS_OF_LIFE = 2;
 const SETTLED_MS = 10_000;
 /** After `keptMs`, a move is final, and a forgotten machine that starts again gains nothing. */
 const FORMER = { keptMs: 7 * 24 * 3_600_000, max: 4, probeEveryMs: 3_000 };
+const NOTHING = new Uint8Array(0);
 
 interface SiteGuardDeps {
   readonly calls: ClusterCalls;
@@ -50,26 +53,34 @@ interface SiteGuardDeps {
 export class SiteGuard {
   /** The last cut of this process. It outranks those that a copy's follower has added since. */
   own: CutRecord | undefined;
-  /** Whether the last admission found that this cluster is taking the feed back. */
+  /** Whether the last admission found that this cluster is at a former site. */
   isReturning = false;
+  /** The warning that a former site answers, while it does. */
+  rivalry: string | undefined;
   readonly #deps: SiteGuardDeps;
   /** By the monotonic clock. */
   #probeDueMs = -Infinity;
   /** The address at which a former site has answered. */
   #returned: string | undefined;
+  /** The revisions at the last look, while this cluster waits to take the feed back. */
+  #waitingAt: TakeCutResponse["revisions"] = [];
+  /** Whether a client has ended that wait. */
+  #isInUse = false;
 
   constructor(deps: SiteGuardDeps) {
     this.#deps = deps;
   }
 
-  /**
-   * Probes the former sites in the background, since an address that is gone may not even refuse.
-   * @throws BackupError if one has answered
-   */
-  watch(): void {
-    const { calls } = this.#deps;
-    if (this.#returned !== undefined) throw this.#yielding(this.#returned);
+  /** Probes the former sites in the background, since an address that is gone may not even refuse. */
+  async watch(): Promise<void> {
+    const { calls, warn } = this.#deps;
     const addresses = this.#formerSites(this.own).flatMap((former) => former.addresses);
+    const hasWarned = this.rivalry !== undefined;
+    this.rivalry =
+      addresses.length === 0 || this.#returned === undefined
+        ? undefined
+        : `an earlier copy of this cluster is running again at ${this.#returned}, and takes the backup back if clients write to it: stop that copy if it is outdated, or else this follower`;
+    if (this.rivalry !== undefined && !hasWarned) await warn(this.rivalry);
     if (addresses.length === 0 || calls.clock.monotonicMs() < this.#probeDueMs) return;
     this.#probeDueMs = Infinity;
     void readSite(calls)
@@ -84,15 +95,20 @@ export class SiteGuard {
   /**
    * Must precede the copying of changes.
    * @returns the former sites that the next cut records
-   * @throws BackupError if the cluster is a copy
+   * @throws BackupError if the cluster is a copy, or may have been abandoned
    */
-  async admit(site: CurrentSite, last: CutRecord | undefined): Promise<readonly FormerSite[]> {
+  async admit(
+    site: CurrentSite,
+    last: CutRecord | undefined,
+    cut: TakeCutResponse,
+  ): Promise<readonly FormerSite[]> {
     const { calls, warn } = this.#deps;
     const record = this.own ?? last;
     const formers = this.#formerSites(record);
-    const hasWarned = this.isReturning;
-    this.isReturning = false;
+    this.isReturning = last !== undefined && this.#placeAmongFormer(site, last) >= 0;
     this.#checkTakenBack(site, last);
+    if (this.isReturning) await this.#admitReturn(site, last?.site as BackupSite, cut);
+    else [this.#waitingAt, this.#isInUse] = [[], false];
     const earlier = record && (await this.#siteOf(record, site));
     if (record === undefined || earlier === undefined) return formers;
     if (isSettledIn(site, earlier) && record === this.own) return formers;
@@ -101,13 +117,9 @@ export class SiteGuard {
     const returned = this.#placeAmongFormer(site, record);
     if (returned >= 0) {
       this.isReturning = true;
-      if (!hasWarned)
-        await warn(
-          `the cluster is back at ${now}, and takes its backup back from the one at ${was}: moments in between restore that one's data`,
-        );
       return formers.slice(0, returned);
     }
-    const rivals = [...formers, ...(hasMoved ? [earlier] : [])].flatMap((one) => one.addresses);
+    const rivals = hasMoved ? [...formers, earlier].flatMap((one) => one.addresses) : [];
     const running = await findOriginal(calls, site, rivals);
     if (running !== undefined) throw this.#refusal(`which is running at ${running}`);
     if (isSettledIn(site, earlier)) return formers;
@@ -132,6 +144,26 @@ export class SiteGuard {
     if (earlier.runs.length === 0) await this.#awaitSilence(record);
   }
 
+  /**
+   * Only writes that this follower sees arrive count. Earlier ones may be from before the move.
+   * @throws BackupError until there is one
+   */
+  async #admitReturn(site: CurrentSite, other: BackupSite, cut: TakeCutResponse): Promise<void> {
+    if (this.#isInUse) return;
+    const { calls, store, warn } = this.#deps;
+    const [was, now] = [other.addresses.join(", "), site.record.addresses.join(", ")];
+    this.#isInUse = await hasPuts(calls, cut, this.#waitingAt);
+    this.#waitingAt = cut.revisions;
+    if (!this.#isInUse) {
+      throw waiting(
+        `${store.storage.location} now backs up the copy of this cluster at ${was}: if the cluster has moved there, stop this one; otherwise put any key here, and this follower takes the backup back`,
+      );
+    }
+    await warn(
+      `the cluster is back at ${now}, and takes its backup back from the one at ${was}: moments in between restore that one's data`,
+    );
+  }
+
   #formerSites(record: CutRecord | undefined): readonly FormerSite[] {
     const sinceMs = this.#deps.calls.wallMs() - FORMER.keptMs;
     return record?.formerSites?.filter(({ leftMs }) => leftMs > sinceMs) ?? [];
@@ -143,7 +175,7 @@ export class SiteGuard {
     return this.#formerSites(record).findIndex((former) => isAt(site.addresses, former));
   }
 
-  /** A former site that cannot be reached from here shows by its cuts that it has returned. */
+  /** A former site shows by its cuts that it is in use again. */
   #checkTakenBack(site: CurrentSite, last: CutRecord | undefined): void {
     const { own } = this;
     if (own === undefined || last?.site === undefined || last.writer.id === own.writer.id) return;
@@ -200,6 +232,31 @@ export class SiteGuard {
       `${location} is the backup of another copy of this cluster, ${evidence}: use another target`,
     );
   }
+}
+
+/** Whether a key was put between `since` and the cut. Deletions do not count, since keys also expire. */
+async function hasPuts(
+  calls: ClusterCalls,
+  cut: TakeCutResponse,
+  since: TakeCutResponse["revisions"],
+): Promise<boolean> {
+  const keyspaces = cut.keyspaces.flatMap(({ id, quorum }) => (quorum ? [] : { id }));
+  const wanted = { snapshotId: cut.snapshotId, keyspaces, prefix: NOTHING };
+  for (const { shard, revision } of since) {
+    if (revision >= (cut.revisions[shard]?.revision ?? 0)) continue;
+    let position: ListChangesResponse["next"] = { after: revision, through: 0, lastKey: NOTHING };
+    while (position !== undefined) {
+      const page: ListChangesResponse = await calls.read("listChanges", {
+        ...wanted,
+        shard,
+        position,
+      });
+      if (page.overflowed) break;
+      if (ChangeSet.decode(page.changes).keyspaces.some(({ puts }) => puts.length > 0)) return true;
+      position = page.next;
+    }
+  }
+  return false;
 }
 
 function isAt(addresses: readonly string[], former: FormerSite): boolean {

@@ -26,7 +26,7 @@ export type FeedState = Pick<
   readonly protectedMs: number | undefined;
   /** How much older the quorum keyspaces are than the saved state. */
   readonly quorumLagMs: number;
-  /** Why nothing restorable is being saved. */
+  /** Why nothing restorable is being saved, or else that a former site is running. */
   readonly problem: string | undefined;
 };
 
@@ -98,7 +98,8 @@ export async function reportFailedStart(
   const status = await calls.read("getStatus", {}, { timeoutMs: TIMEOUT_MS }).catch(() => {});
   const before = status?.cluster?.backups?.continuous.find((feed) => feed.target === target);
   if (status === undefined || (before === undefined && !hasRun)) return;
-  // The report of a follower that has lost to another one would replace the winner's.
+  // Another follower may be running, and its report must stay.
+  if (before !== undefined && !before.silent && !before.failed) return;
   if (hasCode(error, "BACKUP_NOT_EMPTY") && !before?.silent) return;
   // Below feature level 9, a record has no id and keeps no reason, so this would pass for a sign of life.
   if (before !== undefined && before.id === undefined && !before.failed) return;

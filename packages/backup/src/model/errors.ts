@@ -80,6 +80,15 @@ export function isDenial(error: unknown): boolean {
   return isBackupError(error) && ("isDenial" in error || isDenial(error.cause));
 }
 
+/** A mismatch that the cluster's next write ends, so that a follower keeps trying. */
+export function waiting(message: string): BackupError {
+  return Object.assign(mismatch(message), { isWaiting: true });
+}
+
+export function isWaiting(error: unknown): boolean {
+  return isBackupError(error) && "isWaiting" in error;
+}
+
 /** The storage or its settings cannot work as they are. */
 export function unusable(message: string): BackupError {
   return permanent(new BackupError("BACKUP_IO", message));

@@ -9,6 +9,8 @@ const MAX_AGE_MS = 26 * 3_600_000;
 const MAX_LAG_MS = 60_000;
 const RECENT_GAP_MS = 3_600_000;
 const NEEDS_BASE = "its latest cut cannot be restored until a base backup finishes";
+/** Begins the only problem that a follower reports while it is saving. */
+const RIVALRY = "an earlier copy of this cluster";
 const FORGET = "If it was stopped on purpose, use `titan backup forget`.";
 
 export function checkBackups({ backups }: ClusterStatus): readonly Observation[] {
@@ -37,6 +39,9 @@ function checkFeed(feed: ContinuousBackupStatus): readonly Observation[] {
   } else if (silent) {
     const advice = `Start \`titan backup --follow\` again. ${FORGET}`;
     found.push(warning("troubles", `${behind}, and its follower is silent.`, advice));
+  } else if (feed.problem?.startsWith(RIVALRY)) {
+    const advice = "Find out which copy your clients use.";
+    found.push(warning("troubles", `${behind}, and ${feed.problem}.`, advice));
   } else if (feed.problem !== undefined) {
     const observe = lagMs > MAX_LAG_MS ? problem : warning;
     const advice = "Correct that. The follower keeps retrying for a while.";

@@ -2,6 +2,8 @@
 import { expect, test } from "vitest";
 import { permanent } from "../../../backup/src/model/errors.js";
 import { BackupError } from "../../src/backup/index.js";
+import { checkBackups } from "../../src/doctor/backup-checks.js";
+import type { ClusterStatus } from "../../src/features/admin/cluster-status.js";
 import { Rig } from "./rig.js";
 
 async function followed() {
@@ -95,15 +97,35 @@ async function displaced() {
   return { rig, copy, stray };
 }
 
-test("the follower of a copy exits when the original answers, also after a restart", async () => {
+test("a follower warns while a former site answers, and continues, also after a restart", async () => {
   const { copy, stray } = await displaced();
   copy.reachable.add("primary:7420");
-  await copy.clock.advanceAsync(6_000);
-  expect(String(stray.error)).toContain("running again at primary:7420");
+  await copy.busy(9);
+  expect(copy.warnings.filter((one) => one.includes("again at primary:7420"))).toHaveLength(1);
+  const status = { backups: { continuous: copy.reports.slice(-1) } } as unknown as ClusterStatus;
+  expect(JSON.stringify(checkBackups(status))).toMatch(/behind, and an earlier copy .* again at/);
+  await stray.stop();
   const again = copy.follow();
-  await copy.busy(1);
-  expect(String(again.error)).toContain("running at primary:7420");
-  expect(copy.reports.at(-1)).toMatchObject({ failed: true });
+  await copy.busy(9);
+  expect([stray.error, again.error]).toEqual([undefined, undefined]);
+  expect(await copy.restored("latest")).toEqual(copy.state());
+  copy.reachable.clear();
+  await copy.busy(9);
+  expect(copy.reports.at(-1)?.problem).toBeUndefined();
+});
+
+test("a machine that was abandoned after a move leaves the backup alone", async () => {
+  const { rig, copy, stray } = await displaced();
+  rig.put("written before the move", "1");
+  const old = rig.follow();
+  await copy.busy(5);
+  rig.put("expired", undefined);
+  await copy.busy(10);
+  expect([stray.error, old.error, stray.progress?.gaps]).toEqual([undefined, undefined, 0]);
+  expect(rig.reports.at(-1)?.problem).toContain("the copy of this cluster at staging:7420");
+  await old.stop();
+  expect(old.error).toMatchObject({ code: "BACKUP_MISMATCH" });
+  expect(await copy.restored("latest")).toEqual(copy.state());
 });
 
 test("the original takes its backup back from a copy that cannot reach it", async () => {
@@ -136,11 +158,20 @@ test("a follower that loses to a running one reports no failure", async () => {
   expect(rig.reports.filter(({ failed }) => failed)).toEqual([]);
 });
 
+test("a failed start leaves the report of a running follower", async () => {
+  const { rig } = await followed();
+  const second = rig.follow({ prefix: "other/" });
+  await rig.busy(1);
+  expect(second.error).toMatchObject({ code: "BACKUP_MISMATCH" });
+  expect(rig.reports.filter(({ failed }) => failed)).toEqual([]);
+});
+
 test.each([true, false])(
   "a failed start is reported once if the target is known: %s",
   async (isKnown) => {
     const { rig, follower } = await followed();
     await follower.stop();
+    await rig.clock.advanceAsync(46_000);
     if (!isKnown) rig.reports.length = 0;
     rig.onStorage = () => Promise.reject(permanent(new BackupError("BACKUP_IO", "wrong secret")));
     for (let start = 0; start < 2; start += 1) {

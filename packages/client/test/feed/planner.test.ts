@@ -272,3 +272,27 @@ test.each([
   const { intervals } = await verifyFeed(rig.storage);
   expect([follower.progress?.gaps, intervals.length - 1]).toEqual([gaps, gaps]);
 });
+
+test("a follower that is frozen between two retries has a gap", async () => {
+  const { rig, follower } = await started();
+  await rig.busy(2);
+  rig.onCall = () => Promise.reject(new Error("the node is down"));
+  await rig.clock.advanceAsync(1_000);
+  rig.onCall = undefined;
+  rig.startedMs = rig.nowMs;
+  rig.put("order", "1");
+  rig.clock.stall(4_000);
+  await rig.busy(3);
+  expect(follower.progress?.gaps).toBe(1);
+});
+
+test("a restart does not excuse a late cut if the nodes have long been up", async () => {
+  const { rig, follower } = await started();
+  await rig.busy(2);
+  rig.put("order", "1");
+  const back = new Promise<void>((resolve) => rig.clock.schedule(9_000, resolve));
+  rig.onCall = () => back;
+  rig.startedMs = rig.nowMs + 1_000;
+  await rig.busy(12);
+  expect(follower.progress?.gaps).toBe(1);
+});

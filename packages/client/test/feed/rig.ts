@@ -58,6 +58,7 @@ export class Rig {
   /** An entry's revision is its place, from 1. Cuts and pins are entries without a key. */
   readonly log: { key?: string; value?: string | undefined }[] = [];
   #draws = 0;
+  #reportedMs = 0;
 
   get nowMs(): number {
     return this.clock.wallMs();
@@ -141,7 +142,14 @@ export class Rig {
         },
       }),
       getStatus: () => ({
-        cluster: { nodes: [], backups: { continuous: this.reports.slice(-1) } },
+        cluster: {
+          nodes: [],
+          backups: {
+            continuous: this.reports
+              .slice(-1)
+              .map((feed) => ({ ...feed, silent: this.nowMs - this.#reportedMs > 45_000 })),
+          },
+        },
       }),
       listQuotas: () => ({ quotas: [] }),
       exportAccess: () => ({ rules: new Uint8Array(0) }),
@@ -165,7 +173,10 @@ export class Rig {
           bytes: 1,
         };
       },
-      reportBackup: ({ feed }: ReportBackupRequest) => ({ count: feed && this.reports.push(feed) }),
+      reportBackup: ({ feed }: ReportBackupRequest) => {
+        this.#reportedMs = this.nowMs;
+        return { count: feed && this.reports.push(feed) };
+      },
       pinShards: () => {
         const pin = { shard: 0, node: 1, revision: this.log.push({}), pinnedAtMs: this.nowMs };
         return { pins: [{ ...pin, keys: 0 }], keyspaces: this.keyspaces };

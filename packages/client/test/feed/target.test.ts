@@ -182,6 +182,7 @@ test("a follower that is restarted after a rebuild tells the new cluster", async
   const { rig, follower } = await started({ spool });
   await follower.stop();
   rig.clusterId = "cluster-2";
+  rig.reports.length = 0;
   await rig.follow({ spool }).stop();
   const problem = expect.stringContaining("is the backup of cluster cluster-1");
   expect(rig.reports.at(-1)).toMatchObject({ failed: true, problem });
