@@ -91,6 +91,44 @@ describe.skipIf(process.platform === "win32")("a write fails and says why", () =
     await expect(db.close()).rejects.toThrow(`${DATA} was removed or renamed`);
   });
 
+  async function withSealedFiles(): Promise<Bitcask> {
+    const db = await Bitcask.open(directory, { dataFileMaxBytes: 4096 });
+    for (const key of ["a", "b", "c"]) await db.put(key, "x".repeat(3000));
+    return db;
+  }
+
+  test("after a sealed file was truncated", async () => {
+    await (await withSealedFiles()).close();
+    const db = await Bitcask.open(directory, { dataFileMaxBytes: 4096 });
+    await db.put("before", "1");
+    fs.truncateSync(at(DATA), 100);
+    await expect(db.put("after", "x".repeat(3000))).rejects.toThrow(`${DATA} was truncated`);
+    await expect(db.close()).rejects.toThrow(`${DATA} was truncated`);
+  });
+
+  test("after a sealed file was replaced, unless by an equal one", async () => {
+    const db = await withSealedFiles();
+    const bytes = fs.readFileSync(at(DATA));
+    const replaceSealed = (): void => {
+      fs.writeFileSync(join(folder, "copy"), bytes);
+      fs.renameSync(join(folder, "copy"), at(DATA));
+    };
+    replaceSealed();
+    await db.put("rotates", "x".repeat(3000));
+    bytes.fill(0, bytes.length - 8);
+    replaceSealed();
+    await expect(db.close()).rejects.toThrow(`${DATA} was replaced`);
+  });
+
+  test("after the file being written was replaced by an equal one", async () => {
+    const db = await Bitcask.open(directory);
+    await db.put("before", "1");
+    fs.copyFileSync(at(DATA), join(folder, "copy"));
+    fs.renameSync(join(folder, "copy"), at(DATA));
+    await expect(db.put("after", "1")).rejects.toThrow(`${DATA} was replaced`);
+    await db.close().catch(() => undefined);
+  });
+
   test("in a shared store too", async () => {
     const db = await openShared(directory);
     await db.put("before", "1");

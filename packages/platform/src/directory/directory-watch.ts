@@ -11,6 +11,7 @@ import type { CheckDepth } from "./check-pace.js";
 import { DirectoryLock } from "./directory-lock.js";
 import { stampOf, statusOf, unlessRefused } from "./disk-hold.js";
 import { RequiredNames, TRUST_MS } from "./required-names.js";
+import { RequiredSizes } from "./required-sizes.js";
 import { type FileWatcher, WatchedFile } from "./watched-file.js";
 
 /** How often writes in an inner directory check the required names of the outer one. */
@@ -50,6 +51,7 @@ export class DirectoryWatch implements FileWatcher {
   readonly #path: string;
   readonly #files = new Set<WatchedFile>();
   readonly #required: RequiredNames[] = [];
+  #sizes: RequiredSizes | undefined;
   #checkedForInnerAtMs = Number.NEGATIVE_INFINITY;
   #hasWarned = false;
   #identity: IdentityFile | undefined;
@@ -77,6 +79,12 @@ export class DirectoryWatch implements FileWatcher {
     if (this.#hold.stamp !== undefined) this.#required.push(new RequiredNames(directory, pattern));
   }
 
+  requireFiles(pattern: RegExp): void {
+    if (this.#hold.stamp === undefined) return;
+    this.requireNames(this.#hold.systemPath, pattern);
+    this.#sizes = new RequiredSizes(this.#hold.systemPath, pattern, this.#files);
+  }
+
   /** Called for the writes in a directory that is held inside this one. */
   checkForInner(): void {
     const nowMs = performance.now();
@@ -89,10 +97,12 @@ export class DirectoryWatch implements FileWatcher {
     // Rivals remove the temporary files of the lock, which is no loss.
     if (DirectoryLock.owns(basename(path))) return;
     this.#files.add(new WatchedFile(file, path, this));
+    this.#sizes?.learn(path, this.#files);
   }
 
   onClosed(file: WatchedFile): void {
     this.#files.delete(file);
+    this.#sizes?.onClosed(file);
   }
 
   /**
@@ -103,13 +113,18 @@ export class DirectoryWatch implements FileWatcher {
     const manifest = to === this.#manifest?.path ? this.#manifest : undefined;
     if (manifest !== undefined) {
       this.#checkDirectory("full");
-      for (const file of this.#files) if (file.wasSynced) this.#checkFile(file, "full", true);
+      for (const file of this.#files) {
+        if (file.wasSynced) this.#checkFile(file, "full", !file.isReplacedByEqual());
+      }
+      this.#checkSizes();
       manifest.isBeingReplaced = true;
     }
     const next = manifest && { path: manifest.path, bytes: contentOf(from) };
     const moved = [...this.#files].filter(({ path }) => isWithin(path, from) || path === to);
     for (const file of moved) file.moveCount += 1;
     const excuses = this.#required.map((names) => names.excuse(from));
+    this.#sizes?.forget(from);
+    if (to !== undefined) this.#sizes?.forget(to);
     try {
       await run();
       if (next !== undefined) this.#manifest = next;
@@ -117,6 +132,7 @@ export class DirectoryWatch implements FileWatcher {
         if (to === undefined || file.path === to) file.hasName = false;
         else file.path = to + file.path.slice(from.length);
       }
+      if (to !== undefined) this.#sizes?.learn(to, this.#files);
     } finally {
       if (manifest !== undefined) manifest.isBeingReplaced = false;
       for (const file of moved) file.moveCount -= 1;
@@ -129,6 +145,7 @@ export class DirectoryWatch implements FileWatcher {
     const mayHaveChanged = file.checkedChange !== this.#changeCount;
     file.checkedChange = this.#changeCount;
     this.#checkFile(file, depth, mayHaveChanged || dirname(file.path) !== this.#hold.systemPath);
+    this.#checkSizes(file);
   }
 
   /** The error for a directory that is gone. */
@@ -140,6 +157,11 @@ export class DirectoryWatch implements FileWatcher {
   #checkFile(file: WatchedFile, depth: CheckDepth, withName: boolean): void {
     const change = file.findChange(depth, withName);
     if (change !== undefined) throw this.#changed(file.path, change);
+  }
+
+  #checkSizes(writing?: WatchedFile): void {
+    const truncated = this.#sizes?.findTruncated(writing);
+    if (truncated !== undefined) throw this.#changed(truncated, "truncated");
   }
 
   #checkDirectory(depth: CheckDepth): void {

@@ -140,6 +140,31 @@ test.each([2, 50])("of %i required files, only this process may remove one", asy
   expect(append).toThrow(`${old(1)} was removed or renamed while it was open`);
 });
 
+test("required files are checked for truncation in turn, and all at a rotation", async () => {
+  const old = (number: number): string => join(directory, `${number}.old`);
+  for (let number = 10; number < 40; number++) fs.writeFileSync(old(number), "sealed");
+  held.requireFiles(/\.old$/);
+  const own = await held.fileSystem.open(old(10), "read-write");
+  await own.truncate(2);
+  await own.close();
+  fs.writeFileSync(`${path}.short`, "s");
+  await held.fileSystem.rename(`${path}.short`, old(11));
+  const turns = (): void => {
+    for (let turn = 0; turn < 4; turn++) {
+      nowMs += 50;
+      append();
+    }
+  };
+  turns();
+  fs.truncateSync(old(39), 5);
+  append();
+  expect(turns).toThrow(`${old(39)} was truncated while it was open`);
+  held.requireFiles(/\.old$/);
+  fs.truncateSync(old(38), 5);
+  await held.fileSystem.rename(path, old(40));
+  expect(append).toThrow(`${old(38)} was truncated while it was open`);
+});
+
 test("a temporary file of the lock may be tidied away while it is written", async () => {
   const aside = join(directory, "lock.0123456789abcdef.tmp");
   await file.close();

@@ -49,6 +49,11 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     this.#watch?.requireNames(this.#toSystem(directory) as string, pattern);
   }
 
+  /** As {@link HeldDirectory.requireNames}, for files that no other program may truncate either. */
+  requireFiles(pattern: RegExp): void {
+    this.#watch?.requireFiles(pattern);
+  }
+
   /** To be called when no file of the directory is used any more. */
   release(): void {
     this.#isReleased = true;

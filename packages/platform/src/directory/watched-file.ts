@@ -57,6 +57,20 @@ export class WatchedFile {
     return this.#change;
   }
 
+  get minSize(): number {
+    return this.#written.minSize;
+  }
+
+  /**
+   * Whether an equal file has taken the name, as after a deduplication. That loses nothing unless
+   * this one is written again.
+   */
+  isReplacedByEqual(): boolean {
+    const isEqual = (): boolean =>
+      this.#findNameChange() === "replaced" && this.#written.areIn(this.path);
+    return unlessRefused(isEqual) === true;
+  }
+
   #findNameChange(): string | undefined {
     if (this.moveCount > 0 || this.#file.isAt?.(this.path) === true) return undefined;
     if (statusOf(this.path) === undefined) return "removed or renamed";

@@ -4,6 +4,7 @@
  * write behind a cut restores the size. And on Linux, a `stat` makes the next write update the inode.
  */
 
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import type { BasicFileHandle } from "../ports.js";
 
 /** Records and frames begin with a checksum, so this many bytes identify a write. */
@@ -44,6 +45,27 @@ export class WrittenBytes {
   constructor(file: Pick<BasicFileHandle, "readSync">, size: number) {
     this.#file = file;
     this.#size = size;
+  }
+
+  get minSize(): number {
+    return this.#size;
+  }
+
+  /** Whether the file at `path` has the same size, final bytes and latest write, which zeros may follow. */
+  areIn(path: string): boolean {
+    const other = openSync(path, "r");
+    const isEqualAt = (position: number): boolean => {
+      const [ours, theirs] = [Buffer.alloc(SPAN_BYTES), Buffer.alloc(SPAN_BYTES)];
+      const from = Math.max(position, 0);
+      const count = this.#file.readSync(ours, from);
+      return readSync(other, theirs, 0, SPAN_BYTES, from) === count && ours.equals(theirs);
+    };
+    try {
+      const positions = [this.#size - SPAN_BYTES, this.#latest.position];
+      return fstatSync(other).size === this.#size && positions.every(isEqualAt);
+    } finally {
+      closeSync(other);
+    }
   }
 
   /** Called before the bytes in `[from, to)` are changed. An infinite `to` cuts the file. */

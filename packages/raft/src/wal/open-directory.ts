@@ -48,7 +48,7 @@ async function lockDirectory(ports: WalPorts, directory: string): Promise<Locked
       fileSystem,
       watchPath: (logId) => {
         held.identify({ name: IDENTITY_NAME, id: encodeIdentity(logId), isManifest: false });
-        held.requireNames(SEGMENT_NAMES);
+        held.requireFiles(SEGMENT_NAMES);
       },
       release: () => lock.release().finally(() => held.release()),
     };

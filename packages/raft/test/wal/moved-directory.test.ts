@@ -103,6 +103,18 @@ test("an append fails if an older segment was removed", async () => {
   await log.close();
 });
 
+test("appends fail by the next rotation if an older segment was truncated", async () => {
+  const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
+  const append = async (first: number, last: number): Promise<void> => {
+    for (const one of entryRange(first, last, 1, 100_000))
+      await log.append([{ group: 1, entries: [one] }]);
+  };
+  await append(1, 15);
+  await truncate(at(SEGMENT), 100);
+  await expect(append(16, 40)).rejects.toThrow(`${SEGMENT} was truncated`);
+  await log.close();
+});
+
 test.runIf(process.platform === "linux")(
   "its lock names the holder as releases expect that know the record only",
   async () => {

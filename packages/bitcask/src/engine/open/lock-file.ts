@@ -46,7 +46,7 @@ export async function lockStore(ports: BitcaskPorts, directory: string): Promise
     };
     const watchManifest = (storeId: string): void => {
       held?.identify({ name: MANIFEST_NAME, id: Buffer.from(storeId), isManifest: true });
-      held?.requireNames(DATA_NAMES);
+      held?.requireFiles(DATA_NAMES);
     };
     return { fileSystem, directoryLock, watchManifest, release };
   } catch (error) {
