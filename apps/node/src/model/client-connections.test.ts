@@ -1,5 +1,5 @@
 import { Socket } from "node:net";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ClientConnections } from "./client-connections.js";
 
 function connectionsWith(
@@ -9,7 +9,8 @@ function connectionsWith(
 ) {
   const connections = new ClientConnections(() => limit, countInUse);
   const warn = vi.fn();
-  connections.reserve({ needs: () => ({ stores, maxOpenFiles: 32, peers: 2 }), logger: { warn } });
+  const needs = () => ({ stores, maxOpenFiles: 32, peers: 2 });
+  onTestFinished(connections.reserve({ needs, logger: { warn } }));
   const connect = (count: number, admission = {}): Socket[] => {
     const sockets = Array.from({ length: count }, () => new Socket());
     for (const socket of sockets) connections.admit(socket, admission);
@@ -34,6 +35,25 @@ test("clients get what the stores do not use, less some headroom", () => {
   const { connect } = connectionsWith(1024, 18, () => 256 + 75);
   expect(connect(1000)).toHaveLength(1024 - 75 - 128 - 18 * 4 - 2 * 8);
   expect(connect(5, { extra: 2 })).toHaveLength(2);
+});
+
+test("the newest connections are closed when the stores grow, down to the safe number", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  let inUse = 256 + 75;
+  const { connect, warn } = connectionsWith(1024, 18, () => inUse);
+  const sockets = connect(1000);
+  const keptWith = (files: number): number => {
+    inUse = files + sockets.filter(({ destroyed }) => !destroyed).length;
+    vi.advanceTimersByTime(500);
+    inUse = files + sockets.filter(({ destroyed }) => !destroyed).length;
+    return sockets.findLastIndex(({ destroyed }) => !destroyed) + 1;
+  };
+  expect(keptWith(75 + 100)).toBe(sockets.length);
+  expect(keptWith(75 + 120)).toBe(sockets.length - 120);
+  expect(warn.mock.lastCall?.[1]).toMatch(/the newest were closed.*ulimit -n/);
+  expect(connect(1)).toHaveLength(0);
+  expect(keptWith(750)).toBe(256);
 });
 
 test("a node with many shards still takes clients", () => {

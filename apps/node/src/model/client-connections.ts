@@ -19,7 +19,12 @@ const PER_PEER = 8;
 const MIN_CLIENT_SHARE = 1 / 4;
 /** How long the limit is reused. `prlimit` can change it. */
 const LIMIT_MS = 1000;
+/** How often the descriptors are counted while more than the safe number of connections are open. */
+const SHED_MS = 500;
 const WARNING_MS = 10_000;
+const ADVICE =
+  "to keep file descriptors for the node's files and peers. " +
+  "Close or share clients, or raise the open file limit (ulimit -n)";
 
 export interface DescriptorNeeds {
   readonly stores: number;
@@ -43,7 +48,8 @@ export class ClientConnections {
   readonly #readLimit: () => number;
   readonly #countInUse: () => number | undefined;
   readonly #reservations = new Set<Reservation>();
-  #open = 0;
+  /** Oldest first. */
+  readonly #sockets = new Set<Socket>();
   #openFileLimit = Number.POSITIVE_INFINITY;
   /** This many connections fit even if every store has all its files open. */
   #safeConnections = Number.POSITIVE_INFINITY;
@@ -63,7 +69,11 @@ export class ClientConnections {
   reserve(reservation: Reservation): () => void {
     this.#reservations.add(reservation);
     this.#computedAtMs = Number.NEGATIVE_INFINITY;
-    return () => void this.#reservations.delete(reservation);
+    const timer = setInterval(() => this.#shed(), SHED_MS).unref();
+    return () => {
+      clearInterval(timer);
+      this.#reservations.delete(reservation);
+    };
   }
 
   /** Counts a new connection until it closes, or closes it if there is no room. */
@@ -89,8 +99,33 @@ export class ClientConnections {
 
   /** Counts an open connection until it closes. */
   count(socket: Socket): void {
-    this.#open += 1;
-    socket.once("close", () => (this.#open -= 1));
+    this.#sockets.add(socket);
+    socket.once("close", () => this.#sockets.delete(socket));
+  }
+
+  get #open(): number {
+    return this.#sockets.size;
+  }
+
+  /** Once files and peers have taken half of the headroom, the newest connections give it back. */
+  #shed(): void {
+    if (this.#open <= this.#openFileLimit * MIN_CLIENT_SHARE) return;
+    this.#compute(performance.now());
+    if (this.#open <= this.#safeConnections) return;
+    const free = this.#openFileLimit - (this.#countInUse() ?? 0);
+    if (free >= this.#headroom / 2) return;
+    const kept = Math.max(this.#safeConnections, this.#open + free - this.#headroom);
+    const leaving = [...this.#sockets].slice(kept);
+    for (const socket of leaving) {
+      this.#sockets.delete(socket);
+      socket.destroy();
+    }
+    for (const { logger } of this.#reservations) {
+      logger.warn(
+        { closed: leaving.length, connections: kept, openFileLimit: this.#openFileLimit },
+        `too many connections: the newest were closed, ${ADVICE}`,
+      );
+    }
   }
 
   #compute(nowMs: number): void {
@@ -122,8 +157,7 @@ export class ClientConnections {
     for (const { logger } of this.#reservations) {
       logger.warn(
         { connections: this.#open, openFileLimit: this.#openFileLimit },
-        "too many connections: new clients are refused, to keep file descriptors for the node's files and peers. " +
-          "Close or share clients, or raise the open file limit (ulimit -n)",
+        `too many connections: new clients are refused, ${ADVICE}`,
       );
     }
   }
@@ -163,8 +197,8 @@ function descriptorsInUse(): number | undefined {
   if (process.platform !== "linux" && process.platform !== "darwin") return undefined;
   try {
     return readdirSync(process.platform === "linux" ? "/proc/self/fd" : "/dev/fd").length;
-  } catch {
-    return undefined;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "EMFILE" ? knownLimit : undefined;
   }
 }
 
