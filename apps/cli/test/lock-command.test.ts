@@ -153,6 +153,7 @@ describe("lock", () => {
     system.end({ code: 0 });
     const { code, stderr } = await ended;
     expect([code, system.kills]).toEqual([0, []]);
+    expect(stderr).toContain("have their own session or ignore SIGHUP");
     expect(stderr).toContain("setsid or nohup (2, 3), which keep running without the lock");
   });
 

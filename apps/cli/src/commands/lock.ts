@@ -150,8 +150,8 @@ async function supervise(
     }
     if (isOwnEnd && detached.length > 0) {
       await print.warn(
-        `the command detached processes with setsid or nohup (${detached.join(", ")}), ` +
-          "which keep running without the lock",
+        "the command left processes that have their own session or ignore SIGHUP, as after " +
+          `setsid or nohup (${detached.join(", ")}), which keep running without the lock`,
       );
     }
     if (survivors.length > 0) {
