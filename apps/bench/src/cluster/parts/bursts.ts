@@ -8,6 +8,7 @@ import type { Figures, Part, Stage } from "../stage.js";
 import type { Setup, start, Work } from "../workers/burst.js";
 
 const POOL = 32;
+const PLACES = { store: "Store", shared: "Shared store", cluster: "Three nodes" };
 const WORKS: readonly Work[] = [
   "inserts",
   "updates of one record",
@@ -28,9 +29,9 @@ async function setUp(stage: Stage, backend: Setup["backend"]): Promise<Setup> {
   return { backend, endpoints: titan.nodes.map(({ address }) => address) };
 }
 
-/** @param calls of each process */
+/** @param size the calls of each process in a burst. With several processes, a pool makes a fifth. */
 export const bursts =
-  (backend: Setup["backend"], calls: number, processes = 1): Part =>
+  (backend: Setup["backend"], size: number, processes = 1): Part =>
   async (stage) => {
     const setup = await setUp(stage, backend);
     const starts = Array.from({ length: processes }, () =>
@@ -40,6 +41,7 @@ export const bursts =
     let names = 0;
     const run = async (work: Work, callers: number): Promise<Figures> => {
       const name = `burst${++names}`;
+      const calls = callers === POOL && processes > 1 ? size / 5 : size;
       for (const worker of workers) await worker.ask({ name });
       const startedAt = performance.now();
       const asked = workers.map((one, at) => one.ask({ work, first: at * calls, calls, callers }));
@@ -50,14 +52,20 @@ export const bursts =
       return { opsPerSecond: (processes * calls - errors.length) / seconds, failed: errors.length };
     };
     const rows: string[][] = [];
+    const place = processes > 1 ? `${processes} processes` : PLACES[backend];
     for (const work of WORKS) {
       const [burst, pool] = [`${work}, burst`, `${work}, pool`];
       await stage.interleave([
         [pool, () => run(work, POOL)],
-        [burst, () => run(work, calls)],
+        [burst, () => run(work, size)],
       ]);
       const rates = [burst, pool].map((label) => fixed(stage.median(label)));
-      rows.push([work, ...rates, stage.ratio(burst, pool), fixed(stage.sum(burst, "failed"))]);
+      rows.push([
+        `${place}: ${work}`,
+        ...rates,
+        stage.ratio(burst, pool),
+        fixed(stage.sum(burst, "failed")),
+      ]);
     }
     return table(
       ["Calls per second", "Burst", `Pool of ${POOL}`, "Burst ÷ pool", "Failed in the burst"],
