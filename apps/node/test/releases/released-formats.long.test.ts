@@ -25,6 +25,9 @@ const USERS = {
   indexes: { email: { fields: ["email"], unique: true }, tag: { fields: ["tags[]", "email"] } },
 } as const;
 
+/** On the machine that wrote the data, a node would take the elapsed time from its uptime. */
+const ports = { machineTime: undefined };
+
 /** Also sets the clock to just after the data was written, since sessions and journals expire. */
 function unpack(release: string, nodes: TestNodes): Stored {
   const bytes = readFileSync(join(import.meta.dirname, `${release}-formats.json.gz`));
@@ -41,7 +44,7 @@ function unpack(release: string, nodes: TestNodes): Stored {
 }
 
 async function connect(nodes: TestNodes, nodeId: string): Promise<TitanClient> {
-  const { address } = await nodes.start({ nodeId });
+  const { address } = await nodes.start({ nodeId, ports });
   return new TitanClient({ endpoints: [address], timeoutMs: 60_000 });
 }
 
@@ -66,7 +69,7 @@ describe.each(["2d6265e2"])("the data of release %s", (release) => {
   test("answers a repeated write from its session, and continues a listing", () =>
     withNodes(async (nodes) => {
       const { session, answer, cursor } = unpack(release, nodes);
-      const node = await nodes.start({ nodeId: "n1", apiAddr: await freeAddress() });
+      const node = await nodes.start({ nodeId: "n1", ports, apiAddr: await freeAddress() });
       await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
       await expectCollection(client);
       const url = `http://${node.apiAddress}/v1`;

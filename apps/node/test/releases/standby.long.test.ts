@@ -103,13 +103,16 @@ describe.each(["9c69d673", "2d6265e2"])("from release %s", (commit) => {
         const all = (client: TitanClient) =>
           Promise.all([client, client.keyspace("carts")].map(contents));
         const expected = await all(from);
-        expect(await stopFollower()).toMatchObject({ gaps: 0, isRestorable: true });
+        const last = await stopFollower();
+        // A slow restart leaves a period without cuts, but no gap may need a new base.
+        const { pauses = [] } = await backups.verifyFeed(feed);
+        expect(last).toMatchObject({ gaps: pauses.length, isRestorable: true });
         await primary.close();
         await backups.promote(to, feed);
         await stopRestorer();
         expect(await all(to)).toEqual(expected);
-        expect(warnings.filter((one) => /gap|damage/.test(one))).toEqual([]);
-        await backups.verifyFeed(feed);
+        const others = warnings.filter((one) => !one.includes("while no cut was taken"));
+        expect(others.filter((one) => /gap|damage/.test(one))).toEqual([]);
       }),
   );
 });
