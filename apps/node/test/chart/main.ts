@@ -63,7 +63,11 @@ async function checkPlainManifests(): Promise<void> {
 
 async function checkOptions(): Promise<void> {
   const manual = readFileSync(join(REPOSITORY, "docs/operate/kubernetes.md"), "utf8");
-  const examples = Array.from(manual.matchAll(/^```yaml\n(.*?)^```/gms), ([, yaml]) => yaml);
+  const blocks = Array.from(manual.matchAll(/^```yaml\n(.*?)^```/gms), ([, yaml]) => yaml);
+  // A standby is another installation.
+  const isStandby = (yaml = ""): boolean => /^standby:/m.test(yaml);
+  const examples = blocks.filter((yaml) => !isStandby(yaml));
+  assert.match(await render(blocks.filter(isStandby).join("")), /titan-restorer/);
   assert.match(await render(examples.join("")), /"index": "disk".*priorityClassName: database/s);
   const all = await render(EVERYTHING);
   assert.equal(await render(EVERYTHING), all, "two renderings differ");
