@@ -30,7 +30,7 @@ const CONSTANTS: Readonly<Record<string, readonly [file: string, ...names: strin
   hints: [`${STORE}/files/format/hint-format.ts`, "PLAIN_VERSION", "PACKED_VERSION"],
   "index image": [`${STORE}/files/format/image-format.ts`, "IMAGE_VERSION", "ONLINE_IMAGE_VERSION"],
   "protocol of a shared store": [`${STORE}/shared/wire/protocol.ts`, "PROTOCOL_VERSION"],
-  collections: ["packages/collections/src/format/definition.ts", "FORMAT_VERSION"],
+  collections: ["packages/collections/src/format/definition.ts", "OLDEST_FORMAT", "FORMAT_VERSION"],
   "backup of a store": [STORE_VERSIONS, "BACKUP_VERSIONS"],
   "backup of a cluster": ["packages/backup/src/format/frames.ts", "FORMAT_VERSION"],
 };

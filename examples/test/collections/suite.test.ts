@@ -398,7 +398,7 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     await expect(users.by.email.get("a")).rejects.toMatchObject(code("INDEX_NOT_READY"));
     expect(await (await openCollection(db, "users", changed)).by.email.count()).toBe(1);
     await expect(users.by.email.get("a")).rejects.toMatchObject(code("DEFINITION_CHANGED"));
-    await db.put("users#definition", '{"format":2}');
+    await db.put("users#definition", '{"format":3}');
     await expect(users.put({ id: 1 })).rejects.toMatchObject(code("UNSUPPORTED"));
     await db.deleteRange({ prefix: "users#" });
     await expect(users.put({ id: 1 })).rejects.toMatchObject(code("DEFINITION_CHANGED"));

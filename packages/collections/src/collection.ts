@@ -51,10 +51,12 @@ export function createCollection(context: Context): Collection<unknown> {
     async indexes(options) {
       const text = await store.get(layout.definitionKey, checked(options, "indexes()"));
       const { indexes } = definitions.parse(text).stored;
-      return indexes.map(({ name, fields, unique, state }) => ({
+      return indexes.map(({ name, fields, unique, includeMissing, ignoreCase, state }) => ({
         name,
         fields: [...fields],
         unique,
+        ...(includeMissing && { includeMissing }),
+        ...(ignoreCase && { ignoreCase }),
         state,
       }));
     },

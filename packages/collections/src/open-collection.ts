@@ -35,7 +35,12 @@ const OPTIONS: OptionNames<AnyOptions> = {
   timeoutMs: true,
   signal: true,
 };
-const INDEX_OPTIONS: OptionNames<IndexOptions> = { fields: true, unique: true };
+const INDEX_OPTIONS: OptionNames<IndexOptions> = {
+  fields: true,
+  unique: true,
+  includeMissing: true,
+  ignoreCase: true,
+};
 /** Every key begins with the name, so a leading hash tag puts all keys and ranges on one shard. */
 const COLLECTION_NAME = /^(\{[\p{L}\p{N}_.:/@-]{1,128}\})?[\p{L}\p{N}_.:/@-]{1,128}$/u;
 const INDEX_NAME = /^[\p{L}\p{N}_-]{1,64}$/u;
@@ -167,7 +172,7 @@ function checkIndex(name: string, index: unknown): DeclaredIndex {
   }
   if (!isRecord(index)) throw new TypeError(`${subject} must be an object: { fields, unique }`);
   checkOptions(index, INDEX_OPTIONS, subject);
-  const { fields, unique = false } = index;
+  const { fields } = index;
   const paths: unknown[] = Array.isArray(fields) ? [...fields] : [];
   if (paths.length === 0 || paths.length > MAX_FIELDS || !paths.every(isFieldPath)) {
     throw new TypeError(
@@ -177,7 +182,15 @@ function checkIndex(name: string, index: unknown): DeclaredIndex {
   if (paths.filter(isArrayPath).length > 1) {
     throw new TypeError(`${subject} can have only one field within an array`);
   }
-  if (typeof unique !== "boolean")
-    throw new TypeError(`unique of ${subject} must be true or false`);
-  return { name, fields: paths, unique };
+  const isSet = (flag: keyof IndexOptions): boolean => {
+    if (index[flag] === undefined || typeof index[flag] === "boolean") return index[flag] === true;
+    throw new TypeError(`${flag} of ${subject} must be true or false`);
+  };
+  return {
+    name,
+    fields: paths,
+    unique: isSet("unique"),
+    ...(isSet("includeMissing") && { includeMissing: true }),
+    ...(isSet("ignoreCase") && { ignoreCase: true }),
+  };
 }

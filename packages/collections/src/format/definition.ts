@@ -6,7 +6,8 @@ import type { IndexStatus } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
 import { dataOf, IndexLayout, type Layout, type StoredIndex } from "./layout.js";
 
-export const FORMAT_VERSION = 1;
+export const OLDEST_FORMAT = 1;
+const FORMAT_VERSION = 2;
 
 export interface StoredDefinition {
   readonly format: number;
@@ -25,6 +26,12 @@ export interface Definition {
 
 /** An index as the program declares it. */
 export type DeclaredIndex = Omit<IndexStatus, "state">;
+
+/** The oldest format that can hold a definition, so that older releases work for as long as they can. */
+export function formatOf({ indexes }: StoredDefinition): number {
+  const isNew = indexes.some((index) => index.includeMissing === true || index.ignoreCase === true);
+  return isNew ? FORMAT_VERSION : OLDEST_FORMAT;
+}
 
 /** Parses a definition only when its text differs from the last one. */
 export class DefinitionParser {
@@ -70,14 +77,16 @@ export class DefinitionParser {
    * @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if they differ
    */
   find(definition: Definition, declared: DeclaredIndex): IndexLayout | undefined {
-    const { name, fields, unique } = declared;
+    const { name, fields, unique, includeMissing, ignoreCase } = declared;
     const found = definition.indexes.find(({ stored }) => stored.name === name);
     if (found === undefined) return undefined;
     const { stored } = found;
     const hasSameFields =
       stored.fields.length === fields.length &&
       fields.every((path, at) => path === stored.fields[at]);
-    if (hasSameFields && stored.unique === unique) return found;
+    const hasSameValues =
+      stored.includeMissing === includeMissing && stored.ignoreCase === ignoreCase;
+    if (hasSameFields && hasSameValues && stored.unique === unique) return found;
     const message =
       `index "${name}" of ${this.#layout.name} is stored as ${describe(stored)}, not ${describe(declared)}; ` +
       "give the new index another name, or remove the old one with dropIndex() first";
@@ -85,15 +94,15 @@ export class DefinitionParser {
   }
 }
 
-function describe({ fields, unique }: DeclaredIndex): string {
-  return show({ fields, unique });
+function describe({ fields, unique, includeMissing, ignoreCase }: DeclaredIndex): string {
+  return show({ fields, unique, includeMissing, ignoreCase });
 }
 
 function isWellFormed({ format, indexes, lastIndex, dropped }: StoredDefinition): boolean {
   const areStrings = (list: unknown): boolean =>
     Array.isArray(list) && list.every((item) => typeof item === "string");
   return (
-    format === FORMAT_VERSION &&
+    (format === OLDEST_FORMAT || format === FORMAT_VERSION) &&
     Number.isInteger(lastIndex) &&
     areStrings(dropped) &&
     Array.isArray(indexes) &&

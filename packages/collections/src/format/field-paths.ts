@@ -1,6 +1,7 @@
 /** Finds the values of indexed fields in a record's JSON data. */
 import { isRecord } from "@titan/platform";
-import { encodePart, kindOf, notIndexable } from "./key-values.js";
+import type { IndexOptions } from "../model/api.js";
+import { encodePart, kindOf, NULL_PART, notIndexable } from "./key-values.js";
 
 const EACH = "[]";
 const PATH = /^[^.[\]]+(\[\])*(\.[^.[\]]+(\[\])*)*$/;
@@ -14,16 +15,28 @@ export function isArrayPath(path: string): boolean {
   return path.includes(EACH);
 }
 
+type FieldOptions = Pick<IndexOptions, "includeMissing" | "ignoreCase">;
+
 export class Field {
   /** Names the field in errors. */
   readonly subject: string;
   readonly isArray: boolean;
+  readonly includesMissing: boolean;
+  readonly #ignoresCase: boolean;
   readonly #steps: readonly string[];
 
-  constructor(path: string, subject: string) {
+  constructor(path: string, subject: string, options: FieldOptions = {}) {
+    this.includesMissing = options.includeMissing === true;
+    this.#ignoresCase = options.ignoreCase === true;
     this.subject = subject;
     this.isArray = isArrayPath(path);
     this.#steps = path.match(/\[\]|[^.[\]]+/g) ?? [];
+  }
+
+  /** A value of a record or query, as a part of a key. */
+  partOf(value: unknown): string {
+    if (value === null && this.includesMissing) return NULL_PART;
+    return encodePart(value, this.subject, this.#ignoresCase);
   }
 
   /** The value of a field that is not within an array; `undefined` if it is missing or null. */
@@ -43,7 +56,8 @@ export class Field {
         )
         .filter((value) => value !== undefined && value !== null);
     }
-    const parts = new Set(values.map((value) => encodePart(value, this.subject)));
+    if (values.length === 0 && this.includesMissing) return [NULL_PART];
+    const parts = new Set(values.map((value) => this.partOf(value)));
     if (parts.size <= MAX_ELEMENTS) return [...parts];
     throw notIndexable(this.subject, `has ${parts.size} values; the limit is ${MAX_ELEMENTS}`);
   }

@@ -10,6 +10,8 @@ import type { Scalar } from "../model/field-types.js";
 export const SEPARATOR = "#";
 /** Sorts after `#` and before everything within a part, so it ends the keys with equal parts. */
 export const AFTER_PARTS = "$";
+/** Stands for a missing or null value, and sorts before all others. */
+export const NULL_PART = "#a:null";
 
 const MAX_STRING_LENGTH = 1024;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are escaped
@@ -26,12 +28,12 @@ const NEGATIVE_LENGTHS = "ZYXWVUTSRQPONMLKJIHGFEDCBA";
  * @param subject names the value in an error
  * @throws CollectionError `COLLECTION_NOT_INDEXABLE`
  */
-export function encodePart(value: unknown, subject: string): string {
-  if (typeof value === "string") return `#s:${encodeString(value, subject)}`;
+export function encodePart(value: unknown, subject: string, ignoreCase = false): string {
+  if (typeof value === "string") return `#s:${encodeString(value, subject, ignoreCase)}`;
   if (typeof value === "number" && Number.isFinite(value)) return `#n:${encodeNumber(value)}`;
   if (typeof value === "boolean") return `#b:${value}`;
   const date = isDate(value) ? value.toJSON() : null;
-  if (date !== null) return encodePart(date, subject);
+  if (date !== null) return encodePart(date, subject, ignoreCase);
   const advice = Array.isArray(value) ? '; to index the elements of an array, add "[]"' : "";
   const reason = `must be a string, finite number, boolean or date, not ${kindOf(value)}${advice}`;
   throw notIndexable(subject, reason);
@@ -64,13 +66,26 @@ function isDate(value: unknown): value is Date {
   return Object.prototype.toString.call(value) === "[object Date]";
 }
 
-function encodeString(text: string, subject: string): string {
-  if (text.length > MAX_STRING_LENGTH) {
-    throw notIndexable(subject, `has ${text.length} characters; the limit is ${MAX_STRING_LENGTH}`);
+/**
+ * The detour through upper case equates "ß" with "ss". It would also equate the Turkish "ı" with "i",
+ * which are different letters. A final sigma is replaced, so that `startsWith` can match it.
+ */
+function foldCase(text: string): string {
+  const fold = (run: string): string => run.toUpperCase().toLowerCase();
+  return text.toLowerCase().replace(/[^ı]+/g, fold).replaceAll("ς", "σ");
+}
+
+function encodeString(given: string, subject: string, ignoreCase: boolean): string {
+  if (given.length > MAX_STRING_LENGTH) {
+    throw notIndexable(
+      subject,
+      `has ${given.length} characters; the limit is ${MAX_STRING_LENGTH}`,
+    );
   }
-  if (text.length === 27 && FAR_DATE.test(text)) {
-    throw notIndexable(subject, `is a date outside the years 0 to 9999: ${text}`);
+  if (given.length === 27 && FAR_DATE.test(given)) {
+    throw notIndexable(subject, `is a date outside the years 0 to 9999: ${given}`);
   }
+  const text = ignoreCase ? foldCase(given) : given;
   if (PLAIN.test(text)) return text;
   if (LONE_SURROGATE.test(text)) throw notIndexable(subject, "has a lone surrogate");
   // Each of the two escape characters lies in the range that it replaces, which keeps the order.

@@ -14,7 +14,7 @@ import type { IndexStatus } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
 import type { Scalar } from "../model/field-types.js";
 import { Field } from "./field-paths.js";
-import { decodeParts, encodePart, kindOf, notIndexable } from "./key-values.js";
+import { decodeParts, encodePart, kindOf, NULL_PART, notIndexable } from "./key-values.js";
 
 export interface StoredIndex extends IndexStatus {
   /** `INDEX.N` */
@@ -102,12 +102,14 @@ export class IndexLayout {
         continue;
       }
       const value = field.valueIn(data);
-      if (value === undefined) return [];
-      if (elements === undefined) head += encodePart(value, field.subject);
-      else tail += encodePart(value, field.subject);
+      if (value === undefined && !field.includesMissing) return [];
+      if (elements === undefined) head += field.partOf(value ?? null);
+      else tail += field.partOf(value ?? null);
     }
-    if (!this.stored.unique) tail += id;
-    return elements?.map((part) => head + part + tail) ?? [head + tail];
+    // Missing values do not collide in a unique index.
+    const entry = (values: string): string =>
+      this.stored.unique && !values.includes(NULL_PART, this.prefix.length) ? values : values + id;
+    return elements?.map((part) => entry(head + part + tail)) ?? [entry(head + tail)];
   }
 
   /** The entries that a stored record should have. One that cannot be indexed has none. */
@@ -131,8 +133,8 @@ export class IndexLayout {
 
 export function indexFields(
   collection: string,
-  { name, fields }: Pick<IndexStatus, "name" | "fields">,
+  { name, fields, ...options }: Omit<IndexStatus, "state">,
 ): Field[] {
   const index = `index "${name}" of ${collection}`;
-  return fields.map((path) => new Field(path, `the field ${show(path)} in ${index}`));
+  return fields.map((path) => new Field(path, `the field ${show(path)} in ${index}`, options));
 }

@@ -12,7 +12,12 @@
  * program may first open a collection within the callback of another.
  */
 import type { CallOptions } from "@titan/kv-common";
-import { type Definition, FORMAT_VERSION, type StoredDefinition } from "../format/definition.js";
+import {
+  type Definition,
+  formatOf,
+  OLDEST_FORMAT,
+  type StoredDefinition,
+} from "../format/definition.js";
 import { compareKeys, SEPARATOR } from "../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js";
 import type { BuildOptions, Problem } from "../model/api.js";
@@ -59,7 +64,7 @@ export function registerIndexes(context: Context, options: CallOptions): Promise
     return { ...old.stored, indexes, lastIndex, dropped };
   };
   const empty = {
-    format: FORMAT_VERSION,
+    format: OLDEST_FORMAT,
     key: layout.keyPath,
     indexes: [],
     lastIndex: 0,
@@ -203,7 +208,7 @@ function editDefinition(
     const next = await edit(old, tx);
     if (next === old.stored && text !== undefined) return next;
     await defaultTtl.enforce(options);
-    tx.put(layout.definitionKey, JSON.stringify(next));
+    tx.put(layout.definitionKey, JSON.stringify({ ...next, format: formatOf(next) }));
     return next;
   };
   return retrying(() => store.transaction(work, { ...options, independent: true }));

@@ -18,11 +18,15 @@ import type { FieldPath, FieldValue, KeyPath, KeyValue, Leaf } from "./field-typ
 export interface IndexOptions<Path = string> {
   /**
    * The fields by which the index sorts. `"a.b"` is a nested field, and `"a[]"` or `"a[].b"` each
-   * element of an array. A record in which one is missing or null is left out of the index.
+   * element of an array. A record in which one is missing or null is left out, unless `includeMissing` is set.
    */
   readonly fields: readonly [Path, ...Path[]];
   /** Refuses a second record with the same values. @default false */
   readonly unique?: boolean | undefined;
+  /** Indexes missing and null values as `null`, which sorts first and is never a duplicate. @default false */
+  readonly includeMissing?: boolean | undefined;
+  /** Sorts and compares strings without regard to case. @default false */
+  readonly ignoreCase?: boolean | undefined;
 }
 
 /** What the declared indexes `I` must be: with fields of `T`, and without unknown options. */
@@ -146,18 +150,22 @@ export interface UniqueIndex<T, Values> extends Index<T, Values> {
    * @example const city = await cities.by.slug.get("zurich");
    */
   get(
-    value: Values extends readonly [infer Only] ? Only : Readonly<Values>,
+    value: Values extends readonly [infer Only] ? Exclude<Only, null> : Readonly<Values>,
     options?: RecordOptions,
   ): Promise<T | undefined>;
 }
 
-type ValuesOf<T, W, Paths> = { -readonly [At in keyof Paths]: FieldValue<T, W, Paths[At]> };
+type ValuesOf<T, W, Paths, Options> = {
+  -readonly [At in keyof Paths]:
+    | FieldValue<T, W, Paths[At]>
+    | (Options extends { readonly includeMissing: true } ? null : never);
+};
 
 type Indexes<T, W, I> = {
   readonly [Name in keyof I]: I[Name] extends { readonly fields: infer Paths }
     ? I[Name] extends { readonly unique: true }
-      ? UniqueIndex<T, ValuesOf<T, W, Paths>>
-      : Index<T, ValuesOf<T, W, Paths>>
+      ? UniqueIndex<T, ValuesOf<T, W, Paths, I[Name]>>
+      : Index<T, ValuesOf<T, W, Paths, I[Name]>>
     : never;
 };
 
@@ -230,6 +238,8 @@ export interface IndexStatus {
   readonly name: string;
   readonly fields: readonly string[];
   readonly unique: boolean;
+  readonly includeMissing?: true;
+  readonly ignoreCase?: true;
   readonly state: "building" | "ready";
 }
 

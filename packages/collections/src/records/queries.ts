@@ -81,6 +81,9 @@ export function queryMethods(
       if (!Array.isArray(prefix) || prefix.length !== length) {
         throw new TypeError(`${target.label} has ${length} fields; give an array of their values`);
       }
+      if (target.index.includeMissing && prefix.includes(null)) {
+        throw new TypeError(`null is not unique in ${target.label}; use list({ prefix })`);
+      }
       const { timeoutMs, signal, independent } = options ?? {};
       const plan = planQuery(target, { prefix, timeoutMs, signal, independent }, "get()");
       const { rows } = await read(plan, { after: undefined, limit: 1, kind: "unique" });

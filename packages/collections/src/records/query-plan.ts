@@ -5,7 +5,7 @@
 import { checkOptions } from "@titan/platform";
 import type { DeclaredIndex } from "../format/definition.js";
 import type { Field } from "../format/field-paths.js";
-import { AFTER_PARTS, compareKeys, encodePart, kindOf } from "../format/key-values.js";
+import { AFTER_PARTS, compareKeys, kindOf, NULL_PART } from "../format/key-values.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { CALL_OPTIONS } from "./scopes.js";
@@ -83,7 +83,7 @@ export function planQuery(
     throw new RangeError(`limit must be a positive integer, not ${kindOf(limit)}`);
   }
   let base = "";
-  for (const [at, value] of values.entries()) base += encodePart(value, fields[at]?.subject ?? "");
+  for (const [at, value] of values.entries()) base += (fields[at] as Field).partOf(value);
   // Spreading these fields would cost a twentieth of a short query.
   const { prefix, from, to } = rangeOf(base, fields[values.length], query);
   return {
@@ -110,7 +110,10 @@ function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Range
     if (field === undefined) {
       throw new TypeError(`${name} bounds the field after prefix, but prefix gives all fields`);
     }
-    const at = base + (INFINITE.get(value) ?? encodePart(value, field.subject));
+    const at = base + (INFINITE.get(value) ?? field.partOf(value));
+    // A missing value is not less than a bound: "due before today" must not match it.
+    const present = base + NULL_PART + AFTER_PARTS;
+    if (field.includesMissing && value !== null && compareKeys(present, from) > 0) from = present;
     const bound = name === "gt" || name === "lte" ? at + AFTER_PARTS : at;
     if (name === "startsWith") {
       if (typeof value !== "string") throw new TypeError("startsWith must be a string");
