@@ -21,9 +21,18 @@ export function matchItems(
   storedAt?: (index: number) => unknown,
 ): ItemMatch {
   const byContent = indexesBy(before, (item) => [JSON.stringify(item)]);
-  for (const indexes of byContent.values()) indexes.reverse();
-  const origins = after.map((item) => byContent.get(JSON.stringify(item))?.pop());
-  const unmatched = new Set([...byContent.values()].flat());
+  const origins: (number | undefined)[] = after.map(() => undefined);
+  const unmatched = new Set(before.keys());
+  for (const [content, places] of indexesBy(after, (item) => [JSON.stringify(item)])) {
+    const equal = new Set(byContent.get(content));
+    // If only some of several equal items remain, they are those that are still in their places.
+    const stayed = new Set(
+      equal.size === places.length ? [] : places.filter((at) => equal.delete(at)),
+    );
+    const others = equal.values();
+    for (const at of places) origins[at] = stayed.has(at) ? at : others.next().value;
+  }
+  for (const index of origins) unmatched.delete(index ?? -1);
   if (unmatched.size === 0 || !origins.includes(undefined)) return { origins, doubtful: [] };
   const [oldLabels, newLabels] = [indexesBy(before, labelsOf), indexesBy(after, labelsOf)];
   const ownerOf = (label: string): number[] => {

@@ -30,6 +30,7 @@ export {
 } from "./conditions.js";
 export { checkConditionText, checkOperationText } from "./exact-json.js";
 export { HoldIndex } from "./hold-index.js";
+export { isSameJson } from "./json-merge.js";
 export { formatPath, type JsonPath } from "./json-path.js";
 export {
   isWithin,
@@ -48,8 +49,8 @@ export {
   type TxnStepResult,
   toCondition,
 } from "./kv-messages.js";
+export { mergeUpdate, type Update } from "./merge-update.js";
 export { listEntries } from "./put-entries.js";
-export { restoreHidden } from "./restore-hidden.js";
 export {
   type FetchedPage,
   type FetchedRow,

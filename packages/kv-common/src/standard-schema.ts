@@ -34,13 +34,29 @@ export function conform(schema: StandardSchema, value: unknown): unknown {
   const verdict = schema["~standard"].validate(value);
   if ("then" in verdict) {
     verdict.catch(() => undefined);
-    throw new TypeError("the schema is asynchronous, or one of its checks threw");
+    throw whyAsynchronous(schema, value);
   }
   const { issues } = verdict;
   if (issues === undefined) return verdict.value;
   const lines = Array.from(issues, describe).slice(0, ISSUES_IN_MESSAGE);
   if (issues.length > lines.length) lines.push(`and ${issues.length - lines.length} more`);
   throw new TypeError(lines.join("; "), { cause: issues });
+}
+
+/** zod also returns a promise if a check throws, but its `safeParse` passes the exception on. */
+function whyAsynchronous(
+  schema: StandardSchema & { safeParse?(value: unknown): unknown },
+  value: unknown,
+): TypeError {
+  try {
+    if (schema["~standard"].vendor === "zod") schema.safeParse?.(value);
+  } catch (cause) {
+    const reason = String(cause);
+    if (!reason.includes("during synchronous parse")) {
+      return new TypeError(`a check or transform of the schema threw: ${reason}`, { cause });
+    }
+  }
+  return new TypeError("the schema is asynchronous; only synchronous schemas are supported");
 }
 
 function describe({ message, path = [] }: Issue): string {

@@ -1,10 +1,10 @@
 /** Keeps `update` and `increment` from damaging the value that they change. */
 
 import { reasonOf } from "@titan/platform";
-import { withHiddenFields } from "./hidden-fields.js";
 import { formatPath, type JsonPath } from "./json-path.js";
-import { decodeJson } from "./json-values.js";
+import { decodeJson, encodeJson } from "./json-values.js";
 import { toLatin1 } from "./key-span.js";
+import { mergeUpdate } from "./merge-update.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
 
@@ -18,17 +18,26 @@ const rejectsNumbers = new WeakMap<object, boolean>();
 const warnedKinds = new Set<string>();
 
 /**
- * The bytes that an `update` from `old` to `next` stores. Fields that a schema hid from the
- * caller's function, such as those of a newer program, are kept.
- * @throws TypeError if the update would round a stored integer or lose such fields
+ * The bytes that an `update` from `old` to `next` stores. What a schema hid from the caller's
+ * function, such as the fields and values of a newer program, is kept.
+ * @param returned if the function returned its own argument, the JSON text that this had before
+ * @throws TypeError if the update would round a stored integer or lose such data
  */
 export function completeUpdate(
   codec: ResolvedCodec<unknown>,
   old: Uint8Array | undefined,
   next: Uint8Array,
+  returned?: string,
 ): Uint8Array {
   if (old === undefined || codec.kind === "bytes" || codec.kind === "custom") return next;
-  const complete = codec.kind === "schema" ? withHiddenFields(codec, old, next) : next;
+  const rewrite = (bytes: Uint8Array): Uint8Array => codec.encode(codec.decode(bytes));
+  const seen = codec.kind === "schema" ? attempt(() => rewrite(old)) : undefined;
+  let complete = next;
+  if (seen !== undefined && Buffer.compare(seen, old) !== 0) {
+    const read = (value: unknown): unknown => decodeJson(rewrite(encodeJson(value)));
+    const update = { stored: decodeJson(old), next: decodeJson(next), read, returned };
+    complete = encodeJson(mergeUpdate(update));
+  }
   checkIntegers(toLatin1(old), complete);
   return complete;
 }

@@ -1,5 +1,11 @@
 /** Turns records into JSON text and back. The schema's output is stored, so defaults are set once. */
-import { conform, restoreHidden, type StandardSchema } from "@titan/kv-common";
+import {
+  conform,
+  isSameJson,
+  mergeUpdate,
+  type StandardSchema,
+  type Update,
+} from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
 import { kindOf } from "../format/key-values.js";
 import { keyOf, type Layout } from "../format/layout.js";
@@ -36,19 +42,25 @@ export class RecordCodec {
   }
 
   /**
-   * @param replaced the stored text from which to keep the fields that the schema strips
+   * @param update given if `record` is the next version of the record that is stored as `text`
    * @throws TypeError if the record does not fit the schema, or would not read back
    */
-  encode(record: unknown, replaced?: string): EncodedRecord {
+  encode(
+    record: unknown,
+    update?: { text: string } & Pick<Update, "returned" | "indexed">,
+  ): EncodedRecord {
     const schema = this.#schema;
-    const data = toJsonData(schema === undefined ? record : conformEither(schema, record));
+    const data = toJsonData(
+      schema === undefined ? record : conformEither(schema, record, update !== undefined),
+    );
     if (!isRecord(data)) throw new TypeError(`a record must be an object, not ${kindOf(data)}`);
     const id = this.#layout.idIn(data);
     const visible = JSON.stringify(data);
     if (schema === undefined) return { id, text: visible, data, output: data };
     const output = readBack(schema, visible);
-    if (replaced === undefined) return { id, text: visible, data, output };
-    const whole = withHiddenFields(schema, replaced, data, visible);
+    if (update === undefined) return { id, text: visible, data, output };
+    const read = (stored: unknown): unknown => toJsonData(conform(schema, toJsonData(stored)));
+    const whole = mergeUpdate({ ...update, stored: JSON.parse(update.text), next: data, read });
     return { id, text: JSON.stringify(whole), data: whole, output };
   }
 
@@ -65,15 +77,18 @@ export class RecordCodec {
   }
 }
 
-/** A write may be given an input of the schema, or an output that was read before. */
-function conformEither(schema: StandardSchema, record: unknown): unknown {
+/**
+ * A write may be given an input of the schema, or an output that was read before.
+ * @param isOutput whether to try that first, since a fallback would replace an output such as a date
+ */
+function conformEither(schema: StandardSchema, record: unknown, isOutput: boolean): unknown {
   try {
-    return conform(schema, record);
+    return conform(schema, isOutput ? toJsonData(record) : record);
   } catch (error) {
     try {
-      return conform(schema, toJsonData(record));
-    } catch {
-      throw error;
+      return conform(schema, isOutput ? record : toJsonData(record));
+    } catch (second) {
+      throw isOutput ? second : error;
     }
   }
 }
@@ -89,52 +104,7 @@ function readBack(schema: StandardSchema, text: string): unknown {
       cause,
     });
   }
-  if (hasJson(output, text)) return output;
+  const again = JSON.stringify(output);
+  if (again === text || isSameJson(JSON.parse(again), JSON.parse(text))) return output;
   throw new TypeError("the schema would change the record again each time that it is read");
-}
-
-/** Adds to `data`, whose text is `visible`, the fields of `replaced` that the schema strips. */
-function withHiddenFields(
-  schema: StandardSchema,
-  replaced: string,
-  data: object,
-  visible: string,
-): object {
-  restoreHidden(JSON.parse(replaced), toJsonData(conform(schema, JSON.parse(replaced))), data, []);
-  if (JSON.stringify(data) === visible) return data;
-  const readsAlike = (other: object): boolean => {
-    try {
-      return hasJson(conform(schema, toJsonData(other)), visible);
-    } catch {
-      return false;
-    }
-  };
-  if (readsAlike(data)) return data;
-  // A value that affects what is read is not hidden: the schema takes it from an older field name.
-  const next = JSON.parse(visible) as object;
-  const fields = Object.entries(data).filter(
-    ([name, value]) => hasFields(value) || readsAlike({ ...next, [name]: value }),
-  );
-  if (readsAlike(Object.fromEntries(fields))) return Object.fromEntries(fields);
-  throw new TypeError(
-    "update() cannot keep the stored fields that the schema strips, as they would change the new record; use put() to replace the whole record",
-  );
-}
-
-/** Some of these fields could be hidden, even if the schema reads the others. */
-function hasFields(value: unknown): boolean {
-  return Array.isArray(value) ? value.some(hasFields) : isRecord(value);
-}
-
-function hasJson(value: unknown, expected: string): boolean {
-  const text = JSON.stringify(value);
-  return text === expected || inFieldOrder(text) === inFieldOrder(expected);
-}
-
-function inFieldOrder(text: string): string {
-  const sorted = (_: string, value: unknown): unknown =>
-    isRecord(value)
-      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
-      : value;
-  return JSON.stringify(JSON.parse(text, sorted));
 }

@@ -118,7 +118,10 @@ async function updateRecord(
       if (JSON.stringify(old) === before) return old;
       throw new TypeError("the update() callback changed its argument but did not return it");
     }
-    const encoded = next === REMOVE ? undefined : codec.encode(next, text);
+    const indexed = context.declared.flatMap(({ fields }) => fields);
+    const returned = next === old ? before : undefined;
+    const update = text === undefined ? undefined : { text, returned, indexed };
+    const encoded = next === REMOVE ? undefined : codec.encode(next, update);
     if (encoded !== undefined && encoded.id !== id) {
       const message = `update() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
       throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: keyOf(id) });

@@ -52,6 +52,10 @@ export function watchRecords(
     get position() {
       return source.position;
     },
+    get handledPosition() {
+      // A store cannot resume. It refuses its `position`, but would take `undefined` as "from now".
+      return source.handledPosition ?? source.position;
+    },
     async next() {
       const result = await source.next();
       try {

@@ -69,4 +69,6 @@ export type KeyWatchEvent<K extends Key = string> = WatchEventOf<KeyPut<K>, KeyO
 export interface Watch<Event> extends AsyncIterableIterator<Event>, AsyncDisposable {
   /** The position that the watch has reached; empty until it has begun. */
   readonly position: WatchPosition;
+  /** In a cluster: as `position`, but before the event being handled. Save it at any time. */
+  readonly handledPosition?: WatchPosition;
 }

@@ -1,0 +1,226 @@
+/** What `update` stores under a schema that reads something other than the stored value. */
+import { Bitcask } from "@titan/bitcask";
+import { MemoryFileSystem } from "@titan/bitcask/testing";
+import { createTestServer } from "@titan/client/testing";
+import { openCollection } from "@titan/collections";
+import * as v from "valibot";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+
+// oxlint-disable-next-line typescript/no-explicit-any
+type Data = any;
+type Change = (old: Data) => unknown;
+
+async function openStore() {
+  const db = await Bitcask.open("/db", { ports: { fileSystem: new MemoryFileSystem() } });
+  onTestFinished(() => db.close());
+  return db;
+}
+
+function connect() {
+  const server = createTestServer();
+  const client = server.client();
+  onTestFinished(() => client.close().then(() => server.close()));
+  return client;
+}
+
+const inView = (open: () => Data) => async (schema: Data, stored: object, change: Change) => {
+  const db = await open();
+  await db.view({ values: "json" }).put("k", stored);
+  const result = await db.view({ values: schema }).update("k", change);
+  expect(await db.view({ values: schema }).get("k")).toEqual(result);
+  return db.view({ values: "json" }).get("k");
+};
+
+async function inCollection(schema: Data, stored: object, change: Change): Promise<Data> {
+  const db = await openStore();
+  const bare = await openCollection(db, "things", { key: "id" });
+  await bare.put(stored as Data);
+  const things: Data = await openCollection(db, "things", { key: "id", schema } as Data);
+  const result = await things.update(1, change);
+  expect(await things.get(1)).toEqual(result);
+  return bare.get(1);
+}
+
+const role = z.enum(["user", "admin"]).catch("user");
+const lower = z.string().toLowerCase();
+const known = z.array(z.string()).transform((tags) => tags.filter((tag) => tag !== "new"));
+const pair = v.tuple([v.number(), v.number()]);
+const isoDate = z.codec(z.iso.datetime(), z.date(), {
+  decode: (text) => new Date(text),
+  encode: (date) => date.toISOString(),
+});
+const member = z.object({ name: z.string(), role, n: z.number() });
+const ada = { name: "ada", role: "owner", n: 1 };
+const bob = { name: "bob", role: "user", n: 1 };
+const renaming = z.preprocess(
+  ({ old, ...rest }: Data) => (old === undefined ? rest : { ...rest, now: old }),
+  z.object({ now: z.string(), n: z.number() }),
+);
+const recordOf = (a: Data) =>
+  a["~standard"].vendor === "zod"
+    ? z.object({ id: z.number(), n: z.number(), a })
+    : v.object({ id: v.number(), n: v.number(), a });
+
+/** The schema of a field, and a stored value that it reads differently. */
+const UNTOUCHED: [string, unknown, unknown][] = [
+  ["catch", role, "owner"],
+  ["fallback", v.fallback(v.picklist(["user"]), "user"), "owner"],
+  ["a caught object", member.catch(bob as Data), { name: 1, more: [2] }],
+  ["a caught array", z.array(z.number()).catch([]), [1, "2"]],
+  ["a tuple", pair, [1, 2, 3]],
+  [
+    "nested tuples",
+    v.array(pair),
+    [
+      [1, 2, 3],
+      [1, 2],
+    ],
+  ],
+  ["equal fallbacks", z.array(role), ["owner", "user", "guest"]],
+  ["a transform", lower, "Ada"],
+  ["a coercion", z.coerce.date(), "2030-01-05"],
+  ["a filter", known, ["new", "a", "new"]],
+  ["sorting", z.array(z.number()).transform((all) => all.toSorted((a, b) => a - b)), [2, 1]],
+  ["a default", z.object({ unit: z.string().default("EUR") }), {}],
+  ["a new name", renaming, { old: "a", n: 1 }],
+];
+
+/** The schema of a field, its stored value, a change of it, and what is stored then. */
+const CHANGED: [string, unknown, unknown, Change, unknown][] = [
+  ["a fallback", role, "owner", () => "admin", "admin"],
+  ["a tuple", pair, [1, 2, 3], ([a]) => [a, 5], [1, 5, 3]],
+  ["a filtered array", known, ["a", "new", "b"], ([, b]) => [b, "c"], ["new", "b", "c"]],
+  [
+    "equal items",
+    z.array(role),
+    ["owner", "user"],
+    (all) => all.with(0, "admin"),
+    ["admin", "user"],
+  ],
+  [
+    "moved items",
+    z.array(member),
+    [ada, bob],
+    ([a, b]) => [b, { ...a, n: 2 }],
+    [bob, { ...ada, n: 2 }],
+  ],
+  [
+    "an item without an id, if it is only transformed",
+    z.array(z.object({ s: lower, n: z.number() })),
+    [1, 2].map((n) => ({ s: "A", n })),
+    ([a, b]) => [{ ...a, n: 3 }, b],
+    [
+      { s: "a", n: 3 },
+      { s: "A", n: 2 },
+    ],
+  ],
+  [
+    "a renamed field",
+    renaming,
+    { old: "a", n: 1, x: 1 },
+    (a) => ({ ...a, now: "b" }),
+    { now: "b", n: 1, x: 1 },
+  ],
+];
+
+describe.each([
+  ["a store", inView(openStore)],
+  ["a client", inView(connect)],
+  ["a collection", inCollection],
+])("update of %s", (_, updated) => {
+  const changed = async (field: unknown, a: unknown, change: Change) =>
+    (await updated(recordOf(field), { id: 1, n: 1, a }, (old) => ({ ...old, a: change(old.a) }))).a;
+
+  test.each(UNTOUCHED)("leaves the value behind %s", async (_, field, a) => {
+    for (const change of [
+      (old: Data) => ({ ...old, n: 2 }),
+      (old: Data) => Object.assign(old, { n: 2 }),
+    ]) {
+      expect(await updated(recordOf(field), { id: 1, n: 1, a }, change)).toEqual({
+        id: 1,
+        n: 2,
+        a,
+      });
+    }
+  });
+
+  test.each(CHANGED)("changes %s", async (_, field, a, change, expected) => {
+    expect(await changed(field, a, change)).toEqual(expected);
+  });
+
+  test("refuses to lose what a fallback hides, or to pass it to another item", async () => {
+    const caught = changed(z.array(z.number()).catch([]), [1, "2"], () => [3]);
+    await expect(caught).rejects.toThrow("a[1]: update() would drop");
+    const replaced = changed(z.array(member), [ada], () => [bob]);
+    await expect(replaced).rejects.toThrow("a[0]: update() would drop");
+  });
+
+  test("stores the schema's output for an unchanged record, but no fallback for a copy", async () => {
+    const schema = z.object({ id: z.number(), role, name: lower, unit: z.string().default("EUR") });
+    const stored = { id: 1, role: "owner", name: "Ada", x: 1 };
+    const output = { id: 1, role: "user", name: "ada", unit: "EUR", x: 1 };
+    expect(await updated(schema, stored, (old) => old)).toEqual(output);
+    expect(await updated(schema, stored, (old) => ({ ...old }))).toEqual({
+      ...output,
+      role: "owner",
+    });
+  });
+
+  test("settles defaults that vary", async () => {
+    let count = 0;
+    const at = isoDate.default(() => new Date());
+    const schema = recordOf(z.object({ at, serial: z.number().default(() => count++), role }));
+    const { a } = await updated(schema, { id: 1, n: 1, a: { role: "owner" } }, (old) => ({
+      ...old,
+      n: 2,
+    }));
+    expect(a).toEqual({ at: expect.any(String), serial: expect.any(Number), role: "owner" });
+  });
+
+  test("keeps a date whose schema has a fallback", async () => {
+    const stored = { id: 1, n: 1, a: new Date(7).toJSON() };
+    const schema = recordOf(isoDate.catch(new Date(0)));
+    expect(await updated(schema, stored, (old) => ({ ...old, n: 2 }))).toEqual({ ...stored, n: 2 });
+  });
+});
+
+test("update stores the default of an indexed field", async () => {
+  const db = await openStore();
+  const schema = z.object({ id: z.number(), n: z.number(), state: z.string().default("open") });
+  const indexes = { state: { fields: ["state"] } } as const;
+  const tasks = await openCollection(db, "tasks", { schema, key: "id", indexes });
+  await (await openCollection(db, "tasks", { key: "id" })).put({ id: 1, n: 1 });
+  await tasks.update(1, (task) => task && { ...task, n: 2 });
+  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
+});
+
+test("the exception of a zod transform is reported, and null is no date", async () => {
+  const url = z.string().transform((text) => new URL(text).href);
+  const schema = z.object({ id: z.number(), url: url.optional(), at: isoDate.optional() });
+  const links = await openCollection(await openStore(), "links", { schema, key: "id" });
+  await expect(links.put({ id: 1, url: "nope" })).rejects.toMatchObject({
+    message: expect.stringContaining("Invalid URL"),
+    cause: { code: "ERR_INVALID_URL" },
+  });
+  await expect(links.put({ id: 1, at: null as never })).rejects.toThrow("at: ");
+});
+
+test("a watch resumes at its handledPosition, which a store refuses", async () => {
+  const stopped = async (db: Data) => {
+    const books = await openCollection(db, "books", { key: "id" });
+    await using watch = books.watch();
+    await watch.next();
+    await books.put({ id: 1 });
+    while ((await watch.next()).value.type !== "put");
+    await books.put({ id: 2 });
+    return books.watch({ from: watch.handledPosition });
+  };
+  const keys: unknown[] = [];
+  for await (const event of await stopped(connect())) {
+    if (event.type === "put" && keys.push(event.key) === 2) break;
+  }
+  expect(keys).toEqual([1, 2]);
+  const refused = stopped(await openStore()).then((watch) => watch.next());
+  await expect(refused).rejects.toMatchObject({ code: "BITCASK_COMPACTED" });
+});
