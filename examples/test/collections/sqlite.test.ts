@@ -76,6 +76,21 @@ class Oracle {
     }
   }
 
+  /** Whether a bound has a type that its column lacks, while the query's prefix has other values. */
+  lacksType(columns: readonly string[], query: Record<string, unknown>): boolean {
+    const prefix = query["prefix"] as Value[];
+    const column = columns[prefix.length];
+    const holds = (bounds: object): boolean =>
+      this.select(columns, { prefix: [], ...bounds }).length > 0;
+    return [...Object.keys(OPERATORS), "startsWith"].some((name) => {
+      if (query[name] === undefined) return false;
+      const isText = typeof query[name] === "string";
+      return (
+        holds({ prefix }) && !holds({ where: `typeof(${column}) ${isText ? "=" : "<>"} 'text'` })
+      );
+    });
+  }
+
   select(columns: readonly string[], query: Record<string, unknown>): Row[] {
     const prefix = query["prefix"] as Value[];
     const next = columns[prefix.length];
@@ -93,6 +108,8 @@ class Oracle {
       where.push(`typeof(${next}) = 'text' and substr(${next}, 1, length(?)) = ?`);
       values.push(query["startsWith"], query["startsWith"]);
     }
+    if (query["where"] !== undefined) where.push(query["where"] as string);
+    if (query["filter"] !== undefined) where.push("json_array_length(json, '$.tags') % 2 = 1");
     const order = [...columns, "id"].map((one) => (query["reverse"] ? `${one} desc` : one));
     const from = columns[0] === "tag" ? "r join t on owner = id" : "r";
     const [result] = this.db.exec(
@@ -154,7 +171,7 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
   };
   for (let step = 0; step < 40; step++) await write();
   const reader = await openCollection(db, "r", { key: "id", indexes: INDEXES });
-  let matches = 0;
+  let [matches, deleted] = [0, 0];
   for (let step = 0; step < (backend === "store" ? 300 : 60); step++) {
     await write();
     const name = pick(["id", "u", "ab", "ab", "tag", "tag"] as const);
@@ -168,7 +185,18 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
       for (const bound of Object.keys(OPERATORS)) if (below(5) === 0) query[bound] = value();
       if (below(6) === 0) query["startsWith"] = pick(STRINGS);
     }
+    if (below(3) === 0) query["filter"] = (one: Row) => one.tags.length % 2 === 1;
     const index = name === "id" ? reader : reader.by[name];
+    if (oracle.lacksType(columns, query)) {
+      // A handle that has seen the type before may instead answer that nothing matches.
+      const fresh = await openCollection(db, "r", { key: "id", indexes: INDEXES });
+      const checked = name === "id" ? fresh : fresh.by[name];
+      for (const method of ["list", "count", "deleteMany"] as const)
+        await expect(checked[method](query)).rejects.toMatchObject({
+          code: "COLLECTION_NOT_INDEXABLE",
+        });
+      continue;
+    }
     const expected = oracle.select(columns, query);
     const items: unknown[] = [];
     let cursor: string | undefined;
@@ -180,7 +208,15 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
     expect([name, query, items]).toEqual([name, query, expected]);
     expect(await index.count(query)).toBe(expected.length);
     matches += expected.length;
+    if (below(5) > 0 || expected.length === 0) continue;
+    const limit = 1 + below(3);
+    const gone = expected.slice(0, limit).map(({ id }) => id);
+    expect(await index.deleteMany({ ...query, limit })).toBe(gone.length);
+    oracle.write([], gone);
+    expect((await reader.list()).items).toEqual(oracle.select(["id"], { prefix: [] }));
+    deleted += gone.length;
   }
+  expect(deleted).toBeGreaterThan(0);
   expect(matches).toBeGreaterThan(100);
   expect(await reader.verify()).toMatchObject({ problems: [] });
 });

@@ -12,8 +12,11 @@ import { verify } from "./maintenance/verify.js";
 import type { Collection, Records } from "./model/api.js";
 import type { Context } from "./records/context.js";
 import { queryMethods } from "./records/queries.js";
+import { deleteInSteps } from "./records/query-deletes.js";
+import { planQuery } from "./records/query-plan.js";
 import { recordMethods } from "./records/record-methods.js";
-import { type Scope, storeScope, transactionScope } from "./records/scopes.js";
+import { RecordWriter } from "./records/record-writer.js";
+import { checkCall, type Scope, storeScope, transactionScope } from "./records/scopes.js";
 import { watchRecords } from "./records/watch-records.js";
 
 const OPTIONS = { timeoutMs: true, signal: true };
@@ -27,13 +30,21 @@ export function createCollection(context: Context): Collection<unknown> {
     label: `index "${index.name}" of ${name}`,
     fields: indexFields(name, index),
   }));
-  const records = (scope: Scope): Records<unknown> => ({
-    ...queryMethods(context, scope, primary),
-    ...recordMethods(context, scope),
-    by: Object.fromEntries(
-      targets.map((one) => [one.index.name, queryMethods(context, scope, one)]),
-    ),
-  });
+  const records = (scope: Scope): Records<unknown> => {
+    const writer = new RecordWriter(context, scope);
+    return {
+      ...queryMethods(context, scope, writer, primary),
+      ...recordMethods(context, scope, writer),
+      async clear(options) {
+        checkCall(options, "clear()");
+        const plan = planQuery(primary, options, "clear()");
+        return deleteInSteps({ context, scope, target: primary }, writer, plan);
+      },
+      by: Object.fromEntries(
+        targets.map((one) => [one.index.name, queryMethods(context, scope, writer, one)]),
+      ),
+    };
+  };
   const checked = (options: CallOptions | undefined, call: string): CallOptions => {
     checkOptions(options, OPTIONS, call);
     return options ?? {};

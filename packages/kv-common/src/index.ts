@@ -95,6 +95,7 @@ export {
   EXPECT,
   type Expectation,
   type Expecting,
+  KEYS_ONLY,
   RECORD_WRITE,
   type RecordWrite,
   type RunOptions,

@@ -11,10 +11,10 @@ import {
 } from "@titan/kv-common";
 import type { Problem } from "../model/api.js";
 import { messageOf, show } from "../model/errors.js";
+import { BoundedReader, LARGEST_STEP } from "../records/bounded-reads.js";
 import { type Context, nextTurn, type TextTransaction } from "../records/context.js";
 import { isKeyTooLarge } from "../records/key-limit.js";
 
-const LARGEST_STEP = 500;
 const ATTEMPTS_PER_STEP = 3;
 const MAX_FAILURES = 5;
 const TRANSIENT: readonly ErrorKind[] = ["timeout", "unavailable", "compacted", "overloaded"];
@@ -37,6 +37,7 @@ export async function* sweep(
   const { prefix, readOnly, options } = job;
   const last = await lastKey(context, prefix, options);
   if (last === undefined) return;
+  const reader = new BoundedReader();
   for (let [size, failures] = [LARGEST_STEP, 0]; ; ) {
     const keys = await listKeys(context, {
       ...options,
@@ -52,7 +53,10 @@ export async function* sweep(
       if (!readOnly) await context.defaultTtl.enforce(options);
       const maxAttempts = keys.length > 1 ? ATTEMPTS_PER_STEP : undefined;
       const limits = { ...options, readOnly, maxAttempts, independent: true };
-      problems = await context.store.transaction((tx) => job.step(tx, keys), limits);
+      problems = await context.store.transaction(
+        (tx) => job.step(keys.length > 1 ? reader.limit(context, tx) : tx, keys),
+        limits,
+      );
     } catch (error) {
       if (keys.length > 1 || !exceedsLimit(error)) {
         const needsSmallerStep = exceedsLimit(error) || classifyError(error).kind === "conflict";

@@ -1,10 +1,10 @@
 /** `verify` and `rebuild`. Each step sees one instant, so live writes cause no false reports. */
-import type { CallOptions } from "@titan/kv-common";
+import { type ActiveTransaction, type CallOptions, KEYS_ONLY } from "@titan/kv-common";
 import { SEPARATOR } from "../format/key-values.js";
 import type { CheckReport, Problem } from "../model/api.js";
 import { show } from "../model/errors.js";
-import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
-import { checkEntries, checkRecords } from "./checks.js";
+import { type Context, readDefinition, type TextTransaction, textOf } from "../records/context.js";
+import { type Check, checkEntries, checkRecords } from "./checks.js";
 import { retrying, sweep } from "./sweep.js";
 
 const MAX_PROBLEMS = 100;
@@ -26,6 +26,7 @@ export async function verify(
     return [
       ...(await checkEntries(check, definition, within(layout.entryPrefix, keys))),
       ...(await checkRecords(check, ready, within(layout.recordPrefix, keys))),
+      ...(await checkExpiry(check, keys)),
     ];
   };
   const report = {
@@ -40,12 +41,9 @@ export async function verify(
   for await (const { keys, problems } of sweep(context, job)) {
     report.records += within(layout.recordPrefix, keys).length;
     report.entries += within(layout.entryPrefix, keys).length;
-    for (const storedKey of await retrying(() => expiringKeys(context, keys, options))) {
-      if (mode === "rebuild") await retrying(() => store.persist(storedKey, options));
-      const message = `the key ${show(storedKey)} has a TTL`;
-      problems.push({ type: "expiring-key", storedKey, message });
-    }
     for (const problem of problems) {
+      if (mode === "rebuild" && problem.type === "expiring-key")
+        await retrying(() => store.persist(problem.storedKey, options));
       if (mode === "rebuild" && REPAIRABLE.includes(problem.type)) report.repaired += 1;
       else if (++report.problemCount <= MAX_PROBLEMS) report.problems.push(problem);
     }
@@ -53,16 +51,27 @@ export async function verify(
   return report;
 }
 
-/** One scan finds the TTLs of consecutive keys. In a transaction, it would conflict with inserts. */
-async function expiringKeys(
-  { store, layout }: Context,
+/** A rebuild has read the keys already, and a scan would make it conflict with inserts. */
+async function checkExpiry(
+  { context, tx, mode }: Check,
   keys: readonly string[],
-  options: CallOptions,
-): Promise<string[]> {
-  const range = { ...options, gte: keys[0], lte: keys.at(-1) };
-  const found: string[] = [];
-  for await (const { key, ttlMs } of store.view({ values: "bytes" }).entries(range)) {
-    if (ttlMs !== undefined && !key.startsWith(layout.buildKey(""))) found.push(key);
+): Promise<Problem[]> {
+  const bytes = tx.view({ values: "bytes" }) as ActiveTransaction<Uint8Array>;
+  const range = { gte: keys[0], lte: keys.at(-1), [KEYS_ONLY]: true };
+  const isChecked = (key: string): boolean => !key.startsWith(context.layout.buildKey(""));
+  const entries =
+    mode === "verify"
+      ? bytes.entries(range)
+      : await Promise.all(keys.filter(isChecked).map((key) => bytes.getEntry(key)));
+  const problems: Problem[] = [];
+  for await (const entry of entries) {
+    if (entry?.ttlMs === undefined || !isChecked(textOf(entry.key))) continue;
+    const storedKey = textOf(entry.key);
+    problems.push({
+      type: "expiring-key",
+      storedKey,
+      message: `the key ${show(storedKey)} has a TTL`,
+    });
   }
-  return found;
+  return problems;
 }

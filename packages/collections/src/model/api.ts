@@ -110,14 +110,18 @@ type Selection<Values, Given extends unknown[] = []> =
       : never);
 
 /** Selects records by the values of an index's fields. Ties are in the order of the primary key. */
-export type Query<Values> = Selection<Values> &
+export type Query<Values, T = unknown> = Selection<Values> &
   RecordOptions & {
     /** Descending order. @default false */
     readonly reverse?: boolean | undefined;
     /** The most records. @default 100 for `list`, and otherwise all */
     readonly limit?: number | undefined;
-    /** Continues after a page of the same query. */
-    readonly cursor?: string | undefined;
+    /** Continues after a page of the same query. `null` and `""` mean the first page. */
+    readonly cursor?: string | null | undefined;
+    /** A further, synchronous condition. It may run more than once for a record. */
+    readonly filter?: ((record: T) => unknown) | undefined;
+    /** Receives the error of each record that does not fit, which is skipped. @default the call fails */
+    readonly onError?: ((error: Error) => unknown) | undefined;
   };
 
 export interface Page<T> {
@@ -128,20 +132,25 @@ export interface Page<T> {
 
 export interface Index<T, Values> {
   /**
-   * Reads one page, at one instant.
+   * Reads one page, at one instant. With `filter` or `onError`, it can be short and have a cursor.
    * @example const { items, cursor } = await cities.by.size.list({ prefix: ["CH"], limit: 10 });
    */
-  list(query?: Query<Values>): Promise<Page<T>>;
+  list(query?: Query<Values, T>): Promise<Page<T>>;
   /**
    * Reads page after page, each at its own instant and within `timeoutMs`. No record comes twice.
    * @example for await (const city of cities.by.size.iterate({ prefix: ["CH"] })) console.log(city);
    */
-  iterate(query?: Query<Values>): AsyncIterableIterator<T>;
+  iterate(query?: Query<Values, T>): AsyncIterableIterator<T>;
   /**
    * Counts the matching records at one instant, by reading their index entries.
    * @example const large = await cities.by.size.count({ prefix: ["CH"], gte: 100_000 });
    */
-  count(query?: Query<Values>): Promise<number>;
+  count(query?: Query<Values, T>): Promise<number>;
+  /**
+   * Deletes the matching records in steps, each within `timeoutMs`, and returns their number.
+   * @example const deleted = await cities.by.size.deleteMany({ prefix: ["CH"], lt: 1000 });
+   */
+  deleteMany(query: Query<Values, T>): Promise<number>;
 }
 
 export interface UniqueIndex<T, Values> extends Index<T, Values> {
@@ -170,7 +179,7 @@ type Indexes<T, W, I> = {
 };
 
 /**
- * Reads and writes records. `list`, `iterate` and `count` go by primary key. Within a transaction,
+ * Reads and writes records. `list`, `iterate`, `count` and `deleteMany` go by primary key. Within a transaction,
  * its `timeoutMs` and `signal` apply instead of those of the call.
  */
 export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [KeyValue<T, K>]> {
@@ -198,7 +207,15 @@ export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [Ke
    * in several transactions, and can fail with `COLLECTION_PARTLY_WRITTEN`.
    * @example await cities.putMany([zurich]);
    */
-  putMany(records: Iterable<W | T>, options?: RecordOptions): Promise<void>;
+  putMany(records: Iterable<W | T> | AsyncIterable<W | T>, options?: RecordOptions): Promise<void>;
+  /**
+   * As `putMany`, but fails if a primary key exists, and returns the records with their defaults.
+   * @example const [stored] = await cities.insertMany([zurich]);
+   */
+  insertMany(
+    records: Iterable<W | T> | AsyncIterable<W | T>,
+    options?: RecordOptions,
+  ): Promise<T[]>;
   /**
    * Atomically replaces a record by what `change` returns, and returns the record afterwards.
    * `undefined` leaves it as it is, and the store's `REMOVE` deletes it. `change` may run more than
@@ -215,6 +232,11 @@ export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [Ke
    * @example await cities.delete(7);
    */
   delete(key: KeyValue<T, K>, options?: RecordOptions): Promise<boolean>;
+  /**
+   * Deletes all records as `deleteMany` does, and returns their number. The indexes stay defined.
+   * @example await cities.clear();
+   */
+  clear(options?: RecordOptions): Promise<number>;
 }
 
 export interface CollectionWatchOptions<Id>

@@ -3,9 +3,9 @@ import type { Scalar } from "./field-types.js";
 export type CollectionErrorCode =
   /** Another record has this primary key, or this value in the unique `index`. */
   | "COLLECTION_DUPLICATE"
-  /** A primary key or an indexed field has an unsupported type, is too long, or is stored without its default. */
+  /** A primary key or an indexed field has an unsupported type, is too long, or is stored without its default; or a bound has a type that the index does not hold. */
   | "COLLECTION_NOT_INDEXABLE"
-  /** The function of `update` returned a record with another primary key. */
+  /** The function of `update` returned a record with another primary key, or the schema stores the key of an `update` or `delete` as another. */
   | "COLLECTION_KEY_CHANGED"
   /** The cursor is damaged, or belongs to another query. */
   | "COLLECTION_WRONG_CURSOR"
@@ -19,7 +19,7 @@ export type CollectionErrorCode =
   | "COLLECTION_INCONSISTENT"
   /** The store has no transactions, no key order or a default TTL, or a newer release wrote the collection. */
   | "COLLECTION_UNSUPPORTED"
-  /** A large `putMany` failed with `cause`, after it had stored the first `written` records. */
+  /** A call of several steps failed with `cause`, after it had stored or deleted `written` records. The message says how to continue. */
   | "COLLECTION_PARTLY_WRITTEN";
 
 type Details = Partial<Pick<CollectionError, "index" | "value" | "key" | "written" | "cause">>;
@@ -36,8 +36,12 @@ export class CollectionError extends Error {
   declare readonly value?: Scalar | readonly Scalar[];
   /** The primary key of the record concerned. For a duplicate, that of the value's owner. */
   declare readonly key?: Scalar;
-  /** How many records `putMany` has certainly stored. */
+  /** How many records the call has certainly stored or deleted. */
   declare readonly written?: number;
+  /** The other records that `putMany` or `insertMany` has read, with their generated keys. */
+  declare readonly remaining?: readonly unknown[];
+  /** The records that `insertMany` has certainly stored. */
+  declare readonly stored?: readonly unknown[];
 
   constructor(code: CollectionErrorCode, message: string, details: Details = {}) {
     super(message);

@@ -25,6 +25,12 @@ export interface Context {
   readonly keyLimit: KeyLimit;
 }
 
+const decoder = new TextDecoder();
+
+export function textOf(given: Key): string {
+  return typeof given === "string" ? given : decoder.decode(given);
+}
+
 export async function readDefinition(context: Context, tx: TextTransaction): Promise<Definition> {
   return context.definitions.parse(await tx.get(context.layout.definitionKey));
 }

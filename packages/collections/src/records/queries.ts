@@ -1,75 +1,90 @@
 /** The query methods of an index, or of the records by primary key. */
-import { scanAndFetchOf } from "@titan/kv-common";
-import type { Index, RecordOptions } from "../model/api.js";
-import { type Context, nextTurn, readDefinition, type TextTransaction } from "./context.js";
-import { fetchRows, type Wanted } from "./query-fetch.js";
-import { cursorAt, planQuery, type QueryPlan, type QueryTarget } from "./query-plan.js";
+import { KEYS_ONLY, type Key, scanAndFetchOf } from "@titan/kv-common";
+import type { Index, Page, RecordOptions } from "../model/api.js";
+import { BoundedReader, READ_BYTES } from "./bounded-reads.js";
+import { coerced } from "./coerced-keys.js";
+import { type Context, nextTurn, readDefinition, type TextTransaction, textOf } from "./context.js";
+import { checkBounds, type Querying } from "./query-bounds.js";
+import { deleteMatches } from "./query-deletes.js";
+import { fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
+import {
+  type AnyQuery,
+  cursorAt,
+  planQuery,
+  type QueryPlan,
+  type QueryTarget,
+} from "./query-plan.js";
 import {
   type Entry,
   firstOfEachRecord,
+  isSelective,
   type Row,
   type Rows,
   readyIndex,
+  report,
+  SKIPPED,
   type Source,
+  select,
   storedRange,
   toRows,
 } from "./query-rows.js";
+import type { RecordWriter } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
+import { SeenRecords } from "./seen-records.js";
 
 const DEFAULT_LIMIT = 100;
 /** The pages of an iteration grow, because many loops end after a few records. */
 const FIRST_PAGE = 50;
 /** Bounds the memory of a long read, and how long it keeps the event loop. */
 const LARGEST_PAGE = 800;
-const MAX_REMEMBERED = 1_000_000;
-
-const decoder = new TextDecoder();
 
 /** One query within one transaction. */
 interface Reading extends Source {
   readonly tx: TextTransaction;
 }
 
+interface Counted {
+  count: number;
+  /** The first and last position. */
+  readonly ends: (string | undefined)[];
+  readonly errors: Error[];
+}
+
+type PageReader = (plan: QueryPlan, wanted: Wanted) => Promise<Rows>;
+
 export function queryMethods(
   context: Context,
   scope: Scope,
+  writer: RecordWriter,
   target: QueryTarget,
 ): Index<unknown, []> & { get(value: unknown, options?: RecordOptions): Promise<unknown> } {
+  const querying = { context, scope, target };
   const decode = ({ text, id, data }: Row): unknown => context.codec.decode(text, id, data);
   const read = pageReader(context, scope, target);
-  const inSnapshot = <R>(plan: QueryPlan, work: (reading: Reading) => Promise<R>): Promise<R> =>
-    scope.snapshot(async (tx) => work(await begin(context, tx, target, plan)), plan.options);
   return {
     async list(query) {
       const plan = planQuery(target, query, "list()");
+      if (isSelective(plan)) return listSelected(querying, plan, read);
       const { after, limit = DEFAULT_LIMIT } = plan;
       const { rows, last } = await read(plan, { after, limit, kind: "page" });
       return { items: rows.map(decode), cursor: last && cursorAt(target, plan, last) };
     },
 
-    async *iterate(query) {
-      const plan = planQuery(target, query, "iterate()");
-      let { after, limit: left = Number.POSITIVE_INFINITY } = plan;
-      // A loop that changes the indexed value of a record would otherwise meet it again.
-      const yielded = target.index && new Set<string>();
-      for (let size = FIRST_PAGE; left > 0; size = Math.min(4 * size, LARGEST_PAGE)) {
-        const limit = Math.min(size, left);
-        const { rows, last } = await read(plan, { after, limit, kind: "part" });
-        for (const row of rows) {
-          // The store refuses this read with its own error for an aborted call.
-          if (plan.options.signal?.aborted === true) await inSnapshot(plan, async () => undefined);
-          if (yielded?.has(row.id) === true) continue;
-          if (yielded !== undefined && yielded.size < MAX_REMEMBERED) yielded.add(row.id);
-          left -= 1;
-          yield decode(row);
-        }
-        if (last === undefined) return;
-        after = last;
-        if (size === LARGEST_PAGE) await nextTurn();
-      }
+    iterate: (query) => iterate(querying, query, read),
+
+    async count(query) {
+      const plan = planQuery(target, query, "count()");
+      const work = async (tx: TextTransaction): Promise<Counted> => {
+        const reading = await begin(context, tx, target, plan);
+        return plan.mayRepeat || isSelective(plan) ? countRecords(reading) : countKeys(reading);
+      };
+      const { count, ends, errors } = await scope.snapshot(work, plan.options);
+      await checkBounds(querying, plan, ends);
+      await report(plan, errors);
+      return count;
     },
 
-    count: async (query) => inSnapshot(planQuery(target, query, "count()"), countRows),
+    deleteMany: (query) => deleteMatches(querying, writer, query),
 
     async get(value, options) {
       checkCall(options, "get()");
@@ -77,32 +92,91 @@ export function queryMethods(
         throw new TypeError(`${target.label} is not unique; use list({ prefix: [value] })`);
       }
       const { length } = target.fields;
-      const prefix = length === 1 ? [value] : value;
-      if (!Array.isArray(prefix) || prefix.length !== length) {
+      const values = length === 1 ? [value] : value;
+      if (!Array.isArray(values) || values.length !== length) {
         throw new TypeError(`${target.label} has ${length} fields; give an array of their values`);
       }
-      if (target.index.includeMissing && prefix.includes(null)) {
+      if (target.index.includeMissing && values.includes(null)) {
         throw new TypeError(`null is not unique in ${target.label}; use list({ prefix })`);
       }
       const { timeoutMs, signal, independent } = options ?? {};
-      const plan = planQuery(target, { prefix, timeoutMs, signal, independent }, "get()");
-      const { rows } = await read(plan, { after: undefined, limit: 1, kind: "unique" });
-      return rows[0] && decode(rows[0]);
+      const find = (prefix: unknown[]): Promise<Rows> => {
+        const plan = planQuery(target, { prefix, timeoutMs, signal, independent }, "get()");
+        return read(plan, { after: undefined, limit: 1, kind: "unique" });
+      };
+      let [row] = (await find(values)).rows;
+      const other = row ? undefined : await coerced(context, target.index.fields, values, options);
+      if (other !== undefined) [row] = (await find(other)).rows;
+      return row && decode(row);
     },
   };
 }
 
+/** A page comes from one read, which bounds its work. A short read is tried first. */
+async function listSelected(
+  { context, target }: Querying,
+  plan: QueryPlan,
+  read: PageReader,
+): Promise<Page<unknown>> {
+  const { after, limit = DEFAULT_LIMIT } = plan;
+  for (let size = Math.min(4 * limit, MAX_ROWS); ; size = MAX_ROWS) {
+    const part = await read(plan, { after, limit: size, kind: "part", isLarge: true });
+    const [items, errors]: [unknown[], Error[]] = [[], []];
+    let { last } = part;
+    for (const [at, row] of part.rows.entries()) {
+      const record = select(context, plan, row, errors);
+      if (record === SKIPPED) continue;
+      if (items.length === limit) {
+        last = part.rows[at - 1]?.position;
+        break;
+      }
+      items.push(record);
+    }
+    if (last !== undefined && items.length < limit && size < MAX_ROWS) continue;
+    await report(plan, errors);
+    return { items, cursor: last && cursorAt(target, plan, last) };
+  }
+}
+
+async function* iterate(
+  { context, scope, target }: Querying,
+  query: AnyQuery | undefined,
+  read: PageReader,
+): AsyncGenerator {
+  const plan = planQuery(target, query, "iterate()");
+  let { after, limit: left = Number.POSITIVE_INFINITY } = plan;
+  // A loop that changes the indexed value of a record would otherwise meet it again.
+  const seen = target.index && new SeenRecords(scope.isShared);
+  const errors: Error[] = [];
+  for (let size = FIRST_PAGE; ; size = Math.min(4 * size, LARGEST_PAGE)) {
+    const limit = isSelective(plan) ? size : Math.min(size, left);
+    const { rows, last } = await read(plan, { after, limit, kind: "part" });
+    for (const row of rows) {
+      // The store refuses this read with its own error for an aborted call.
+      if (plan.options.signal?.aborted === true)
+        await scope.snapshot((tx) => readDefinition(context, tx), plan.options);
+      const record = select(context, plan, row, errors);
+      if (errors.length > 0) await report(plan, errors);
+      if (record === SKIPPED || seen?.add(row.id) === false) continue;
+      yield record;
+      if (--left === 0) return;
+    }
+    if (last === undefined) return;
+    after = last;
+    if (size === LARGEST_PAGE) await nextTurn();
+  }
+}
+
 /** Reads in one call where that is possible, and otherwise in a transaction. */
-function pageReader(
-  context: Context,
-  scope: Scope,
-  target: QueryTarget,
-): (plan: QueryPlan, wanted: Wanted) => Promise<Rows> {
+function pageReader(context: Context, scope: Scope, target: QueryTarget): PageReader {
   const inTransaction = (plan: QueryPlan, wanted: Wanted, options: RecordOptions) => {
     const { after, limit, kind } = wanted;
     const work = async (tx: TextTransaction): Promise<Rows> => {
       const reading = await begin(context, tx, target, plan);
-      return kind === "unique" ? readUnique(reading) : readRows(reading, after, limit);
+      if (kind === "unique") return readUnique(reading);
+      return kind === "page"
+        ? readPage(reading, limit)
+        : readPart(reading, after, limit, READ_BYTES);
     };
     if (kind !== "unique") return scope.snapshot(work, options);
     return scope.transaction((tx) => scope.exclusively(tx, work), options);
@@ -110,7 +184,12 @@ function pageReader(
   return async (plan, wanted) => {
     const call = scope.isShared ? undefined : scanAndFetchOf(context.store);
     const fetched = call ? await fetchRows({ context, target, call }, plan, wanted) : plan;
-    return "rows" in fetched ? fetched : inTransaction(plan, wanted, fetched.options);
+    const found = "rows" in fetched ? fetched : await inTransaction(plan, wanted, fetched.options);
+    if (plan.bounds.length > 0 && wanted.after === undefined) {
+      const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
+      await checkBounds({ context, scope, target }, plan, ends);
+    }
+    return found;
   };
 }
 
@@ -125,59 +204,83 @@ async function begin(
 }
 
 async function readUnique(reading: Reading): Promise<Rows> {
+  const { context, tx } = reading;
   const key = reading.start + reading.plan.prefix;
-  const value = await reading.tx.get(key);
-  const rows = value === undefined ? [] : await rowsOf(reading, [{ key, value }]);
-  return { rows, last: undefined };
+  const value = await tx.get(key);
+  if (value === undefined) return { rows: [], last: undefined };
+  const [fetched] = await tx.getMany([context.layout.recordPrefix + value]);
+  return { rows: toRows(reading, [{ key, value, fetched }]), last: undefined };
 }
 
-async function readRows(reading: Reading, from: string | undefined, limit: number): Promise<Rows> {
-  const { tx, plan, start } = reading;
+async function readPage(reading: Reading, limit: number): Promise<Rows> {
+  const { mayRepeat } = reading.plan;
+  let { after } = reading.plan;
   let rows: Row[] = [];
-  // One more than wanted tells whether this is the last page.
-  for (let [after, size] = [from, limit + 1]; ; size = Math.min(4 * size, LARGEST_PAGE)) {
-    const found: Entry[] = [];
-    for await (const { key, value } of tx.entries(storedRange(reading, after, size))) {
-      found.push({ key: typeof key === "string" ? key : decoder.decode(key), value });
-    }
-    const isFull = found.length === size;
-    if (isFull && !plan.mayRepeat) found.pop();
-    rows = rows.concat(await rowsOf(reading, found));
-    if (rows.length > limit || (isFull && !plan.mayRepeat)) {
-      return { rows: rows.slice(0, limit), last: rows[limit - 1]?.position };
-    }
-    if (!isFull) return { rows, last: undefined };
-    after = found.at(-1)?.key.slice(start.length);
+  // If records repeat, only a further row tells that this is not the last page.
+  for (let size = mayRepeat ? limit + 1 : limit; ; size = Math.min(4 * size, LARGEST_PAGE)) {
+    const part = await readPart(reading, after, size, Number.POSITIVE_INFINITY);
+    rows = rows.concat(part.rows);
+    if (rows.length > limit) return { rows: rows.slice(0, limit), last: rows[limit - 1]?.position };
+    if (part.last === undefined || !mayRepeat) return { rows, last: part.last };
+    after = part.last;
     if (size >= LARGEST_PAGE) await nextTurn();
   }
 }
 
-async function countRows(reading: Reading): Promise<number> {
-  const { tx, plan } = reading;
-  const { limit = Number.POSITIVE_INFINITY } = plan;
-  let { after } = plan;
-  let count = 0;
-  if (!plan.mayRepeat) {
-    const range = storedRange(reading, after, limit);
-    for await (const _ of tx.view({ values: "bytes" }).entries(range)) {
-      if (++count % LARGEST_PAGE === 0) await nextTurn();
+/** The rows of at most `limit` keys. It stops soon after `maxBytes` of records. */
+async function readPart(
+  reading: Reading,
+  after: string | undefined,
+  limit: number,
+  maxBytes: number,
+): Promise<Rows> {
+  const { context, tx, index, start } = reading;
+  const found: Entry[] = [];
+  let [bytes, last]: [number, Entry | undefined] = [0, undefined];
+  for await (const { key, value } of tx.entries(storedRange(reading, after, limit + 1))) {
+    if (found.length === limit || bytes >= maxBytes) {
+      last = found.at(-1);
+      break;
     }
-    return count;
+    found.push({ key: textOf(key), value });
+    bytes += value.length;
   }
-  for (; ; await nextTurn()) {
-    const { rows, last } = await readRows(reading, after, Math.min(LARGEST_PAGE, limit - count));
-    count += rows.length;
-    if (last === undefined || count === limit) return count;
-    after = last;
+  let entries = firstOfEachRecord(reading, found);
+  if (index !== undefined) {
+    const keys = entries.map(({ value }) => context.layout.recordPrefix + value);
+    const texts = await new BoundedReader().read(keys, maxBytes, (part) => tx.getMany(part));
+    if (texts.length < keys.length) last = entries[texts.length - 1];
+    entries = entries.slice(0, texts.length).map((one, at) => ({ ...one, fetched: texts[at] }));
   }
+  return { rows: toRows(reading, entries), last: last?.key.slice(start.length) };
 }
 
-/** Reads the records of index entries. */
-async function rowsOf(reading: Reading, found: readonly Entry[]): Promise<Row[]> {
-  const { context, tx, index } = reading;
-  if (index === undefined) return toRows(reading, found);
-  const entries = firstOfEachRecord(reading, found);
-  const texts = await tx.getMany(entries.map(({ value }) => context.layout.recordPrefix + value));
-  const fetched = entries.map(({ key, value }, at) => ({ key, value, fetched: texts[at] }));
-  return toRows(reading, fetched);
+async function countKeys(reading: Reading): Promise<Counted> {
+  const { tx, plan, start } = reading;
+  const { after, limit = Number.POSITIVE_INFINITY } = plan;
+  const range = { ...storedRange(reading, after, limit), [KEYS_ONLY]: true };
+  const ends: Key[] = [];
+  let count = 0;
+  for await (const { key } of tx.view({ values: "bytes" }).entries(range)) {
+    ends[Math.min(count, 1)] = key;
+    if (++count % LARGEST_PAGE === 0) await nextTurn();
+  }
+  return { count, ends: ends.map((key) => textOf(key).slice(start.length)), errors: [] };
+}
+
+async function countRecords(reading: Reading): Promise<Counted> {
+  const { context, plan } = reading;
+  const { limit = Number.POSITIVE_INFINITY } = plan;
+  const counted: Counted = { count: 0, ends: [], errors: [] };
+  for (let { after } = plan; ; await nextTurn()) {
+    const size = isSelective(plan) ? LARGEST_PAGE : Math.min(LARGEST_PAGE, limit + FIRST_PAGE);
+    const { rows, last } = await readPart(reading, after, size, READ_BYTES);
+    for (const row of rows) {
+      counted.ends[Math.min(counted.ends.length, 1)] = row.position;
+      if (isSelective(plan) && select(context, plan, row, counted.errors) === SKIPPED) continue;
+      if (++counted.count === limit) return counted;
+    }
+    if (last === undefined) return counted;
+    after = last;
+  }
 }

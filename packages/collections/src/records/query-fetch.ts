@@ -13,7 +13,7 @@ import {
 } from "./query-rows.js";
 
 /** No store returns more rows in one call. */
-const MAX_ROWS = 1000;
+export const MAX_ROWS = 1000;
 
 export interface Wanted {
   readonly after: string | undefined;
@@ -24,6 +24,8 @@ export interface Wanted {
    * - `unique`: the row whose position is the plan's prefix.
    */
   readonly kind: "page" | "part" | "unique";
+  /** Whether a part should be as large as one call allows. */
+  readonly isLarge?: boolean;
 }
 
 /** A node sends an answer of this size through its pipeline. */
@@ -55,7 +57,7 @@ export async function fetchRows(
     range: unique ? { gte: unique, lte: unique } : storedRange({ start, plan }, after, Infinity),
     // If records repeat, only a further row tells that this is not the last page.
     limit: Math.min(plan.mayRepeat ? limit + 1 : limit, MAX_ROWS),
-    maxBytes: kind === "part" ? PART_BYTES : 0,
+    maxBytes: kind === "part" && wanted.isLarge !== true ? PART_BYTES : 0,
     fetchPrefix: declared && layout.recordPrefix,
   };
   const { page, leftMs } = await call(request, options);

@@ -11,7 +11,7 @@ import { CollectionError } from "../model/errors.js";
 import { CALL_OPTIONS } from "./scopes.js";
 
 const NOT_ASCII = /[^ -~]/;
-const BOUNDS = ["gt", "gte", "lt", "lte", "startsWith"] as const;
+export const BOUNDS = ["gt", "gte", "lt", "lte", "startsWith"] as const;
 const OPTIONS = {
   ...CALL_OPTIONS,
   prefix: true,
@@ -23,6 +23,8 @@ const OPTIONS = {
   reverse: true,
   limit: true,
   cursor: true,
+  filter: true,
+  onError: true,
 };
 /** No record has these numbers, but a bound may. Their parts sort around those of all others. */
 const INFINITE = new Map<unknown, string>([
@@ -30,7 +32,7 @@ const INFINITE = new Map<unknown, string>([
   [Number.POSITIVE_INFINITY, "#n:~"],
 ]);
 
-type AnyQuery = { readonly [Name in keyof typeof OPTIONS]?: unknown };
+export type AnyQuery = { readonly [Name in keyof typeof OPTIONS]?: unknown };
 
 /** What a query reads: an index, or the records by primary key. */
 export interface QueryTarget {
@@ -39,17 +41,30 @@ export interface QueryTarget {
   readonly fields: readonly Field[];
 }
 
+interface Bound {
+  readonly name: string;
+  readonly value: unknown;
+  /** How the parts of its type begin, such as `#n:`. */
+  readonly type: string;
+}
+
 export interface QueryPlan {
   /** Matching positions begin with `prefix`, and are at least `from` and less than `to`. */
   readonly prefix: string;
   readonly from: string;
   readonly to: string;
   readonly reverse: boolean;
+  /** The exact values of the first fields. */
+  readonly base: string;
+  /** The finite bounds on the next field. */
+  readonly bounds: readonly Bound[];
   /** Whether one record can match at several positions, through the elements of an array. */
   readonly mayRepeat: boolean;
   readonly limit: number | undefined;
   /** The position after which the query continues. */
   readonly after: string | undefined;
+  readonly filter: ((record: unknown) => unknown) | undefined;
+  readonly onError: ((error: Error) => unknown) | undefined;
   readonly options: RecordOptions;
 }
 
@@ -66,6 +81,8 @@ export function planQuery(
     reverse = false,
     limit,
     cursor,
+    filter,
+    onError,
     timeoutMs,
     signal,
     independent,
@@ -78,6 +95,10 @@ export function planQuery(
     );
   }
   if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
+  for (const name of ["filter", "onError"] as const) {
+    if (query[name] !== undefined && typeof query[name] !== "function")
+      throw new TypeError(`${name} must be a function`);
+  }
   const isCount = Number.isSafeInteger(limit) && (limit as number) > 0;
   if (limit !== undefined && limit !== Number.POSITIVE_INFINITY && !isCount) {
     throw new RangeError(`limit must be a positive integer, not ${kindOf(limit)}`);
@@ -85,24 +106,32 @@ export function planQuery(
   let base = "";
   for (const [at, value] of values.entries()) base += (fields[at] as Field).partOf(value);
   // Spreading these fields would cost a twentieth of a short query.
-  const { prefix, from, to } = rangeOf(base, fields[values.length], query);
+  const { prefix, from, to, bounds } = rangeOf(base, fields[values.length], query);
+  const isFirstPage = cursor === undefined || cursor === null || cursor === "";
   return {
     prefix,
     from,
     to,
     reverse,
+    base,
+    bounds,
     mayRepeat: fields.findIndex((field) => field.isArray) >= values.length,
     limit: limit as number | undefined,
-    after:
-      cursor === undefined ? undefined : positionOf(target, { prefix, from, to, reverse }, cursor),
+    after: isFirstPage
+      ? undefined
+      : positionOf(target, { prefix, from, to, reverse, base, bounds }, cursor),
+    filter: filter as QueryPlan["filter"],
+    onError: onError as QueryPlan["onError"],
     options: { timeoutMs, signal, independent } as RecordOptions,
   };
 }
 
 type Range = Pick<QueryPlan, "prefix" | "from" | "to">;
-type OrderedRange = Range & Pick<QueryPlan, "reverse">;
+type BoundedRange = Range & Pick<QueryPlan, "bounds">;
+type OrderedRange = BoundedRange & Pick<QueryPlan, "reverse" | "base">;
 
-function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Range {
+function rangeOf(base: string, field: Field | undefined, query: AnyQuery): BoundedRange {
+  const bounds: Bound[] = [];
   let [prefix, from, to] = [base, base, base + AFTER_PARTS];
   for (const name of BOUNDS) {
     const value = query[name];
@@ -114,6 +143,7 @@ function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Range
     // A missing value is not less than a bound: "due before today" must not match it.
     const present = base + NULL_PART + AFTER_PARTS;
     if (field.includesMissing && value !== null && compareKeys(present, from) > 0) from = present;
+    if (!INFINITE.has(value)) bounds.push({ name, value, type: typeAt(at, base) });
     const bound = name === "gt" || name === "lte" ? at + AFTER_PARTS : at;
     if (name === "startsWith") {
       if (typeof value !== "string") throw new TypeError("startsWith must be a string");
@@ -124,7 +154,12 @@ function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Range
       to = bound;
     }
   }
-  return { prefix, from, to };
+  return { prefix, from, to, bounds };
+}
+
+/** The type of the part that follows `base`. */
+export function typeAt(position: string, base: string): string {
+  return position.slice(base.length, base.length + 3);
 }
 
 export function isInRange({ prefix, from, to }: Range, position: string): boolean {
@@ -139,24 +174,40 @@ export function cursorAt(target: QueryTarget, range: OrderedRange, position: str
     ? String.fromCharCode(...new TextEncoder().encode(position))
     : position;
   const base64 = btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-  return checksum(target, range, position) + base64;
+  return checksum(target, range, position, false) + base64;
 }
 
 function positionOf(target: QueryTarget, range: OrderedRange, cursor: unknown): string {
   try {
     const bytes = atob((cursor as string).slice(8).replaceAll("-", "+").replaceAll("_", "/"));
     const position = new TextDecoder().decode(Uint8Array.from(bytes, (one) => one.charCodeAt(0)));
-    if (cursorAt(target, range, position) === cursor && isInRange(range, position)) return position;
+    const own = cursorAt(target, range, position);
+    const isOwn =
+      own === cursor || checksum(target, range, position, true) + own.slice(8) === cursor;
+    if (isOwn && position.startsWith(range.prefix)) return position;
   } catch {
     // Text that is not base64 is refused below.
   }
-  const message = `the cursor does not belong to this query of ${target.label}; pass it with the same prefix, bounds and reverse`;
+  const message = `the cursor does not belong to this query of ${target.label}; pass it with the same prefix, startsWith, kinds of bounds and reverse`;
   throw new CollectionError("COLLECTION_WRONG_CURSOR", message);
 }
 
-/** FNV-1a, as eight hexadecimal digits. */
-function checksum({ label, index }: QueryTarget, range: OrderedRange, position: string): string {
-  const text = `${label} ${index?.fields.join()} ${index?.unique} ${range.prefix} ${range.from} ${range.to} ${range.reverse} ${position}`;
+/**
+ * FNV-1a, as eight hexadecimal digits. It covers the kinds of the bounds, so that their values can
+ * follow the clock. The cursors of release 0.3.0 have the `exact` form.
+ */
+function checksum(
+  { label, index }: QueryTarget,
+  range: OrderedRange,
+  position: string,
+  exact: boolean,
+): string {
+  const kinds = range.bounds.filter(({ name }) => name !== "startsWith");
+  const bounds =
+    exact || kinds.length === 0
+      ? `${range.from} ${range.to}`
+      : `${range.base} ${kinds.map(({ name, type }) => name + type).join()}`;
+  const text = `${label} ${index?.fields.join()} ${index?.unique} ${range.prefix} ${bounds} ${range.reverse} ${position}`;
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
   return (hash >>> 0).toString(16).padStart(8, "0");

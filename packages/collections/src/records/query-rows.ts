@@ -1,5 +1,5 @@
 /** What a query reads, and how stored entries become its rows. */
-import type { FetchedRow, TransactionRange } from "@titan/kv-common";
+import { type FetchedRow, isThenable, type TransactionRange } from "@titan/kv-common";
 import type { Definition } from "../format/definition.js";
 import { compareKeys } from "../format/key-values.js";
 import { dataOf, type IndexLayout } from "../format/layout.js";
@@ -49,7 +49,9 @@ export function storedRange(
   after: string | undefined,
   count: number,
 ): TransactionRange {
-  const resumed = after === undefined ? undefined : start + after;
+  // A bound may have moved past the cursor.
+  const isAhead = after === undefined || (reverse && compareKeys(after, to) > 0);
+  const resumed = isAhead ? undefined : start + after;
   return {
     // Only `startsWith` selects fewer keys than the bounds do.
     prefix: from.startsWith(prefix) && to.startsWith(prefix) ? undefined : start + prefix,
@@ -66,6 +68,38 @@ export function firstOfEachRecord({ plan }: Source, entries: readonly Entry[]): 
   if (!plan.mayRepeat) return entries;
   const ids = new Set<string>();
   return entries.filter(({ value: id }) => !ids.has(id) && ids.add(id));
+}
+
+/** What `select` gives for a record that the query leaves out. */
+export const SKIPPED = Symbol("skipped");
+
+/** The record, if it passes the filter. With `onError`, one that cannot be read adds to `errors`. */
+export function select(
+  { codec }: Context,
+  { filter, onError }: QueryPlan,
+  { text, id, data }: Omit<Row, "position">,
+  errors: Error[],
+): unknown {
+  let record: unknown;
+  try {
+    record = codec.decode(text, id, data);
+  } catch (error) {
+    if (onError === undefined) throw error;
+    errors.push(error as Error);
+    return SKIPPED;
+  }
+  const verdict = filter === undefined || filter(record);
+  if (!isThenable(verdict)) return verdict ? record : SKIPPED;
+  void verdict.then(undefined, () => undefined);
+  throw new TypeError("filter must not be asynchronous, since every promise would count as true");
+}
+
+export function isSelective({ filter, onError }: QueryPlan): boolean {
+  return filter !== undefined || onError !== undefined;
+}
+
+export async function report({ onError }: QueryPlan, errors: Error[]): Promise<void> {
+  for (const error of errors.splice(0)) await onError?.(error);
 }
 
 /** Checks that each record has its index entry. */

@@ -41,6 +41,10 @@ export class RecordCodec {
     this.#schema = schema?.["~standard"].vendor === UNCHECKED ? undefined : schema;
   }
 
+  get hasSchema(): boolean {
+    return this.#schema !== undefined;
+  }
+
   /**
    * @param update given if `record` is the next version of the record that is stored as `text`
    * @throws TypeError if the record does not fit the schema, or would not read back

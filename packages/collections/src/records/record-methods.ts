@@ -3,9 +3,11 @@ import { type Change, EXPECT } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
 import type { Index, Records } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
+import { writeMany } from "./bulk-writes.js";
+import { coercedKeys, keepAsSample } from "./coerced-keys.js";
 import type { Context, TextTransaction } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
-import { RecordWriter } from "./record-writer.js";
+import { alreadyExists, type RecordWriter } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
 import { writeRecords } from "./writes.js";
 
@@ -14,17 +16,19 @@ const REMOVE = Symbol.for("titan.remove");
 /** Ends an `update` whose function itself keeps writing the record in the same transaction. */
 const UPDATE_ATTEMPTS = 10_000;
 
-type RecordMethods = Omit<Records<unknown>, "by" | keyof Index<unknown, []>>;
+type RecordMethods = Omit<Records<unknown>, "by" | "clear" | keyof Index<unknown, []>>;
 
-export function recordMethods(context: Context, scope: Scope): RecordMethods {
+export function recordMethods(context: Context, scope: Scope, writer: RecordWriter): RecordMethods {
   const { layout, codec } = context;
-  const writer = new RecordWriter(context, scope);
+  const encode = (record: unknown): EncodedRecord => keepAsSample(context, codec.encode(record));
+  const { getCoerced, refuseCoerced } = coercedKeys(context, scope);
+  const bulk = { context, scope, writer, encode };
   return {
     async get(key, options) {
       checkCall(options, "get()");
       const id = layout.idOf(key);
       const text = await scope.get(layout.recordPrefix + id, options);
-      return text === undefined ? undefined : codec.decode(text, id);
+      return text === undefined ? getCoerced(key, options) : codec.decode(text, id);
     },
 
     async getMany(keys, options) {
@@ -33,32 +37,32 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
       const ids = Array.from(keys, (key) => layout.idOf(key));
       const storedKeys = ids.map((id) => layout.recordPrefix + id);
       const texts = await scope.getMany(storedKeys, options);
-      return ids.map((id, at) =>
+      const records = ids.map((id, at) =>
         texts[at] === undefined ? undefined : codec.decode(texts[at], id),
       );
+      if (!codec.hasSchema || !texts.includes(undefined)) return records;
+      return Promise.all(ids.map(async (id, at) => records[at] ?? getCoerced(keyOf(id), options)));
     },
 
     async insert(record, options) {
       checkCall(options, "insert()");
-      const encoded = codec.encode(record);
+      const encoded = encode(record);
       const [existing] = await writer.write(encoded, "absent", options);
       if (existing === undefined) return encoded.output;
-      const key = keyOf(encoded.id);
-      const message = `${layout.describe(encoded.id)} already exists; use put() to replace it`;
-      throw new CollectionError("COLLECTION_DUPLICATE", message, { key, value: key });
+      throw alreadyExists(context, encoded.id, "already exists; use put() to replace it");
     },
 
     async put(record, options) {
       checkCall(options, "put()");
-      const encoded = codec.encode(record);
+      const encoded = encode(record);
       await writer.write(encoded, "any", options);
       return encoded.output;
     },
 
-    async putMany(records, options) {
-      checkCall(options, "putMany()");
-      await writer.putMany(encodeAll(context, records), options);
-    },
+    insertMany: (records, options) => writeMany(bulk, "insertMany()", records, options),
+
+    putMany: async (records, options) =>
+      void (await writeMany(bulk, "putMany()", records, options)),
 
     async update(key, change, options) {
       checkCall(options, "update()");
@@ -66,32 +70,26 @@ export function recordMethods(context: Context, scope: Scope): RecordMethods {
       if (typeof change !== "function") {
         throw new TypeError("update() requires a function: (old) => next");
       }
-      return writer.inOrder([{ id }], (order) =>
-        scope.transaction((tx) => updateRecord(context, scope, tx, id, change), options, order),
+      let existed = false as boolean;
+      const noting: Change<unknown> = (old) => {
+        existed = old !== undefined;
+        return change(old);
+      };
+      const record = await writer.inOrder([{ id }], (order) =>
+        scope.transaction((tx) => updateRecord(context, scope, tx, id, noting), options, order),
       );
+      if (!existed && record === undefined) await refuseCoerced(key, options);
+      return record;
     },
 
     async delete(key, options) {
       checkCall(options, "delete()");
       const id = layout.idOf(key);
       const [existing] = await writer.write({ id }, "present", options);
+      if (existing === undefined) await refuseCoerced(key, options);
       return existing !== undefined;
     },
   };
-}
-
-function encodeAll({ codec }: Context, records: Iterable<unknown>): EncodedRecord[] {
-  if (typeof records !== "object" || typeof records?.[Symbol.iterator] !== "function") {
-    throw new TypeError("putMany() requires an array or another iterable of records");
-  }
-  return Array.from(records, (record, at) => {
-    try {
-      return codec.encode(record);
-    } catch (error) {
-      if (error instanceof Error) error.message = `records[${at}]: ${error.message}`;
-      throw error;
-    }
-  });
 }
 
 /**

@@ -1,14 +1,14 @@
 /** Runs the transactions that write records, in the order of the calls. */
-import { classifyError, EXPECT, type RecordWrite } from "@titan/kv-common";
+import { EXPECT, type RecordWrite } from "@titan/kv-common";
 import { ChurnMap } from "@titan/platform";
+import { keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
-import { CollectionError, isCollectionError, messageOf } from "../model/errors.js";
+import { CollectionError, isCollectionError } from "../model/errors.js";
+import { type BoundedReader, LARGEST_STEP } from "./bounded-reads.js";
 import type { Context, TextTransaction } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
 import type { Scope } from "./scopes.js";
 import { type RecordChange, type Replaced, writeRecords } from "./writes.js";
-
-const RECORDS_PER_TRANSACTION = 500;
 
 export class RecordWriter {
   readonly #context: Context;
@@ -20,6 +20,8 @@ export class RecordWriter {
     string,
     { readonly number: number; readonly end: Promise<unknown> }
   >();
+  /** The unfinished calls that write several records. */
+  readonly #batches = new Set<Promise<unknown>>();
   #calls = 0;
 
   constructor(context: Context, scope: Scope) {
@@ -39,14 +41,31 @@ export class RecordWriter {
     return this.inOrder([change], (order) => this.#scope.transaction(work, options, order));
   }
 
-  putMany(records: readonly EncodedRecord[], options: RecordOptions | undefined): Promise<void> {
-    const write = async (step: readonly EncodedRecord[], order?: RecordWrite): Promise<void> => {
-      const work = this.#work(lastOfEach(step), this.#isLoading);
-      const replaced = await this.#scope.transaction(work, options, order);
-      this.#isLoading = replaced.every((text) => text === undefined);
-    };
-    if (this.#scope.isShared) return write(records);
-    return this.inOrder(records, (order) => writeInSteps(records, (step) => write(step, order)));
+  /**
+   * Writes records in one transaction.
+   * @param reader bounds what the step reads, if the caller can try fewer records
+   */
+  async writeStep(
+    records: readonly EncodedRecord[],
+    { mustBeNew, options }: { mustBeNew: boolean; options: RecordOptions | undefined },
+    order: RecordWrite,
+    reader: BoundedReader | undefined,
+  ): Promise<void> {
+    const context = this.#context;
+    const distinct = lastOfEach(records);
+    if (mustBeNew && distinct.length < records.length) {
+      const kept = new Set(distinct);
+      const { id } = records.find((one) => !kept.has(one)) as EncodedRecord;
+      throw alreadyExists(context, id, "is given twice");
+    }
+    const areNew = (replaced: Replaced): boolean => replaced.every((text) => text === undefined);
+    const work = this.#work(distinct, mustBeNew || this.#isLoading, mustBeNew ? areNew : undefined);
+    const step = reader ? (tx: TextTransaction) => work(reader.limit(context, tx)) : work;
+    const replaced = await this.#scope.transaction(step, options, order);
+    this.#isLoading = areNew(replaced);
+    const existing = mustBeNew ? distinct.find((_, at) => replaced[at] !== undefined) : undefined;
+    if (existing !== undefined)
+      throw alreadyExists(context, existing.id, "already exists; use putMany() to replace it");
   }
 
   /** Runs a call whose transactions follow the earlier calls on its records, and precede the later ones. */
@@ -58,18 +77,26 @@ export class RecordWriter {
     const order: RecordWrite = {
       group: layout.name,
       keys: changes.map(({ id }) => layout.recordPrefix + id),
-      bytes: changes
-        .slice(0, RECORDS_PER_TRANSACTION)
-        .reduce((sum, { text = "" }) => sum + text.length, 0),
+      bytes: changes.slice(0, LARGEST_STEP).reduce((sum, { text = "" }) => sum + text.length, 0),
       isOneStep: changes.length === 1,
     };
+    let batch: Promise<R> | undefined;
     try {
-      return await (order.isOneStep && !this.#scope.isShared
-        ? this.#afterOwners((changes[0] as RecordChange).id, () => call(order))
-        : call(order));
+      if (order.isOneStep && !this.#scope.isShared)
+        return await this.#afterOwners((changes[0] as RecordChange).id, () => call(order));
+      batch = call(order);
+      this.#batches.add(batch);
+      return await batch;
     } finally {
+      if (batch !== undefined) this.#batches.delete(batch);
       order.turn?.end();
     }
+  }
+
+  /** Waits for the writes that have been called so far. */
+  settled(): Promise<unknown> {
+    const single = Array.from(this.#pending.values(), ({ end }) => end);
+    return Promise.allSettled([...single, ...this.#batches]);
   }
 
   /** A unique value is no duplicate if an earlier call is taking it from its owner. */
@@ -112,26 +139,8 @@ function lastOfEach(records: readonly EncodedRecord[]): EncodedRecord[] {
   return [...new Map(records.map((record) => [record.id, record])).values()];
 }
 
-async function writeInSteps(
-  records: readonly EncodedRecord[],
-  write: (step: readonly EncodedRecord[]) => Promise<unknown>,
-): Promise<void> {
-  let size = RECORDS_PER_TRANSACTION;
-  for (let written = 0; written < records.length; ) {
-    const step = records.slice(written, written + size);
-    try {
-      await write(step);
-      written += step.length;
-      size = Math.min(size + (size >> 2) + 1, RECORDS_PER_TRANSACTION);
-    } catch (cause) {
-      const { kind, outcome } = classifyError(cause);
-      size = step.length >> 1;
-      if (size > 0 && kind === "too-large") continue;
-      // The outcome of a step may be passed on only if it is true of the whole call.
-      if (step.length === records.length || (written === 0 && outcome === "not-applied"))
-        throw cause;
-      const message = `putMany() failed after it had stored ${written} of ${records.length} records: ${messageOf(cause)}`;
-      throw new CollectionError("COLLECTION_PARTLY_WRITTEN", message, { written, cause });
-    }
-  }
+export function alreadyExists({ layout }: Context, id: string, reason: string): CollectionError {
+  const key = keyOf(id);
+  const message = `${layout.describe(id)} ${reason}`;
+  return new CollectionError("COLLECTION_DUPLICATE", message, { key, value: key });
 }

@@ -7,10 +7,11 @@ import {
   RECORD_WRITE,
   type RecordWrite,
   type RunOptions,
+  type TransactionRange,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { RecordOptions } from "../model/api.js";
-import type { Context, TextTransaction } from "./context.js";
+import { type Context, type TextTransaction, textOf } from "./context.js";
 
 const SNAPSHOT_ATTEMPTS = 3;
 
@@ -24,6 +25,8 @@ export function checkCall(options: unknown, call: string): void {
   checkOptions(options, CALL_OPTIONS, call);
 }
 
+export type Listed = { readonly key: string; readonly value: string };
+
 type Work<R> = (tx: TextTransaction) => Promise<R>;
 
 export interface Scope {
@@ -32,6 +35,8 @@ export interface Scope {
   /** For reads of known keys. */
   get(key: string, options?: RecordOptions): Promise<string | undefined>;
   getMany(keys: string[], options?: RecordOptions): Promise<(string | undefined)[]>;
+  /** Lists a short range, not necessarily at one instant. With `keysOnly`, values may be empty. */
+  scan(range: TransactionRange, options: RecordOptions, keysOnly: boolean): Promise<Listed[]>;
   /** For reads of ranges, which have to finish while others write to them. */
   snapshot<R>(work: Work<R>, options: RecordOptions): Promise<R>;
   /** For writes, and for reads of a few keys. It may run `work` again. */
@@ -51,6 +56,13 @@ export function storeScope(store: KeyValueStore<string>): Scope {
     isShared: false,
     get: (key, options) => store.get(key, plain(options)),
     getMany: (keys, options) => store.getMany(keys, plain(options)),
+    async scan(range, options, keysOnly) {
+      const bounds = { ...range, ...plain(options), consistent: false } as const;
+      const found: Listed[] = [];
+      if (keysOnly) for await (const key of store.keys(bounds)) found.push({ key, value: "" });
+      else for await (const entry of store.entries(bounds)) found.push(entry);
+      return found;
+    },
     async snapshot(work, options) {
       for (let attempt = 1; ; attempt++) {
         try {
@@ -100,6 +112,12 @@ export function transactionScope(context: Context, given: object, tx: TextTransa
       context.definitions.parse(undefined);
     return result;
   };
+  const scan = async (range: TransactionRange): Promise<Listed[]> => {
+    const found: Listed[] = [];
+    for await (const { key, value } of tx.view({ values: "bytes" }).entries(range))
+      found.push({ key: textOf(key), value: textOf(value) });
+    return found;
+  };
   const onOverlap = (): never => {
     // The writes cannot be taken back, so the transaction must fail even if this error is caught.
     void readUntil(new Promise(() => {})).catch(() => undefined);
@@ -111,6 +129,7 @@ export function transactionScope(context: Context, given: object, tx: TextTransa
     isShared: true,
     get: (key) => call(inTurn(() => tx.get(key))),
     getMany: (keys) => call(inTurn(() => tx.getMany(keys))),
+    scan: (range) => call(inTurn(() => scan(range))),
     snapshot: (work) => call(inTurn(() => work(tx))),
     transaction: (work) => call(work(tx)),
     exclusively: (_, work) => inTurn(() => detectingOverlap(tx, work, onOverlap)),

@@ -25,7 +25,7 @@ import {
   type TransactionLimits,
 } from "./backend.js";
 import { RangeReader } from "./range-reader.js";
-import { EXPECT, type Expectation, type Expecting } from "./record-write.js";
+import { EXPECT, type Expectation, type Expecting, KEYS_ONLY } from "./record-write.js";
 import { Rows, type Step } from "./rows.js";
 
 type Expiry = Pick<BufferedWrite, "ttlMs" | "keepTtl">;
@@ -230,7 +230,8 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
     }
     const span = this.#owner.coding.spanOf(range);
-    const page = span && { from: copyOf(span.from), to: copyOf(span.to), reverse, limit };
+    const keysOnly = this.#owner.limits === undefined && KEYS_ONLY in range;
+    const page = span && { from: copyOf(span.from), to: copyOf(span.to), reverse, limit, keysOnly };
     let reader: RangeReader<Read> | undefined;
     const step = (): Step<TransactionEntry<V, K>> => {
       this.#checkOpen();

@@ -61,6 +61,8 @@ export type CommitResult =
 export interface PageRequest extends KeySpan {
   readonly reverse: boolean;
   readonly limit: number;
+  /** A snapshot may then give empty values. */
+  readonly keysOnly?: boolean;
 }
 
 export interface RangePage<Read> {

@@ -87,7 +87,7 @@ export class RangeReader<Read extends KeyRead> {
     const isEmpty = to.length > 0 && Buffer.compare(from, to) >= 0;
     this.#page = isEmpty
       ? { entries: [], hasMore: false }
-      : await this.#source.scan({ from, to, reverse: this.#range.reverse, limit: this.#pageSize });
+      : await this.#source.scan({ ...this.#range, from, to, limit: this.#pageSize });
     this.#at = 0;
     this.#pageSize = Math.min(4 * this.#pageSize, LARGEST_PAGE);
   }

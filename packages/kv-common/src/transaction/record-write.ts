@@ -31,6 +31,9 @@ export interface RunOptions extends TransactionOptions {
   readonly [RECORD_WRITE]?: RecordWrite | undefined;
 }
 
+/** In the range of `tx.entries`, it lets a read-only transaction give empty values. */
+export const KEYS_ONLY: unique symbol = Symbol.for("titan.keysOnly");
+
 /** A method of `tx`, where reads are slow enough for a guess to pay. The commit checks each guess. */
 export const EXPECT: unique symbol = Symbol.for("titan.expect");
 

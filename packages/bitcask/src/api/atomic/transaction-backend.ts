@@ -163,9 +163,14 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
 
   scan(page: PageRequest): RangePage<StoreRead> | Promise<RangePage<StoreRead>> {
     const { reverse, limit } = page;
-    const reads = this.#state.store.reader.isSlow
-      ? warmRange(this.#state, { ...toTextSpan(page), reverse }, { rows: limit, bytes: PAGE_BYTES })
-      : undefined;
+    const reads =
+      this.#state.store.reader.isSlow && page.keysOnly !== true
+        ? warmRange(
+            this.#state,
+            { ...toTextSpan(page), reverse },
+            { rows: limit, bytes: PAGE_BYTES },
+          )
+        : undefined;
     return reads?.then(() => this.#scan(page)) ?? this.#scan(page);
   }
 
@@ -366,7 +371,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
 
   /** Gives `add` the rows of the view, or else of the index. @returns whether it declined more */
   #scanStored(
-    { from, to, reverse, limit }: PageRequest,
+    { from, to, reverse, limit, keysOnly = false }: PageRequest,
     add: (row: StoreRead) => boolean,
   ): boolean {
     const { keydir, files, reader, time } = this.#state.store;
@@ -381,7 +386,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       snapshot: view?.snapshot,
       time: view ?? time,
       expected: limit,
-      onPrefetch: reader.prefetchValues,
+      onPrefetch: keysOnly ? undefined : reader.prefetchValues,
     });
     const location = createLocation();
     const history = new ScanProgress();
@@ -393,9 +398,13 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
         cursor.location(location);
         const { expiresAt, sequence: identity } = location;
         const text =
-          this.#asText && expiresAt === 0 ? reader.cachedTextAt(key, location) : undefined;
+          this.#asText && expiresAt === 0 && !keysOnly
+            ? reader.cachedTextAt(key, location)
+            : undefined;
         const read = (): Uint8Array =>
-          reader.readSync(key, location, (view?.files ?? files).get(location.fileId), history);
+          keysOnly
+            ? NO_BYTES
+            : reader.readSync(key, location, (view?.files ?? files).get(location.fileId), history);
         const row =
           text === undefined
             ? this.#toRead(key, undefined, { key, expiresAt, identity, read })

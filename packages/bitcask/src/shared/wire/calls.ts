@@ -59,7 +59,13 @@ interface Calls {
     id: number,
     from: Bytes,
     to: Bytes,
-    ...rest: [reverse: boolean, limit: number, isFrozen: boolean, fetch?: WireFetch]
+    ...rest: [
+      reverse: boolean,
+      limit: number,
+      isFrozen: boolean,
+      fetch?: WireFetch | undefined,
+      keysOnly?: boolean,
+    ]
   ): readonly [entries: WireRead[], hasMore: boolean, page?: WirePage | undefined];
   freeze(id: number): void;
   /** @returns the keys in conflict, if any */

@@ -50,7 +50,7 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
       range: toRange(page),
       reverse: page.reverse,
       pageSize: page.limit,
-      keysOnly: false,
+      keysOnly: page.keysOnly === true,
       cursor: NO_BYTES,
     };
     const handle = this.#handle as SnapshotHandle;

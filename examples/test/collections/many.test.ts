@@ -1,0 +1,284 @@
+/** Bounds, filters, bulk calls and the size of their steps. */
+import { Bitcask } from "@titan/bitcask";
+import { MemoryFileSystem } from "@titan/bitcask/testing";
+import { createTestServer } from "@titan/client/testing";
+import { type CollectionError, openCollection, unchecked } from "@titan/collections";
+import { beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+import { BACKENDS, type Db } from "../backends.js";
+
+type Item = { id: number; at: number; text?: string };
+
+const IS_QUICK = process.env["MODE"] === "quick";
+const MIB = 2 ** 20;
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const items = (length: number): Item[] => range(length).map((id) => ({ id, at: id }));
+const ids = (found: readonly { id: unknown }[]) => found.map(({ id }) => id);
+const code = (name: string) => ({ code: `COLLECTION_${name}` });
+const failureOf = (call: Promise<unknown>) =>
+  call.catch((error) => error) as Promise<CollectionError>;
+const indexes = { at: { fields: ["at"] } } as const;
+const open = (db: Pick<Db, "view">) =>
+  openCollection(db, "items", { schema: unchecked<Item>(), key: "id", indexes });
+
+async function all<T>(found: AsyncIterable<T>): Promise<T[]> {
+  const list: T[] = [];
+  for await (const item of found) list.push(item);
+  return list;
+}
+
+async function openStore(): Promise<Db> {
+  const db = await Bitcask.open("/db", { ports: { fileSystem: new MemoryFileSystem() } });
+  onTestFinished(() => db.close());
+  return db as Db;
+}
+
+const TARGETS = Object.entries(BACKENDS).filter(([name]) => !IS_QUICK || name === "store");
+
+describe.each(TARGETS)("on the %s", (_, start) => {
+  let db: Db;
+  beforeAll(async () => {
+    const backend = await start();
+    db = backend.view("string");
+    return backend.close;
+  });
+  beforeEach(async () => void (await db.deleteRange({ prefix: "" })));
+
+  test("a bound of a type that the index does not hold is refused", async () => {
+    const things = await open(db);
+    const { at } = things.by;
+    const date = new Date() as never;
+    expect(await at.count({ lt: date })).toBe(0);
+    await things.putMany(items(3));
+    for (const call of [
+      () => at.list({ lt: date }),
+      () => at.list({ gte: date }),
+      () => at.count({ gt: 0, lt: date }),
+      () => all(at.iterate({ lt: date })),
+      () => at.deleteMany({ lt: date }),
+      () => things.deleteMany({ lte: "1" as never }),
+      () => db.transaction((tx) => things.in(tx).by.at.deleteMany({ lt: date })),
+    ])
+      await expect(call()).rejects.toMatchObject(code("NOT_INDEXABLE"));
+    expect([await at.count({ gt: 7 }), await things.count()]).toEqual([0, 3]);
+    await things.put({ id: 9, at: "9999" as never });
+    expect(await at.count({ lt: date })).toBe(3);
+  });
+
+  test("a coerced key finds its record, or a write says why not", async () => {
+    const schema = z.object({ id: z.coerce.number(), mail: z.string().toLowerCase() });
+    const indexes = { mail: { fields: ["mail"], unique: true } } as const;
+    const reopen = () => openCollection(db, "users", { schema, key: "id", indexes });
+    const [users, seven] = [await reopen(), "7" as never];
+    expect(await users.get(seven)).toBeUndefined();
+    const stored = await (await reopen()).put({ id: "7", mail: "Ada" });
+    expect(await users.getMany([seven, 8, "x" as never])).toEqual([stored, undefined, undefined]);
+    expect([await users.get(seven), await users.by.mail.get("ADA")]).toEqual([stored, stored]);
+    const refusal = { ...code("KEY_CHANGED"), key: 7 };
+    await expect(users.update(seven, (old) => old)).rejects.toMatchObject(refusal);
+    await expect(users.delete(seven)).rejects.toMatchObject(refusal);
+    expect([await users.delete("8" as never), await users.count()]).toEqual([false, 1]);
+  });
+
+  test("a filtered page does bounded work, and its cursor continues", async () => {
+    const things = await open(db);
+    await things.putMany(items(1100));
+    const filter = ({ id }: Item) => id % 1050 < 2;
+    const first = await things.by.at.list({ filter, cursor: null });
+    expect([ids(first.items), typeof first.cursor]).toEqual([[0, 1], "string"]);
+    const second = await things.by.at.list({ filter, cursor: first.cursor });
+    expect([ids(second.items), second.cursor]).toEqual([[1050, 1051], undefined]);
+    expect(ids((await things.list({ filter, limit: 1, cursor: "" })).items)).toEqual([0]);
+    expect(ids(await all(things.iterate({ filter, limit: 3 })))).toEqual([0, 1, 1050]);
+    expect(await things.by.at.count({ filter })).toBe(4);
+    await expect(things.deleteMany({ filter: async () => false })).rejects.toThrow("asynchronous");
+
+    expect(await things.by.at.deleteMany({ gte: 1, filter: (one) => !filter(one) })).toBe(1096);
+    expect(await things.verify()).toMatchObject({ records: 4, entries: 4, problems: [] });
+    expect([await things.clear(), await things.by.at.count()]).toEqual([4, 0]);
+  });
+
+  test("onError skips the records that do not fit", async () => {
+    await (await open(db)).putMany(items(5));
+    const schema = z.object({ id: z.number().refine((id) => id !== 1) });
+    const things = await openCollection(db, "items", { schema, key: "id" });
+    const skipped: unknown[] = [];
+    const onError = (error: Error) => skipped.push((error as CollectionError).key);
+    await expect(things.list({ filter: () => true })).rejects.toMatchObject(code("DECODE_FAILED"));
+    expect(ids((await things.list({ onError, limit: 2 })).items)).toEqual([0, 2]);
+    expect(ids(await all(things.iterate({ onError })))).toEqual([0, 2, 3, 4]);
+    expect([await things.count({ onError }), await things.deleteMany({ lt: 3, onError })]).toEqual([
+      4, 2,
+    ]);
+    expect([skipped, await things.clear()]).toEqual([[1, 1, 1, 1], 3]);
+  });
+
+  test("bulk calls join a transaction, and follow writes that were not awaited", async () => {
+    const things = await open(db);
+    const counts = await db.transaction(async (tx) => {
+      await things.in(tx).insertMany(items(4));
+      await expect(things.in(tx).insertMany(items(6))).rejects.toMatchObject(code("DUPLICATE"));
+      return [await things.in(tx).by.at.deleteMany({ gte: 1 }), await things.in(tx).count()];
+    });
+    expect(counts).toEqual([3, 1]);
+    const writes = [things.put({ id: 9, at: 9 }), things.putMany(items(3))];
+    expect(await things.clear()).toBe(4);
+    await Promise.all(writes);
+  });
+});
+
+test("a key that the schema derives from other fields finds no other record", async () => {
+  const schema = z
+    .object({ id: z.string(), name: z.string() })
+    .transform((one) => ({ ...one, id: one.name }));
+  const users = await openCollection(await openStore(), "users", { schema, key: "id" });
+  await users.put({ id: "", name: "ada" });
+  expect([await users.get("bob"), await users.delete("bob")]).toEqual([undefined, false]);
+});
+
+test("a cursor survives bounds that move, and never leads outside them", async () => {
+  const things = await open(await openStore());
+  await things.putMany(items(8));
+  const next = async (reverse: boolean, gte: number, lt: number) => {
+    const { cursor } = await things.by.at.list({ reverse, gte: 1, lt: 7, limit: 2 });
+    return ids((await things.by.at.list({ reverse, gte, lt, cursor })).items).join("");
+  };
+  expect([await next(false, 0, 8), await next(false, 5, 7), await next(false, 0, 2)]).toEqual([
+    "34567",
+    "56",
+    "",
+  ]);
+  expect([await next(true, 0, 8), await next(true, 1, 3), await next(true, 6, 8)]).toEqual([
+    "43210",
+    "21",
+    "",
+  ]);
+  // Release 0.3.0 gave this cursor after the second record.
+  const cursor = "85e12f22I246YTIjbjphMg";
+  expect(ids((await things.by.at.list({ gte: 1, lt: 5, cursor })).items)).toEqual([3, 4]);
+});
+
+test("a deletion needs a condition, spares a record that has changed, and can be repeated", async () => {
+  const db = await openStore();
+  const things = await open(db);
+  await things.putMany(items(600));
+  for (const query of [
+    undefined,
+    {},
+    { prefix: [] },
+    { lt: undefined },
+    { gt: 1, filter: undefined },
+    [1],
+  ])
+    await expect(things.deleteMany(query as never)).rejects.toThrow(TypeError);
+  const view = db.view({ values: "string" });
+  const transaction = view.transaction.bind(view);
+  let steps = 0;
+  view.transaction = (async (...args: Parameters<typeof transaction>) => {
+    if (++steps === 2) await things.put({ id: 3, at: 1000 });
+    if (steps === 3) throw new Error("the disk is gone");
+    return transaction(...args);
+  }) as never;
+  const purging = await open({ view: () => view } as never);
+  expect(steps).toBe(1);
+  const error = await failureOf(purging.by.at.deleteMany({ lt: 600 }));
+  expect(error).toMatchObject({ ...code("PARTLY_WRITTEN"), written: 499 });
+  expect(error.message).toContain("Repeat the call");
+  expect(await purging.by.at.deleteMany({ lt: 600 })).toBe(100);
+  expect(ids((await things.list()).items)).toEqual([3]);
+});
+
+test("insertMany returns generated keys, and an import continues without doubles", async () => {
+  const server = createTestServer();
+  onTestFinished(() => server.close());
+  let last = 0;
+  const schema = z.object({ id: z.number().default(() => ++last), row: z.number() });
+  const view = (server.client() as Db).view({ values: "string" });
+  const rows = await openCollection({ view: () => view } as never, "rows", { schema, key: "id" });
+  expect(await rows.insertMany([{ row: -1 }])).toEqual([{ id: 1, row: -1 }]);
+  await expect(rows.insertMany([5, 5].map((id) => ({ id, row: 0 })))).rejects.toMatchObject(
+    code("DUPLICATE"),
+  );
+  const transaction = view.transaction.bind(view);
+  let steps = 0;
+  view.transaction = (async (...args: Parameters<typeof transaction>) => {
+    const result = await transaction(...args);
+    if (++steps === 2) throw new Error("the answer was lost");
+    return result;
+  }) as never;
+  const error = await failureOf(rows.insertMany(range(1020).map((row) => ({ row }))));
+  expect(error.message).toContain("putMany(error.remaining)");
+  expect([error.written, error.stored?.length, error.remaining?.length]).toEqual([500, 500, 520]);
+  await rows.putMany(error.remaining as never[]);
+  expect(await rows.count()).toBe(1021);
+});
+
+test("a source is read one step ahead, and closed after a failure", async () => {
+  const things = await open(await openStore());
+  let isClosed = false;
+  async function* source() {
+    try {
+      for (const item of items(2000)) {
+        if (item.id === 1001) expect(await things.count()).toBe(1000);
+        yield item.id === 1100 ? { ...item, at: Number.NaN } : item;
+      }
+    } finally {
+      isClosed = true;
+    }
+  }
+  const error = await failureOf(things.putMany(source()));
+  expect(error.message).toMatch(/records\[1100\].*records\.slice\(1000\)/);
+  expect([isClosed, await things.count()]).toEqual([true, 1000]);
+  const dirty = new Map(items(600).map((item) => [item.id, { ...item, at: -1 }]));
+  const flushed = things.putMany(dirty.values());
+  dirty.clear();
+  await flushed;
+  expect(await things.by.at.count({ prefix: [-1] })).toBe(600);
+});
+
+test.skipIf(IS_QUICK)("no step holds more than a bounded number of bytes", async () => {
+  const db = await openStore();
+  const view = db.view({ values: "string" });
+  const transaction = view.transaction.bind(view);
+  let [most, total] = [0, 0];
+  // With its own `transaction`, a store is read only through that.
+  view.transaction = ((work: (tx: unknown) => unknown, options: never) => {
+    const sizes = new Map<unknown, number>();
+    const note = (key: unknown, value: unknown) => {
+      sizes.set(key, (value as string | undefined)?.length ?? 0);
+      total += sizes.get(key)!;
+      most = Math.max(
+        most,
+        [...sizes.values()].reduce((sum, size) => sum + size),
+      );
+    };
+    type Tx = Parameters<Parameters<typeof transaction>[0]>[0];
+    const metered = (tx: Tx): unknown => ({
+      ...tx,
+      view: (values: never) => metered(tx.view(values) as never),
+      put: (key: string, value: string) => (note(key, value), tx.put(key, value)),
+      getMany: async (keys: string[]) =>
+        (await tx.getMany(keys)).map((value, at) => (note(keys[at], value), value)),
+      async *entries(bounds: never) {
+        for await (const entry of tx.entries(bounds)) yield (note(entry.key, entry.value), entry);
+      },
+    });
+    return transaction((tx) => work(metered(tx)), options);
+  }) as never;
+  const plain = await openCollection({ view: () => view } as never, "items", { key: "id" });
+  function* large() {
+    for (const item of items(200)) yield { ...item, text: "x".repeat(MIB / 4) };
+  }
+  await plain.putMany(large());
+  const things = await open({ view: () => view } as never);
+  expect(await things.verify()).toMatchObject({ records: 200, entries: 200, problems: [] });
+  expect(await things.rebuild()).toMatchObject({ records: 200, repaired: 0 });
+  for (const index of [things, things.by.at]) {
+    expect(await all(index.iterate())).toHaveLength(200);
+    expect((await index.list({ filter: () => false })).cursor).toBeDefined();
+  }
+  total = 0;
+  expect([await things.count(), total]).toEqual([200, 0]);
+  expect([await things.by.at.deleteMany({ lt: 100 }), await things.clear()]).toEqual([100, 100]);
+  expect(most).toBeLessThan(21 * MIB);
+});

@@ -1,0 +1,51 @@
+/** Reads records whose sizes are not known beforehand, without holding too many bytes at once. */
+import type { Key } from "@titan/kv-common";
+import { type Context, readLeniently, type TextTransaction } from "./context.js";
+
+/** The most records that one transaction of a long call writes. */
+export const LARGEST_STEP = 500;
+/** The JSON that one transaction of a long call reads or writes. */
+export const STEP_BYTES = 16 * 2 ** 20;
+/** The JSON that one read should return. */
+export const READ_BYTES = 4 * 2 ** 20;
+/** Bounds a read that meets large records after small ones. */
+const LARGEST_READ = 128;
+
+/** Reads a few records first, and then as many at once as their sizes allow. */
+export class BoundedReader {
+  #size = 4;
+
+  /** @returns the texts of the first keys, which are all keys unless `maxBytes` is exceeded */
+  async read(
+    keys: readonly string[],
+    maxBytes: number,
+    getMany: (keys: string[]) => Promise<(string | undefined)[]>,
+  ): Promise<(string | undefined)[]> {
+    if (maxBytes === Number.POSITIVE_INFINITY) return getMany([...keys]);
+    const texts: (string | undefined)[] = [];
+    for (let bytes = 0; texts.length < keys.length && bytes < maxBytes; ) {
+      let largest = 1;
+      for (const text of await getMany(keys.slice(texts.length, texts.length + this.#size))) {
+        texts.push(text);
+        bytes += text?.length ?? 0;
+        largest = Math.max(largest, text?.length ?? 0);
+      }
+      this.#size = Math.min(4 * this.#size, LARGEST_READ, Math.ceil(READ_BYTES / largest));
+    }
+    return texts;
+  }
+
+  /** A step of several records, which fails as too large once it has read `STEP_BYTES` of them. */
+  limit({ layout }: Context, tx: TextTransaction): TextTransaction {
+    const getMany = async (keys: readonly Key[]): Promise<(string | undefined)[]> => {
+      if (!String(keys[0]).startsWith(layout.recordPrefix)) return tx.getMany(keys);
+      const texts = await this.read(keys as string[], STEP_BYTES, (part) =>
+        readLeniently(tx, part),
+      );
+      if (texts.length === keys.length) return texts;
+      const code = "COLLECTION_TRANSACTION_TOO_LARGE";
+      throw Object.assign(new Error("the step reads too many bytes"), { code });
+    };
+    return { ...tx, getMany };
+  }
+}

@@ -1,0 +1,142 @@
+/** `putMany` and `insertMany`: reads any iterable, and writes it in transactions of bounded size. */
+import { classifyError, type RecordWrite } from "@titan/kv-common";
+import type { RecordOptions } from "../model/api.js";
+import { CollectionError, messageOf } from "../model/errors.js";
+import { BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
+import { nextTurn } from "./context.js";
+import type { EncodedRecord } from "./record-codec.js";
+import type { RecordWriter } from "./record-writer.js";
+import { checkCall, type Scope } from "./scopes.js";
+
+/** These are in memory already, and their owner may change them as soon as the call has returned. */
+const IN_MEMORY = /^\[object (Array|Set|Map)( Iterator)?\]$/;
+
+interface Bulk {
+  readonly scope: Scope;
+  readonly writer: RecordWriter;
+  readonly encode: (record: unknown) => EncodedRecord;
+}
+
+/** @returns the stored records, for `insertMany` */
+export async function writeMany(
+  bulk: Bulk,
+  call: "putMany()" | "insertMany()",
+  records: Iterable<unknown> | AsyncIterable<unknown>,
+  options: RecordOptions | undefined,
+): Promise<unknown[]> {
+  checkCall(options, call);
+  const isObject = typeof records === "object" && records !== null;
+  if (!isObject || !(Symbol.iterator in records || Symbol.asyncIterator in records)) {
+    throw new TypeError(`${call} requires an array or another iterable of records`);
+  }
+  const isWhole = bulk.scope.isShared || IN_MEMORY.test(Object.prototype.toString.call(records));
+  const load = new Load(bulk, call === "insertMany()", options);
+  try {
+    if (Symbol.iterator in records) {
+      // This loop awaits nothing before the first write, which thus keeps its place among the calls.
+      for (const record of records) if (load.add(record) && !isWhole) await load.flush(false);
+    } else {
+      for await (const record of records) if (load.add(record) && !isWhole) await load.flush(false);
+    }
+    await load.flush(true);
+    return load.stored;
+  } catch (cause) {
+    throw load.failure(call, cause, isWhole);
+  }
+}
+
+class Load {
+  readonly stored: unknown[] = [];
+  readonly #bulk: Bulk;
+  readonly #mode: { readonly mustBeNew: boolean; readonly options: RecordOptions | undefined };
+  readonly #reader = new BoundedReader();
+  /** The records that have been read. The first `#done` of them are written. */
+  #batch: EncodedRecord[] = [];
+  #done = 0;
+  #bytes = 0;
+  #written = 0;
+  #size = LARGEST_STEP;
+  /** How many records a failed step may have stored, unless that step was the whole call. */
+  #inDoubt = 0;
+
+  constructor(bulk: Bulk, mustBeNew: boolean, options: RecordOptions | undefined) {
+    this.#bulk = bulk;
+    this.#mode = { mustBeNew, options };
+  }
+
+  /** @returns whether more than one step has been read */
+  add(record: unknown): boolean {
+    try {
+      const encoded = this.#bulk.encode(record);
+      this.#batch.push(encoded);
+      this.#bytes += encoded.text.length;
+    } catch (error) {
+      const at = this.#written + this.#batch.length;
+      if (error instanceof Error) error.message = `records[${at}]: ${error.message}`;
+      throw error;
+    }
+    return this.#batch.length > LARGEST_STEP || this.#bytes > STEP_BYTES;
+  }
+
+  async flush(isLast: boolean): Promise<void> {
+    await this.#bulk.writer.inOrder(this.#batch, (order) => this.#writeBatch(order, isLast));
+    this.#batch = this.#batch.slice(this.#done);
+    this.#done = 0;
+    this.#bytes = this.#batch[0]?.text.length ?? 0;
+    // A store without syncs answers at once, and so can the source.
+    if (!isLast) await nextTurn();
+  }
+
+  async #writeBatch(order: RecordWrite, isLast: boolean): Promise<void> {
+    const { scope, writer } = this.#bulk;
+    const batch = this.#batch;
+    if (scope.isShared) this.#size = batch.length;
+    let isAtomic = isLast && this.#written === 0 && batch.length <= this.#size;
+    // The record that has shown that more follow begins the next step.
+    const end = isLast || batch.length === 1 ? batch.length : batch.length - 1;
+    while (this.#done < end) {
+      let bytes = 0;
+      const step = batch
+        .slice(this.#done, Math.min(this.#done + this.#size, end))
+        .filter(({ text }, at) => (bytes += text.length) <= STEP_BYTES || at === 0 || isAtomic);
+      try {
+        const reader = isAtomic || step.length === 1 ? undefined : this.#reader;
+        await writer.writeStep(step, this.#mode, order, reader);
+      } catch (error) {
+        const { kind, outcome } = classifyError(error);
+        if (kind !== "too-large" || step.length === 1 || scope.isShared) {
+          if (!isAtomic && outcome !== "not-applied") this.#inDoubt = step.length;
+          throw error;
+        }
+        this.#size = step.length >> 1;
+        isAtomic = false;
+        continue;
+      }
+      this.#done += step.length;
+      this.#written += step.length;
+      this.#size = Math.min(this.#size + (this.#size >> 2) + 1, LARGEST_STEP);
+      if (this.#mode.mustBeNew) for (const { output } of step) this.stored.push(output);
+    }
+  }
+
+  /** The outcome of a step may be passed on only if it is true of the whole call. */
+  failure(call: string, cause: unknown, isWhole: boolean): unknown {
+    const written = this.#written;
+    if (written + this.#inDoubt === 0) return cause;
+    const remaining = this.#batch.slice(this.#done).map(({ output }) => output);
+    const next = written + remaining.length;
+    const total = isWhole ? ` of ${next}` : "";
+    const advice =
+      this.#inDoubt === 0
+        ? `No others are stored, so continue with the rest, as in records.slice(${written})`
+        : `The next ${this.#inDoubt} may be stored too, so continue with putMany(error.remaining), which keeps generated keys${isWhole ? "" : `, and then with the source after its first ${next} records`}`;
+    const message = `${call} failed after it had stored ${written}${total} records: ${messageOf(cause)}. ${advice}`;
+    const error = new CollectionError("COLLECTION_PARTLY_WRITTEN", message, { written, cause });
+    // These are not enumerable, so that a log of the error does not hold the records.
+    const stored = this.#mode.mustBeNew ? this.stored : undefined;
+    return Object.defineProperties(error, {
+      remaining: { value: remaining },
+      stored: { value: stored },
+    });
+  }
+}
