@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { TitanClient } from "@titan/client";
+import { backup, restore } from "@titan/client/backup";
 import { openCollection } from "@titan/collections";
 import { TestCluster } from "@titan/node/testing";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
@@ -75,6 +76,61 @@ test("putMany splits records that exceed one transaction", async () => {
   expect(await (await openCollection(client, "files", { key: "id", indexes })).by.id.count()).toBe(
     30,
   );
+});
+
+const BY_ROLE = { key: "id", indexes: { role: { fields: ["role"] } } } as const;
+const INCONSISTENT = { code: "COLLECTION_INCONSISTENT" };
+
+test("an import warns only about a collection that exists, whose count is then checked", async () => {
+  const titan = async (input: string, ...args: string[]) => {
+    const program = [join(ROOT, "apps/cli/bin/titan.js"), "--endpoint", endpoint];
+    const run = promisify(execFile)(process.execPath, [...program, "--timeout", "2m", ...args]);
+    run.child.stdin?.end(input);
+    return run;
+  };
+  const staff = await openCollection(client, "staff", BY_ROLE);
+  await staff.put({ id: 1, role: "member" });
+  const { stdout: dump } = await titan("", "export", "staff#");
+  await staff.put({ id: 1, role: "admin" });
+  const { stderr } = await titan(dump + dump.replaceAll("staff#", "guests#"), "import");
+  expect(stderr).toMatch(/call rebuild\(\) on "staff"$/m);
+  await expect(staff.by.role.count()).rejects.toMatchObject(INCONSISTENT);
+  await staff.rebuild();
+  expect([await staff.by.role.count(), await client.has("staff#unverified")]).toEqual([1, false]);
+});
+
+test("a restore warns about a collection that exists, whose count is then checked", async () => {
+  const scratch = mkdtempSync(join(tmpdir(), "titan-collection-restore-"));
+  onTestFinished(() => rmSync(scratch, { recursive: true }));
+  await client.admin.createKeyspace("restored");
+  const db = client.view({ keyspace: "restored" });
+  const staff = await openCollection(db, "staff", BY_ROLE);
+  await staff.put({ id: 1, role: "member" });
+  const [path, keyspaces] = [join(scratch, "backup"), ["restored"]];
+  await backup(client, path, { keyspaces });
+  const warnings = async (options: Parameters<typeof restore>[2]) => {
+    const all: string[] = [];
+    await restore(client, path, {
+      keyspaces,
+      ...options,
+      onWarning: (text) => void all.push(text),
+    });
+    return all.filter((text) => text.includes("rebuild()"));
+  };
+  const warned = [expect.stringContaining('"staff" in keyspace "restored"')];
+  expect(await warnings({ existing: "keep" })).toEqual([]);
+  await staff.put({ id: 1, role: "admin" });
+  expect(await warnings({ into: "copy" })).toEqual([]);
+  expect(await warnings({ existing: "keep", dryRun: true })).toEqual(warned);
+  expect(await db.has("staff#unverified")).toBe(false);
+  expect(await warnings({ existing: "keep" })).toEqual(warned);
+  await expect(staff.by.role.count()).rejects.toMatchObject(INCONSISTENT);
+  await staff.rebuild();
+  expect(await staff.by.role.count()).toBe(1);
+  await db.deleteRange({ prefix: "staff#r" });
+  expect(await warnings({ prefix: "staff#r" })).toEqual(warned);
+  expect(await warnings({ existing: "replace" })).toEqual(warned);
+  expect(await staff.verify()).toMatchObject({ records: 1, problems: [] });
 });
 
 test("the address book moves to a cluster by export, import and one changed line", async () => {

@@ -102,8 +102,13 @@ async function run(context: CommandContext, path: string | undefined, flags: Imp
   let lastLine = 0;
   let extraValues = 0;
   let expired = 0;
+  const target = {
+    keys: (range: object) => client.keys({ ...call, ...range }),
+    put: (key: Buffer, value: Buffer) => client.put(key, value, call),
+  };
   try {
-    for await (const entry of reader.read(meter.counted(readChunks(ports, file, call.signal)))) {
+    const chunks = meter.counted(readChunks(ports, file, call.signal));
+    for await (const entry of reader.read(chunks, dryRun ? undefined : target)) {
       call.signal.throwIfAborted();
       checkEntry(entry);
       const { expiresAtMs } = entry;

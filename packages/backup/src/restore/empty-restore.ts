@@ -23,11 +23,13 @@ import { choose, hasPrefix, type RestoreSource, sourceWarnings } from "./restore
 import {
   type Checkpoint,
   checkUndropped,
+  currentKeyspaces,
   NO_PROGRESS,
   newestKeyspace,
   type RestorePlan,
   RestoreTarget,
 } from "./restore-target.js";
+import { RestoredCollections } from "./restored-collections.js";
 import {
   BATCH,
   BATCHES_IN_FLIGHT,
@@ -69,16 +71,17 @@ export async function restoreIntoEmpty(
   const isSameBase = (saved?.baseId ?? manifest.id) === manifest.id;
   const resumed = isSameBase ? saved : { ...NO_PROGRESS, fence: saved?.fence };
   const job = { calls, source, plan, target, options, cluster, pipeline, resumed };
-  const { access, scope, planned } = await prepare(job);
+  const collections = new RestoredCollections(calls);
+  const { access, scope, planned } = await prepare(job, collections);
   return pipeline.run(
     planned,
     () => openWriter(job, scope),
-    (writer) => write(job, access, writer),
+    (writer) => collections.mark().then(() => write(job, access, writer)),
   );
 }
 
 /** Makes the checks that can refuse a restore. It writes nothing. */
-async function prepare(job: Job) {
+async function prepare(job: Job, collections: RestoredCollections) {
   const { calls, source, plan, target, options, cluster, resumed } = job;
   const { settings } = source;
   const access = await planAccess(calls, settings, cluster.status, {
@@ -88,9 +91,17 @@ async function prepare(job: Job) {
   });
   const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT;
   const [expected, filled] = [{ ...(resumed ?? NO_PROGRESS) }, new Set<string>()];
+  // The range is empty, so only a prefix that selects part of a collection can meet an existing one.
+  const present = plan.prefix.subarray(0, -1).includes("#")
+    ? await currentKeyspaces(calls, plan.keyspaces)
+    : [];
   async function* preview(): AsyncGenerator<RestoreEntriesRequest> {
     for await (const batch of batches(job, expected)) {
       filled.add(batch.keyspace);
+      if (present.some(({ name }) => name === batch.keyspace)) {
+        for (const { key, value } of batch.entries)
+          await collections.note(batch.keyspace, key, value);
+      }
       yield batch;
       await report(job, "verify", expected);
     }
@@ -111,6 +122,7 @@ async function prepare(job: Job) {
     ...(accessMode === "off" ? [] : await missingGrants(calls, settings, names, importsRoles)),
     ...protectionWarnings(settings, cluster.status),
     ...target.warnings,
+    ...collections.warnings,
     ...omissions(job),
     ...sourceWarnings(source, plan),
   );

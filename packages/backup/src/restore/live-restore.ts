@@ -41,6 +41,7 @@ import {
   type Support,
   unreachableHolder,
 } from "./restore-target.js";
+import { RestoredCollections } from "./restored-collections.js";
 import { bytesOf, type KeyChanges, type SteppedWriter } from "./stepped-writer.js";
 
 type Action = Differences["keys"][number]["action"];
@@ -61,6 +62,7 @@ interface Doubts {
 interface Job extends Comparison {
   readonly source: RestoreSource;
   readonly options: RestoreOptions;
+  readonly collections: RestoredCollections;
 }
 
 const PUTS: readonly Action[] = ["created", "overwritten"];
@@ -81,7 +83,17 @@ export async function restoreLive(
   const { keyspaces } = await calls.read("listKeyspaces", {});
   const targets = await targetsOf(calls, keyspaces, chosen, options, cluster);
   const [replaces, ttl] = [options.existing === "replace", options.ttl ?? "deadline"];
-  const job = { calls, source, targets, prefix: chosen.prefix, replaces, ttl, options };
+  const collections = new RestoredCollections(calls);
+  const job = {
+    calls,
+    source,
+    targets,
+    prefix: chosen.prefix,
+    replaces,
+    ttl,
+    options,
+    collections,
+  };
   const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
   if (keyspaces.some(({ name }) => PROGRESS_KEYSPACE.test(name))) warnings.push(UNFINISHED);
   const [planned, growths] = [noCounts(), new Map<string, Growth>()];
@@ -97,13 +109,15 @@ export async function restoreLive(
   const names = new Map(needed.targets.map(({ saved, name }) => [saved.name, name]));
   if (status.accessMode !== "off")
     warnings.push(...(await missingGrants(calls, source.settings, names)));
-  await pipeline.warn(...warnings);
+  await pipeline.warn(...warnings, ...collections.warnings);
   const open = () =>
     pipeline.openWriter(needed.targets.map(({ name, saved }) => ({ ...saved, name })));
   return pipeline.run(outcomeOf(planned), open, async (writer) => {
     // Within one cluster, revisions are past those of its backups already.
     if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined)
       await pipeline.raiseRevisions();
+    // A replace of whole collections leaves no stale entries, and would delete the marks again.
+    if (!replaces || chosen.prefix.subarray(0, -1).includes("#")) await collections.mark();
     const counts = await write(needed, writer, planned, deletesFirst);
     if (counts.locks > planned.locks) await pipeline.warn(locksWarning(counts));
     return outcomeOf(counts);
@@ -262,6 +276,7 @@ async function* plan(
     const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
     growths.set(keyspace, growth);
     addDoubts(doubts, { keyspace, keys });
+    const exists = job.targets.some((target) => target.name === keyspace && target.exists);
     for (const { action, wanted, liveBytes } of keys) {
       counts[action] += 1;
       growth.isBackedUp ||= wanted.values.length > 0;
@@ -274,6 +289,7 @@ async function* plan(
         growth.puts.keys += Number(action === "created");
         growth.puts.bytes += bytesOf(wanted) - liveBytes;
       } else continue;
+      if (exists) await job.collections.note(keyspace, wanted.key, wanted.values[0]?.value);
       if (onChange !== undefined) await onChange({ action, keyspace, key: wanted.key });
     }
     for (const kind of PUTS) {

@@ -1,11 +1,6 @@
 /** Runs one command line. Commands that only read work beside a process that has the store open. */
 
-import {
-  EntryReader,
-  formatEntryLine,
-  type ImportEntry,
-  MAX_RECORD_LENGTH,
-} from "@titan/kv-common/import";
+import { EntryReader, formatEntryLine, MAX_RECORD_LENGTH } from "@titan/kv-common/import";
 import { reasonOf, SystemClock } from "@titan/platform";
 import { Bitcask } from "../api/bitcask.js";
 import { repair, verify } from "../api/maintenance/on-demand.js";
@@ -138,7 +133,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     const file = line.arguments[1] ?? "-";
     const source = file === "-" ? ports.stdin : ports.openInput(file);
     const reader = new EntryReader(line.input);
-    const { expired, ...result } = await loadEntries(line, ports, reader.read(source)).finally(() =>
+    const { expired, ...result } = await loadEntries(line, ports, reader, source).finally(() =>
       warn(reader.warnings, ports),
     );
     const { origin } = reader;
@@ -201,15 +196,17 @@ const COMMANDS: Readonly<Record<string, Command>> = {
 async function loadEntries(
   line: CommandLine,
   ports: CliPorts,
-  entries: AsyncIterable<ImportEntry>,
+  reader: EntryReader,
+  source: AsyncIterable<Uint8Array>,
 ): Promise<LoadResult> {
   const clock = ports.store?.clock ?? new SystemClock();
   const options = { batchEntries: line.batchLines, clock, showStatus: ports.showStatus };
-  if (!line.isDryRun) return withWriter(line, ports, (db) => load(db, entries, options));
+  if (!line.isDryRun)
+    return withWriter(line, ports, (db) => load(db, reader.read(source, db), options));
   // A dry run also finds a missing store or an invalid key file.
   if (line.mayCreate) await readKeys(line.keyFiles, ports);
   else await withStore(line, ports, "read", async () => {});
-  return load(undefined, entries, options);
+  return load(undefined, reader.read(source), options);
 }
 
 function warn(warnings: readonly string[], ports: CliPorts): void {
@@ -230,7 +227,7 @@ function isShared(error: unknown, line: CommandLine, ports: CliPorts): boolean {
 async function withWriter<T>(
   line: CommandLine,
   ports: CliPorts,
-  work: (db: Pick<Bitcask, "batch" | "merge">) => Promise<T>,
+  work: (db: Pick<Bitcask, "batch" | "merge" | "keys" | "put">) => Promise<T>,
 ): Promise<T> {
   if (ports.store?.fileSystem !== undefined) return withStore(line, ports, "write", work);
   const opening = openAsGuest(directoryOf(line), await storeOptions(line, ports));

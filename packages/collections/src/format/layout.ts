@@ -6,6 +6,7 @@
  *   NAME#i#INDEX.N VALUES ID     an index entry, whose value is the ID
  *   NAME#i#INDEX.N VALUES        an entry of a unique index, whose value is the ID
  *   NAME#build#INDEX.N           how far the build of an index has come, or why it has failed
+ *   NAME#unverified              present from an import or restore until the next rebuild
  *
  * An index that is dropped and added again gets another number N, so old entries never count.
  */
@@ -25,6 +26,7 @@ export class Layout {
   readonly name: string;
   readonly keyPath: string;
   readonly definitionKey: string;
+  readonly unverifiedKey: string;
   readonly recordPrefix: string;
   readonly entryPrefix: string;
   readonly keyField: Field;
@@ -33,6 +35,7 @@ export class Layout {
     this.name = name;
     this.keyPath = keyPath;
     this.definitionKey = `${name}#definition`;
+    this.unverifiedKey = `${name}#unverified`;
     this.recordPrefix = `${name}#r`;
     this.entryPrefix = `${name}#i`;
     this.keyField = new Field(keyPath, `the primary key ${show(keyPath)} of ${name}`);

@@ -48,6 +48,7 @@ export async function verify(
       else if (++report.problemCount <= MAX_PROBLEMS) report.problems.push(problem);
     }
   }
+  if (mode === "rebuild") await retrying(() => store.delete(layout.unverifiedKey, options));
   return report;
 }
 

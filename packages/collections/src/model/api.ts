@@ -219,7 +219,8 @@ export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [Ke
   /**
    * Atomically replaces a record by what `change` returns, and returns the record afterwards.
    * `undefined` leaves it as it is, and the store's `REMOVE` deletes it. `change` may run more than
-   * once. Stored fields that the schema does not know are kept.
+   * once. What it does not change stays as stored, whatever the schema makes of it. If it returns
+   * its argument unchanged, the schema's output is stored.
    * @example await cities.update(7, (city) => city && { ...city, population: city.population + 1 });
    */
   update(

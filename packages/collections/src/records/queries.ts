@@ -75,8 +75,12 @@ export function queryMethods(
     async count(query) {
       const plan = planQuery(target, query, "count()");
       const work = async (tx: TextTransaction): Promise<Counted> => {
-        const reading = await begin(context, tx, target, plan);
-        return plan.mayRepeat || isSelective(plan) ? countRecords(reading) : countKeys(reading);
+        const [reading, mark] = await Promise.all([
+          begin(context, tx, target, plan),
+          target.index && tx.get(context.layout.unverifiedKey),
+        ]);
+        const needsRecords = plan.mayRepeat || isSelective(plan) || mark !== undefined;
+        return needsRecords ? countRecords(reading) : countKeys(reading);
       };
       const { count, ends, errors } = await scope.snapshot(work, plan.options);
       await checkBounds(querying, plan, ends);

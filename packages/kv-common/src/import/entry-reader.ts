@@ -2,6 +2,7 @@
 import { isExport, mayBeExport, SAMPLE_LENGTH } from "./export-detection.js";
 import { InputError, type Position } from "./input-error.js";
 import { jsonEntries } from "./json-entries.js";
+import { LiveCollections } from "./live-collections.js";
 import { type ImportEntry, type ImportOptions, RecordDecoder } from "./records.js";
 import { decodeText, peek, resolveEncoding } from "./text.js";
 
@@ -10,6 +11,12 @@ type TableReader = (
   text: AsyncIterable<string>,
   decoder: RecordDecoder,
 ) => AsyncIterable<ImportEntry>;
+
+/** The store or cluster into which the entries go. */
+interface Target {
+  keys(range: { prefix: Buffer; limit: 1 }): AsyncIterable<unknown>;
+  put(key: Buffer, value: Buffer): Promise<unknown>;
+}
 
 const MAX_LEADING_BLANKS = 64 * 1024;
 /** Memory for the keys that are remembered to report duplicates, and the overhead of each. */
@@ -38,6 +45,7 @@ export class EntryReader {
   readonly #decoder: RecordDecoder;
   readonly #readTable: TableReader | undefined;
   readonly #seen = new Set<string>();
+  #collections: LiveCollections | undefined;
   #seenBytes = 0;
   #lastKey: string | undefined;
 
@@ -48,7 +56,7 @@ export class EntryReader {
 
   /** What has been skipped or assumed so far, one line for each kind. */
   get warnings(): string[] {
-    return this.#decoder.warnings;
+    return [...this.#decoder.warnings, ...(this.#collections?.warnings() ?? [])];
   }
 
   /** The product whose export was recognized and decoded, if any. */
@@ -56,12 +64,20 @@ export class EntryReader {
     return this.#decoder.origin;
   }
 
-  /** @throws InputError, or what `source` throws */
-  async *read(source: AsyncIterable<Uint8Array>): AsyncGenerator<ImportEntry> {
+  /**
+   * @param target unless this is a dry run. Its collections are marked before they are written into.
+   * @throws InputError, or what `source` throws
+   */
+  async *read(source: AsyncIterable<Uint8Array>, target?: Target): AsyncGenerator<ImportEntry> {
+    const collections = target && new LiveCollections((range) => target.keys(range));
+    this.#collections = collections;
     const decoded = decodeText(source, this.#decoder.options.encoding);
     try {
       for await (const entry of await this.#open(decoded)) {
         this.#remember(entry);
+        const mark = await collections?.note(entry.key, entry.value);
+        // Without the mark the warning remains, and the entry's own write reports a lasting failure.
+        if (mark !== undefined) await target?.put(mark, Buffer.alloc(0)).catch(() => undefined);
         yield entry;
       }
     } finally {
