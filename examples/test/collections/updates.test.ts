@@ -35,7 +35,7 @@ const inView = (open: () => Data) => async (schema: Data, stored: object, change
 async function inCollection(schema: Data, stored: object, change: Change): Promise<Data> {
   const db = await openStore();
   const bare = await openCollection(db, "things", { key: "id" });
-  await bare.put(stored as Data);
+  await bare.put(stored);
   const things: Data = await openCollection(db, "things", { key: "id", schema } as Data);
   const result = await things.update(1, change);
   expect(await things.get(1)).toEqual(result);
