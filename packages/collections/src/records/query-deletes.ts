@@ -19,6 +19,7 @@ import {
   storedRange,
 } from "./query-rows.js";
 import type { RecordWriter } from "./record-writer.js";
+import type { Listed } from "./scopes.js";
 import { writeRecords } from "./writes.js";
 
 interface Step {
@@ -60,14 +61,24 @@ export async function deleteInSteps(
   // In the caller's transaction, a single step lets a failure change nothing.
   const largest = scope.isShared ? Number.POSITIVE_INFINITY : LARGEST_STEP;
   let [written, size, after]: [number, number, string | undefined] = [0, largest, undefined];
+  const list = (from: string | undefined, count: number): Promise<Listed[]> =>
+    scope.scan(storedRange(source, from, count), options, !index);
+  // The next step is listed during the current one, which saves a cluster its round trips.
+  let ahead: { after: string | undefined; count: number; listed: Promise<Listed[]> } | undefined;
   for (; ; await nextTurn()) {
     const count = plan.mayRepeat || isSelective(plan) ? size : Math.min(size, limit - written);
     let ids: string[] = [];
     try {
-      const listed = await scope.scan(storedRange(source, after, count), options, !index);
+      const listed: Listed[] = await (ahead?.count === count && ahead.after === after
+        ? ahead.listed
+        : list(after, count));
       const positions = listed.map(({ key }) => key.slice(source.start.length));
       if (after === undefined) await checkBounds(querying, plan, [positions[0], positions.at(-1)]);
       ids = index ? listed.map(({ value }) => value) : positions;
+      if (ids.length === LARGEST_STEP && !scope.isShared) {
+        ahead = { after: positions.at(-1), count, listed: list(positions.at(-1), count) };
+        ahead.listed.catch(() => undefined);
+      }
       const work = (tx: TextTransaction): Promise<Step> =>
         scope.exclusively(tx, (own) =>
           deleteStep(querying, source, own, reader, { ids, limit: limit - written }),
