@@ -30,7 +30,7 @@ async function all<T>(found: AsyncIterable<T>): Promise<T[]> {
 async function openStore(): Promise<Db> {
   const db = await Bitcask.open("/db", { ports: { fileSystem: new MemoryFileSystem() } });
   onTestFinished(() => db.close());
-  return db as Db;
+  return db.view<unknown>({ values: "json" });
 }
 
 const TARGETS = Object.entries(BACKENDS).filter(([name]) => !IS_QUICK || name === "store");

@@ -110,14 +110,14 @@ type Selection<Values, Given extends unknown[] = []> =
       : never);
 
 /** Selects records by the values of an index's fields. Ties are in the order of the primary key. */
-export type Query<Values, T = unknown> = Selection<Values> &
+export type Query<Values, T = unknown, Cursor = string> = Selection<Values> &
   RecordOptions & {
     /** Descending order. @default false */
     readonly reverse?: boolean | undefined;
     /** The most records. @default 100 for `list`, and otherwise all */
     readonly limit?: number | undefined;
     /** Continues after a page of the same query. `null` and `""` mean the first page. */
-    readonly cursor?: string | null | undefined;
+    readonly cursor?: Cursor | undefined;
     /** A further, synchronous condition. It may run more than once for a record. */
     readonly filter?: ((record: T) => unknown) | undefined;
     /** Receives the error of each record that does not fit, which is skipped. @default the call fails */
@@ -135,22 +135,22 @@ export interface Index<T, Values> {
    * Reads one page, at one instant. With `filter` or `onError`, it can be short and have a cursor.
    * @example const { items, cursor } = await cities.by.size.list({ prefix: ["CH"], limit: 10 });
    */
-  list(query?: Query<Values, T>): Promise<Page<T>>;
+  list(query?: Query<Values, T, string | null>): Promise<Page<T>>;
   /**
    * Reads page after page, each at its own instant and within `timeoutMs`. No record comes twice.
    * @example for await (const city of cities.by.size.iterate({ prefix: ["CH"] })) console.log(city);
    */
-  iterate(query?: Query<Values, T>): AsyncIterableIterator<T>;
+  iterate(query?: Query<Values, T, string | null>): AsyncIterableIterator<T>;
   /**
    * Counts the matching records at one instant, by reading their index entries.
    * @example const large = await cities.by.size.count({ prefix: ["CH"], gte: 100_000 });
    */
-  count(query?: Query<Values, T>): Promise<number>;
+  count(query?: Query<Values, T, string | null>): Promise<number>;
   /**
    * Deletes the matching records in steps, each within `timeoutMs`, and returns their number.
    * @example const deleted = await cities.by.size.deleteMany({ prefix: ["CH"], lt: 1000 });
    */
-  deleteMany(query: Query<Values, T>): Promise<number>;
+  deleteMany(query: Query<Values, T, string | null>): Promise<number>;
 }
 
 export interface UniqueIndex<T, Values> extends Index<T, Values> {
