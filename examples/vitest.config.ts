@@ -3,7 +3,7 @@ import { defineConfig } from "vitest/config";
 export default defineConfig(({ mode }) => ({
   test: {
     include: ["test/*.test.ts", "test/collections/*.test.ts"],
-    exclude: mode === "quick" ? ["test/collections/{cluster,kills}.test.ts"] : [],
+    exclude: mode === "quick" ? ["test/collections/{cluster,kills,upgrades}.test.ts"] : [],
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 120_000 } },

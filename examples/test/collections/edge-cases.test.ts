@@ -86,7 +86,7 @@ test("a default that is not stored fails the build, and verify reports it", asyn
   await things.update(1, (thing) => thing);
   await things.build();
   expect(await things.by.a.count({ prefix: ["new"] })).toBe(1);
-  await old.put({ id: 2 });
+  await db.put("things#r#n:a2", '{"id":2}');
   expect((await things.verify()).problems).toMatchObject([{ storedKey: "things#r#n:a2" }]);
 });
 

@@ -1,6 +1,11 @@
-/** Seeded random writes and queries give the same results as SQLite. */
+/** Seeded random writes, queries and migrations give the same results as SQLite. */
 import { createRequire } from "node:module";
-import { isCollectionError, openCollection } from "@titan/collections";
+import {
+  isCollectionError,
+  type Migration,
+  openCollection,
+  type Records,
+} from "@titan/collections";
 import { expect, onTestFinished, test } from "vitest";
 import { BACKENDS } from "../backends.js";
 
@@ -17,6 +22,8 @@ const STRINGS = [
   "a%",
   "a%23",
   "ab",
+  "Ab",
+  "B",
   "{a}",
   "|",
   "~",
@@ -29,23 +36,45 @@ const INDEXES = {
   u: { fields: ["u"], unique: true },
   ab: { fields: ["a", "n.b"] },
   tag: { fields: ["tags[]", "a"] },
+  v: { fields: ["v"], unique: true, includeMissing: true, ignoreCase: true },
+  ca: { fields: ["c", "a"], includeMissing: true, ignoreCase: true },
 } as const;
+/** The first runs while an older program writes. The second would show if it ran twice. */
+const MIGRATIONS: Migration[] = [
+  (row) => ({ ...row, c: row.tags[0] }),
+  (row) => ({ ...row, a: row.u, runs: (row.runs ?? 0) + 1 }),
+];
+const SECOND_MIGRATION =
+  "update r set a = u, folded_a = u, json = json_set(json, '$.a', json -> '$.u', '$.runs', 1)";
+/** The columns that ignore case and are indexed with their nulls. */
+const LENIENT = ["v", "c", "folded_a"];
 const SOURCES = {
   id: ["id"],
   u: ["u"],
   ab: ["a", "b"],
   tag: ["tag", "a"],
+  v: ["v"],
+  ca: ["c", "folded_a"],
 } as const;
 const OPERATORS = { gt: ">", gte: ">=", lt: "<", lte: "<=" };
 
 type Value = string | number;
-type Row = { id: Value; u: Value | null; a: Value | null; n?: { b: Value }; tags: Value[] };
+type Row = {
+  id: Value;
+  u: Value | null;
+  a: Value | null;
+  v?: Value;
+  c?: Value | undefined;
+  n?: { b: Value };
+  tags: Value[];
+};
 
 class Oracle {
   readonly db = new SQL.Database();
 
   constructor() {
-    this.db.run("create table r(id primary key, u unique, a, b, json); create table t(owner, tag)");
+    this.db.run(`create table r(id primary key, u unique, a, b, json, v collate nocase unique, c collate nocase, folded_a collate nocase);
+      create table t(owner, tag)`);
   }
 
   /** @returns false for a duplicate */
@@ -57,13 +86,23 @@ class Oracle {
         this.db.run("delete from t where owner = ?", [id]);
       }
       for (const row of rows) {
-        const { id, u, a, n } = row;
-        this.db.run("insert into r values(?, ?, ?, ?, ?)", [
+        const {
+          id,
+          u,
+          a,
+          n,
+          v = null,
+          tags: [c],
+        } = row;
+        this.db.run("insert into r values(?, ?, ?, ?, ?, ?, ?, ?)", [
           id,
           u,
           a,
           n?.b ?? null,
-          JSON.stringify(row),
+          JSON.stringify({ ...row, c }),
+          v,
+          c ?? null,
+          a,
         ]);
         for (const tag of row.tags) this.db.run("insert into t values(?, ?)", [id, tag]);
       }
@@ -83,10 +122,11 @@ class Oracle {
     const holds = (bounds: object): boolean =>
       this.select(columns, { prefix: [], ...bounds }).length > 0;
     return [...Object.keys(OPERATORS), "startsWith"].some((name) => {
-      if (query[name] === undefined) return false;
+      if (query[name] === undefined || query[name] === null) return false;
       const isText = typeof query[name] === "string";
       return (
-        holds({ prefix }) && !holds({ where: `typeof(${column}) ${isText ? "=" : "<>"} 'text'` })
+        holds({ prefix, gt: null }) &&
+        !holds({ where: `typeof(${column}) in (${isText ? "'text'" : "'integer', 'real'"})` })
       );
     });
   }
@@ -95,17 +135,21 @@ class Oracle {
     const prefix = query["prefix"] as Value[];
     const next = columns[prefix.length];
     const where = [
-      ...columns.map((one) => `${one} is not null`),
-      ...prefix.map((_, at) => `${columns[at]} = ?`),
+      ...columns.map((one) => (LENIENT.includes(one) ? "true" : `${one} is not null`)),
+      ...prefix.map((_, at) => `${columns[at]} is ?`),
     ];
     const values: unknown[] = [...prefix];
     for (const [name, operator] of Object.entries(OPERATORS)) {
-      if (query[name] === undefined) continue;
+      if (query[name] === null) where.push(`${next} is not null`);
+      if (query[name] === undefined || query[name] === null) continue;
       where.push(`${next} ${operator} ?`);
       values.push(query[name]);
     }
     if (query["startsWith"] !== undefined) {
-      where.push(`typeof(${next}) = 'text' and substr(${next}, 1, length(?)) = ?`);
+      const collation = LENIENT.includes(next!) ? "nocase" : "binary";
+      where.push(
+        `typeof(${next}) = 'text' and substr(${next}, 1, length(?)) = ? collate ${collation}`,
+      );
       values.push(query["startsWith"], query["startsWith"]);
     }
     if (query["where"] !== undefined) where.push(query["where"] as string);
@@ -135,17 +179,25 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
   };
   const pick = <T>(list: readonly T[]): T => list[below(list.length)]!;
   const value = () => pick(VALUES);
-  const row = (id: Value): Row => ({
+  const oldRow = (id: Value): Row => ({
     id,
+    ...(below(3) ? {} : { v: value() }),
     u: below(2) ? value() : null,
     a: below(6) ? pick(VALUES.slice(0, 4).concat(-1, 9)) : null,
     ...(below(6) ? { n: { b: value() } } : {}),
     tags: Array.from({ length: below(4) }, value),
   });
+  let migrations = MIGRATIONS.slice(0, 1);
+  const row = (id: Value): Row =>
+    migrations.length === 1 ? oldRow(id) : (MIGRATIONS[0]!(oldRow(id)) as Row);
   const oracle = new Oracle();
   const db = view("string");
-  // The writer never declares the last two indexes, which are built over its records.
-  const writer = await openCollection(db, "r", { key: "id", indexes: { u: INDEXES.u } });
+  await openCollection(db, "r", { key: "id", indexes: { v: INDEXES.v } });
+  // The first writer has no migrations and declares one index. Three are built over its records.
+  let writer: Records<Record<string, unknown>, object, "id"> = await openCollection(db, "r", {
+    key: "id",
+    indexes: { u: INDEXES.u },
+  });
   const stored = (call: Promise<unknown>) =>
     call.then(
       () => true,
@@ -170,26 +222,35 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
       );
   };
   for (let step = 0; step < 40; step++) await write();
-  const reader = await openCollection(db, "r", { key: "id", indexes: INDEXES });
+  const open = () => openCollection(db, "r", { key: "id", indexes: INDEXES, migrations });
+  let reader = await open();
   let [matches, deleted] = [0, 0];
-  for (let step = 0; step < (backend === "store" ? 300 : 60); step++) {
+  const steps = backend === "store" ? 300 : 90;
+  for (let step = 0; step < steps; step++) {
+    if (step === (2 * steps) / 3) {
+      migrations = MIGRATIONS;
+      writer = reader = await open();
+      oracle.db.run(SECOND_MIGRATION);
+    }
     await write();
-    const name = pick(["id", "u", "ab", "ab", "tag", "tag"] as const);
+    const name = pick(["id", "u", "ab", "ab", "tag", "tag", "v", "ca", "ca"] as const);
+    const hasNulls = name === "v" || name === "ca";
     const columns = SOURCES[name];
     const length = below(2) * below(columns.length + 1);
     const query: Record<string, unknown> = {
-      prefix: Array.from({ length }, value),
+      prefix: Array.from({ length }, () => (hasNulls && below(3) === 0 ? null : value())),
       reverse: below(2) === 0,
     };
     if (length < columns.length) {
       for (const bound of Object.keys(OPERATORS)) if (below(5) === 0) query[bound] = value();
+      if (hasNulls && below(8) === 0) query["gt"] = null;
       if (below(6) === 0) query["startsWith"] = pick(STRINGS);
     }
     if (below(3) === 0) query["filter"] = (one: Row) => one.tags.length % 2 === 1;
     const index = name === "id" ? reader : reader.by[name];
     if (oracle.lacksType(columns, query)) {
       // A handle that has seen the type before may instead answer that nothing matches.
-      const fresh = await openCollection(db, "r", { key: "id", indexes: INDEXES });
+      const fresh = await open();
       const checked = name === "id" ? fresh : fresh.by[name];
       for (const method of ["list", "count", "deleteMany"] as const)
         await expect(checked[method](query)).rejects.toMatchObject({

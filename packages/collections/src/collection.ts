@@ -3,17 +3,18 @@ import type { CallOptions } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import { indexFields } from "./format/layout.js";
 import {
-  buildIndex,
+  buildAll,
   deleteDropped,
   dropIndex,
   registerIndexes,
 } from "./maintenance/index-changes.js";
+import { readSamples, whenCurrent } from "./maintenance/migrations.js";
 import { verify } from "./maintenance/verify.js";
 import type { Collection, Records } from "./model/api.js";
 import type { Context } from "./records/context.js";
 import { queryMethods } from "./records/queries.js";
 import { deleteInSteps } from "./records/query-deletes.js";
-import { planQuery } from "./records/query-plan.js";
+import { planQuery, type QueryTarget } from "./records/query-plan.js";
 import { recordMethods } from "./records/record-methods.js";
 import { RecordWriter } from "./records/record-writer.js";
 import { checkCall, type Scope, storeScope, transactionScope } from "./records/scopes.js";
@@ -22,14 +23,9 @@ import { watchRecords } from "./records/watch-records.js";
 const OPTIONS = { timeoutMs: true, signal: true };
 
 export function createCollection(context: Context): Collection<unknown> {
-  const { store, layout, declared, definitions } = context;
+  const { store, layout, definitions } = context;
   const { name } = layout;
-  const primary = { label: name, fields: [layout.keyField] };
-  const targets = declared.map((index) => ({
-    index,
-    label: `index "${index.name}" of ${name}`,
-    fields: indexFields(name, index),
-  }));
+  const { primary, targets } = targetsOf(context);
   const records = (scope: Scope): Records<unknown> => {
     const writer = new RecordWriter(context, scope);
     return {
@@ -74,14 +70,33 @@ export function createCollection(context: Context): Collection<unknown> {
     async build(options) {
       checkOptions(options, { ...OPTIONS, onProgress: true }, "build()");
       const { onProgress, ...call } = options ?? {};
-      const stored = await registerIndexes(context, call);
+      const samples = await readSamples(context, call);
+      const stored = await registerIndexes(context, samples, call);
       await deleteDropped(context, stored, call);
-      for (const index of stored.indexes) {
-        if (index.state === "building") await buildIndex(context, index, { ...call, onProgress });
-      }
+      await buildAll(context, stored, samples, { ...call, onProgress });
     },
     dropIndex: async (index, options) => dropIndex(context, index, checked(options, "dropIndex()")),
     verify: async (options) => verify(context, "verify", checked(options, "verify()")),
     rebuild: async (options) => verify(context, "rebuild", checked(options, "rebuild()")),
   };
+}
+
+function targetsOf(context: Context): { primary: QueryTarget; targets: Required<QueryTarget>[] } {
+  const { layout, declared } = context;
+  const { name } = layout;
+  const primary: QueryTarget = {
+    label: name,
+    fields: [layout.keyField],
+    whenCurrent: (_scope, _options, read) => read(),
+  };
+  const targets = declared.map(
+    (index): Required<QueryTarget> => ({
+      index,
+      label: `index "${index.name}" of ${name}`,
+      fields: indexFields(name, index),
+      whenCurrent: (scope, options, read) =>
+        whenCurrent({ context, scope, name: index.name }, options, read),
+    }),
+  );
+  return { primary, targets };
 }

@@ -10,6 +10,7 @@ export type {
   Index,
   IndexOptions,
   IndexStatus,
+  Migration,
   Page,
   Problem,
   Query,

@@ -5,7 +5,8 @@ import { type DeclaredIndex, DefinitionParser } from "./format/definition.js";
 import { isArrayPath, isFieldPath } from "./format/field-paths.js";
 import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
-import { buildIndex, deleteDropped, registerIndexes } from "./maintenance/index-changes.js";
+import { buildDeclared, registerIndexes } from "./maintenance/index-changes.js";
+import { readSamples } from "./maintenance/migrations.js";
 import type {
   CheckedIndexes,
   Collection,
@@ -18,7 +19,7 @@ import { CollectionError, messageOf, show } from "./model/errors.js";
 import type { Context } from "./records/context.js";
 import { DefaultTtlCheck } from "./records/default-ttl-check.js";
 import { KeyLimit } from "./records/key-limit.js";
-import { RecordCodec } from "./records/record-codec.js";
+import { MigratingCodec } from "./records/migrating-codec.js";
 
 type NoIndexes = { readonly [Name in never]: never };
 type Database = Pick<KeyValueStore<unknown, Key, never>, "view">;
@@ -30,6 +31,7 @@ const OPTIONS: OptionNames<AnyOptions> = {
   schema: true,
   key: true,
   indexes: true,
+  migrations: true,
   build: true,
   onProgress: true,
   timeoutMs: true,
@@ -47,8 +49,8 @@ const INDEX_NAME = /^[\p{L}\p{N}_-]{1,64}$/u;
 const MAX_FIELDS = 8;
 
 /**
- * Opens the collection `name`, and creates it if necessary. Indexes that it lacks are built before
- * the call returns. Stored indexes that are not declared stay, and are maintained by every write.
+ * Opens the collection `name`, and creates it if necessary. Migrations and indexes that it lacks are
+ * completed before the call returns. Stored indexes that are not declared stay, and are maintained by every write.
  *
  * @param db a store, shared store or client, with any type of values
  * @param name may begin with a hash tag, as in `"{shop}users"`. A cluster keeps all collections with
@@ -109,7 +111,7 @@ export async function openCollection(
     );
   }
   const declared = checkDeclaration(options);
-  const { schema, key, build = true, onProgress, timeoutMs, signal } = options;
+  const { schema, key, migrations = [], build = true, onProgress, timeoutMs, signal } = options;
   const store = db.view({ values: "string", keys: "string" });
   const layout = new Layout(name, key);
   const context: Context = {
@@ -117,43 +119,35 @@ export async function openCollection(
     layout,
     declared,
     definitions: new DefinitionParser(layout),
-    codec: new RecordCodec(layout, schema),
+    codec: new MigratingCodec(layout, schema, migrations),
     defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
     keyLimit: new KeyLimit(store),
   };
   const call = { timeoutMs, signal };
   context.defaultTtl.observe(await store.getEntry(layout.definitionKey, call));
-  const stored = await registerIndexes(context, call).catch((cause: unknown) => {
+  const unsupported = (cause: unknown): never => {
     if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
       throw cause;
     const message = `the collection ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${messageOf(cause)}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
-  });
-  if (build) {
-    // Nothing depends on these entries being gone, and the next open tries again.
-    await deleteDropped(context, stored, call).catch(() => undefined);
-    for (const index of stored.indexes) {
-      if (index.state === "ready" || !declared.some((one) => one.name === index.name)) continue;
-      await buildIndex(context, index, { ...call, onProgress }).catch(unlessReadOnly);
-    }
-  }
+  };
+  const samples = await readSamples(context, call).catch(unsupported);
+  const stored = await registerIndexes(context, samples, call).catch(unsupported);
+  if (build) await buildDeclared(context, stored, samples, { ...call, onProgress });
   return createCollection(context);
-}
-
-/** A program that may not write, or that reads a standby, leaves a build to the writers. */
-function unlessReadOnly(error: unknown): void {
-  const { metadata } = Object(error) as { metadata?: { standby?: string } };
-  if (classifyError(error).kind !== "denied" && metadata?.standby !== "write") throw error;
 }
 
 function checkDeclaration(options: AnyOptions): DeclaredIndex[] {
   checkOptions(options, OPTIONS, "openCollection()");
-  const { schema, key, indexes = {}, build = true, onProgress } = options ?? {};
+  const { schema, key, indexes = {}, migrations = [], build = true, onProgress } = options ?? {};
   if (!isFieldPath(key) || isArrayPath(key)) {
     throw new TypeError(`key must name one field, such as "id", not ${kindOf(key)}`);
   }
   if (schema !== undefined && !isStandardSchema(schema)) {
     throw new TypeError("schema must be a Standard Schema, such as one of zod, valibot or arktype");
+  }
+  if (!Array.isArray(migrations) || [...migrations].some((one) => typeof one !== "function")) {
+    throw new TypeError("migrations must be an array of functions: (record) => next");
   }
   if (typeof build !== "boolean") throw new TypeError("build must be true or false");
   if (onProgress !== undefined && typeof onProgress !== "function") {

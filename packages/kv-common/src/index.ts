@@ -96,6 +96,7 @@ export {
   type Expectation,
   type Expecting,
   KEYS_ONLY,
+  READ_ONLY,
   RECORD_WRITE,
   type RecordWrite,
   type RunOptions,

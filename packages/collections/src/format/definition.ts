@@ -17,6 +17,16 @@ export interface StoredDefinition {
   readonly lastIndex: number;
   /** The IDs of dropped indexes whose entries may not all be deleted yet. */
   readonly dropped: readonly string[];
+  readonly migrations?: readonly StoredMigration[];
+  /** Programs with fewer migrations must not change the records that have had this many. */
+  readonly oldestWriter?: number | undefined;
+  /** Set with the first marker, and cleared when a build finds none. */
+  readonly hasMarkers?: true | undefined;
+}
+
+/** Brings all records to `version`, the number of a program's migrations. Version 0 only stores defaults. */
+export interface StoredMigration extends Pick<StoredIndex, "id" | "state"> {
+  readonly version: number;
 }
 
 export interface Definition {
@@ -28,13 +38,17 @@ export interface Definition {
 export type DeclaredIndex = Omit<IndexStatus, "state">;
 
 /** The oldest format that can hold a definition, so that older releases work for as long as they can. */
-export function formatOf({ indexes }: StoredDefinition): number {
-  const isNew = indexes.some((index) => index.includeMissing === true || index.ignoreCase === true);
+export function formatOf({ indexes, migrations = [] }: StoredDefinition): number {
+  const isNew =
+    migrations.some(({ version }) => version > 0) ||
+    indexes.some((index) => index.includeMissing === true || index.ignoreCase === true);
   return isNew ? FORMAT_VERSION : OLDEST_FORMAT;
 }
 
 /** Parses a definition only when its text differs from the last one. */
 export class DefinitionParser {
+  /** How often a definition with `hasMarkers` has been read. */
+  markersSeen = 0;
   readonly #layout: Layout;
   #last: { readonly text: string; readonly definition: Definition } | undefined;
 
@@ -48,7 +62,14 @@ export class DefinitionParser {
   }
 
   parse(text: string | undefined): Definition {
-    if (this.#last !== undefined && text === this.#last.text) return this.#last.definition;
+    const last = this.#last;
+    const definition =
+      last !== undefined && text === last.text ? last.definition : this.#parse(text);
+    if (definition.stored.hasMarkers) this.markersSeen += 1;
+    return definition;
+  }
+
+  #parse(text: string | undefined): Definition {
     const { name, keyPath, definitionKey } = this.#layout;
     if (text === undefined) {
       const message = `the collection ${name} does not exist in this store or keyspace; if it was deleted, open it again`;
@@ -98,13 +119,20 @@ function describe({ fields, unique, includeMissing, ignoreCase }: DeclaredIndex)
   return show({ fields, unique, includeMissing, ignoreCase });
 }
 
-function isWellFormed({ format, indexes, lastIndex, dropped }: StoredDefinition): boolean {
+function isWellFormed({
+  format,
+  indexes,
+  lastIndex,
+  dropped,
+  migrations = [],
+}: StoredDefinition): boolean {
   const areStrings = (list: unknown): boolean =>
     Array.isArray(list) && list.every((item) => typeof item === "string");
   return (
     (format === OLDEST_FORMAT || format === FORMAT_VERSION) &&
     Number.isInteger(lastIndex) &&
     areStrings(dropped) &&
+    Array.isArray(migrations) &&
     Array.isArray(indexes) &&
     indexes.every((index) => areStrings(index?.fields) && areStrings([index.id, index.name]))
   );

@@ -7,6 +7,7 @@
  *   NAME#i#INDEX.N VALUES        an entry of a unique index, whose value is the ID
  *   NAME#build#INDEX.N           how far the build of an index has come, or why it has failed
  *   NAME#unverified              present from an import or restore until the next rebuild
+ *   NAME#marker#REASON ID        a record that an older program has written
  *
  * An index that is dropped and added again gets another number N, so old entries never count.
  */
@@ -20,6 +21,10 @@ import { decodeParts, encodePart, kindOf, NULL_PART, notIndexable } from "./key-
 export interface StoredIndex extends IndexStatus {
   /** `INDEX.N` */
   readonly id: string;
+  /** How many migrations have to be complete before it is built. */
+  readonly version?: number;
+  /** The paths at which the schema fills in its fields. Empty if there was no record to tell from. */
+  readonly defaults?: readonly string[];
 }
 
 export class Layout {
@@ -57,6 +62,10 @@ export class Layout {
 
   buildKey(indexId: string): string {
     return `${this.name}#build#${indexId}`;
+  }
+
+  markerPrefix(reason: string): string {
+    return `${this.name}#marker#${reason}`;
   }
 
   /** Names a record in a message. */

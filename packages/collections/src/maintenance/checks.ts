@@ -7,8 +7,15 @@ import { SEPARATOR } from "../format/key-values.js";
 import { dataOf, type IndexLayout, keyOf } from "../format/layout.js";
 import type { Problem } from "../model/api.js";
 import { messageOf, show } from "../model/errors.js";
-import { type Context, readLeniently, type TextTransaction } from "../records/context.js";
+import {
+  type Context,
+  readDefinition,
+  readLeniently,
+  type TextTransaction,
+} from "../records/context.js";
 import { toJsonData } from "../records/json-data.js";
+import { markerWrites } from "../records/markers.js";
+import { versionOf } from "../records/migrating-codec.js";
 import { type Entry, readOwners, staleEntries, without } from "../records/writes.js";
 
 export interface Check {
@@ -16,6 +23,13 @@ export interface Check {
   readonly tx: TextTransaction;
   /** `verify` only reports. `build` does not report records that merely do not fit the schema. */
   readonly mode: "build" | "verify" | "rebuild";
+}
+
+/** A record that lacks a default for `index`, or else a migration. */
+interface Outdated {
+  readonly id: string;
+  readonly data: unknown;
+  readonly index?: IndexLayout;
 }
 
 export async function checkRecords(
@@ -26,6 +40,7 @@ export async function checkRecords(
   const { layout, codec, declared } = context;
   const problems: Problem[] = [];
   const expected: Entry[] = [];
+  const outdated: Outdated[] = [];
   for (const [at, text] of (await readLeniently(tx, keys)).entries()) {
     if (text === undefined) continue;
     const storedKey = keys[at] as string;
@@ -42,21 +57,22 @@ export async function checkRecords(
     } catch (error) {
       if (mode !== "build") report(error);
     }
+    const isMigrated = data === undefined || versionOf(data) >= codec.version;
+    if (!isMigrated) outdated.push({ id, data });
     for (const index of indexes) {
       try {
         const entries = index.entriesOf(data, id);
         for (const key of entries) expected.push({ key, id, index });
         const { name } = index.stored;
-        if (!declared.some((one) => one.name === name)) continue;
-        if (without(index.entriesOfStored(asRead, id), entries).length === 0) continue;
-        report(
-          `the schema gives it a value for index "${name}" that is not stored, such as a new default; store it with update(key, (record) => record)`,
-        );
+        if (!isMigrated || !declared.some((one) => one.name === name)) continue;
+        if (without(index.entriesOfStored(asRead, id), entries).length > 0)
+          outdated.push({ id, data, index });
       } catch (error) {
         report(error);
       }
     }
   }
+  problems.push(...(await checkMarkers({ context, tx, mode }, outdated)));
   const owners = await readOwners(context, tx, expected);
   for (const { key, id, index } of expected) {
     const owner = owners.get(key);
@@ -68,6 +84,35 @@ export async function checkRecords(
     } else if (owner !== id) {
       const { message } = index.duplicate(key, id, owner);
       problems.push({ type: "duplicate", storedKey: layout.recordPrefix + id, message });
+    }
+  }
+  return problems;
+}
+
+/** An outdated record is no problem if it has its marker, or if a migration is still to reach it. */
+async function checkMarkers(
+  { context, tx, mode }: Check,
+  outdated: readonly Outdated[],
+): Promise<Problem[]> {
+  if (outdated.length === 0) return [];
+  const { layout, codec } = context;
+  const { stored } = await readDefinition(context, tx);
+  const own = stored.migrations?.find(({ version }) => version === codec.version);
+  const keys = outdated.map(
+    ({ id, index }) => layout.markerPrefix(index?.stored.id ?? `${codec.version}`) + id,
+  );
+  const markers = await readLeniently(tx, keys);
+  const problems: Problem[] = [];
+  for (const [at, { id, data, index }] of outdated.entries()) {
+    if (markers[at] !== undefined) continue;
+    if (index !== undefined) {
+      const message = `${layout.describe(id)}: the schema gives it a value for index "${index.stored.name}" that is not stored, such as a new default; store it by adding (record) => record to migrations`;
+      problems.push({ type: "invalid-record", storedKey: layout.recordPrefix + id, message });
+    } else if (mode !== "build" && own?.state === "ready") {
+      const writes = mode === "rebuild" ? markerWrites(context, stored, [{ id, data }], []) : [];
+      for (const [key, , value = ""] of writes) tx.put(key, value);
+      const message = `${layout.describe(id)} lacks a migration, and is not marked for it`;
+      problems.push({ type: "missing-entry", storedKey: keys[at] as string, message });
     }
   }
   return problems;

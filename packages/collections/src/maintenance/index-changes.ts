@@ -1,5 +1,5 @@
 /**
- * Adds, builds and drops indexes while others write.
+ * Adds, builds and drops indexes while others write. Migrations take the same steps, before them.
  *
  * 1. An index is added to the definition as "building". From then on every writer maintains it,
  *    because a write conflicts with a change of the definition that it has read.
@@ -17,6 +17,7 @@ import {
   formatOf,
   OLDEST_FORMAT,
   type StoredDefinition,
+  type StoredMigration,
 } from "../format/definition.js";
 import { compareKeys, SEPARATOR } from "../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js";
@@ -24,7 +25,8 @@ import type { BuildOptions, Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
 import { checkRecords } from "./checks.js";
-import { countKeys, retrying, type Sweep, sweep } from "./sweep.js";
+import { codeOf, findDefaults, migrateRecords, settleMarkers } from "./migrations.js";
+import { countKeys, isReadOnly, retrying, type Sweep, sweep } from "./sweep.js";
 
 const MAX_INDEXES = 64;
 const MAX_EXAMPLES = 10;
@@ -38,12 +40,28 @@ interface Checkpoint {
   readonly done: number;
 }
 
-/** Creates the definition, or adds the declared indexes that it lacks. Writes only if it has to. */
-export function registerIndexes(context: Context, options: CallOptions): Promise<StoredDefinition> {
-  const { layout, declared, definitions } = context;
+/** A sweep over all records that can be resumed. */
+interface Build {
+  readonly id: string;
+  readonly name: string;
+  isBuilding(definition: Definition): boolean;
+  step(tx: TextTransaction, keys: readonly string[], definition: Definition): Promise<Problem[]>;
+}
+
+/** Creates the definition, or adds the indexes and migrations that it lacks. Writes only if it has to. */
+export function registerIndexes(
+  context: Context,
+  samples: readonly string[],
+  options: CallOptions,
+): Promise<StoredDefinition> {
+  const { layout, declared, definitions, codec } = context;
+  const { version } = codec;
   const edit = async (old: Definition, tx: TextTransaction): Promise<StoredDefinition> => {
     const added = declared.filter((index) => definitions.find(old, index) === undefined);
-    if (added.length === 0) return old.stored;
+    const isKnown = version === 0 || migrationIn(context, old.stored) !== undefined;
+    const stored = isKnown ? old.stored : startMigration(context, old.stored, tx);
+    if (added.length === 0) return stored;
+    const mayHaveOlderWriters = (await tx.get(layout.definitionKey)) !== undefined;
     const [indexes, dropped] = [[...old.stored.indexes], [...old.stored.dropped]];
     if (indexes.length + added.length > MAX_INDEXES) {
       throw new RangeError(`${layout.name} would have more than ${MAX_INDEXES} indexes`);
@@ -59,9 +77,17 @@ export function registerIndexes(context: Context, options: CallOptions): Promise
       let id: string;
       while (await isUsed((id = `${index.name}.${++lastIndex}`))) dropped.push(id);
       tx.delete(layout.buildKey(id));
-      indexes.push({ id, ...index, state: "building" });
+      const defaults = findDefaults(context, index, samples, true);
+      const isUnknown = codec.hasSchema && samples.length === 0 && mayHaveOlderWriters;
+      indexes.push({
+        id,
+        ...index,
+        state: "building",
+        ...(version > 0 && { version }),
+        ...((defaults.length > 0 || isUnknown) && { defaults }),
+      });
     }
-    return { ...old.stored, indexes, lastIndex, dropped };
+    return { ...stored, indexes, lastIndex, dropped };
   };
   const empty = {
     format: OLDEST_FORMAT,
@@ -73,19 +99,139 @@ export function registerIndexes(context: Context, options: CallOptions): Promise
   return editDefinition(context, options, edit, JSON.stringify(empty));
 }
 
+/** What opening a collection completes. A program that may not write leaves it to the writers. */
+export async function buildDeclared(
+  context: Context,
+  stored: StoredDefinition,
+  samples: readonly string[],
+  { onProgress, ...options }: BuildOptions,
+): Promise<void> {
+  // Nothing depends on these entries being gone, and the next open tries again.
+  await deleteDropped(context, stored, options).catch(() => undefined);
+  const indexes = stored.indexes.filter(({ name }) =>
+    context.declared.some((one) => one.name === name),
+  );
+  await buildAll(context, { ...stored, indexes }, samples, { ...options, onProgress }).catch(
+    (error: unknown) => {
+      if (!isReadOnly(error)) throw error;
+    },
+  );
+}
+
+/** Completes the program's migrations, and then the indexes of `stored`. */
+export async function buildAll(
+  context: Context,
+  stored: StoredDefinition,
+  samples: readonly string[],
+  { onProgress, ...options }: BuildOptions,
+): Promise<void> {
+  const current = await registerDefaults(context, stored, samples, options);
+  await migrate(context, current, options, onProgress);
+  if (current.hasMarkers) {
+    await settleMarkers(context, current, options);
+    await editDefinition(context, options, async ({ stored: old }, tx) => {
+      for await (const _ of tx.entries({ prefix: context.layout.markerPrefix(""), limit: 1 }))
+        return old;
+      return { ...old, hasMarkers: undefined };
+    });
+  }
+  for (const index of stored.indexes) {
+    if (index.state === "building" && (index.version ?? 0) <= context.codec.version)
+      await buildIndex(context, index, { ...options, onProgress });
+  }
+}
+
+/** If a sample lacks a default that the schema has gained since an index was built, all records get it. */
+async function registerDefaults(
+  context: Context,
+  stored: StoredDefinition,
+  samples: readonly string[],
+  options: CallOptions,
+): Promise<StoredDefinition> {
+  const withDefaults = (index: StoredIndex): StoredIndex => {
+    const { name, state, defaults = [] } = index;
+    if (state !== "ready" || !context.declared.some((one) => one.name === name)) return index;
+    const added = findDefaults(context, index, samples, false).filter(
+      (one) => !defaults.includes(one),
+    );
+    return added.length === 0 ? index : { ...index, defaults: [...defaults, ...added] };
+  };
+  if (stored.indexes.every((index) => withDefaults(index) === index)) return stored;
+  return editDefinition(context, options, ({ stored: old }, tx) =>
+    startMigration(context, { ...old, indexes: old.indexes.map(withDefaults) }, tx),
+  );
+}
+
+function startMigration(
+  { layout, codec: { version } }: Context,
+  old: StoredDefinition,
+  tx: TextTransaction,
+): StoredDefinition {
+  const others = old.migrations?.filter((one) => one.version !== version) ?? [];
+  tx.delete(layout.buildKey(`${version}`));
+  return { ...old, migrations: [...others, { id: `${version}`, version, state: "building" }] };
+}
+
+function migrationIn({ codec }: Context, stored: StoredDefinition): StoredMigration | undefined {
+  return stored.migrations?.find(({ version }) => version === codec.version);
+}
+
+/** @throws CollectionError with examples if records cannot be migrated; the next call resumes there */
+async function migrate(
+  context: Context,
+  stored: StoredDefinition,
+  options: CallOptions,
+  onProgress: BuildOptions["onProgress"],
+): Promise<void> {
+  const { layout } = context;
+  const migration = migrationIn(context, stored);
+  if (migration?.state !== "building") return;
+  const { id, version } = migration;
+  const build: Build = {
+    id,
+    name: "(migrations)",
+    isBuilding: (definition) => migrationIn(context, definition.stored)?.state === "building",
+    async step(tx, keys) {
+      const ids = keys.map((key) => key.slice(layout.recordPrefix.length));
+      const problems = await migrateRecords(context, tx, ids);
+      // A program without migrations opens as it always has, and `verify` reports what is left.
+      return version > 0 ? problems : [];
+    },
+  };
+  const problems = await runBuild(context, build, options, onProgress);
+  if (problems[0] !== undefined) {
+    const message = `the migration of ${layout.name} is incomplete. Correct it, or open the collection with build: false and replace or delete records such as these:${listOf(problems)}`;
+    throw new CollectionError(codeOf(problems[0]), message);
+  }
+  await editDefinition(context, options, ({ stored: old }, tx) => {
+    tx.delete(layout.buildKey(id));
+    return { ...old, migrations: withReady(old.migrations ?? [], id) };
+  });
+}
+
 /** @throws CollectionError with examples if records do not fit the index, which is then dropped */
-export async function buildIndex(
+async function buildIndex(
   context: Context,
   building: StoredIndex,
   { onProgress, ...options }: BuildOptions,
 ): Promise<void> {
   const { layout } = context;
   const { id, name } = building;
-  const problems = await fillIndex(context, building, options, onProgress);
-  const examples = problems.slice(0, MAX_EXAMPLES).map(({ message }) => `\n- ${message}`);
+  const build: Build = {
+    id,
+    name,
+    isBuilding: (definition) => buildingIndex(definition, id) !== undefined,
+    step: (tx, keys, definition) =>
+      checkRecords(
+        { context, tx, mode: "build" },
+        [buildingIndex(definition, id) as IndexLayout],
+        keys,
+      ),
+  };
+  const problems = await runBuild(context, build, options, onProgress);
   const failure: Failure | undefined = problems[0] && {
     code: problems[0].type === "duplicate" ? "COLLECTION_DUPLICATE" : "COLLECTION_NOT_INDEXABLE",
-    message: `index "${name}" was not added to ${layout.name}. Open the collection without it, and correct records such as these:${examples.join("")}`,
+    message: `index "${name}" was not added to ${layout.name}. Open the collection without it, and correct records such as these:${listOf(problems)}`,
   };
   const stored = await editDefinition(context, options, (old, tx) => {
     if (buildingIndex(old, id) === undefined) return old.stored;
@@ -94,9 +240,7 @@ export async function buildIndex(
       return withoutIndex(old.stored, id);
     }
     tx.delete(layout.buildKey(id));
-    const ready = (index: StoredIndex): StoredIndex =>
-      index.id === id ? { ...index, state: "ready" } : index;
-    return { ...old.stored, indexes: old.stored.indexes.map(ready) };
+    return { ...old.stored, indexes: withReady(old.stored.indexes, id) };
   });
   if (stored.indexes.some((index) => index.id === id)) return;
   // If this fails, the next open deletes the entries. The reason for the drop matters more.
@@ -110,15 +254,26 @@ export async function buildIndex(
   throw new CollectionError(code, message, { index: name });
 }
 
-/** Adds the entries of the existing records, and returns examples of those that do not fit. */
-async function fillIndex(
+function listOf(problems: readonly Problem[]): string {
+  return problems
+    .slice(0, MAX_EXAMPLES)
+    .map(({ message }) => `\n- ${message}`)
+    .join("");
+}
+
+function withReady<T extends StoredIndex | StoredMigration>(list: readonly T[], id: string): T[] {
+  return list.map((one) => (one.id === id ? { ...one, state: "ready" } : one));
+}
+
+/** Visits the existing records, and returns examples of those that do not fit. */
+async function runBuild(
   context: Context,
-  { id, name }: StoredIndex,
+  build: Build,
   options: CallOptions,
   onProgress: BuildOptions["onProgress"],
 ): Promise<Problem[]> {
   const { store, layout } = context;
-  const key = layout.buildKey(id);
+  const key = layout.buildKey(build.id);
   const saved = toCheckpoint(await retrying(() => store.get(key, options)));
   const job: Sweep = {
     prefix: layout.recordPrefix + SEPARATOR,
@@ -126,8 +281,8 @@ async function fillIndex(
     readOnly: false,
     options,
     async step(tx, keys) {
-      const index = buildingIndex(await readDefinition(context, tx), id);
-      return index && checkRecords({ context, tx, mode: "build" }, [index], keys);
+      const definition = await readDefinition(context, tx);
+      return build.isBuilding(definition) ? build.step(tx, keys, definition) : undefined;
     },
   };
   /** Returns the furthest checkpoint, which may be that of another process. */
@@ -135,7 +290,7 @@ async function fillIndex(
     const [definition, text] = await Promise.all([readDefinition(context, tx), tx.get(key)]);
     const other = toCheckpoint(text);
     if (other !== undefined && compareKeys(other.after, reached.after) >= 0) return other;
-    if (buildingIndex(definition, id) !== undefined) tx.put(key, JSON.stringify(reached));
+    if (build.isBuilding(definition)) tx.put(key, JSON.stringify(reached));
     return reached;
   };
   let done = saved?.done ?? 0;
@@ -150,7 +305,7 @@ async function fillIndex(
     ({ after: job.after, done } = await retrying(() =>
       store.transaction((tx) => save(tx, reached), { ...options, independent: true }),
     ));
-    onProgress?.({ index: name, done, total: Math.max(done, total) });
+    onProgress?.({ index: build.name, done, total: Math.max(done, total) });
   }
   return examples;
 }
@@ -179,8 +334,8 @@ export async function deleteDropped(
   options: CallOptions,
 ): Promise<void> {
   for (const id of dropped) {
-    const prefix = context.layout.indexPrefix(id) + SEPARATOR;
-    await retrying(() => context.store.deleteRange({ ...options, prefix }));
+    for (const start of [context.layout.indexPrefix(id), context.layout.markerPrefix(id)])
+      await retrying(() => context.store.deleteRange({ ...options, prefix: start + SEPARATOR }));
     await editDefinition(context, options, ({ stored: old }) =>
       old.dropped.includes(id) ? { ...old, dropped: old.dropped.filter((one) => one !== id) } : old,
     );

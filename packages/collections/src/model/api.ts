@@ -39,9 +39,14 @@ export type CheckedIndexes<T, I> = {
 /** `independent` allows a call within the function of an `update` or transaction, but outside it. */
 export type RecordOptions = Pick<TransactionOptions, "timeoutMs" | "signal" | "independent">;
 
+/** Turns a stored record, as JSON data, into its next form. It may be called more than once. */
+// biome-ignore lint/suspicious/noExplicitAny: the program no longer has the types of earlier records
+export type Migration = (record: any) => object; // oxlint-disable-line no-explicit-any
+
 export interface BuildProgress {
+  /** The name of the index, or `"(migrations)"`. */
   readonly index: string;
-  /** Records indexed so far, including those of earlier, interrupted runs. */
+  /** Records done so far, including those of earlier, interrupted runs. */
   readonly done: number;
   /** An estimate while records are being written. */
   readonly total: number;
@@ -59,7 +64,9 @@ export interface CollectionOptions<T, W, K, I> extends BuildOptions {
   /** The field with the primary key, which is a string or a number. */
   readonly key: KeyPath<T, K>;
   readonly indexes?: I | undefined;
-  /** With `false`, new indexes are only registered, and `build()` completes them. @default true */
+  /** Each stored record passes through those that it has not had yet. Only ever append to the list. */
+  readonly migrations?: readonly Migration[] | undefined;
+  /** With `false`, new migrations and indexes are only registered, and `build()` completes them. @default true */
   readonly build?: boolean | undefined;
 }
 
@@ -307,7 +314,7 @@ export interface Collection<T, W = NoInfer<T>, K = string, I = unknown>
    */
   indexes(options?: CallOptions): Promise<IndexStatus[]>;
   /**
-   * Adds missing declared indexes, and completes all. If records do not fit one, it is dropped.
+   * Completes the migrations and all indexes, and adds missing ones. If records do not fit one, it is dropped.
    * @example await cities.build({ onProgress: ({ done, total }) => console.log(done, total) });
    */
   build(options?: BuildOptions): Promise<void>;

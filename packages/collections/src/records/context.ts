@@ -9,7 +9,7 @@ import type { DeclaredIndex, Definition, DefinitionParser } from "../format/defi
 import type { Layout } from "../format/layout.js";
 import type { DefaultTtlCheck } from "./default-ttl-check.js";
 import type { KeyLimit } from "./key-limit.js";
-import type { RecordCodec } from "./record-codec.js";
+import type { MigratingCodec } from "./migrating-codec.js";
 
 /** A caller's transaction may return its keys as bytes. */
 export type TextTransaction = Transaction<string, Key> & Expecting;
@@ -20,7 +20,7 @@ export interface Context {
   readonly layout: Layout;
   readonly declared: readonly DeclaredIndex[];
   readonly definitions: DefinitionParser;
-  readonly codec: RecordCodec;
+  readonly codec: MigratingCodec;
   readonly defaultTtl: DefaultTtlCheck;
   readonly keyLimit: KeyLimit;
 }

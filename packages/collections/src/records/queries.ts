@@ -82,7 +82,9 @@ export function queryMethods(
         const needsRecords = plan.mayRepeat || isSelective(plan) || mark !== undefined;
         return needsRecords ? countRecords(reading) : countKeys(reading);
       };
-      const { count, ends, errors } = await scope.snapshot(work, plan.options);
+      const { count, ends, errors } = await target.whenCurrent(scope, plan.options, () =>
+        scope.snapshot(work, plan.options),
+      );
       await checkBounds(querying, plan, ends);
       await report(plan, errors);
       return count;
@@ -185,10 +187,13 @@ function pageReader(context: Context, scope: Scope, target: QueryTarget): PageRe
     if (kind !== "unique") return scope.snapshot(work, options);
     return scope.transaction((tx) => scope.exclusively(tx, work), options);
   };
-  return async (plan, wanted) => {
+  const read: PageReader = async (plan, wanted) => {
     const call = scope.isShared ? undefined : scanAndFetchOf(context.store);
     const fetched = call ? await fetchRows({ context, target, call }, plan, wanted) : plan;
-    const found = "rows" in fetched ? fetched : await inTransaction(plan, wanted, fetched.options);
+    return "rows" in fetched ? fetched : inTransaction(plan, wanted, fetched.options);
+  };
+  return async (plan, wanted) => {
+    const found = await target.whenCurrent(scope, plan.options, () => read(plan, wanted));
     if (plan.bounds.length > 0 && wanted.after === undefined) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
       await checkBounds({ context, scope, target }, plan, ends);

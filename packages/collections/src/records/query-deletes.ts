@@ -54,8 +54,10 @@ export async function deleteInSteps(
   const { options, limit = Number.POSITIVE_INFINITY } = plan;
   // An independent call may come from within one of those writes.
   if (!scope.isShared && options.independent !== true) await writer.settled();
-  const definition = await scope.get(context.layout.definitionKey, options);
-  const index = readyIndex(context, context.definitions.parse(definition), target);
+  const index = await target.whenCurrent(scope, options, async () => {
+    const definition = await scope.get(context.layout.definitionKey, options);
+    return readyIndex(context, context.definitions.parse(definition), target);
+  });
   const source = { context, plan, index, start: index?.prefix ?? context.layout.recordPrefix };
   const reader = new BoundedReader();
   // In the caller's transaction, a single step lets a failure change nothing.

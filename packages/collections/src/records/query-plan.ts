@@ -8,7 +8,7 @@ import type { Field } from "../format/field-paths.js";
 import { AFTER_PARTS, compareKeys, kindOf, NULL_PART } from "../format/key-values.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { CALL_OPTIONS } from "./scopes.js";
+import { CALL_OPTIONS, type Scope } from "./scopes.js";
 
 const NOT_ASCII = /[^ -~]/;
 export const BOUNDS = ["gt", "gte", "lt", "lte", "startsWith"] as const;
@@ -39,6 +39,8 @@ export interface QueryTarget {
   readonly label: string;
   readonly index?: DeclaredIndex;
   readonly fields: readonly Field[];
+  /** Runs `read`, possibly twice, so that it sees the records that older programs have written. */
+  whenCurrent<R>(scope: Scope, options: RecordOptions, read: () => Promise<R>): Promise<R>;
 }
 
 interface Bound {

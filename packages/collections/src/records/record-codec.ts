@@ -30,6 +30,8 @@ export interface EncodedRecord {
   readonly data: unknown;
   /** What a read would return. */
   readonly output: unknown;
+  /** The last migration that it has just had and that cannot be repeated. */
+  readonly oldestWriter?: number | undefined;
 }
 
 export class RecordCodec {

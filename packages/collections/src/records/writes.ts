@@ -5,6 +5,7 @@
 import { EXPECT } from "@titan/kv-common";
 import { dataOf, type IndexLayout } from "../format/layout.js";
 import { type Context, readLeniently, type TextTransaction } from "./context.js";
+import { markerWrites, type Write } from "./markers.js";
 import type { EncodedRecord } from "./record-codec.js";
 
 /** Without `text`, the record is deleted. */
@@ -19,8 +20,6 @@ export interface Entry {
   readonly id: string;
   readonly index: IndexLayout;
 }
-
-type Write = readonly [key: string, before: string | undefined, after: string | undefined];
 
 /**
  * @param changes with distinct IDs
@@ -37,10 +36,11 @@ export async function writeRecords(
   const keys = changes.map(({ id }) => layout.recordPrefix + id);
   tx[EXPECT]?.([layout.definitionKey], "unchanged");
   const replaced = await readLeniently(tx, [...keys, layout.definitionKey]);
-  const { indexes } = context.definitions.parse(replaced.pop());
+  const { stored, indexes } = context.definitions.parse(replaced.pop());
   if (isWanted?.(replaced) === false) return replaced;
 
   const writes = changes.map(({ text }, at): Write => [keys[at] as string, replaced[at], text]);
+  for (const write of markerWrites(context, stored, changes, replaced)) writes.push(write);
   const { removed: outdated, added } = changedEntries(indexes, changes, replaced);
   const removed = await context.keyLimit.withoutImpossible(outdated);
   const unique = [...removed, ...added].filter(({ index }) => index.stored.unique);

@@ -25,7 +25,7 @@ import {
   type TransactionLimits,
 } from "./backend.js";
 import { RangeReader } from "./range-reader.js";
-import { EXPECT, type Expectation, type Expecting, KEYS_ONLY } from "./record-write.js";
+import { EXPECT, type Expectation, type Expecting, KEYS_ONLY, READ_ONLY } from "./record-write.js";
 import { Rows, type Step } from "./rows.js";
 
 type Expiry = Pick<BufferedWrite, "ttlMs" | "keepTtl">;
@@ -110,6 +110,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
         this.#write(key, undefined, NO_EXPIRY);
       },
     };
+    if (this.#owner.isReadOnly) Object.assign(tx, { [READ_ONLY]: true });
     if (this.#owner.backend.expect === undefined) return tx;
     const expect = (keys: readonly string[], expected: Expectation): void => {
       for (const key of keys)

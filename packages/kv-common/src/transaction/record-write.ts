@@ -34,6 +34,9 @@ export interface RunOptions extends TransactionOptions {
 /** In the range of `tx.entries`, it lets a read-only transaction give empty values. */
 export const KEYS_ONLY: unique symbol = Symbol.for("titan.keysOnly");
 
+/** A property of `tx` that is true if a write would fail the transaction. */
+export const READ_ONLY: unique symbol = Symbol.for("titan.readOnly");
+
 /** A method of `tx`, where reads are slow enough for a guess to pay. The commit checks each guess. */
 export const EXPECT: unique symbol = Symbol.for("titan.expect");
 

@@ -1,0 +1,80 @@
+/** Release 0.3.0 and today's use one collection, until it needs format 2. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { Bitcask } from "@titan/bitcask";
+import * as today from "@titan/collections";
+import { expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+import { canInstallRelease, installRelease } from "./install-release.mjs";
+
+const RELEASE = "2d6265e2";
+const USERS = {
+  schema: z.object({ id: z.number(), email: z.string(), role: z.string().default("user") }),
+  key: "id",
+  indexes: { email: { fields: ["email"], unique: true }, role: { fields: ["role"] } },
+} as const;
+const UNSUPPORTED = {
+  code: "COLLECTION_UNSUPPORTED",
+  message: expect.stringContaining("format 2"),
+};
+
+async function writeWithRelease() {
+  const folder = mkdtempSync(join(tmpdir(), "titan-collection-formats-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  installRelease(RELEASE, folder);
+  const entry = join(folder, "node_modules/@titan/collections/dist/index.js");
+  const release = (await import(pathToFileURL(entry).href)) as typeof today;
+  const db = await Bitcask.open(join(folder, "store"));
+  onTestFinished(() => db.close());
+  const users = await release.openCollection(db, "users", USERS);
+  await users.putMany([1, 2].map((id) => ({ id, email: `${id}@example.com` })));
+  const dump = async () => {
+    const rows: unknown[] = [];
+    for await (const { key, value } of db.view({ values: "string" }).entries())
+      rows.push([key, value]);
+    return rows;
+  };
+  return { release, db, users, dump };
+}
+
+test.runIf(canInstallRelease(RELEASE))(
+  "its collection opens unchanged, and stays usable by it",
+  async () => {
+    const { db, users, dump } = await writeWithRelease();
+    const before = await dump();
+    const opened = await today.openCollection(db, "users", USERS);
+    expect(await opened.by.role.count({ prefix: ["user"] })).toBe(2);
+    expect(await opened.verify()).toMatchObject({ records: 2, problems: [] });
+    expect(await dump()).toEqual(before);
+
+    // An index with a default, and the marker of a writer that lacks it, keep format 1.
+    const indexes = { both: { fields: ["role", "email"] } } as const;
+    const newer = await today.openCollection(db, "users", { ...USERS, indexes });
+    await (await today.openCollection(db, "users", { key: "id" })).put({ id: 3, email: "3" });
+    await users.put({ id: 4, email: "4" });
+    expect(await newer.by.both.count({ prefix: ["user"] })).toBe(4);
+    expect(await users.verify()).toMatchObject({ records: 4, problems: [] });
+  },
+);
+
+test.runIf(canInstallRelease(RELEASE)).each([
+  ["includeMissing", { indexes: { added: { fields: ["role"], includeMissing: true } } }],
+  ["ignoreCase", { indexes: { added: { fields: ["role"], ignoreCase: true } } }],
+  ["migrations", { migrations: [(user: object) => user] }],
+] as const)("it refuses a collection with %s, and changes nothing", async (_, options) => {
+  const { release, db, users, dump } = await writeWithRelease();
+  await today.openCollection(db, "users", { ...USERS, ...options } as never);
+  const before = await dump();
+  for (const call of [
+    () => release.openCollection(db, "users", USERS),
+    () => users.put({ id: 3, email: "3" }),
+    () => users.update(1, (user) => user && { ...user, role: "admin" }),
+    () => users.delete(1),
+    () => users.by.role.list(),
+    () => users.rebuild(),
+  ])
+    await expect(call()).rejects.toMatchObject(UNSUPPORTED);
+  expect(await dump()).toEqual(before);
+});

@@ -1,0 +1,68 @@
+/**
+ * An older program cannot apply a newer one's migrations or defaults. It leaves a *marker* with each
+ * record that needs them, and the newer program brings marked records up to date before it queries an
+ * index. Markers are grouped by their *reason*: a number of migrations, or the ID of an index.
+ */
+import { lacks, pathsAlong } from "../format/defaults.js";
+import type { StoredDefinition } from "../format/definition.js";
+import { dataOf, keyOf } from "../format/layout.js";
+import { CollectionError } from "../model/errors.js";
+import type { Context } from "./context.js";
+import { versionOf } from "./migrating-codec.js";
+import type { EncodedRecord } from "./record-codec.js";
+
+export type Write = readonly [key: string, before: string | undefined, after: string | undefined];
+
+/** @param declared the indexes whose defaults the writer has applied, if it is not known which they are */
+function reasonsFor(
+  { migrations = [], indexes }: StoredDefinition,
+  data: Record<string, unknown> | undefined,
+  declared: Context["declared"],
+): string[] {
+  if (data === undefined) return [];
+  const reasons = migrations.filter(({ version }) => version > versionOf(data)).map(({ id }) => id);
+  for (const { id, name, fields, defaults } of indexes) {
+    if (defaults === undefined) continue;
+    const isSuspected = defaults.length === 0 && !declared.some((one) => one.name === name);
+    const paths = isSuspected ? pathsAlong(fields) : defaults;
+    if (paths.some((path) => lacks(data, path))) reasons.push(id);
+  }
+  return reasons;
+}
+
+/**
+ * The writes of markers, and of the definition, that go with changes of records.
+ * @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if a change could undo a migration
+ */
+export function markerWrites(
+  { layout, codec, declared }: Context,
+  stored: StoredDefinition,
+  changes: readonly (Pick<EncodedRecord, "id"> & Partial<Omit<EncodedRecord, "text">>)[],
+  replaced: readonly (string | undefined)[],
+): Write[] {
+  if (stored.migrations === undefined && !stored.indexes.some(({ defaults }) => defaults))
+    return [];
+  const writes: Write[] = [];
+  const { oldestWriter = 0 } = stored;
+  let next = stored;
+  for (const [at, { id, data, oldestWriter: required = 0 }] of changes.entries()) {
+    const isOutdated = data !== undefined && codec.version < oldestWriter;
+    const old = stored.hasMarkers || isOutdated ? dataOf(replaced[at]) : undefined;
+    if (isOutdated && versionOf(old) >= oldestWriter) {
+      const message = `${layout.describe(id)} has had migration ${oldestWriter}, which this program lacks and which cannot be repeated; only a program with that migration can change the record`;
+      throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { key: keyOf(id) });
+    }
+    const before = stored.hasMarkers ? reasonsFor(stored, old, []) : [];
+    const after = reasonsFor(stored, data as Record<string, unknown> | undefined, declared);
+    for (const reason of new Set([...before, ...after])) {
+      const value = (reasons: string[]): string | undefined =>
+        reasons.includes(reason) ? "" : undefined;
+      writes.push([layout.markerPrefix(reason) + id, value(before), value(after)]);
+    }
+    if (after.length > 0 && !next.hasMarkers) next = { ...next, hasMarkers: true };
+    if (required > (next.oldestWriter ?? 0)) next = { ...next, oldestWriter: required };
+  }
+  if (next !== stored)
+    writes.push([layout.definitionKey, JSON.stringify(stored), JSON.stringify(next)]);
+  return writes;
+}

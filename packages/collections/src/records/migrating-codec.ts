@@ -1,0 +1,116 @@
+/**
+ * A stored record says in the field `#version` how many migrations it has had, so none is applied
+ * twice, and a read can apply those that it still lacks. A program sees that field only in the records
+ * of a newer program, where it is kept or stripped together with the other fields of that version.
+ */
+import { isSameJson, type StandardSchema } from "@titan/kv-common";
+import { isRecord } from "@titan/platform";
+import { dataOf, keyOf, type Layout } from "../format/layout.js";
+import type { Migration } from "../model/api.js";
+import { CollectionError, messageOf } from "../model/errors.js";
+import { toJsonData } from "./json-data.js";
+import { type EncodedRecord, RecordCodec } from "./record-codec.js";
+
+const VERSION = "#version";
+
+type Fields = Record<string, unknown>;
+
+export function versionOf(data: Fields | undefined): number {
+  const version = data?.[VERSION];
+  return Number.isSafeInteger(version) ? Math.max(version as number, 0) : 0;
+}
+
+export class MigratingCodec extends RecordCodec {
+  /** The number of this program's migrations. */
+  readonly version: number;
+  readonly #layout: Layout;
+  readonly #migrations: readonly Migration[];
+
+  constructor(
+    layout: Layout,
+    schema: StandardSchema | undefined,
+    migrations: readonly Migration[],
+  ) {
+    super(layout, schema);
+    this.version = migrations.length;
+    this.#layout = layout;
+    this.#migrations = [...migrations];
+  }
+
+  override encode(record: unknown, update?: Parameters<RecordCodec["encode"]>[1]): EncodedRecord {
+    const stored = update && this.#ifVersioned(update.text);
+    if (update === undefined || stored === undefined)
+      return withVersion(super.encode(record, update), this.version);
+    // `update` keeps the fields that a schema strips, and so it keeps a newer version.
+    const version = Math.max(this.version, this.hasSchema ? versionOf(stored) : 0);
+    const migrated = this.migrate(stored, this.#layout.idIn(stored));
+    const text = JSON.stringify(withoutVersion((migrated?.data as Fields | undefined) ?? stored));
+    const encoded = withVersion(super.encode(record, { ...update, text }), version);
+    return { ...encoded, oldestWriter: migrated?.oldestWriter };
+  }
+
+  override decode(text: string, id: string, data?: unknown): unknown {
+    const stored = this.#ifVersioned(text, data);
+    if (stored === undefined) return super.decode(text, id, data);
+    if (versionOf(stored) <= this.version)
+      return this.migrate(stored, id)?.output ?? super.decode(text, id, withoutVersion(stored));
+    try {
+      return super.decode(text, id, stored);
+    } catch {
+      // A schema may refuse unknown fields.
+      return super.decode(text, id, withoutVersion(stored));
+    }
+  }
+
+  /**
+   * What to store in place of `stored`, unless it has had all migrations.
+   * @throws CollectionError `COLLECTION_DECODE_FAILED`
+   */
+  migrate(stored: Fields, id: string): EncodedRecord | undefined {
+    let [version, oldestWriter] = [versionOf(stored), 0];
+    if (version >= this.version) return undefined;
+    try {
+      let record = toJsonData(withoutVersion(stored));
+      for (const migration of this.#migrations.slice(version)) {
+        version += 1;
+        const result: unknown = migration(record);
+        if (!isRecord(result) || result instanceof Promise)
+          throw new TypeError("it must return the new record, and cannot be asynchronous");
+        record = toJsonData(result);
+        if (!leavesUnchanged(migration, record)) oldestWriter = version;
+      }
+      const encoded = this.encode(record);
+      if (encoded.id !== id) throw new TypeError("it must not change the primary key");
+      return { ...encoded, oldestWriter };
+    } catch (cause) {
+      const message = `migration ${version} failed for ${this.#layout.describe(id)}: ${messageOf(cause)}`;
+      throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id), cause });
+    }
+  }
+
+  /** The data of a stored record, unless neither it nor this program has a version. */
+  #ifVersioned(text: string, data?: unknown): Fields | undefined {
+    if (this.version === 0 && !text.includes(VERSION)) return undefined;
+    return (data as Fields | undefined) ?? dataOf(text);
+  }
+}
+
+/** An older program can read a result and put it back as an old record, which is migrated again. */
+function leavesUnchanged(migration: Migration, result: unknown): boolean {
+  try {
+    return isSameJson(toJsonData(migration(toJsonData(result))), result);
+  } catch {
+    return false;
+  }
+}
+
+function withVersion(encoded: EncodedRecord, version: number): EncodedRecord {
+  if (versionOf(encoded.data as Fields) >= version) return encoded;
+  const data = { ...(encoded.data as Fields), [VERSION]: version };
+  return { ...encoded, data, text: JSON.stringify(data) };
+}
+
+function withoutVersion(data: Fields): Fields {
+  const { [VERSION]: _, ...rest } = data;
+  return versionOf(data) > 0 ? rest : data;
+}
