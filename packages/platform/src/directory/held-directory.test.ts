@@ -56,10 +56,10 @@ function append(count = 1): void {
   }
 }
 
-test("writes without a pause share one check per millisecond, and a pause causes one", () => {
+test("writes without a pause share one check per 5 ms, and a pause causes one", () => {
   append(1000);
   const reads = vi.spyOn(file, "readSync");
-  append(10 / GAP_MS);
+  append(50 / GAP_MS);
   expect(reads).toHaveBeenCalledTimes(10);
   reads.mockClear();
   for (let write = 0; write < 10; write++) {
@@ -80,7 +80,7 @@ test("a change is found after a pause that is much shorter than a millisecond", 
 test("a truncation is found although unchecked writes have restored the size", () => {
   append(1000);
   fs.truncateSync(path, 0);
-  expect(() => append(1 / GAP_MS + 1)).toThrow(/truncated/);
+  expect(() => append(5 / GAP_MS + 1)).toThrow(/truncated/);
 });
 
 test("a preallocated file must keep its size and its latest write", async () => {

@@ -87,11 +87,6 @@ export class WatchedFile {
     this.#written.forget(position, position + chunk.length);
   }
 
-  #endWrite(chunk: Uint8Array, position: number): void {
-    this.#written.note(chunk, position);
-    this.#pace.afterWrite();
-  }
-
   #watchWrites(file: BasicFileHandle & Partial<Pick<FileHandle, "truncate">>): void {
     const write = file.write.bind(file);
     const writeSync: FileHandle["writeSync"] = file.writeSync.bind(file);
@@ -99,13 +94,15 @@ export class WatchedFile {
     file.write = async (chunk, position) => {
       this.#beginWrite(chunk, position);
       await write(chunk, position);
-      this.#endWrite(chunk, position);
+      this.#written.note(chunk, position);
+      this.#pace.afterWrite();
     };
     file.writeSync = (chunk, position, isSyncNext?: boolean) => {
       this.#beginWrite(chunk, position);
       writeSync(chunk, position, isSyncNext);
       this.#isSyncNext = isSyncNext === true;
-      this.#endWrite(chunk, position);
+      this.#written.note(chunk, position);
+      if (!this.#isSyncNext) this.#pace.afterWrite();
     };
     if (truncate === undefined) return;
     file.truncate = async (size) => {
