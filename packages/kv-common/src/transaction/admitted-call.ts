@@ -15,6 +15,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   readonly ownTimeoutMs: number | undefined;
   protected readonly admission: Admission;
   protected ended: { readonly error: Error } | undefined;
+  /** Fails the call while its work is still running. */
+  protected reject: ((error: unknown) => void) | undefined;
   readonly #hasDefaultDeadline: boolean;
   #ticket: Ticket | undefined;
   #hasRun = false;
@@ -81,8 +83,20 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     if (this.#hasDefaultDeadline) this.#expire();
   }
 
-  /** @returns a promise if the call must wait. It also resolves if the call ends. */
-  protected enter(isAwaited = false): Promise<void> | undefined {
+  /**
+   * Starts `work` when the call is admitted or has ended. A burst keeps many waiting calls in memory,
+   * so none of them holds a suspended function.
+   */
+  protected whenAdmitted<T>(work: () => Promise<T>, isAwaited = false): Promise<T> {
+    const start = (): Promise<T> =>
+      new Promise((resolve, reject) => {
+        this.reject = reject;
+        work().then(resolve, reject);
+      });
+    return this.#enter(isAwaited)?.then(start) ?? start();
+  }
+
+  #enter(isAwaited: boolean): Promise<void> | undefined {
     const { signal, timeoutMs } = this;
     if (signal !== undefined) this.#cancelAbort = onAbort(signal, () => this.#expire());
     if (this.ended !== undefined) return undefined;
@@ -98,6 +112,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     this.#cancelTimer?.();
     this.#cancelAbort?.();
     this.#wake?.();
+    // A call that has waited is in the old generation, where it would keep young garbage alive.
+    this.#cancelTimer = this.#cancelAbort = this.reject = undefined;
     if (this.#ticket !== undefined) this.admission.leave(this.#ticket, error);
   }
 

@@ -74,7 +74,6 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   readonly #shared: Writers;
   readonly #records: RecordOrder;
   readonly #write: RecordWrite | undefined;
-  #reject: ((error: unknown) => void) | undefined;
   readonly #maxAttempts: number;
   #attemptStartMs = 0;
   #current: Attempt<V, K, W, Read> | undefined;
@@ -120,23 +119,20 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     return this.backend.limits;
   }
 
-  /** @param reject fails the call while its callback is still running */
-  async run<T>(
-    callback: ActiveTransactionCallback<T, V, K, W>,
-    reject: (error: unknown) => void,
-  ): Promise<T> {
-    this.#reject = reject;
+  run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
+    this.#shared.running.add(this);
+    this.#shared.recordBytes += this.#write?.bytes ?? 0;
+    // A later step of a write already has its records, which others wait for.
+    const isLaterStep = this.#write?.turn !== undefined;
+    if (this.#write && !isLaterStep) this.#records.add(this.#write, this.backend.keyspace);
+    return this.whenAdmitted(() => this.#runAttempts(callback), isLaterStep);
+  }
+
+  async #runAttempts<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
     let settled: Settled<T>;
     let result: CommitResult;
     let failure: unknown;
     try {
-      this.#shared.running.add(this);
-      this.#shared.recordBytes += this.#write?.bytes ?? 0;
-      // A later step of a write already has its records, which others wait for.
-      const isLaterStep = this.#write?.turn !== undefined;
-      if (this.#write && !isLaterStep) this.#records.add(this.#write, this.backend.keyspace);
-      const slot = this.enter(isLaterStep);
-      if (slot !== undefined) await slot;
       if (this.#recordWait !== undefined) await this.#recordWait;
       this.#attemptStartMs = this.clock.monotonicMs();
       for (;;) {
@@ -189,9 +185,9 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   end(error: Error): void {
     if (this.ended !== undefined) return;
     this.ended = { error };
+    if (!this.#isCommitting) this.reject?.(error);
     this.#release(error);
     if (this.#isCommitting) this.onEndInCommit?.(error);
-    else this.#reject?.(error);
   }
 
   /** Others wait for the holder of a turn, so it does not wait for a slot. */
@@ -266,6 +262,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
       this.#records.finish(write, error, this.ownTimeoutMs === undefined);
     }
     this.#current?.close(false);
+    this.#current = undefined;
     this.#shared.queue.leave(this.#place);
     this.#turn?.end();
     this.#cancelPause?.();

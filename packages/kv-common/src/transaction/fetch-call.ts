@@ -4,7 +4,8 @@ import type { Admission } from "../admission.js";
 import type { CallOptions } from "../api/requests.js";
 import type { FetchedPage, FetchOutcome } from "../scan-and-fetch.js";
 import { AdmittedCall } from "./admitted-call.js";
-import type { TransactionCall, TransactionHost } from "./backend.js";
+import type { TransactionCall } from "./backend.js";
+import type { Readers } from "./read-only.js";
 
 export interface FetchBackend {
   /** @returns undefined if the caller has to read in a transaction instead */
@@ -18,36 +19,29 @@ export class FetchCall extends AdmittedCall implements TransactionCall {
   readonly isIdle = false;
   onEndInCommit: undefined;
   readonly #backend: FetchBackend;
-  #reject: ((error: Error) => void) | undefined;
+  readonly #running: Readers["running"];
 
-  constructor(
-    host: TransactionHost,
-    admission: Admission,
-    backend: FetchBackend,
-    options: CallOptions,
-  ) {
-    super(host, admission, options);
+  constructor(readers: Readers, admission: Admission, backend: FetchBackend, options: CallOptions) {
+    super(readers, admission, options);
+    this.#running = readers.running;
     this.#backend = backend;
   }
 
   run(): Promise<FetchOutcome> {
-    return new Promise((resolve, reject) => {
-      this.#reject = reject;
-      this.#read().then(resolve, (error: unknown) => this.end(error as Error));
-    });
+    this.#running.add(this);
+    return this.whenAdmitted(() => this.#read());
   }
 
   async #read(): Promise<FetchOutcome> {
-    const slot = this.enter();
-    if (slot !== undefined) await slot;
     for (;;) {
       this.check();
       try {
         const page = await this.#backend.read(this);
+        this.#running.delete(this);
         this.leave();
         return { page, leftMs: Math.max(1, Math.floor(this.remainingMs())) };
       } catch (error) {
-        if (!this.isEarlyTimeout(error)) throw error;
+        if (!this.isEarlyTimeout(error)) this.end(error as Error);
       }
     }
   }
@@ -55,9 +49,10 @@ export class FetchCall extends AdmittedCall implements TransactionCall {
   end(error: Error): void {
     if (this.ended !== undefined) return;
     this.ended = { error };
+    this.#running.delete(this);
     this.#backend.release?.();
+    this.reject?.(error);
     this.leave(error);
-    this.#reject?.(error);
   }
 
   protected timeoutError(): Error {

@@ -1,6 +1,6 @@
 /** `transaction(fn, { readOnly: true })`: one run on a snapshot, with nothing to validate. */
 
-import { runCallback, type Settled, sleep } from "@titan/platform";
+import { type ChurnSet, runCallback, type Settled, sleep } from "@titan/platform";
 import type { Admission } from "../admission.js";
 import { classifyError } from "../api/errors.js";
 import { AdmittedCall } from "./admitted-call.js";
@@ -14,6 +14,7 @@ const REOPEN_MS = 50;
 export interface Readers extends TransactionHost {
   /** Transactions of one owner cannot be nested. */
   readonly owner: object;
+  readonly running: ChurnSet<{ end(error: Error): void }>;
   /** The number of calls that have a snapshot, or are taking one. */
   snapshots: number;
   /** The number of calls that wait for one of those to end. */
@@ -34,7 +35,6 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   readonly #readers: Readers;
   #hasSnapshot = false;
   #current: Attempt<V, K, W, Read> | undefined;
-  #reject: ((error: Error) => void) | undefined;
 
   constructor(
     readers: Readers,
@@ -54,18 +54,14 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   }
 
   run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      this.#reject = reject;
-      this.#runOnce(callback).then(resolve, reject);
-    });
+    this.#readers.running.add(this);
+    return this.whenAdmitted(() => this.#runOnce(callback));
   }
 
   async #runOnce<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
     let settled: Settled<T>;
     let failure: unknown;
     try {
-      const slot = this.enter();
-      if (slot !== undefined) await slot;
       this.check();
       for (;;) {
         this.#count(true);
@@ -122,13 +118,15 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   end(error: Error): void {
     if (this.ended !== undefined) return;
     this.ended = { error };
+    this.reject?.(error);
     this.#release(error);
-    this.#reject?.(error);
   }
 
   #release(error: unknown): void {
+    this.#readers.running.delete(this);
     this.#count(false);
     this.#current?.close(false);
+    this.#current = undefined;
     this.backend.release();
     this.leave(error);
   }

@@ -46,12 +46,11 @@ const CLOSE_PATIENCE_MS = 250;
 export class TransactionRunner {
   readonly #writers: Writers;
   readonly #readers: Readers;
-  readonly #reading = new ChurnSet<{ end(error: Error): void }>();
   readonly #lanes: Record<"writes" | "reads" | "inner" | "inUpdate", Lane>;
 
   constructor(host: TransactionHost) {
     const owner = host.owner ?? this;
-    this.#readers = { ...host, owner, snapshots: 0, lacking: 0 };
+    this.#readers = { ...host, owner, running: new ChurnSet(), snapshots: 0, lacking: 0 };
     this.#writers = {
       ...host,
       owner,
@@ -78,40 +77,40 @@ export class TransactionRunner {
     backend: TransactionBackend<Read>,
     coding: TransactionCoding<V, K, W>,
     callback: ActiveTransactionCallback<T, V, K, W>,
-    options?: RunOptions,
+    options: RunOptions = {},
   ): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const lane = this.#laneFor("writes", callback, options ?? {});
-      new Call(this.#writers, lane, backend, coding, options ?? {})
-        .run(callback, reject)
-        .then(resolve, reject);
-    });
+    return this.#start("writes", callback, options, (lane) =>
+      new Call(this.#writers, lane, backend, coding, options).run(callback),
+    );
   }
 
-  async runReadOnly<T, V, K extends Key, W, Read extends KeyRead>(
+  runReadOnly<T, V, K extends Key, W, Read extends KeyRead>(
     backend: SnapshotBackend<Read>,
     coding: TransactionCoding<V, K, W>,
     callback: ActiveTransactionCallback<T, V, K, W>,
-    options?: TransactionOptions,
+    options: TransactionOptions = {},
   ): Promise<T> {
-    const { admission } = this.#laneFor("reads", callback, options ?? {});
-    const call = new ReadOnlyCall(this.#readers, admission, backend, coding, options ?? {});
-    this.#reading.add(call);
-    try {
-      return await call.run(callback);
-    } finally {
-      this.#reading.delete(call);
-    }
+    return this.#start("reads", callback, options, ({ admission }) =>
+      new ReadOnlyCall(this.#readers, admission, backend, coding, options).run(callback),
+    );
   }
 
-  async scanAndFetch(backend: FetchBackend, options: FetchOptions): Promise<FetchOutcome> {
-    const { admission } = this.#laneFor("reads", backend.read, options);
-    const call = new FetchCall(this.#readers, admission, backend, options);
-    this.#reading.add(call);
+  scanAndFetch(backend: FetchBackend, options: FetchOptions): Promise<FetchOutcome> {
+    return this.#start("reads", backend.read, options, ({ admission }) =>
+      new FetchCall(this.#readers, admission, backend, options).run(),
+    );
+  }
+
+  #start<T>(
+    kind: "writes" | "reads",
+    callback: unknown,
+    options: RunOptions,
+    run: (lane: Lane) => Promise<T>,
+  ): Promise<T> {
     try {
-      return await call.run();
-    } finally {
-      this.#reading.delete(call);
+      return run(this.#laneFor(kind, callback, options));
+    } catch (error) {
+      return Promise.reject(error);
     }
   }
 
@@ -119,7 +118,7 @@ export class TransactionRunner {
   #laneFor(kind: "writes" | "reads", callback: unknown, options: RunOptions): Lane {
     const { owner, error, maxCalls, recordBytes } = this.#writers;
     this.#checkCall(callback, options);
-    const calls = this.size + this.#reading.size;
+    const calls = this.size + this.#readers.running.size;
     const isFull = recordBytes > MAX_RECORD_BYTES && options[RECORD_WRITE] !== undefined;
     if (isFull || calls >= (maxCalls?.count ?? Number.POSITIVE_INFINITY)) {
       const load = isFull
@@ -186,6 +185,6 @@ export class TransactionRunner {
   /** Fails all transactions, except those whose commit is in progress and succeeds. */
   stop(error: Error): void {
     for (const call of this.#writers.running.values()) call.end(error);
-    for (const call of this.#reading.values()) call.end(error);
+    for (const call of this.#readers.running.values()) call.end(error);
   }
 }

@@ -117,16 +117,25 @@ export class Changes {
     return [idle];
   }
 
-  /** @internal Admits and runs a call of several steps. */
-  async run<T>(call: (parts: Parts) => Promise<T>, access?: Access): Promise<T> {
-    const parts = this.begin(access);
-    checkCallsInFlight(this.#running, this.store.options);
-    const work = call(parts);
-    this.#running += 1;
+  /** @internal Admits and runs a call of several steps. All share two handlers, to keep bursts small. */
+  run<T>(call: (parts: Parts) => Promise<T>, access?: Access): Promise<T> {
     try {
-      return await work;
-    } finally {
-      if (--this.#running === 0) this.#onIdle?.();
+      const parts = this.begin(access);
+      checkCallsInFlight(this.#running, this.store.options);
+      const work = call(parts);
+      this.#running += 1;
+      return work.then(this.#onResult, this.#onError);
+    } catch (error) {
+      return rejection(error);
     }
   }
+
+  readonly #onResult = <T>(result: T): T => {
+    if (--this.#running === 0) this.#onIdle?.();
+    return result;
+  };
+
+  readonly #onError = (error: unknown): never => {
+    throw this.#onResult(error);
+  };
 }

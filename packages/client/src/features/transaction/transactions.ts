@@ -67,7 +67,7 @@ export class Transactions {
     const validated = (given: TransactionOptions | undefined): Promise<T> => {
       const timeoutMs = given?.timeoutMs ?? caller.options.timeoutMs;
       const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);
-      return this.#runner.run(backend, coding, callback, given);
+      return this.#runner.run(backend, coding, callback, given ?? {});
     };
     const run = (): Promise<T> => {
       if (options?.readOnly !== true) return validated(options);
