@@ -20,6 +20,9 @@ const HEADLINES: readonly Headline[] = [
   ["Three nodes, get, 64 callers", "client", "get | 64 |", "etcd, Go"],
   ["The same get, against one Redis server", "client", "get | 64 |", "Redis"],
   ["Three nodes, transaction on two keys, 1 caller", "transactions", "low | 1 |", "etcd"],
+  ["Three nodes, shop's mix, 1 caller", "shop", "Mixed | 1 |", "MongoDB"],
+  ["Three nodes, shop's mix, 32 callers", "shop", "Mixed | 32 |", "MongoDB"],
+  ["The same mix, against PostgreSQL", "shop", "Mixed | 32 |", "PostgreSQL"],
 ];
 
 export function blocksOf(page: string): string[] {
