@@ -94,6 +94,23 @@ test.each([
   expect(barriers.map(({ mock }) => mock.calls.length).sort((a, b) => a - b)).toEqual(expected);
 });
 
+test("a range of one key is read and validated on the shards of that key and its record", async () => {
+  const { read, write, bytes, replicas, worldOf } = await open();
+  const only = (key: string) => read({ start: bytes(key), end: bytes(`${key}\0`) });
+  const barriers = replicas.map(({ group }) => vi.spyOn(group, "readIndex"));
+  expect(await only("i1")).toEqual([ROWS[1]]);
+  const asked = worlds.filter((_, shard) => barriers[shard]!.mock.calls.length > 0);
+  expect(new Set(asked)).toEqual(new Set([worldOf("i1"), worldOf("r1")]));
+  expect(await only("i1+")).toEqual([]);
+  const vote = await worldOf("i1+").run1(prepare([put("i1+", "5")]));
+  const waiting = only("i1+");
+  await worldOf("i1+").run(5);
+  await worldOf("i1+").run1(finish(vote));
+  expect(await settled(waiting)).toEqual(["i1+=record 5"]);
+  await write("i1", "");
+  expect(await only("i1")).toEqual(["i1=undefined"]);
+});
+
 test("a change of the range, of a record or of what follows the page is noticed", async () => {
   const { read, write, bytes, beforeValidation } = await open();
   beforeValidation(() => write("i0+", "5"));

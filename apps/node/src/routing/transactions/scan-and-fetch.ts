@@ -7,7 +7,7 @@
  * later write while the other still lacks an earlier one.
  */
 
-import { type FetchedRow, fetchedBytes, fillPage } from "@titan/kv-common";
+import { type FetchedRow, fetchedBytes, fillPage, type KeySpan } from "@titan/kv-common";
 import type { ScanAndFetch } from "../../model/kv/commit.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { MAX_KEY_BYTES } from "../../model/kv/limits.js";
@@ -45,7 +45,9 @@ interface Query {
   readonly keyspace: number;
   readonly request: ScanAndFetch;
   readonly layout: ShardLayout;
-  /** Undefined if the bounds leave no key. */
+  /** Set if the bounds leave just this key, which needs no scan and only its own shard. */
+  readonly onlyKey: Uint8Array | undefined;
+  /** Undefined unless the bounds leave several keys. */
   readonly range: ShardRange | undefined;
   readonly rangeShards: readonly number[];
   readonly responseBytes: number;
@@ -65,13 +67,16 @@ export class FetchReader {
   /** @throws KvError `FIELD_INVALID`, `OVERLOADED` */
   async read(keyspace: number, request: ScanAndFetch, scope: RequestScope): Promise<FetchResult> {
     const { table, view, clock, features, stats } = this.#deps;
-    const span = toKeySpan(request);
+    const bounds = toKeySpan(request);
+    const onlyKey = bounds && onlyKeyOf(bounds);
+    const span = onlyKey ? undefined : bounds;
     if (!features.has(FEATURE_LEVELS.transactions)) return "unsupported";
     const { layout } = table;
     const query: Query = {
       keyspace,
       request,
       layout,
+      onlyKey,
       range: span && { keyspace, afterFrom: false, reverse: request.reverse, ...span },
       rangeShards: span ? shardsOfRange(layout, request) : [],
       responseBytes: this.#responseBytes,
@@ -130,7 +135,7 @@ class Reading {
   #isSettled = true;
 
   constructor(query: Query, shards: Iterable<number>) {
-    const { keyspace, request, range } = query;
+    const { keyspace, request, onlyKey, range } = query;
     this.#query = query;
     for (const shard of shards) this.#replica(shard);
     this.reads = request.keys.map((key) => {
@@ -138,6 +143,8 @@ class Reading {
       this.#count(read.entry?.value.length ?? 0);
       return read;
     });
+    const value = onlyKey && this.#get(onlyKey).entry?.value;
+    if (onlyKey && value) this.#keep([this.#toRow({ key: onlyKey, value })]);
     const spans = range === undefined ? [] : [spanOf(this.#scan(range))];
     const { keys } = keysFootprint(keyspace, this.#keys, false);
     this.footprint = { keys, spans, writesSpans: false };
@@ -169,8 +176,7 @@ class Reading {
       const maxBytes = Math.min(request.maxBytes || roomBytes, roomBytes);
       const limits = { limit: request.limit, maxBytes };
       const { rows, next } = fillPage(merged(cursors, range.reverse), this.#toRow, limits);
-      for (const row of rows) this.#count(fetchedBytes(row));
-      this.rows = rows;
+      this.#keep(rows);
       this.hasMore = next !== undefined;
       const covered = coveredBy({ entries: next ? [next] : [], isMore: this.hasMore }, range);
       this.#isSettled = cursors.every((cursor) => cursor.isSettled(covered));
@@ -180,7 +186,12 @@ class Reading {
     }
   }
 
-  readonly #toRow = ({ key, value }: TimedEntry): FetchedRow<Uint8Array> => {
+  #keep(rows: FetchedRow<Uint8Array>[]): void {
+    for (const row of rows) this.#count(fetchedBytes(row));
+    this.rows = rows;
+  }
+
+  readonly #toRow = ({ key, value }: FetchedRow<Uint8Array>): FetchedRow<Uint8Array> => {
     const { fetchPrefix } = this.#query.request;
     const length = (fetchPrefix?.length ?? 0) + value.length;
     if (fetchPrefix === undefined || length === 0 || length > MAX_KEY_BYTES) return { key, value };
@@ -208,6 +219,12 @@ class Reading {
     this.bytes += bytes;
     if (this.bytes > this.#query.responseBytes) throw DECLINED;
   }
+}
+
+function onlyKeyOf({ from, to }: KeySpan): Uint8Array | undefined {
+  const isKey = from.length > 0 && from.length <= MAX_KEY_BYTES;
+  const isNext = to.length === from.length + 1 && to[from.length] === 0;
+  return isKey && isNext && from.every((byte, at) => byte === to[at]) ? from : undefined;
 }
 
 function* merged(cursors: readonly RowCursor[], reverse: boolean): Generator<TimedEntry> {
