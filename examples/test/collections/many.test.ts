@@ -125,6 +125,142 @@ describe.each(TARGETS)("on the %s", (_, start) => {
     expect(await things.clear()).toBe(4);
     await Promise.all(writes);
   });
+
+  test("a deletion precedes the writes that are called after it", async () => {
+    const [things, other] = [await open(db), await open(db)];
+    for (const length of [3, 1100]) {
+      await things.putMany(items(length));
+      const last = length - 1;
+      const [deleted, , , updated] = await Promise.all([
+        length === 3 ? things.by.at.deleteMany({ gte: 0 }) : things.clear(),
+        things.insert({ id: last, at: last }),
+        other.putMany([0, 5000].map((id) => ({ id, at: id }))),
+        things.update(last - 1, (old) => old && { ...old, text: "survivor" }),
+        things.update(last, (old) => old && { ...old, text: "new" }),
+      ]);
+      expect([deleted, updated, (await things.get(last))?.text]).toEqual([
+        length,
+        undefined,
+        "new",
+      ]);
+      expect(ids((await things.list()).items)).toEqual([0, last, 5000]);
+      expect(await things.clear()).toBe(3);
+    }
+    await things.putMany(items(2));
+    await db.transaction((tx) =>
+      Promise.all([things.in(tx).clear(), things.in(tx).put({ id: 1, at: 7 })]),
+    );
+    expect((await things.list()).items).toEqual([{ id: 1, at: 7 }]);
+  });
+});
+
+test("writes do not wait for a whole deletion, and one that fails spares nothing", async () => {
+  const db = await openStore();
+  const things = await open(db);
+  await things.putMany(items(2100));
+  const cleared = things.clear();
+  await things.put({ id: 2099, at: 0 });
+  expect(await things.get(2098)).toBeDefined();
+  const put = (id: number, isAborted: boolean) =>
+    db.transaction(async (tx) => {
+      await things.in(tx).put({ id, at: 0 });
+      if (isAborted) throw new Error("aborted");
+    });
+  await Promise.allSettled([put(2097, false), put(2096, true), cleared]);
+  expect(ids((await things.list()).items)).toEqual([2097, 2099]);
+});
+
+test("text that is not ISO is no bound for dates", async () => {
+  const db = await openStore();
+  const schema = z.object({ id: z.number(), at: z.coerce.date() });
+  const dated = await openCollection(db, "items", { schema, key: "id", indexes });
+  await dated.put({ id: 1, at: new Date("2030-01-05") });
+  const text = String(new Date(0)) as never;
+  for (const call of [
+    () => dated.by.at.count({ lt: text }),
+    () => dated.by.at.list({ gt: text }),
+    async () => (await open(db)).by.at.deleteMany({ lt: text }),
+  ])
+    await expect(call()).rejects.toThrow("holds dates");
+  for (const lt of ["2031", "2030-02", "2030-01-05~", "2030-01-06T10:00:00+02:00"])
+    expect(await dated.by.at.count({ lt: lt as never })).toBe(1);
+});
+
+test("a prefix in another form is refused only if it misses records", async () => {
+  const db = await openStore();
+  const schema = z.object({
+    id: z.number(),
+    at: z.coerce.number(),
+    tags: z.array(z.string().toLowerCase()),
+  });
+  const both = { ...indexes, tag: { fields: ["tags[]"] } } as const;
+  const typed = await openCollection(db, "items", { schema, key: "id", indexes: both });
+  await typed.put({ id: 1, at: "3", tags: ["Tea"] });
+  await expect(typed.by.tag.list({ prefix: ["Tea"] })).rejects.toThrow('as ["tea"]');
+  expect(await typed.by.tag.count({ prefix: ["Milk"] })).toBe(0);
+  for (const { at } of [typed.by, (await open(db)).by]) {
+    await expect(at.count({ prefix: ["3" as never] })).rejects.toThrow("as [3]");
+    await expect(at.deleteMany({ prefix: ["3" as never] })).rejects.toThrow("as [3]");
+    expect(await at.count({ prefix: ["4" as never] })).toBe(0);
+  }
+});
+
+test("a field that may hold strings can be queried before it has any", async () => {
+  const db = await openStore();
+  const schema = z.object({ id: z.number(), at: z.union([z.number(), z.string()]) });
+  const mixed = await openCollection(db, "items", { schema, key: "id", indexes });
+  await mixed.put({ id: 1, at: 5 });
+  for (const query of [{ startsWith: "A" }, { gte: "1", lt: "9" }, { prefix: ["5"] }])
+    expect(await mixed.by.at.count(query as never)).toBe(0);
+  const untyped = await openCollection(db, "items", { key: "id" });
+  expect(await untyped.count({ startsWith: "draft-" })).toBe(0);
+  expect(await untyped.count({ gte: "draft-", lt: "draft." })).toBe(0);
+  await expect(untyped.count({ gte: "1" })).rejects.toMatchObject(code("NOT_INDEXABLE"));
+});
+
+test("count reports errors before it has read all records", async () => {
+  const db = await openStore();
+  const plain = await open(db);
+  await plain.putMany(items(1700));
+  const schema = z.object({ id: z.number().refine((id) => id % 100 === 0) });
+  const things = await openCollection(db, "items", { schema, key: "id" });
+  let errors = 0;
+  const onError = async () => ++errors === 1 && (await plain.put({ id: 1700, at: 0 }));
+  expect([await things.count({ onError }), errors]).toEqual([18, 1683]);
+});
+
+test("a page that would exhaust the heap is refused", async () => {
+  const view = (await openStore()).view({ values: "string" });
+  const things = await open({ view: () => view } as never);
+  const value = "x".repeat(16 * MIB);
+  async function* entries() {
+    for (const id of range(1000)) yield { key: `items#r#s:${id}`, value };
+  }
+  view.transaction = ((work: (tx: unknown) => unknown) => work({ entries })) as never;
+  await expect(things.list({ limit: 1e9 })).rejects.toThrow("exceeds 1 GiB after 64 records");
+});
+
+test("a generator is checked before the first write, and its records are not lost", async () => {
+  const things = await open(await openStore());
+  function* source(invalid?: number) {
+    for (const item of items(700)) yield item.id === invalid ? { ...item, at: Number.NaN } : item;
+  }
+  const invalid = await failureOf(things.putMany(source(650)));
+  expect([invalid.name, invalid.remaining?.length, await things.count()]).toEqual([
+    "TypeError",
+    651,
+    0,
+  ]);
+  await things.put({ id: 300, at: -1 });
+  const first = await failureOf(things.insertMany(source()));
+  expect([first.code, first.remaining]).toEqual(["COLLECTION_DUPLICATE", items(700)]);
+  const later = await failureOf(things.insertMany(items(900).reverse()));
+  for (const { message } of [first, later]) {
+    expect(message).toMatch(/Correct the cause.*insertMany\(error\.remaining\)$/);
+    expect(message).not.toContain("putMany");
+  }
+  await things.insertMany((later.remaining as Item[]).filter(({ id }) => id !== 300));
+  expect([await things.count(), await things.get(300)]).toEqual([900, { id: 300, at: -1 }]);
 });
 
 test("a key that the schema derives from other fields finds no other record", async () => {
@@ -166,6 +302,9 @@ test("a deletion needs a condition, spares a record that has changed, and can be
     undefined,
     {},
     { prefix: [] },
+    { startsWith: "" },
+    { gte: "" },
+    { limit: 1000, reverse: true },
     { lt: undefined },
     { gt: 1, filter: undefined },
     [1],
@@ -207,7 +346,7 @@ test("insertMany returns generated keys, and an import continues without doubles
     return result;
   }) as never;
   const error = await failureOf(rows.insertMany(range(1020).map((row) => ({ row }))));
-  expect(error.message).toContain("putMany(error.remaining)");
+  expect(error.message).toMatch(/leave out those that getMany\(\) finds.*insertMany\(error/);
   expect([error.written, error.stored?.length, error.remaining?.length]).toEqual([500, 500, 520]);
   await rows.putMany(error.remaining as never[]);
   expect(await rows.count()).toBe(1021);
@@ -227,13 +366,26 @@ test("a source is read one step ahead, and closed after a failure", async () => 
     }
   }
   const error = await failureOf(things.putMany(source()));
-  expect(error.message).toMatch(/records\[1100\].*records\.slice\(1000\)/);
+  expect(error.message).toMatch(
+    /records\[1100\].*putMany\(error\.remaining\).*after its first 1101 records/,
+  );
   expect([isClosed, await things.count()]).toEqual([true, 1000]);
   const dirty = new Map(items(600).map((item) => [item.id, { ...item, at: -1 }]));
   const flushed = things.putMany(dirty.values());
   dirty.clear();
   await flushed;
   expect(await things.by.at.count({ prefix: [-1] })).toBe(600);
+});
+
+test.skipIf(IS_QUICK)("a generator is written in steps beyond its first 32 MiB", async () => {
+  const things = await open(await openStore());
+  function* source() {
+    for (const item of items(40)) yield { ...item, text: "x".repeat(MIB) };
+    throw new Error("the source has failed");
+  }
+  const error = await failureOf(things.putMany(source()));
+  expect(error).toMatchObject({ ...code("PARTLY_WRITTEN"), written: 31 });
+  expect([error.remaining?.length, await things.count()]).toEqual([9, 31]);
 });
 
 test.skipIf(IS_QUICK)("no step holds more than a bounded number of bytes", async () => {

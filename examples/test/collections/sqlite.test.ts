@@ -121,9 +121,12 @@ class Oracle {
     const column = columns[prefix.length];
     const holds = (bounds: object): boolean =>
       this.select(columns, { prefix: [], ...bounds }).length > 0;
-    return [...Object.keys(OPERATORS), "startsWith"].some((name) => {
+    return Object.keys(OPERATORS).some((name) => {
       if (query[name] === undefined || query[name] === null) return false;
       const isText = typeof query[name] === "string";
+      // An untyped field may come to hold text, so an empty result is right.
+      if (isText && this.select(columns, { ...query, filter: undefined }).length === 0)
+        return false;
       return (
         holds({ prefix, gt: null }) &&
         !holds({ where: `typeof(${column}) in (${isText ? "'text'" : "'integer', 'real'"})` })
@@ -272,7 +275,9 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
     if (below(5) > 0 || expected.length === 0) continue;
     const limit = 1 + below(3);
     const gone = expected.slice(0, limit).map(({ id }) => id);
-    expect(await index.deleteMany({ ...query, limit })).toBe(gone.length);
+    const isNarrow = length > 0 || ["lt", "lte", "filter"].some((one) => one in query);
+    const everything = isNarrow ? {} : { filter: () => true };
+    expect(await index.deleteMany({ ...query, ...everything, limit })).toBe(gone.length);
     oracle.write([], gone);
     expect((await reader.list()).items).toEqual(oracle.select(["id"], { prefix: [] }));
     deleted += gone.length;

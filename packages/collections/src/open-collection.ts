@@ -115,6 +115,7 @@ export async function openCollection(
   const store = db.view({ values: "string", keys: "string" });
   const layout = new Layout(name, key);
   const context: Context = {
+    db,
     store,
     layout,
     declared,

@@ -1,14 +1,21 @@
 import { expect, test } from "vitest";
-import { SeenRecords } from "../src/records/seen-records.js";
+import { yieldedRecords } from "../src/records/seen-records.js";
 
 const COUNT = process.env["MODE"] === "quick" ? 20_000 : 1_100_000;
 
 test("an iteration remembers every record, and mistakes none for another", () => {
-  const seen = new SeenRecords(false);
+  const seen = yieldedRecords(false);
   const countNew = (): number => {
     let count = 0;
     for (let id = 0; id < COUNT; id++) if (seen.add(`#n:${id}`)) count += 1;
     return count;
   };
   expect([countNew(), countNew()]).toEqual([COUNT, 0]);
+});
+
+test("at its limit, an iteration fails, unless it is in a transaction", () => {
+  const [alone, inTransaction] = [yieldedRecords(false, 2), yieldedRecords(true, 2)];
+  expect(["a", "b", "a"].map((id) => alone.add(id))).toEqual([true, true, false]);
+  expect(() => alone.add("c")).toThrow("cannot remember more than 2 records");
+  expect(["a", "b", "c", "c"].map((id) => inTransaction.add(id))).not.toContain(false);
 });

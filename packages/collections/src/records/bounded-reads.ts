@@ -8,12 +8,18 @@ export const LARGEST_STEP = 500;
 export const STEP_BYTES = 16 * 2 ** 20;
 /** The JSON that one read should return. */
 export const READ_BYTES = 4 * 2 ** 20;
+/** Roughly the memory that a record takes besides its JSON. */
+export const RECORD_OVERHEAD = 256;
 /** Bounds a read that meets large records after small ones. */
-const LARGEST_READ = 128;
+export const LARGEST_READ = 128;
 
 /** Reads a few records first, and then as many at once as their sizes allow. */
 export class BoundedReader {
-  #size = 4;
+  #size: number;
+
+  constructor(firstRead: number = 4) {
+    this.#size = firstRead;
+  }
 
   /** @returns the texts of the first keys, which are all keys unless `maxBytes` is exceeded */
   async read(

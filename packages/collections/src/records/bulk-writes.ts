@@ -2,7 +2,7 @@
 import { classifyError, type RecordWrite } from "@titan/kv-common";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError, messageOf } from "../model/errors.js";
-import { BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
+import { BoundedReader, LARGEST_STEP, RECORD_OVERHEAD, STEP_BYTES } from "./bounded-reads.js";
 import { nextTurn } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
 import type { RecordWriter } from "./record-writer.js";
@@ -10,6 +10,8 @@ import { checkCall, type Scope } from "./scopes.js";
 
 /** These are in memory already, and their owner may change them as soon as the call has returned. */
 const IN_MEMORY = /^\[object (Array|Set|Map)( Iterator)?\]$/;
+/** So much of another synchronous source is checked before the first write. */
+const READ_AHEAD = 32 * 2 ** 20;
 
 interface Bulk {
   readonly scope: Scope;
@@ -29,19 +31,21 @@ export async function writeMany(
   if (!isObject || !(Symbol.iterator in records || Symbol.asyncIterator in records)) {
     throw new TypeError(`${call} requires an array or another iterable of records`);
   }
-  const isWhole = bulk.scope.isShared || IN_MEMORY.test(Object.prototype.toString.call(records));
+  const isInMemory = IN_MEMORY.test(Object.prototype.toString.call(records));
+  const isWhole = bulk.scope.isShared || isInMemory;
   const load = new Load(bulk, call === "insertMany()", options);
   try {
     if (Symbol.iterator in records) {
       // This loop awaits nothing before the first write, which thus keeps its place among the calls.
-      for (const record of records) if (load.add(record) && !isWhole) await load.flush(false);
+      for (const record of records)
+        if (load.add(record) && !isWhole && !load.isReadingAhead) await load.flush(false);
     } else {
       for await (const record of records) if (load.add(record) && !isWhole) await load.flush(false);
     }
     await load.flush(true);
     return load.stored;
   } catch (cause) {
-    throw load.failure(call, cause, isWhole);
+    throw load.failure(call, cause, isInMemory);
   }
 }
 
@@ -58,10 +62,16 @@ class Load {
   #size = LARGEST_STEP;
   /** How many records a failed step may have stored, unless that step was the whole call. */
   #inDoubt = 0;
+  #invalid: unknown[] = [];
+  #hasReadAll = false;
 
   constructor(bulk: Bulk, mustBeNew: boolean, options: RecordOptions | undefined) {
     this.#bulk = bulk;
     this.#mode = { mustBeNew, options };
+  }
+
+  get isReadingAhead(): boolean {
+    return this.#written === 0 && this.#bytes + this.#batch.length * RECORD_OVERHEAD <= READ_AHEAD;
   }
 
   /** @returns whether more than one step has been read */
@@ -72,6 +82,7 @@ class Load {
       this.#bytes += encoded.text.length;
     } catch (error) {
       const at = this.#written + this.#batch.length;
+      this.#invalid = [record];
       if (error instanceof Error) error.message = `records[${at}]: ${error.message}`;
       throw error;
     }
@@ -79,7 +90,10 @@ class Load {
   }
 
   async flush(isLast: boolean): Promise<void> {
-    await this.#bulk.writer.inOrder(this.#batch, (order) => this.#writeBatch(order, isLast));
+    this.#hasReadAll = isLast;
+    await this.#bulk.writer.inOrder(this.#batch, this.#mode.options, (order) =>
+      this.#writeBatch(order, isLast),
+    );
     this.#batch = this.#batch.slice(this.#done);
     this.#done = 0;
     this.#bytes = this.#batch[0]?.text.length ?? 0;
@@ -120,23 +134,42 @@ class Load {
   }
 
   /** The outcome of a step may be passed on only if it is true of the whole call. */
-  failure(call: string, cause: unknown, isWhole: boolean): unknown {
-    const written = this.#written;
-    if (written + this.#inDoubt === 0) return cause;
-    const remaining = this.#batch.slice(this.#done).map(({ output }) => output);
-    const next = written + remaining.length;
-    const total = isWhole ? ` of ${next}` : "";
-    const advice =
-      this.#inDoubt === 0
-        ? `No others are stored, so continue with the rest, as in records.slice(${written})`
-        : `The next ${this.#inDoubt} may be stored too, so continue with putMany(error.remaining), which keeps generated keys${isWhole ? "" : `, and then with the source after its first ${next} records`}`;
+  failure(call: string, cause: unknown, isInMemory: boolean): unknown {
+    const [written, inDoubt, { mustBeNew }] = [this.#written, this.#inDoubt, this.#mode];
+    const remaining = [
+      ...this.#batch.slice(this.#done).map(({ output }) => output),
+      ...this.#invalid,
+    ];
+    const read = written + remaining.length;
+    const isUnwritten = written + inDoubt === 0;
+    if (isUnwritten && (isInMemory || read === 0)) return cause;
+    const state =
+      inDoubt === 0
+        ? "Correct the cause, or remove the record that it names from error.remaining, and"
+        : `The next ${inDoubt} may be stored too, so${mustBeNew ? " leave out those that getMany() finds, and" : ""}`;
+    const rest = this.#hasReadAll
+      ? ""
+      : `, and then with the source after its first ${read} records`;
+    const advice = `${state} continue with ${call.slice(0, -1)}error.remaining)${rest}`;
+    // These are not enumerable, so that a log of the error does not hold the records.
+    const details = {
+      remaining: { value: remaining },
+      stored: { value: mustBeNew ? this.stored : undefined },
+    };
+    // The error keeps its code, unless it is shared with another call, as the reason of a signal can be.
+    if (
+      isUnwritten &&
+      cause instanceof Error &&
+      Object.isExtensible(cause) &&
+      !("remaining" in cause)
+    ) {
+      if (cause instanceof CollectionError || this.#invalid.length > 0)
+        cause.message += `. ${advice}`;
+      return Object.defineProperties(cause, details);
+    }
+    const total = this.#hasReadAll ? ` of ${read}` : "";
     const message = `${call} failed after it had stored ${written}${total} records: ${messageOf(cause)}. ${advice}`;
     const error = new CollectionError("COLLECTION_PARTLY_WRITTEN", message, { written, cause });
-    // These are not enumerable, so that a log of the error does not hold the records.
-    const stored = this.#mode.mustBeNew ? this.stored : undefined;
-    return Object.defineProperties(error, {
-      remaining: { value: remaining },
-      stored: { value: stored },
-    });
+    return Object.defineProperties(error, details);
   }
 }

@@ -4,7 +4,6 @@
  */
 import { classifyError } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
-import { isArrayPath } from "../format/field-paths.js";
 import { encodePart, SEPARATOR } from "../format/key-values.js";
 import { dataOf, keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
@@ -60,41 +59,45 @@ export async function coerced(
   values: readonly unknown[],
   options: RecordOptions | undefined,
 ): Promise<unknown[] | undefined> {
-  if (!context.codec.hasSchema || paths.some(isArrayPath)) return undefined;
+  if (values.includes(null)) return undefined;
+  const outputOf = await probe(context, paths, options);
+  const output = outputOf(values);
+  const text = JSON.stringify(output);
+  if (output === undefined || text === JSON.stringify(values)) return undefined;
+  // A value that the schema derives from other fields, or replaces, does not follow the given one.
+  const follows = (value: unknown, at: number): boolean => {
+    if (JSON.stringify(value) === JSON.stringify(output[at])) return true;
+    const next = typeof value === "number" ? value + 1 : `1${String(value)}`;
+    return JSON.stringify(outputOf(values.with(at, next))) !== text;
+  };
+  return values.every(follows) ? output : undefined;
+}
+
+/** @returns a function that gives the schema's output for values of fields, if it is indexable */
+export async function probe(
+  context: Context,
+  paths: readonly string[],
+  options: RecordOptions | undefined,
+): Promise<(values: readonly unknown[]) => unknown[] | undefined> {
+  if (!context.codec.hasSchema) return () => undefined;
   const pending = samples.get(context) ?? readSample(context, options);
   samples.set(context, pending);
   const sample = await pending;
   if (sample === undefined && samples.get(context) === pending) samples.delete(context);
-  const data = sample?.data;
-  if (data === undefined) return undefined;
-  const steps = paths.map((path) => path.split("."));
-  const partsOf = (some: readonly unknown[]): string =>
-    some.map((one) => encodePart(one, "")).join();
-  const outputOf = (
-    given: readonly unknown[],
-  ): { values: unknown[]; parts: string } | undefined => {
+  const steps = paths.map((path) => path.replaceAll("[]", ".0").split("."));
+  return (given) => {
+    if (sample?.data === undefined) return undefined;
     try {
-      const input = steps.reduce<unknown>(
-        (record, path, at) => withValue(record, path, given[at]),
-        data,
-      );
+      let input: unknown = sample.data;
+      for (const [at, path] of steps.entries()) input = withValue(input, path, given[at]);
       const output = context.codec.decode("", "", input);
       const values = steps.map((path) => path.reduce((one, name) => Object(one)[name], output));
-      return { values, parts: partsOf(values) };
+      for (const value of values) encodePart(value, "");
+      return values;
     } catch {
       return undefined;
     }
   };
-  const output = outputOf(values);
-  if (output === undefined || output.parts === partsOf(values)) return undefined;
-  // A value that the schema derives from other fields, or replaces, does not follow the given one.
-  const follows = (value: unknown, at: number): boolean => {
-    const other = outputOf(
-      values.with(at, typeof value === "number" ? value + 1 : `1${String(value)}`),
-    );
-    return other?.parts !== output.parts;
-  };
-  return values.every(follows) ? output.values : undefined;
 }
 
 async function readSample(context: Context, options: RecordOptions | undefined): Promise<Sample> {
@@ -112,6 +115,7 @@ async function readSample(context: Context, options: RecordOptions | undefined):
 
 function withValue(record: unknown, [name, ...rest]: readonly string[], value: unknown): unknown {
   if (name === undefined) return value;
+  if (name === "0" && !isRecord(record)) return [withValue(Object(record)[0], rest, value)];
   const fields = isRecord(record) ? record : {};
   return { ...fields, [name]: withValue(fields[name], rest, value) };
 }

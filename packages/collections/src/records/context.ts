@@ -16,6 +16,8 @@ export type TextTransaction = Transaction<string, Key> & Expecting;
 
 /** What all operations of one open collection share. */
 export interface Context {
+  /** What the program has passed to `openCollection`. */
+  readonly db: object;
   readonly store: KeyValueStore<string>;
   readonly layout: Layout;
   readonly declared: readonly DeclaredIndex[];

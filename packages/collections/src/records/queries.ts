@@ -1,7 +1,7 @@
 /** The query methods of an index, or of the records by primary key. */
 import { KEYS_ONLY, type Key, scanAndFetchOf } from "@titan/kv-common";
 import type { Index, Page, RecordOptions } from "../model/api.js";
-import { BoundedReader, READ_BYTES } from "./bounded-reads.js";
+import { BoundedReader, LARGEST_READ, READ_BYTES, RECORD_OVERHEAD } from "./bounded-reads.js";
 import { coerced } from "./coerced-keys.js";
 import { type Context, nextTurn, readDefinition, type TextTransaction, textOf } from "./context.js";
 import { checkBounds, type Querying } from "./query-bounds.js";
@@ -30,13 +30,15 @@ import {
 } from "./query-rows.js";
 import type { RecordWriter } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
-import { SeenRecords } from "./seen-records.js";
+import { yieldedRecords } from "./seen-records.js";
 
 const DEFAULT_LIMIT = 100;
 /** The pages of an iteration grow, because many loops end after a few records. */
 const FIRST_PAGE = 50;
 /** Bounds the memory of a long read, and how long it keeps the event loop. */
 const LARGEST_PAGE = 800;
+/** A caller may rely on a full page, so a page that would exhaust a usual heap is refused. */
+const PAGE_BYTES = 2 ** 30;
 
 /** One query within one transaction. */
 interface Reading extends Source {
@@ -48,6 +50,8 @@ interface Counted {
   /** The first and last position. */
   readonly ends: (string | undefined)[];
   readonly errors: Error[];
+  /** Where the count continues, once `errors` have been reported. */
+  readonly last?: string;
 }
 
 type PageReader = (plan: QueryPlan, wanted: Wanted) => Promise<Rows>;
@@ -72,23 +76,7 @@ export function queryMethods(
 
     iterate: (query) => iterate(querying, query, read),
 
-    async count(query) {
-      const plan = planQuery(target, query, "count()");
-      const work = async (tx: TextTransaction): Promise<Counted> => {
-        const [reading, mark] = await Promise.all([
-          begin(context, tx, target, plan),
-          target.index && tx.get(context.layout.unverifiedKey),
-        ]);
-        const needsRecords = plan.mayRepeat || isSelective(plan) || mark !== undefined;
-        return needsRecords ? countRecords(reading) : countKeys(reading);
-      };
-      const { count, ends, errors } = await target.whenCurrent(scope, plan.options, () =>
-        scope.snapshot(work, plan.options),
-      );
-      await checkBounds(querying, plan, ends);
-      await report(plan, errors);
-      return count;
-    },
+    count: (query) => count(querying, query),
 
     deleteMany: (query) => deleteMatches(querying, writer, query),
 
@@ -116,6 +104,28 @@ export function queryMethods(
       return row && decode(row);
     },
   };
+}
+
+async function count(querying: Querying, query: AnyQuery | undefined): Promise<number> {
+  const { context, scope, target } = querying;
+  let plan = planQuery(target, query, "count()");
+  const work = async (tx: TextTransaction): Promise<Counted> => {
+    const [reading, mark] = await Promise.all([
+      begin(context, tx, target, plan),
+      target.index && tx.get(context.layout.unverifiedKey),
+    ]);
+    const needsRecords = plan.mayRepeat || isSelective(plan) || mark !== undefined;
+    return needsRecords ? countRecords(reading) : countKeys(reading);
+  };
+  const read = (): Promise<Counted> => scope.snapshot(work, plan.options);
+  for (let total = 0; ; ) {
+    const part = await target.whenCurrent(scope, plan.options, read);
+    await checkBounds(querying, plan, part.ends);
+    await report(plan, part.errors);
+    total += part.count;
+    if (part.last === undefined) return total;
+    plan = { ...plan, after: part.last, limit: plan.limit && plan.limit - part.count };
+  }
 }
 
 /** A page comes from one read, which bounds its work. A short read is tried first. */
@@ -152,7 +162,7 @@ async function* iterate(
   const plan = planQuery(target, query, "iterate()");
   let { after, limit: left = Number.POSITIVE_INFINITY } = plan;
   // A loop that changes the indexed value of a record would otherwise meet it again.
-  const seen = target.index && new SeenRecords(scope.isShared);
+  const seen = target.index && yieldedRecords(scope.isShared);
   const errors: Error[] = [];
   for (let size = FIRST_PAGE; ; size = Math.min(4 * size, LARGEST_PAGE)) {
     const limit = isSelective(plan) ? size : Math.min(size, left);
@@ -194,7 +204,7 @@ function pageReader(context: Context, scope: Scope, target: QueryTarget): PageRe
   };
   return async (plan, wanted) => {
     const found = await target.whenCurrent(scope, plan.options, () => read(plan, wanted));
-    if (plan.bounds.length > 0 && wanted.after === undefined) {
+    if (wanted.kind !== "unique" && wanted.after === undefined) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
       await checkBounds({ context, scope, target }, plan, ends);
     }
@@ -224,16 +234,21 @@ async function readUnique(reading: Reading): Promise<Rows> {
 async function readPage(reading: Reading, limit: number): Promise<Rows> {
   const { mayRepeat } = reading.plan;
   let { after } = reading.plan;
-  let rows: Row[] = [];
+  const rows: Row[] = [];
+  const reader = new BoundedReader(LARGEST_READ);
   // If records repeat, only a further row tells that this is not the last page.
-  for (let size = mayRepeat ? limit + 1 : limit; ; size = Math.min(4 * size, LARGEST_PAGE)) {
-    const part = await readPart(reading, after, size, Number.POSITIVE_INFINITY);
-    rows = rows.concat(part.rows);
+  for (let [size, left] = [mayRepeat ? limit + 1 : limit, PAGE_BYTES]; left > 0; ) {
+    const part = await readPart(reading, after, Math.min(size, MAX_ROWS), left, reader);
+    rows.push(...part.rows);
+    for (const { text } of part.rows) left -= text.length + RECORD_OVERHEAD;
     if (rows.length > limit) return { rows: rows.slice(0, limit), last: rows[limit - 1]?.position };
-    if (part.last === undefined || !mayRepeat) return { rows, last: part.last };
     after = part.last;
+    if (after === undefined || (!mayRepeat && rows.length === limit)) return { rows, last: after };
     if (size >= LARGEST_PAGE) await nextTurn();
+    size = mayRepeat ? Math.min(4 * size, LARGEST_PAGE) : limit - rows.length;
   }
+  const advice = "give a lower limit, or use iterate()";
+  throw new RangeError(`the page exceeds 1 GiB after ${rows.length} records; ${advice}`);
 }
 
 /** The rows of at most `limit` keys. It stops soon after `maxBytes` of records. */
@@ -242,6 +257,7 @@ async function readPart(
   after: string | undefined,
   limit: number,
   maxBytes: number,
+  reader: BoundedReader = new BoundedReader(),
 ): Promise<Rows> {
   const { context, tx, index, start } = reading;
   const found: Entry[] = [];
@@ -257,7 +273,7 @@ async function readPart(
   let entries = firstOfEachRecord(reading, found);
   if (index !== undefined) {
     const keys = entries.map(({ value }) => context.layout.recordPrefix + value);
-    const texts = await new BoundedReader().read(keys, maxBytes, (part) => tx.getMany(part));
+    const texts = await reader.read(keys, maxBytes, (part) => tx.getMany(part));
     if (texts.length < keys.length) last = entries[texts.length - 1];
     entries = entries.slice(0, texts.length).map((one, at) => ({ ...one, fetched: texts[at] }));
   }
@@ -290,6 +306,8 @@ async function countRecords(reading: Reading): Promise<Counted> {
       if (++counted.count === limit) return counted;
     }
     if (last === undefined) return counted;
+    // `onError` may write, so it cannot be called within this snapshot.
+    if (counted.errors.length >= MAX_ROWS) return { ...counted, last };
     after = last;
   }
 }

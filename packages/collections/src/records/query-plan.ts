@@ -58,6 +58,7 @@ export interface QueryPlan {
   readonly reverse: boolean;
   /** The exact values of the first fields. */
   readonly base: string;
+  readonly values: readonly unknown[];
   /** The finite bounds on the next field. */
   readonly bounds: readonly Bound[];
   /** Whether one record can match at several positions, through the elements of an array. */
@@ -116,6 +117,7 @@ export function planQuery(
     to,
     reverse,
     base,
+    values,
     bounds,
     mayRepeat: fields.findIndex((field) => field.isArray) >= values.length,
     limit: limit as number | undefined,

@@ -7,7 +7,7 @@ import { writeMany } from "./bulk-writes.js";
 import { coercedKeys, keepAsSample } from "./coerced-keys.js";
 import type { Context, TextTransaction } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
-import { alreadyExists, type RecordWriter } from "./record-writer.js";
+import { alreadyExists, type RecordWriter, type Spare } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
 import { writeRecords } from "./writes.js";
 
@@ -22,7 +22,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
   const { layout, codec } = context;
   const encode = (record: unknown): EncodedRecord => keepAsSample(context, codec.encode(record));
   const { getCoerced, refuseCoerced } = coercedKeys(context, scope);
-  const bulk = { context, scope, writer, encode };
+  const bulk = { scope, writer, encode };
   return {
     async get(key, options) {
       checkCall(options, "get()");
@@ -75,9 +75,10 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
         existed = old !== undefined;
         return change(old);
       };
-      const record = await writer.inOrder([{ id }], (order) =>
-        scope.transaction((tx) => updateRecord(context, scope, tx, id, noting), options, order),
-      );
+      const record = await writer.inOrder([{ id }], options, (order, spare) => {
+        const update = { id, change: noting, spare };
+        return scope.transaction((tx) => updateRecord(context, scope, tx, update), options, order);
+      });
       if (!existed && record === undefined) await refuseCoerced(key, options);
       return record;
     },
@@ -100,8 +101,7 @@ async function updateRecord(
   context: Context,
   scope: Scope,
   tx: TextTransaction,
-  id: string,
-  change: Change<unknown>,
+  { id, change, spare }: { id: string; change: Change<unknown>; spare: Spare },
 ): Promise<unknown> {
   const { layout, codec } = context;
   // Both keys are read together, which saves a cluster one round trip.
@@ -124,6 +124,7 @@ async function updateRecord(
       const message = `update() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
       throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: keyOf(id) });
     }
+    if (encoded !== undefined) spare([encoded]);
     const [replaced] = await scope.exclusively(tx, (own) =>
       writeRecords(context, own, [encoded ?? { id }], ([stored]) => stored === text),
     );

@@ -6,9 +6,13 @@ import type { RecordOptions } from "../model/api.js";
 import { CollectionError, isCollectionError } from "../model/errors.js";
 import { type BoundedReader, LARGEST_STEP } from "./bounded-reads.js";
 import type { Context, TextTransaction } from "./context.js";
+import { runningDeletions } from "./deletion-order.js";
 import type { EncodedRecord } from "./record-codec.js";
 import type { Scope } from "./scopes.js";
 import { type RecordChange, type Replaced, writeRecords } from "./writes.js";
+
+/** Keeps the deletions that were called earlier from deleting these records. */
+export type Spare = (changes: readonly RecordChange[]) => void;
 
 export class RecordWriter {
   readonly #context: Context;
@@ -38,7 +42,9 @@ export class RecordWriter {
     const isWanted = ([old]: Replaced): boolean =>
       stored === "any" || (old === undefined) === (stored === "absent");
     const work = this.#work([change], stored === "absent", isWanted);
-    return this.inOrder([change], (order) => this.#scope.transaction(work, options, order));
+    return this.inOrder([change], options, (order) =>
+      this.#scope.transaction(work, options, order),
+    );
   }
 
   /**
@@ -64,14 +70,14 @@ export class RecordWriter {
     const replaced = await this.#scope.transaction(step, options, order);
     this.#isLoading = areNew(replaced);
     const existing = mustBeNew ? distinct.find((_, at) => replaced[at] !== undefined) : undefined;
-    if (existing !== undefined)
-      throw alreadyExists(context, existing.id, "already exists; use putMany() to replace it");
+    if (existing !== undefined) throw alreadyExists(context, existing.id, "already exists");
   }
 
   /** Runs a call whose transactions follow the earlier calls on its records, and precede the later ones. */
   async inOrder<R>(
     changes: readonly RecordChange[],
-    call: (order: RecordWrite) => Promise<R>,
+    options: RecordOptions | undefined,
+    call: (order: RecordWrite, spare: Spare) => Promise<R>,
   ): Promise<R> {
     const { layout } = this.#context;
     const order: RecordWrite = {
@@ -80,11 +86,23 @@ export class RecordWriter {
       bytes: changes.slice(0, LARGEST_STEP).reduce((sum, { text = "" }) => sum + text.length, 0),
       isOneStep: changes.length === 1,
     };
+    const earlier = runningDeletions(this.#context);
+    const spare: Spare = (written) => {
+      for (const deletion of earlier) deletion.spare(written);
+    };
+    const start = (): Promise<R> => {
+      spare(changes);
+      return call(order, spare);
+    };
+    // A deletion may itself be waiting for the transaction from which such a call comes.
+    const waits = earlier.length > 0 && !this.#scope.isShared && options?.independent !== true;
+    const turn = waits && Promise.all(earlier.map((deletion) => deletion.decide(changes)));
+    const run = turn ? () => turn.then(start) : start;
     let batch: Promise<R> | undefined;
     try {
       if (order.isOneStep && !this.#scope.isShared)
-        return await this.#afterOwners((changes[0] as RecordChange).id, () => call(order));
-      batch = call(order);
+        return await this.#afterOwners((changes[0] as RecordChange).id, run);
+      batch = run();
       this.#batches.add(batch);
       return await batch;
     } finally {

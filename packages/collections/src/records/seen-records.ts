@@ -1,28 +1,50 @@
-/** The records that an iteration has yielded, as 64-bit hashes in a table with linear probing. */
+/** The records that a long call must pass over, as 64-bit hashes in a table with linear probing. */
 
 /** The table then takes 256 MiB. */
 const MAX_RECORDS = 25_000_000;
 
+type Hash = [low: number, high: number];
+
 export class SeenRecords {
   /** With these, no choice of IDs makes two records collide more often than by chance. */
   readonly #seeds = [Math.random() * 2 ** 32, Math.random() * 2 ** 32] as const;
-  readonly #isInTransaction: boolean;
+  readonly #onFull: (limit: number) => void;
+  readonly #limit: number;
   #slots = new Int32Array(16);
   #count = 0;
 
-  constructor(isInTransaction: boolean) {
-    this.#isInTransaction = isInTransaction;
+  /** @param onFull is called for each record that is not remembered */
+  constructor(onFull: (limit: number) => void, limit: number = MAX_RECORDS) {
+    this.#onFull = onFull;
+    this.#limit = limit;
+  }
+
+  has(id: string): boolean {
+    return this.#count > 0 && this.#slots[this.#find(...this.#hash(id)) + 1] !== 0;
   }
 
   /** @returns whether the record is new */
   add(id: string): boolean {
-    if (this.#count === MAX_RECORDS) {
-      // Only a read-only transaction can read so many, and nothing moves in it.
-      if (this.#isInTransaction) return true;
-      throw new RangeError(
-        `iterate() of an index cannot remember more than ${MAX_RECORDS} records, and might repeat some; iterate by primary key, or in a read-only transaction`,
-      );
+    const hash = this.#hash(id);
+    const at = this.#find(...hash);
+    if (this.#slots[at + 1] !== 0) return false;
+    if (this.#count === this.#limit) {
+      this.#onFull(this.#limit);
+      return true;
     }
+    this.#slots.set(hash, at);
+    if (++this.#count * 2 > this.#slots.length * 0.75) {
+      const old = this.#slots;
+      this.#slots = new Int32Array(2 * old.length);
+      for (let from = 0; from < old.length; from += 2) {
+        const moved: Hash = [old[from] as number, old[from + 1] as number];
+        if (moved[1] !== 0) this.#slots.set(moved, this.#find(...moved));
+      }
+    }
+    return true;
+  }
+
+  #hash(id: string): Hash {
     let [low, high] = this.#seeds;
     for (let at = 0; at < id.length; at++) {
       low = Math.imul(low ^ id.charCodeAt(at), 0x85ebca6b);
@@ -31,24 +53,27 @@ export class SeenRecords {
       low = (low ^ (low >>> 13)) + high;
     }
     // A slot whose second half is zero is free.
-    if (!this.#insert(low | 0, high || 1)) return false;
-    if (++this.#count * 2 > this.#slots.length * 0.75) {
-      const old = this.#slots;
-      this.#slots = new Int32Array(2 * old.length);
-      for (let at = 0; at < old.length; at += 2)
-        if (old[at + 1] !== 0) this.#insert(old[at] as number, old[at + 1] as number);
-    }
-    return true;
+    return [low | 0, high || 1];
   }
 
-  #insert(low: number, high: number): boolean {
+  /** The slot that holds the hash, or else the free one that would. */
+  #find(low: number, high: number): number {
     const slots = this.#slots;
     const mask = slots.length - 2;
     let at = low & mask;
-    for (; slots[at + 1] !== 0; at = (at + 2) & mask)
-      if (slots[at] === low && slots[at + 1] === high) return false;
-    slots[at] = low;
-    slots[at + 1] = high;
-    return true;
+    while (slots[at + 1] !== 0 && (slots[at] !== low || slots[at + 1] !== high))
+      at = (at + 2) & mask;
+    return at;
   }
+}
+
+/** The records that `iterate` has yielded. */
+export function yieldedRecords(isInTransaction: boolean, limit?: number): SeenRecords {
+  return new SeenRecords((most) => {
+    // Only a read-only transaction can read so many, and nothing moves in it.
+    if (isInTransaction) return;
+    throw new RangeError(
+      `iterate() of an index cannot remember more than ${most} records, and might repeat some; iterate by primary key, or in a read-only transaction`,
+    );
+  }, limit);
 }
