@@ -2,7 +2,7 @@
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { type Migration, openCollection, type Page } from "@titan/collections";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { BACKENDS } from "../backends.js";
 
@@ -86,8 +86,8 @@ test("an interrupted migration resumes, and reaches each record once", async () 
   const old = await openCollection(db, "items", BARE);
   await old.putMany(range(700).map((id) => ({ id, price: 1 })));
   const options = { ...BARE, migrations: [toCents] };
-  const interrupt = () => {
-    throw new Error("stop");
+  const interrupt = ({ index }: { index: string }) => {
+    if (index === "(migrations)") throw new Error("stop");
   };
   await expect(openCollection(db, "items", { ...options, onProgress: interrupt })).rejects.toThrow(
     "stop",
@@ -135,6 +135,7 @@ test("a program that may only read refuses just the queries that would miss a re
   const notes = await openCollection(db, "notes", { ...SLUGS, indexes });
   expect((await notes.by.title.list()).items).toEqual([{ id: 1, title: "One", slug: "one" }]);
   await expect(notes.by.slug.list()).rejects.toMatchObject(code("INDEX_NOT_READY", "read-only"));
+  expect(await notes.by.slug.get("two")).toBeUndefined();
 });
 
 test("an older program cannot make a migration run again if that would change the record", async () => {
@@ -217,11 +218,15 @@ test("migrations must be an array of functions", async () => {
     await expect(openCollection(db, "notes", { ...BARE, migrations })).rejects.toThrow("an array");
 });
 
-test("a duplicate from an older program fails the new index's queries until it is corrected", async () => {
+test("a duplicate from an older program fails only the queries that it matches, until it is corrected", async () => {
   const { db, old } = await openStore();
   const notes = await openCollection(db, "notes", SLUGS);
   await old.putMany(["Same", "SAME", "Other"].map((title, id) => ({ id, title })));
   await expect(notes.by.slug.list()).rejects.toMatchObject({ ...code("DUPLICATE"), key: 1 });
+  expect(await notes.by.slug.get("other")).toMatchObject({ id: 2 });
+  const onError = vi.fn();
+  expect(await ids(notes.by.slug.list({ onError }))).toEqual([2, 0]);
+  expect(onError.mock.calls).toMatchObject([[{ ...code("DUPLICATE"), key: 1 }]]);
   await notes.update(1, (note) => note && { ...note, slug: "same-2" });
   expect(await ids(notes.by.slug.list())).toEqual([2, 0, 1]);
 });

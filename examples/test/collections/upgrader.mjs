@@ -5,4 +5,7 @@ const db = place.startsWith("127.")
   : await (await import("@titan/bitcask/shared")).openShared(place, { timeoutMs: 120_000 });
 process.on("disconnect", () => process.exit());
 const open = (await import(module))[`openRelease${release}`];
-await open(db, { timeoutMs: 120_000, onProgress: (progress) => process.send(progress) });
+await open(db, {
+  timeoutMs: 120_000,
+  onProgress: (progress) => progress.index === "(check)" || process.send(progress),
+});

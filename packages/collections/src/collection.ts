@@ -8,6 +8,7 @@ import {
   dropIndex,
   registerIndexes,
 } from "./maintenance/index-changes.js";
+import { checkMigrations } from "./maintenance/migration-check.js";
 import { readSamples, whenCurrent } from "./maintenance/migrations.js";
 import { verify } from "./maintenance/verify.js";
 import type { Collection, Records } from "./model/api.js";
@@ -70,6 +71,7 @@ export function createCollection(context: Context): Collection<unknown> {
     async build(options) {
       checkOptions(options, { ...OPTIONS, onProgress: true }, "build()");
       const { onProgress, ...call } = options ?? {};
+      await checkMigrations(context, { ...call, onProgress });
       const samples = await readSamples(context, call);
       const stored = await registerIndexes(context, samples, call);
       await deleteDropped(context, stored, call);
@@ -87,15 +89,15 @@ function targetsOf(context: Context): { primary: QueryTarget; targets: Required<
   const primary: QueryTarget = {
     label: name,
     fields: [layout.keyField],
-    whenCurrent: (_scope, _options, read) => read(),
+    whenCurrent: (_scope, _plan, read) => read(),
   };
   const targets = declared.map(
     (index): Required<QueryTarget> => ({
       index,
       label: `index "${index.name}" of ${name}`,
       fields: indexFields(name, index),
-      whenCurrent: (scope, options, read) =>
-        whenCurrent({ context, scope, name: index.name }, options, read),
+      whenCurrent: (scope, plan, read) =>
+        whenCurrent({ context, scope, name: index.name }, plan, read),
     }),
   );
   return { primary, targets };

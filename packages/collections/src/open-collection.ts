@@ -6,6 +6,7 @@ import { isArrayPath, isFieldPath } from "./format/field-paths.js";
 import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { buildDeclared, registerIndexes } from "./maintenance/index-changes.js";
+import { checkMigrations } from "./maintenance/migration-check.js";
 import { readSamples } from "./maintenance/migrations.js";
 import type {
   CheckedIndexes,
@@ -125,13 +126,16 @@ export async function openCollection(
     keyLimit: new KeyLimit(store),
   };
   const call = { timeoutMs, signal };
-  context.defaultTtl.observe(await store.getEntry(layout.definitionKey, call));
+  const definition = await store.getEntry(layout.definitionKey, call);
+  context.defaultTtl.observe(definition);
+  if (definition !== undefined) context.definitions.parse(definition.value);
   const unsupported = (cause: unknown): never => {
     if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
       throw cause;
     const message = `the collection ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${messageOf(cause)}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   };
+  if (build) await checkMigrations(context, { ...call, onProgress }).catch(unsupported);
   const samples = await readSamples(context, call).catch(unsupported);
   const stored = await registerIndexes(context, samples, call).catch(unsupported);
   if (build) await buildDeclared(context, stored, samples, { ...call, onProgress });

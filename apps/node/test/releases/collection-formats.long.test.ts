@@ -47,7 +47,10 @@ test.runIf(canInstallRelease(RELEASE))(
     const opened = await today.openCollection(db, "users", USERS);
     expect(await opened.by.role.count({ prefix: ["user"] })).toBe(2);
     expect(await opened.verify()).toMatchObject({ records: 2, problems: [] });
-    expect(await dump()).toEqual(before);
+    // The definition only gains a note of the default, which the release ignores.
+    const [definition, ...rest] = await dump();
+    expect(rest).toEqual(before.slice(1));
+    expect(definition).toEqual(["users#definition", expect.stringContaining('"format":1')]);
 
     // An index with a default, and the marker of a writer that lacks it, keep format 1.
     const indexes = { both: { fields: ["role", "email"] } } as const;

@@ -7,6 +7,7 @@ import { SEPARATOR } from "../format/key-values.js";
 import { dataOf, type IndexLayout, keyOf } from "../format/layout.js";
 import type { Problem } from "../model/api.js";
 import { messageOf, show } from "../model/errors.js";
+import { type Entry, readOwners, staleEntries, without } from "../records/changes.js";
 import {
   type Context,
   readDefinition,
@@ -16,7 +17,6 @@ import {
 import { toJsonData } from "../records/json-data.js";
 import { markerWrites } from "../records/markers.js";
 import { versionOf } from "../records/migrating-codec.js";
-import { type Entry, readOwners, staleEntries, without } from "../records/writes.js";
 
 export interface Check {
   readonly context: Context;

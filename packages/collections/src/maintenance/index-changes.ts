@@ -24,12 +24,20 @@ import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js"
 import type { BuildOptions, Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
+import { migrateRecords } from "../records/writes.js";
 import { checkRecords } from "./checks.js";
-import { codeOf, findDefaults, migrateRecords, settleMarkers } from "./migrations.js";
-import { countKeys, isReadOnly, retrying, type Sweep, sweep } from "./sweep.js";
+import { codeOf, findDefaults, settleMarkers } from "./migrations.js";
+import {
+  countKeys,
+  isReadOnly,
+  listOf,
+  MAX_EXAMPLES,
+  retrying,
+  type Sweep,
+  sweep,
+} from "./sweep.js";
 
 const MAX_INDEXES = 64;
-const MAX_EXAMPLES = 10;
 /** Other builders read why a build has failed. Its examples quote records, so they must not stay. */
 const FAILURE_TTL_MS = 600_000;
 
@@ -77,7 +85,7 @@ export function registerIndexes(
       let id: string;
       while (await isUsed((id = `${index.name}.${++lastIndex}`))) dropped.push(id);
       tx.delete(layout.buildKey(id));
-      const defaults = findDefaults(context, index, samples, true);
+      const defaults = findDefaults(context, index, samples);
       const isUnknown = codec.hasSchema && samples.length === 0 && mayHaveOlderWriters;
       indexes.push({
         id,
@@ -141,7 +149,7 @@ export async function buildAll(
   }
 }
 
-/** If a sample lacks a default that the schema has gained since an index was built, all records get it. */
+/** If the schema has a default that the definition does not list for an index, all records get it. */
 async function registerDefaults(
   context: Context,
   stored: StoredDefinition,
@@ -149,11 +157,9 @@ async function registerDefaults(
   options: CallOptions,
 ): Promise<StoredDefinition> {
   const withDefaults = (index: StoredIndex): StoredIndex => {
-    const { name, state, defaults = [] } = index;
-    if (state !== "ready" || !context.declared.some((one) => one.name === name)) return index;
-    const added = findDefaults(context, index, samples, false).filter(
-      (one) => !defaults.includes(one),
-    );
+    const { name, defaults = [] } = index;
+    if (!context.declared.some((one) => one.name === name)) return index;
+    const added = findDefaults(context, index, samples).filter((one) => !defaults.includes(one));
     return added.length === 0 ? index : { ...index, defaults: [...defaults, ...added] };
   };
   if (stored.indexes.every((index) => withDefaults(index) === index)) return stored;
@@ -195,7 +201,10 @@ async function migrate(
       const ids = keys.map((key) => key.slice(layout.recordPrefix.length));
       const problems = await migrateRecords(context, tx, ids);
       // A program without migrations opens as it always has, and `verify` reports what is left.
-      return version > 0 ? problems : [];
+      if (version === 0 || problems.length === 0) return [];
+      // A record that an older program has written since keeps its marker, and stops nothing.
+      const markers = await tx.getMany(problems.map((one) => layout.markerPrefix(id) + one.id));
+      return problems.filter((_, at) => markers[at] === undefined);
     },
   };
   const problems = await runBuild(context, build, options, onProgress);
@@ -252,13 +261,6 @@ async function buildIndex(
       message: `index "${name}" of ${layout.name} was dropped while it was being built`,
     };
   throw new CollectionError(code, message, { index: name });
-}
-
-function listOf(problems: readonly Problem[]): string {
-  return problems
-    .slice(0, MAX_EXAMPLES)
-    .map(({ message }) => `\n- ${message}`)
-    .join("");
 }
 
 function withReady<T extends StoredIndex | StoredMigration>(list: readonly T[], id: string): T[] {

@@ -15,6 +15,7 @@ import { BoundedReader, LARGEST_STEP } from "../records/bounded-reads.js";
 import { type Context, nextTurn, type TextTransaction } from "../records/context.js";
 import { isKeyTooLarge } from "../records/key-limit.js";
 
+export const MAX_EXAMPLES = 10;
 const ATTEMPTS_PER_STEP = 3;
 const MAX_FAILURES = 5;
 const TRANSIENT: readonly ErrorKind[] = ["timeout", "unavailable", "compacted", "overloaded"];
@@ -90,6 +91,13 @@ export async function countKeys(context: Context, job: Sweep): Promise<number> {
     if (keys.length < LARGEST_STEP) return count;
     gt = keys.at(-1);
   }
+}
+
+export function listOf(problems: readonly Problem[]): string {
+  return problems
+    .slice(0, MAX_EXAMPLES)
+    .map(({ message }) => `\n- ${message}`)
+    .join("");
 }
 
 /** Runs `work`, which must be safe to repeat, again after a failure that may pass. */

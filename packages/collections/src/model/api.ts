@@ -44,7 +44,7 @@ export type RecordOptions = Pick<TransactionOptions, "timeoutMs" | "signal" | "i
 export type Migration = (record: any) => object; // oxlint-disable-line no-explicit-any
 
 export interface BuildProgress {
-  /** The name of the index, or `"(migrations)"`. */
+  /** The name of the index, or `"(check)"` and then `"(migrations)"`. */
   readonly index: string;
   /** Records done so far, including those of earlier, interrupted runs. */
   readonly done: number;

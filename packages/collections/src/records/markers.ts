@@ -45,11 +45,11 @@ export function markerWrites(
   const writes: Write[] = [];
   const { oldestWriter = 0 } = stored;
   let next = stored;
-  for (const [at, { id, data, oldestWriter: required = 0 }] of changes.entries()) {
+  for (const [at, { id, data, oldestWriter: seen = 0 }] of changes.entries()) {
     const isOutdated = data !== undefined && codec.version < oldestWriter;
     const old = stored.hasMarkers || isOutdated ? dataOf(replaced[at]) : undefined;
     if (isOutdated && versionOf(old) >= oldestWriter) {
-      const message = `${layout.describe(id)} has had migration ${oldestWriter}, which this program lacks and which cannot be repeated; only a program with that migration can change the record`;
+      const message = `${layout.describe(id)} has had migration ${oldestWriter}, which this program lacks and which cannot be repeated; to change the record, open the collection with its migrations`;
       throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { key: keyOf(id) });
     }
     const before = stored.hasMarkers ? reasonsFor(stored, old, []) : [];
@@ -60,6 +60,7 @@ export function markerWrites(
       writes.push([layout.markerPrefix(reason) + id, value(before), value(after)]);
     }
     if (after.length > 0 && !next.hasMarkers) next = { ...next, hasMarkers: true };
+    const required = codec.lastUnrepeatable(data, Math.max(seen, next.oldestWriter ?? 0));
     if (required > (next.oldestWriter ?? 0)) next = { ...next, oldestWriter: required };
   }
   if (next !== stored)

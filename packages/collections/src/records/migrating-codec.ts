@@ -88,6 +88,24 @@ export class MigratingCodec extends RecordCodec {
     }
   }
 
+  /**
+   * The last migration that changes its own result for a record of this program, or else `known`.
+   * This shows what the migrated records may not, such as when there were none.
+   */
+  lastUnrepeatable(data: unknown, known: number): number {
+    const isUnrepeatable = (migration: Migration, at: number): boolean => {
+      if (data === undefined || at < known) return false;
+      try {
+        const result = migration(toJsonData(withoutVersion(data as Fields)));
+        return !leavesUnchanged(migration, toJsonData(result));
+      } catch {
+        // A migration that refuses the record cannot change it unnoticed.
+        return false;
+      }
+    };
+    return Math.max(known, this.#migrations.findLastIndex(isUnrepeatable) + 1);
+  }
+
   /** The data of a stored record, unless neither it nor this program has a version. */
   #ifVersioned(text: string, data?: unknown): Fields | undefined {
     if (this.version === 0 && !text.includes(VERSION)) return undefined;

@@ -119,7 +119,7 @@ async function count(querying: Querying, query: AnyQuery | undefined): Promise<n
   };
   const read = (): Promise<Counted> => scope.snapshot(work, plan.options);
   for (let total = 0; ; ) {
-    const part = await target.whenCurrent(scope, plan.options, read);
+    const part = await target.whenCurrent(scope, plan, read);
     await checkBounds(querying, plan, part.ends);
     await report(plan, part.errors);
     total += part.count;
@@ -203,7 +203,7 @@ function pageReader(context: Context, scope: Scope, target: QueryTarget): PageRe
     return "rows" in fetched ? fetched : inTransaction(plan, wanted, fetched.options);
   };
   return async (plan, wanted) => {
-    const found = await target.whenCurrent(scope, plan.options, () => read(plan, wanted));
+    const found = await target.whenCurrent(scope, plan, () => read(plan, wanted));
     if (wanted.kind !== "unique" && wanted.after === undefined) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
       await checkBounds({ context, scope, target }, plan, ends);

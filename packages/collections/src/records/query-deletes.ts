@@ -113,7 +113,9 @@ class Deletion {
     };
     await this.order.step(async () => {
       await earlier;
-      const index = await target.whenCurrent(scope, options, async () => {
+      // `onError` may write, so it runs between steps.
+      const onError = plan.onError && ((error: Error): unknown => unread.push(error));
+      const index = await target.whenCurrent(scope, { ...plan, onError }, async () => {
         const definition = await scope.get(context.layout.definitionKey, options);
         return readyIndex(context, context.definitions.parse(definition), target);
       });

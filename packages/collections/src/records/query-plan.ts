@@ -40,7 +40,7 @@ export interface QueryTarget {
   readonly index?: DeclaredIndex;
   readonly fields: readonly Field[];
   /** Runs `read`, possibly twice, so that it sees the records that older programs have written. */
-  whenCurrent<R>(scope: Scope, options: RecordOptions, read: () => Promise<R>): Promise<R>;
+  whenCurrent<R>(scope: Scope, plan: QueryPlan, read: () => Promise<R>): Promise<R>;
 }
 
 interface Bound {

@@ -1,144 +1,182 @@
-/**
- * Changes records together with their index entries. A write that fails leaves its transaction as it
- * was, so a caller that catches the error can still commit.
- */
-import { EXPECT } from "@titan/kv-common";
-import { dataOf, type IndexLayout } from "../format/layout.js";
-import { type Context, readLeniently, type TextTransaction } from "./context.js";
-import { markerWrites, type Write } from "./markers.js";
+/** Writes records, and brings those of older programs up to date where a write or query needs that. */
+import { classifyError, READ_ONLY, type TransactionRange } from "@titan/kv-common";
+import { fillDefault, pathsAlong } from "../format/defaults.js";
+import type { StoredDefinition } from "../format/definition.js";
+import { SEPARATOR } from "../format/key-values.js";
+import { dataOf } from "../format/layout.js";
+import type { Problem } from "../model/api.js";
+import { type CollectionError, isCollectionError } from "../model/errors.js";
+import { BoundedReader, READ_BYTES } from "./bounded-reads.js";
+import { applyChanges, type Entry, type RecordChange, type Replaced } from "./changes.js";
+import { type Context, readLeniently, type TextTransaction, textOf } from "./context.js";
+import { toJsonData } from "./json-data.js";
+import { isKeyTooLarge } from "./key-limit.js";
+import { versionOf } from "./migrating-codec.js";
 import type { EncodedRecord } from "./record-codec.js";
 
-/** Without `text`, the record is deleted. */
-export type RecordChange = EncodedRecord | { readonly id: string; readonly text?: undefined };
+export type { RecordChange, Replaced };
 
-/** The stored text of each changed record. */
-export type Replaced = readonly (string | undefined)[];
+const MARKERS_PER_STEP = 100;
 
-/** The entry `key` of the record `id`. */
-export interface Entry {
-  readonly key: string;
+/** A record that an older program has written, as it is stored and as this program would store it. */
+export interface Pending {
   readonly id: string;
-  readonly index: IndexLayout;
+  readonly before: unknown;
+  /** Missing if a migration fails. */
+  readonly after?: unknown;
+}
+
+export interface Unmigrated extends Problem, Pending {}
+
+interface Settling {
+  /** Whether to store the record. */
+  readonly isWanted?: (record: Pending) => boolean;
+  /** The prefix of the markers to delete for the records that are then up to date. */
+  readonly markers?: string;
 }
 
 /**
- * @param changes with distinct IDs
+ * Before a write takes a unique value, the marked records that hold it take it. The first step of
+ * marked records is stored too, so that they do not pile up in a program that runs no queries.
  * @param isWanted decides from the stored records whether to write
  */
-export async function writeRecords(
+export function writeRecords(
   context: Context,
   tx: TextTransaction,
   changes: readonly RecordChange[],
   isWanted?: (replaced: Replaced) => boolean,
 ): Promise<Replaced> {
-  const { layout } = context;
-  const probe = context.defaultTtl.start();
-  const keys = changes.map(({ id }) => layout.recordPrefix + id);
-  tx[EXPECT]?.([layout.definitionKey], "unchanged");
-  const replaced = await readLeniently(tx, [...keys, layout.definitionKey]);
-  const { stored, indexes } = context.definitions.parse(replaced.pop());
-  if (isWanted?.(replaced) === false) return replaced;
-
-  const writes = changes.map(({ text }, at): Write => [keys[at] as string, replaced[at], text]);
-  for (const write of markerWrites(context, stored, changes, replaced)) writes.push(write);
-  const { removed: outdated, added } = changedEntries(indexes, changes, replaced);
-  const removed = await context.keyLimit.withoutImpossible(outdated);
-  const unique = [...removed, ...added].filter(({ index }) => index.stored.unique);
-  // The owners of outdated values are read in the same round trip, so a guess would gain nothing.
-  if (unique[0] !== undefined && !removed.includes(unique[0]))
-    tx[EXPECT]?.(
-      unique.map(({ key }) => key),
-      "absent",
-    );
-  const owners = unique.length > 0 ? await readOwners(context, tx, unique) : undefined;
-  for (const { key, id, index } of removed) {
-    // A record that an index build has not reached can have a value that another record owns.
-    if (index.stored.unique && owners?.get(key) !== id) continue;
-    owners?.delete(key);
-    writes.push([key, id, undefined]);
-  }
-  for (const { key, id, index } of added) {
-    const owner = owners?.get(key) ?? id;
-    if (owner !== id) throw index.duplicate(key, id, owner);
-    owners?.set(key, id);
-    writes.push([key, undefined, id]);
-  }
-  const refusal = probe && (await probe);
-  if (refusal !== undefined && changes.some(({ text }) => text !== undefined)) throw refusal;
-  writeAllOrNone(tx, writes);
-  return replaced;
+  const settle = async (stored: StoredDefinition, taken: readonly Entry[]): Promise<void> => {
+    const own = new Set(changes.map(({ id }) => id));
+    const keys = new Set(taken.map(({ key }) => key));
+    const indexes = [...new Set(taken.map(({ index }) => index))];
+    let steps = 0;
+    const isNeeded = ({ id, after }: Pending): boolean =>
+      !own.has(id) &&
+      (steps === 1 ||
+        indexes.some((index) => index.entriesOfStored(after, id).some((key) => keys.has(key))));
+    const reasons = ownReasons(context, { ...stored, indexes: indexes.map((one) => one.stored) });
+    await settleWithin(context, reasons, isNeeded, (step) => {
+      steps += 1;
+      return step(tx).catch((error: unknown) => {
+        // A record that the write does not need must not make it fail.
+        if (!isKeyTooLarge(error) && classifyError(error).kind !== "too-large") throw error;
+        steps += 1;
+        return step(tx);
+      });
+    });
+  };
+  return applyChanges(context, tx, changes, isWanted, settle);
 }
 
-/** The IDs stored at the keys of `entries`, except those of other records that lack the entry. */
-export async function readOwners(
+/** The reasons for markers that this program can settle. */
+export function ownReasons({ codec, declared }: Context, { indexes }: StoredDefinition): string[] {
+  const own = indexes.filter(
+    ({ name, defaults }) =>
+      codec.hasSchema && defaults && declared.some((one) => one.name === name),
+  );
+  return [...(codec.version > 0 ? [`${codec.version}`] : []), ...own.map(({ id }) => id)];
+}
+
+/**
+ * Visits the marked records in steps of a bounded size, within a transaction that cannot be split.
+ * @param run runs a step in that transaction
+ */
+export async function settleWithin(
+  context: Context,
+  reasons: readonly string[],
+  isWanted: (record: Pending) => boolean,
+  run: (step: (tx: TextTransaction) => Promise<Unmigrated[]>) => Promise<unknown>,
+): Promise<void> {
+  const reader = new BoundedReader();
+  for (const reason of reasons) {
+    const markers = context.layout.markerPrefix(reason);
+    const first = { prefix: markers + SEPARATOR, limit: MARKERS_PER_STEP };
+    for (let next: TransactionRange | undefined = first; ; ) {
+      const range: TransactionRange | undefined = next;
+      if (range === undefined) break;
+      await run(async (tx) => {
+        const ids: string[] = [];
+        for await (const { key } of tx.entries(range)) ids.push(textOf(key).slice(markers.length));
+        const keys = ids.map((id) => context.layout.recordPrefix + id);
+        const texts = await reader.read(keys, READ_BYTES, (part) => readLeniently(tx, part));
+        const isLast = texts.length === ids.length && ids.length < MARKERS_PER_STEP;
+        next = isLast ? undefined : { ...first, gt: `${markers}${ids[texts.length - 1]}` };
+        return migrateRecords(context, tx, ids, { isWanted, markers }, texts);
+      });
+    }
+  }
+}
+
+/**
+ * Brings records up to date, and returns those that it cannot migrate.
+ * @param texts of the first records, if the caller has read them. The others are left out.
+ */
+export async function migrateRecords(
   context: Context,
   tx: TextTransaction,
-  entries: readonly Entry[],
-): Promise<Map<string, string | undefined>> {
-  const keys = entries.map(({ key }) => key);
-  const ids = await readLeniently(tx, keys);
-  const owners = new Map(keys.map((key, at) => [key, ids[at]]));
-  const contested = entries
-    .map((entry, at) => ({ ...entry, id: ids[at] ?? entry.id }))
-    .filter(({ id }, at) => id !== entries[at]?.id);
-  if (contested.length === 0) return owners;
-  for (const { key } of await staleEntries(context, tx, contested)) owners.delete(key);
-  return owners;
-}
-
-/** Those of `entries` whose record is missing, or has other values. */
-export async function staleEntries(
-  { layout }: Context,
-  tx: TextTransaction,
-  entries: readonly Entry[],
-): Promise<Entry[]> {
-  // An entry that was overwritten can hold text that is too long for a key.
-  const keys = entries.map(({ id }) => layout.recordPrefix + id.slice(0, 4096));
-  const texts = await readLeniently(tx, keys);
-  return entries.filter(
-    ({ key, id, index }, at) => !index.entriesOfStored(dataOf(texts[at]), id).includes(key),
-  );
-}
-
-function changedEntries(
-  indexes: readonly IndexLayout[],
-  changes: readonly RecordChange[],
-  replaced: Replaced,
-): { removed: Entry[]; added: Entry[] } {
-  const removed: Entry[] = [];
-  const added: Entry[] = [];
-  if (indexes.length === 0) return { removed, added };
-  for (const [at, change] of changes.entries()) {
-    const { id } = change;
-    const old = dataOf(replaced[at]);
-    for (const index of indexes) {
-      const before = index.entriesOfStored(old, id);
-      const after = change.text === undefined ? [] : index.entriesOf(change.data, id);
-      for (const key of without(before, after)) removed.push({ key, id, index });
-      for (const key of without(after, before)) added.push({ key, id, index });
+  ids: readonly string[],
+  { isWanted, markers }: Settling = {},
+  texts?: Replaced,
+): Promise<Unmigrated[]> {
+  const { layout, codec, declared } = context;
+  const paths = pathsAlong(declared.flatMap(({ fields }) => fields));
+  const problems: Unmigrated[] = [];
+  const done = new Set<string>();
+  const report = (record: Pending, error: unknown): void => {
+    if (!isCollectionError(error)) throw error;
+    problems.push({ ...record, ...problemOf(context, record.id, error) });
+    done.delete(record.id);
+  };
+  const changes: (EncodedRecord & Pending)[] = [];
+  const keys = ids.map((id) => layout.recordPrefix + id);
+  for (const [at, text] of (texts ?? (await readLeniently(tx, keys))).entries()) {
+    const [id, before, data] = [ids[at] as string, dataOf(text), dataOf(text)];
+    done.add(id);
+    if (data === undefined || versionOf(data) > codec.version) continue;
+    let change: EncodedRecord | undefined;
+    try {
+      change = codec.migrate(data, id);
+    } catch (error) {
+      report({ id, before }, error);
+      continue;
     }
+    if (change === undefined && fillDefaults(context, data, paths))
+      change = { id, data, text: JSON.stringify(data), output: undefined };
+    if (change === undefined) continue;
+    const pending = { ...change, before, after: change.data };
+    if (isWanted?.(pending) === false) done.delete(id);
+    else changes.push(pending);
   }
-  return { removed, added };
+  if (READ_ONLY in tx) return problems;
+  if (changes.length > 0) {
+    await applyChanges(context, tx, changes).catch(async (error: unknown) => {
+      if (!isCollectionError(error)) throw error;
+      for (const change of changes)
+        await applyChanges(context, tx, [change]).catch((cause) => report(change, cause));
+    });
+  }
+  if (markers !== undefined) for (const id of done) tx.delete(markers + id);
+  return problems;
 }
 
-export function without(keys: string[], others: string[]): string[] {
-  if (keys.length === 0 || others.length === 0) return keys;
-  const excluded = new Set(others);
-  return keys.filter((key) => !excluded.has(key));
+export function problemOf({ layout }: Context, id: string, error: CollectionError): Problem {
+  const type = error.code === "COLLECTION_DUPLICATE" ? "duplicate" : "invalid-record";
+  const subject = error.key === undefined ? `${layout.describe(id)}: ` : "";
+  return { type, storedKey: layout.recordPrefix + id, message: subject + error.message };
 }
 
-/** The store can refuse a key or value as too large, after it has accepted the earlier ones. */
-function writeAllOrNone(tx: TextTransaction, writes: readonly Write[]): void {
-  const write = (key: string, text: string | undefined): void =>
-    text === undefined ? tx.delete(key) : tx.put(key, text);
-  let written = 0;
+/** Adds to `data` what the schema fills in at `paths`. Returns whether it has changed. */
+export function fillDefaults(
+  { layout, codec }: Context,
+  data: unknown,
+  paths: readonly string[],
+): boolean {
   try {
-    for (const [key, , after] of writes) {
-      write(key, after);
-      written += 1;
-    }
-  } catch (error) {
-    for (const [key, before] of writes.slice(0, written).toReversed()) write(key, before);
-    throw error;
+    const asRead = toJsonData(codec.decode(JSON.stringify(data), layout.idIn(data)));
+    return paths.filter((path) => fillDefault(data, asRead, path)).length > 0;
+  } catch {
+    // `verify` reports the records that do not fit the schema.
+    return false;
   }
 }

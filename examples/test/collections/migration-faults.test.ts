@@ -1,0 +1,127 @@
+/** Migrations that fail or cannot be repeated, and older records that do not fit them. */
+import { type Migration, openCollection } from "@titan/collections";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
+import { BACKENDS } from "../backends.js";
+
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const BARE = { key: "id" } as const;
+const addLogin: Migration = (user) => ({ ...user, login: user.email.toLowerCase() });
+const LOGINS = {
+  key: "id",
+  migrations: [addLogin],
+  indexes: { login: { fields: ["login"], unique: true } },
+} as const;
+const toCents: Migration = (item) => ({ ...item, price: item.price * 100 });
+
+async function openStore(backend = "store") {
+  const { view, close } = await BACKENDS[backend]!();
+  onTestFinished(async () => void (await close()));
+  const db = view("string");
+  const dump = async (prefix = "c#") => {
+    const rows: unknown[] = [];
+    for await (const { key, value } of db.entries({ prefix })) rows.push([key, value]);
+    return rows;
+  };
+  return { db, dump, old: await openCollection(db, "c", BARE) };
+}
+
+test.each([0, 1])("own writes show that a migration is unrepeatable: %i zeros", async (count) => {
+  const { db, old } = await openStore();
+  await old.putMany(range(count).map((id) => ({ id, price: 0 })));
+  const items = await openCollection(db, "c", { ...BARE, migrations: [toCents] });
+  await items.put({ id: 1, price: 500 });
+  await expect(old.put({ id: 1, price: 500 })).rejects.toThrow("with its migrations");
+  const repair = await openCollection(db, "c", { ...BARE, migrations: [toCents], build: false });
+  await repair.update(1, (item) => ({ ...item, fixed: true }));
+  expect(await items.get(1)).toEqual({ id: 1, price: 500, fixed: true });
+});
+
+test.each([
+  ["DECODE_FAILED", null],
+  ["DECODE_FAILED", "x".repeat(2000)],
+  ["DUPLICATE", "U0"],
+])("a migration that fails on a late record changes nothing: %s", async (code, email) => {
+  const { db, dump, old } = await openStore();
+  await old.putMany(range(520).map((id) => ({ id, email: id === 510 ? email : `u${id}` })));
+  const before = await dump();
+  const onProgress = vi.fn();
+  await expect(openCollection(db, "c", { ...LOGINS, onProgress })).rejects.toMatchObject({
+    code: `COLLECTION_${code}`,
+    message: expect.stringContaining("record 510"),
+  });
+  expect(onProgress).toHaveBeenCalledWith({ index: "(check)", done: 500, total: 520 });
+  expect(await dump()).toEqual(before);
+  const records = await dump("c#r#");
+  const later = await openCollection(db, "c", { ...LOGINS, build: false });
+  await expect(later.build()).rejects.toThrow("has not begun");
+  expect(await dump("c#r#")).toEqual(records);
+});
+
+test("an older record that cannot be migrated stops no query", async () => {
+  const { db, old } = await openStore();
+  const users = await openCollection(db, "c", LOGINS);
+  await old.putMany([{ id: -1 }, ...range(60).map((id) => ({ id, email: `U${id}` }))]);
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  expect(await users.by.login.get("u1")).toMatchObject({ id: 1 });
+  expect(await users.by.login.count()).toBe(60);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("record -1"), expect.any(String)]]);
+  const [onError, found] = [vi.fn(), [] as unknown[]];
+  for await (const user of users.by.login.iterate({ onError })) found.push(user);
+  expect(found).toHaveLength(60);
+  expect(onError.mock.calls).toMatchObject([[{ code: "COLLECTION_DECODE_FAILED", key: -1 }]]);
+  expect((await users.verify()).problems).toMatchObject([{ type: "invalid-record" }]);
+});
+
+test.each(["store", "test server"])("an older record keeps its unique value: %s", async (name) => {
+  const { db, dump, old } = await openStore(name);
+  const users = await openCollection(db, "c", LOGINS);
+  await old.putMany(range(130).map((id) => ({ id, email: `U${id}` })));
+  const user = (login: string) => ({ id: 500, email: login, login });
+  const duplicate = { code: "COLLECTION_DUPLICATE", key: 129 };
+  await expect(users.insert(user("u129"))).rejects.toMatchObject(duplicate);
+  await expect(db.transaction((tx) => users.in(tx).put(user("u129")))).rejects.toMatchObject(
+    duplicate,
+  );
+  await users.insert(user("free"));
+  expect(await dump("c#marker")).toHaveLength(30);
+  await users.put({ ...user("u129"), id: 129 });
+  expect(await users.by.login.count()).toBe(131);
+  expect(await users.verify()).toMatchObject({ problems: [] });
+});
+
+test("a transaction reads large marked records in steps, and refuses only what it would miss", async () => {
+  const { db, old } = await openStore();
+  const users = await openCollection(db, "c", LOGINS);
+  await users.put({ id: -1, email: "a", login: "a" });
+  for (const id of range(10)) await old.put({ id, email: `U${id}`, text: "x".repeat(600_000) });
+  const count = (login: string, readOnly: boolean) =>
+    db.transaction((tx) => users.in(tx).by.login.count({ prefix: [login] }), { readOnly });
+  expect(await count("a", true)).toBe(1);
+  await expect(count("u9", true)).rejects.toMatchObject({ code: "COLLECTION_INDEX_NOT_READY" });
+  expect(await count("u9", false)).toBe(1);
+});
+
+test("a new default is stored although the first records have a value, and only once", async () => {
+  const { db } = await openStore();
+  const indexes = { state: { fields: ["state"] }, city: { fields: ["at.city"] } } as const;
+  const old = await openCollection(db, "c", { ...BARE, indexes });
+  await old.putMany(range(10).map((id) => ({ id, state: "done" })));
+  await old.putMany([
+    { id: 10, at: { city: "Bern" } },
+    { id: 11, at: {} },
+  ]);
+  const schema = z.object({
+    id: z.number(),
+    state: z.string().default("open"),
+    at: z.object({ city: z.string().default("none") }).optional(),
+  });
+  const tasks = await openCollection(db, "c", { ...BARE, indexes, schema });
+  await old.put({ id: 12 });
+  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(3);
+  expect(await tasks.by.city.count({ prefix: ["none"] })).toBe(1);
+  const onProgress = vi.fn();
+  await openCollection(db, "c", { ...BARE, indexes, schema, onProgress });
+  expect(onProgress).not.toHaveBeenCalled();
+});
