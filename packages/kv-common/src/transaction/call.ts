@@ -355,7 +355,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     if (this.#recordWait !== undefined)
       reason = `it waited for earlier writes of its record${busy}`;
     else if (this.#turnWait !== undefined) reason = `it waited for others on the same keys${busy}`;
-    else if (conflicts !== undefined) reason = this.#describeConflicts(conflicts);
+    else if (conflicts !== undefined) reason = this.#describeConflicts(conflicts, busy);
     else if (this.#isCommitting) reason = `its commit could not start in time${busy}`;
     else if (this.#write?.turn?.hasFollowers === true)
       reason += ". Later writes of its record wait for it, so it must not wait for them";
@@ -364,12 +364,12 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     return this.error("TIMEOUT", message, { key: conflicts?.[0] });
   }
 
-  #describeConflicts(keys: readonly Uint8Array[]): string {
+  #describeConflicts(keys: readonly Uint8Array[], busy: string): string {
     const shown = keys
       .slice(0, KEYS_IN_MESSAGE)
       .map((key) => JSON.stringify(Buffer.from(key.subarray(0, 64)).toString()));
     return (
-      `${counted(this.attempt, "attempt")}, with conflicts on ${shown.join(", ") || "keys that it read"}. ` +
+      `${counted(this.attempt, "attempt")}, with conflicts on ${shown.join(", ") || "keys that it read"}${busy}. ` +
       "Reduce contention, and check that the callback writes only through tx: " +
       "other writes are repeated by each attempt, and stay"
     );
