@@ -203,7 +203,8 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
         return { entries, hasMore: this.#scanStored(page, add) };
       }
       for (const [keyText, version] of this.#versions(page)) {
-        if (!add(this.#toRead(version.key, keyText, version))) return { entries, hasMore: true };
+        const row = this.#toRead(version.key, keyText, version, page.limit <= FIRST_PAGE_ROWS);
+        if (!add(row)) return { entries, hasMore: true };
       }
       return { entries, hasMore: false };
     });
