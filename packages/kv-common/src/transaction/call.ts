@@ -364,7 +364,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     return this.error("TIMEOUT", message, { key: conflicts?.[0] });
   }
 
-  #describeConflicts(keys: readonly Uint8Array[], busy: string): string {
+  #describeConflicts(keys: readonly Uint8Array[], busy = ""): string {
     const shown = keys
       .slice(0, KEYS_IN_MESSAGE)
       .map((key) => JSON.stringify(Buffer.from(key.subarray(0, 64)).toString()));
