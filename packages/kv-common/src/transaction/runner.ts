@@ -6,6 +6,7 @@ import {
   enclosingAttempts,
   endOfCallback,
   isAbortSignal,
+  isError,
   isInsideCallback,
   type OptionNames,
 } from "@titan/platform";
@@ -110,7 +111,7 @@ export class TransactionRunner {
     try {
       return run(this.#laneFor(kind, callback, options));
     } catch (error) {
-      return Promise.reject(error);
+      return Promise.reject(isError(error) ? error : new Error(String(error)));
     }
   }
 

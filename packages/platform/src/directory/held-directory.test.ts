@@ -17,7 +17,8 @@ vi.mock("node:fs", async (original) => {
   return { ...actual, fstatSync };
 });
 
-const RECORD_BYTES = 32;
+/** So small that one read spans all writes between two checks. */
+const RECORD_BYTES = 24;
 const SYNC_MS = 0.0625;
 const GAP_MS = 1 / 128;
 let folder = "";
