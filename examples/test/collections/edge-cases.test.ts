@@ -76,14 +76,12 @@ test("the cursor of a replaced index is refused", async () => {
   await expect(things.by.a.list({ cursor })).rejects.toMatchObject(code("WRONG_CURSOR"));
 });
 
-test("a default that is not stored fails the build, and verify reports it", async () => {
+test("a build stores a default, and verify reports one that is not stored", async () => {
   const db = await openStore();
   const schema = z.object({ id: z.number(), a: z.string().default("new") });
   const old = await openCollection(db, "things", BARE);
   await old.put({ id: 1 });
   const things = await openCollection(db, "things", { ...BY_A, schema, build: false });
-  await expect(things.build()).rejects.toMatchObject(code("NOT_INDEXABLE", "record 1"));
-  await things.update(1, (thing) => thing);
   await things.build();
   expect(await things.by.a.count({ prefix: ["new"] })).toBe(1);
   await db.put("things#r#n:a2", '{"id":2}');

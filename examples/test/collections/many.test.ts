@@ -186,6 +186,57 @@ test("text that is not ISO is no bound for dates", async () => {
     expect(await dated.by.at.count({ lt: lt as never })).toBe(1);
 });
 
+test.each([undefined, z.string(), z.iso.datetime()])(
+  "a date in another form never matches by accident: %#",
+  async (at) => {
+    const schema = (at && z.object({ id: z.number(), at })) as never;
+    const dated = await openCollection(await openStore(), "items", {
+      key: "id",
+      indexes,
+      ...(at && { schema }),
+    });
+    await dated.putMany(range(5).map((id) => ({ id, at: `2030-01-05T1${id}:00:00.000Z` })));
+    const wrong = [
+      new Date(0).toUTCString(),
+      "2030-01-05T18:00:00+09:00",
+      "2030-01-05T10:00:00Z"
+    ];
+    for (const lt of wrong) await expect(dated.by.at.count({ lt })).rejects.toThrow("holds dates");
+    for (const lt of [...wrong, "31.12.2020", "2030-1", "2031-01-01T00:00:00Z"])
+      await expect(dated.by.at.deleteMany({ lt })).rejects.toThrow("holds dates");
+    expect(await dated.by.at.count({ lte: "2030-01-05T11:00:00Z" })).toBe(2);
+    expect(await dated.by.at.deleteMany({ lt: "2030-01-05T11" })).toBe(1);
+    expect(await dated.by.at.deleteMany({ lte: "2030-01-05T11:00:00.000Z" })).toBe(1);
+    expect(await dated.by.at.deleteMany({ lt: "2030-02" })).toBe(3);
+    await dated.put({ id: 1, at: "2030-01-05T10:00:00Z" });
+    await expect(dated.by.at.deleteMany({ gt: new Date("2030-01-05T10:00Z") })).rejects.toThrow(
+      "holds dates",
+    );
+    expect(await dated.by.at.deleteMany({ lte: "2030-01-05T10:00:00Z" })).toBe(1);
+  },
+);
+
+test("a value that the field may hold keeps its result", async () => {
+  const db = await openStore();
+  const at = z.union([z.number().transform(Math.round), z.string()]);
+  const schema = z.object({ id: z.number(), at });
+  const mixed = await openCollection(db, "items", { schema, key: "id", indexes });
+  await mixed.put({ id: 1, at: 7 });
+  expect(await mixed.by.at.count({ lt: "" })).toBe(1);
+  expect(await mixed.by.at.count({ prefix: [6.5] })).toBe(0);
+  expect(await (await open(db)).by.at.count({ prefix: ["007" as never] })).toBe(0);
+  await expect(mixed.by.at.deleteMany({ lt: new Date(0).toJSON() })).rejects.toThrow("numbers");
+});
+
+test("a record is found by the key that a later schema shows", async () => {
+  const db = await openStore();
+  await (await openCollection(db, "items", { key: "id" })).put({ id: "7" });
+  const schema = z.object({ id: z.coerce.number() });
+  const typed = await openCollection(db, "items", { schema, key: "id" });
+  expect([await typed.get(7), await typed.get(8)]).toEqual([{ id: 7 }, undefined]);
+  await expect(typed.delete(7)).rejects.toMatchObject({ ...code("KEY_CHANGED"), key: "7" });
+});
+
 test("a prefix in another form is refused only if it misses records", async () => {
   const db = await openStore();
   const schema = z.object({

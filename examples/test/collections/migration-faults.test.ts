@@ -52,10 +52,8 @@ test.each([
   });
   expect(onProgress).toHaveBeenCalledWith({ index: "(check)", done: 500, total: 520 });
   expect(await dump()).toEqual(before);
-  const records = await dump("c#r#");
-  const later = await openCollection(db, "c", { ...LOGINS, build: false });
-  await expect(later.build()).rejects.toThrow("has not begun");
-  expect(await dump("c#r#")).toEqual(records);
+  await expect(openCollection(db, "c", { ...LOGINS, build: false })).rejects.toThrow("not begun");
+  expect(await dump()).toEqual(before);
 });
 
 test("an older record that cannot be migrated stops no query", async () => {
@@ -125,3 +123,60 @@ test("a new default is stored although the first records have a value, and only 
   await openCollection(db, "c", { ...BARE, indexes, schema, onProgress });
   expect(onProgress).not.toHaveBeenCalled();
 });
+
+test("a migration that moves unique values is refused whole, and runs once the index is dropped", async () => {
+  const { db, dump, old } = await openStore();
+  const options = { ...BARE, indexes: { no: { fields: ["no"], unique: true } } } as const;
+  await (await openCollection(db, "c", options)).putMany(range(502).map((id) => ({ id, no: id })));
+  const before = await dump();
+  const migrations: Migration[] = [(one) => ({ ...one, no: one.no < 499 ? -one.no : one.no + 1 })];
+  const open = () => openCollection(db, "c", { ...options, migrations });
+  await expect(open()).rejects.toThrow("drop their index first");
+  expect(await dump()).toEqual(before);
+  await old.dropIndex("no");
+  expect(await (await open()).by.no.get(502)).toEqual({ id: 501, no: 502 });
+});
+
+test("update without a schema corrects a record on which a migration fails", async () => {
+  const { db, old } = await openStore();
+  const users = await openCollection(db, "c", LOGINS);
+  await old.put({ id: 1 });
+  const repair = await openCollection(db, "c", { ...BARE, migrations: [addLogin], build: false });
+  await expect(repair.update(1, (user) => ({ ...user, n: 1 }))).rejects.toThrow("migration 1");
+  await expect(repair.update(1, () => undefined)).rejects.toThrow("migration 1");
+  await repair.update(1, (user) => ({ ...user, email: "A" }));
+  expect(await users.by.login.get("a")).toEqual({ id: 1, email: "A", login: "a" });
+  expect(await users.verify()).toMatchObject({ problems: [] });
+});
+
+test("a new index stores a nested default, but a transform needs a migration", async () => {
+  const { db, old } = await openStore();
+  await old.putMany([{ id: 1 }, { id: 2, at: { city: "Bern" } }, { id: 3, at: {} }]);
+  const open = (city: z.ZodType<string>) =>
+    openCollection(db, "c", {
+      ...BARE,
+      schema: z.object({
+        id: z.number(),
+        at: z.object({ city: city.default("none") }).prefault({}),
+      }),
+      indexes: { city: { fields: ["at.city"] } },
+    });
+  await expect(open(z.string().toLowerCase())).rejects.toThrow("to migrations");
+  await old.put({ id: 4 });
+  expect(await (await open(z.string())).by.city.count({ prefix: ["none"] })).toBe(3);
+});
+
+test.each([0, 1])(
+  "an index finds a generated default that get has shown: %i migrations",
+  async (count) => {
+    const { db, old } = await openStore();
+    const schema = z.object({ id: z.number(), uid: z.string().default(() => crypto.randomUUID()) });
+    const migrations = range(count).map((): Migration => (one) => one);
+    const indexes = { uid: { fields: ["uid"], unique: true } } as const;
+    const users = await openCollection(db, "c", { ...BARE, schema, migrations, indexes });
+    await old.putMany([{ id: 1 }, { id: 2 }, { id: 3 }]);
+    const inTransaction = await db.transaction((tx) => users.in(tx).get(3));
+    for (const user of [await users.get(1), ...(await users.getMany([2])), inTransaction])
+      expect(await users.by.uid.get(user!.uid)).toEqual(user);
+  },
+);

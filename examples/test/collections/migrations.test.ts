@@ -254,8 +254,7 @@ test("a field with a default and an index ships in one deploy", async () => {
   const { db, old } = await openStore();
   await old.put({ id: 1, title: "before" });
   const options = { ...BY_ARCHIVED, schema: Archivable };
-  await expect(openCollection(db, "notes", options)).rejects.toThrow("to migrations");
-  const notes = await openCollection(db, "notes", { ...options, migrations: [(note) => note] });
+  const notes = await openCollection(db, "notes", options);
   await old.put({ id: 2, title: "after" });
   expect(await ids(notes.by.archived.list({ prefix: [false] }))).toEqual([1, 2]);
 });

@@ -185,6 +185,18 @@ describe.each([
   });
 });
 
+test("update does not pass unknown fields to an item that looks the same", async () => {
+  const schema = recordOf(z.array(z.object({ sku: z.string() })));
+  const dropFirst = (colors: string[]) =>
+    inCollection(
+      schema,
+      { id: 1, n: 1, a: colors.map((color) => ({ sku: "a", color })) },
+      (old) => ({ ...old, a: old.a.slice(1) }),
+    );
+  await expect(dropFirst(["red", "blue"])).rejects.toThrow("update() would drop");
+  expect((await dropFirst(["red", "red"])).a).toEqual([{ sku: "a", color: "red" }]);
+});
+
 test("update stores the default of an indexed field", async () => {
   const db = await openStore();
   const schema = z.object({ id: z.number(), n: z.number(), state: z.string().default("open") });

@@ -135,7 +135,7 @@ export async function openCollection(
     const message = `the collection ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${messageOf(cause)}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   };
-  if (build) await checkMigrations(context, { ...call, onProgress }).catch(unsupported);
+  await checkMigrations(context, { ...call, onProgress }).catch(unsupported);
   const samples = await readSamples(context, call).catch(unsupported);
   const stored = await registerIndexes(context, samples, call).catch(unsupported);
   if (build) await buildDeclared(context, stored, samples, { ...call, onProgress });

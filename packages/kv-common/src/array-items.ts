@@ -25,6 +25,10 @@ export function matchItems(
   const unmatched = new Set(before.keys());
   for (const [content, places] of indexesBy(after, (item) => [JSON.stringify(item)])) {
     const equal = new Set(byContent.get(content));
+    // Objects that only look equal cannot be told apart once one of them has gone.
+    const isThinned = equal.size > places.length && content.startsWith("{");
+    if (isThinned && new Set([...equal].map((at) => JSON.stringify(storedAt?.(at)))).size > 1)
+      continue;
     // If only some of several equal items remain, they are those that are still in their places.
     const stayed = new Set(
       equal.size === places.length ? [] : places.filter((at) => equal.delete(at)),

@@ -23,19 +23,16 @@ import { compareKeys, SEPARATOR } from "../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js";
 import type { BuildOptions, Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
+import {
+  type Context,
+  isReadOnly,
+  readDefinition,
+  type TextTransaction,
+} from "../records/context.js";
 import { migrateRecords } from "../records/writes.js";
 import { checkRecords } from "./checks.js";
 import { codeOf, findDefaults, settleMarkers } from "./migrations.js";
-import {
-  countKeys,
-  isReadOnly,
-  listOf,
-  MAX_EXAMPLES,
-  retrying,
-  type Sweep,
-  sweep,
-} from "./sweep.js";
+import { countKeys, listOf, MAX_EXAMPLES, retrying, type Sweep, sweep } from "./sweep.js";
 
 const MAX_INDEXES = 64;
 /** Other builders read why a build has failed. Its examples quote records, so they must not stay. */
@@ -230,12 +227,18 @@ async function buildIndex(
     id,
     name,
     isBuilding: (definition) => buildingIndex(definition, id) !== undefined,
-    step: (tx, keys, definition) =>
-      checkRecords(
-        { context, tx, mode: "build" },
-        [buildingIndex(definition, id) as IndexLayout],
-        keys,
-      ),
+    async step(tx, keys, definition) {
+      const index = buildingIndex(definition, id) as IndexLayout;
+      const check = () => checkRecords({ context, tx, mode: "build" }, [index], keys);
+      const problems = await check();
+      if (problems.length === 0 || !index.stored.defaults?.length) return problems;
+      // The records may only lack a default.
+      const ids = keys.map((key) => key.slice(layout.recordPrefix.length));
+      const duplicates = (await migrateRecords(context, tx, ids)).filter(
+        ({ type }) => type === "duplicate",
+      );
+      return duplicates.length > 0 ? duplicates : check();
+    },
   };
   const problems = await runBuild(context, build, options, onProgress);
   const failure: Failure | undefined = problems[0] && {

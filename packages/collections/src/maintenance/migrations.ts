@@ -10,7 +10,7 @@ import { SEPARATOR } from "../format/key-values.js";
 import { dataOf, keyOf } from "../format/layout.js";
 import type { Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { type Context, type TextTransaction, textOf } from "../records/context.js";
+import { type Context, isReadOnly, type TextTransaction, textOf } from "../records/context.js";
 import { versionOf } from "../records/migrating-codec.js";
 import { isInRange, type QueryPlan } from "../records/query-plan.js";
 import type { Scope } from "../records/scopes.js";
@@ -22,7 +22,7 @@ import {
   settleWithin,
   type Unmigrated,
 } from "../records/writes.js";
-import { isReadOnly, retrying, sweep } from "./sweep.js";
+import { retrying, sweep } from "./sweep.js";
 
 const SAMPLES = 8;
 

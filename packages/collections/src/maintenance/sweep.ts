@@ -111,12 +111,6 @@ export async function retrying<R>(work: () => Promise<R>): Promise<R> {
   }
 }
 
-/** Whether a write has failed because the program may only read, or reads a standby. */
-export function isReadOnly(error: unknown): boolean {
-  const { metadata } = Object(error) as { metadata?: { standby?: string } };
-  return classifyError(error).kind === "denied" || metadata?.standby === "write";
-}
-
 function isTransient(error: unknown): boolean {
   return TRANSIENT.includes(classifyError(error).kind);
 }

@@ -30,11 +30,17 @@ export function coercedKeys(
 ): { getCoerced: OnMiss<unknown>; refuseCoerced: OnMiss<void> } {
   const { layout, codec } = context;
   const find: OnMiss<{ id: string; text: string } | undefined> = async (key, options) => {
-    const [other] = (await coerced(context, [layout.keyPath], [key], options)) ?? [];
-    if (typeof other !== "string" && typeof other !== "number") return undefined;
-    const id = layout.idOf(other);
-    const text = await scope.get(layout.recordPrefix + id, options);
-    return text === undefined ? undefined : { id, text };
+    const [output = key] = (await coerced(context, [layout.keyPath], [key], options)) ?? [];
+    // A record from before the schema may be stored under a key of the other type.
+    const older = typeof output === "number" ? String(output) : Number(output);
+    const [shown] = (await coerced(context, [layout.keyPath], [older], options)) ?? [];
+    for (const other of shown === output ? [output, older] : [output]) {
+      if (other === key || (typeof other !== "string" && !Number.isFinite(other))) continue;
+      const id = layout.idOf(other);
+      const text = await scope.get(layout.recordPrefix + id, options);
+      if (text !== undefined) return { id, text };
+    }
+    return undefined;
   };
   return {
     async getCoerced(key, options) {

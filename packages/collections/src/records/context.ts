@@ -70,3 +70,9 @@ export function nextTurn(): Promise<void> {
     port2.postMessage(undefined);
   });
 }
+
+/** Whether a write has failed because the program may only read, or reads a standby. */
+export function isReadOnly(error: unknown): boolean {
+  const { metadata } = Object(error) as { metadata?: { standby?: string } };
+  return classifyError(error).kind === "denied" || metadata?.standby === "write";
+}

@@ -43,7 +43,12 @@ export class MigratingCodec extends RecordCodec {
       return withVersion(super.encode(record, update), this.version);
     // `update` keeps the fields that a schema strips, and so it keeps a newer version.
     const version = Math.max(this.version, this.hasSchema ? versionOf(stored) : 0);
-    const migrated = this.migrate(stored, this.#layout.idIn(stored));
+    const id = this.#layout.idIn(stored);
+    if (this.unmigratable(update.text, id)) {
+      const { data } = withVersion(super.encode(record), versionOf(stored));
+      return this.migrate(data as Fields, id) ?? super.encode(data);
+    }
+    const migrated = this.migrate(stored, id);
     const text = JSON.stringify(withoutVersion((migrated?.data as Fields | undefined) ?? stored));
     const encoded = withVersion(super.encode(record, { ...update, text }), version);
     return { ...encoded, oldestWriter: migrated?.oldestWriter };
@@ -59,6 +64,16 @@ export class MigratingCodec extends RecordCodec {
     } catch {
       // A schema may refuse unknown fields.
       return super.decode(text, id, withoutVersion(stored));
+    }
+  }
+
+  /** The stored record if a migration fails on it. Without a schema, `update` can correct it. */
+  unmigratable(text: string, id: string): Fields | undefined {
+    const stored = this.hasSchema ? undefined : this.#ifVersioned(text);
+    try {
+      return void (stored && this.migrate(stored, id));
+    } catch {
+      return withoutVersion(stored as Fields);
     }
   }
 

@@ -4,7 +4,7 @@
  * query usually shows the type already.
  */
 import type { Field } from "../format/field-paths.js";
-import { encodePart, kindOf, SEPARATOR } from "../format/key-values.js";
+import { AFTER_PARTS, decodeParts, encodePart, kindOf, SEPARATOR } from "../format/key-values.js";
 import { CollectionError, show } from "../model/errors.js";
 import { coerced, probe } from "./coerced-keys.js";
 import type { Context } from "./context.js";
@@ -19,9 +19,9 @@ const TYPES = new Map([
 ]);
 /** So many entries with other values in the first fields are searched for the type. */
 const SAMPLE = 1000;
-const STORED_DATE = /^#s:\d{4}-\d\d-\d\dt[\d:.]{12}z(#|$)/i;
-/** An ISO date or its beginning, possibly followed by a character that sorts after all of it. */
-const ISO_BOUND = /^(\d{0,4}|\d{4}-(\d\d-)?\d{0,2}|\d{4}-\d\d-\d\dT[\d:.+Z-]*)[z~-\uffff]*$/;
+const STORED_DATE = /^#s:\d{4}-\d\d-\d\d(t[\d:.]+(z|[+-][\d:]+)?)?(#|$)/i;
+/** What `toISOString` gives or its beginning, possibly followed by a character that sorts after all of it. */
+const ISO_BOUND = /^(\d{0,4}|\d{4}-([01]?|\d\d|\d\d-[0-3]?)|\d{4}-\d\d-\d\d(T[\d:.]*|T[\d:.]{12}Z)?)[z~-\uffff]*$/;
 
 export interface Querying {
   readonly context: Context;
@@ -36,10 +36,7 @@ function typesOf(field: Field): Set<string> {
   return known.get(field) ?? (known.set(field, new Set()).get(field) as Set<string>);
 }
 
-/**
- * @param positions some of those that the query has matched
- * @param isDeletion whether stored dates count as dates even if no schema says so
- */
+/** @param positions some of those that the query has matched */
 export async function checkBounds(
   querying: Querying,
   plan: QueryPlan,
@@ -52,7 +49,7 @@ export async function checkBounds(
   if (positions[0] === undefined && base !== "") await checkPrefix(querying, plan);
   const field = querying.target.fields[values.length];
   if (field === undefined || bounds.length === 0) return;
-  const held = typesOf(field);
+  const [held, { hasSchema }] = [typesOf(field), querying.context.codec];
   const parts = positions.flatMap((one) => one?.slice(base.length) ?? []);
   const matched = parts.map((one) => typeAt(one, "")).filter((one) => TYPES.has(one));
   const outputOf = (value: unknown) => outputAt(querying, plan, values.length, value);
@@ -60,18 +57,21 @@ export async function checkBounds(
     // `startsWith` matches only strings.
     if (!TYPES.has(type) || name === "startsWith") continue;
     const refuse = (types: string | undefined): never => {
-      const reason = "so it would match all records or none; convert the bound";
-      throw refusal(
-        querying,
-        `${name} is ${kindOf(value)}, but ${field.subject} holds ${types}, ${reason}`,
-      );
+      const effect = types === "dates" ? " in another form" : ", so it would match all records or none";
+      const message = `${name} is ${kindOf(value)}, but ${field.subject} holds ${types}${effect}; convert the bound`;
+      throw refusal(querying, message);
     };
-    const isText = typeof value === "string" && !ISO_BOUND.test(value);
-    if (isText && parts.every((one) => STORED_DATE.test(one))) {
-      const areDates = querying.context.codec.hasSchema
-        ? (await outputOf(new Date().toJSON())) instanceof Date
-        : isDeletion && parts.length > 0;
-      if (areDates && typeof (await outputOf(value)) !== "string") refuse("dates");
+    const text = String(jsonOf(value));
+    // A deletion also doubts a whole timestamp, and a month or day with one digit.
+    if (type === "#s:" && (!ISO_BOUND.test(text) || (isDeletion && /Z$|-\d$/.test(text)))) {
+      if (/\d{4}/.test(text) && !Number.isNaN(Date.parse(text))) {
+        if (await misplacesDate(querying, plan, name, text, isDeletion)) refuse("dates");
+      } else if (parts.every((one) => !one.startsWith(type) || STORED_DATE.test(one))) {
+        const hasDates = matched.includes(type);
+        const areDates = hasDates || (await outputOf(new Date().toJSON())) instanceof Date;
+        const isUnfit = areDates && hasSchema && typeof (await outputOf(value)) !== "string";
+        if (isUnfit || (hasDates && isDeletion)) refuse("dates");
+      }
     }
     if (matched.length === 0 && held.has(type)) continue;
     const found = matched.includes(type)
@@ -79,12 +79,42 @@ export async function checkBounds(
       : await findType(querying, plan, type, values.length);
     if (found === type) held.add(type);
     if (found === type || !TYPES.has(found)) continue;
-    // An empty result is right if the field may hold the bound, but does not yet.
-    const mayHold = querying.context.codec.hasSchema
-      ? typeOf(await outputOf(value)) === type
-      : typeof value === "string" && !/^\d/.test(value) && converted(value, found) === undefined;
-    if (matched.length > 0 || !mayHold) refuse(TYPES.get(found));
+    const isConvertible = converted(value, found) !== undefined;
+    // The result is right if the field may hold the bound, but does not yet.
+    const mayHold = hasSchema
+      ? typeOf(await outputOf(value)) === type && !(isDeletion && isConvertible && parts.length > 0)
+      : matched.length === 0 && type === "#s:" && !/^\d/.test(text) && !isConvertible;
+    if (!mayHold) refuse(TYPES.get(found));
   }
+}
+
+/**
+ * Whether a stored date next to a bound is on one side of it as text, and on the other in time.
+ * A deletion refuses another form even if it is not, since records are written while it runs.
+ */
+async function misplacesDate(
+  querying: Querying,
+  plan: QueryPlan,
+  name: string,
+  text: string,
+  isDeletion: boolean,
+): Promise<boolean> {
+  const [{ base, values, options }, start] = [plan, startOf(querying)];
+  const end = name === "gt" || name === "lte" ? AFTER_PARTS : "";
+  // Dates begin with a digit, and ":" follows the digits.
+  const nearest = text < ":" ? text : ":";
+  const cut = base + querying.target.fields[values.length]?.partOf(nearest) + end;
+  for (const reverse of [true, false]) {
+    const side = { [reverse ? "lt" : "gte"]: start + cut };
+    const range = { prefix: `${start}${base}#s:`, ...side, reverse, limit: 1 };
+    const [found] = await querying.scope.scan(range, options, true);
+    const part = found?.key.slice(start.length + base.length) ?? "";
+    if (!STORED_DATE.test(part)) continue;
+    const stored = String(decodeParts(part)[0]).toUpperCase();
+    if (Date.parse(stored) < Date.parse(text) + end.length !== reverse) return true;
+    if (isDeletion && !ISO_BOUND.test(text) && stored.length !== text.length) return true;
+  }
+  return false;
 }
 
 /** Refuses a prefix without matches only if its stored form has some, so a right result stays. */
@@ -96,11 +126,13 @@ async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
   let other = "";
   for (const [at, value] of meant.entries()) {
     const [field, type] = [target.fields[at] as Field, typeOf(value)];
+    // Another number, such as a rounded one, is another value and not another form.
+    if (type === "#n:" && typeof values[at] === "number") meant[at] = values[at];
     const isKnown = type === "" || typesOf(field).has(type);
     if (!isKnown && typeOf(await outputAt(querying, plan, at, value)) !== type) {
       const found = await findType(querying, { ...plan, base: other }, type, at);
       if (found === type) typesOf(field).add(type);
-      else meant[at] = converted(value, found) ?? value;
+      else meant[at] = converted(value, found, true) ?? value;
     }
     other += field.partOf(meant[at]);
   }
@@ -113,12 +145,13 @@ async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
   throw refusal(querying, message);
 }
 
-/** The same value in another type, if it has such a form. */
-function converted(value: unknown, type: string): unknown {
+/** The same value in another type, if it has such a form. An exact form of 7 is "7", but not "007". */
+function converted(value: unknown, type: string, isExact = false): unknown {
   const text = String(jsonOf(value));
   if (type === "#s:") return text;
   if (type === "#b:") return text === "true" || (text === "false" ? false : undefined);
-  const number = STORED_DATE.test(`#s:${text}`) ? Date.parse(text) : Number(text.trim() || "NaN");
+  const plain = isExact && String(Number(text)) !== text ? "" : text.trim();
+  const number = STORED_DATE.test(`#s:${text}`) ? Date.parse(text) : Number(plain || "NaN");
   return type === "#n:" && Number.isFinite(number) ? number : undefined;
 }
 
@@ -152,11 +185,7 @@ function startOf({ context, target }: Querying): string {
 }
 
 function refusal({ target: { index } }: Querying, message: string): CollectionError {
-  return new CollectionError(
-    "COLLECTION_NOT_INDEXABLE",
-    message,
-    index ? { index: index.name } : {},
-  );
+  return new CollectionError("COLLECTION_NOT_INDEXABLE", message, index && { index: index.name });
 }
 
 /** `type` if the field holds it, or else another type that follows the query's prefix, or "". */

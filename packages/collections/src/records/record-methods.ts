@@ -1,15 +1,15 @@
 /** The methods that read and write records by primary key. */
 import { type Change, EXPECT } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
-import type { Index, Records } from "../model/api.js";
+import type { Index, RecordOptions, Records } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
 import { writeMany } from "./bulk-writes.js";
 import { coercedKeys, keepAsSample } from "./coerced-keys.js";
-import type { Context, TextTransaction } from "./context.js";
+import { type Context, isReadOnly, type TextTransaction } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
 import { alreadyExists, type RecordWriter, type Spare } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
-import { writeRecords } from "./writes.js";
+import { migrateRecords, writeRecords } from "./writes.js";
 
 /** The `REMOVE` of the store and the SDK. */
 const REMOVE = Symbol.for("titan.remove");
@@ -23,12 +23,31 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
   const encode = (record: unknown): EncodedRecord => keepAsSample(context, codec.encode(record));
   const { getCoerced, refuseCoerced } = coercedKeys(context, scope);
   const bulk = { scope, writer, encode };
+  const names = context.declared.flatMap(({ fields }) =>
+    fields.flatMap((path) => path.match(/[^.[\]]+/g) ?? []),
+  );
+  /** An indexed default that differs with each read is stored first, so that its index finds it. */
+  const read = (text: string, id: string, options: RecordOptions | undefined): unknown => {
+    const record = codec.decode(text, id);
+    if (!codec.hasSchema || names.every((name) => text.includes(`"${name}":`))) return record;
+    if (JSON.stringify(record) === JSON.stringify(codec.decode(text, id))) return record;
+    const store = async (tx: TextTransaction): Promise<unknown> => {
+      await migrateRecords(context, tx, [id]);
+      return codec.decode((await tx.get(layout.recordPrefix + id)) ?? text, id);
+    };
+    return scope
+      .transaction(
+        (tx) => scope.exclusively(tx, store),
+        scope.isShared ? options : { ...options, independent: true },
+      )
+      .catch((error: unknown) => (isReadOnly(error) ? record : Promise.reject(error)));
+  };
   return {
     async get(key, options) {
       checkCall(options, "get()");
       const id = layout.idOf(key);
       const text = await scope.get(layout.recordPrefix + id, options);
-      return text === undefined ? getCoerced(key, options) : codec.decode(text, id);
+      return text === undefined ? getCoerced(key, options) : read(text, id, options);
     },
 
     async getMany(keys, options) {
@@ -38,10 +57,10 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       const storedKeys = ids.map((id) => layout.recordPrefix + id);
       const texts = await scope.getMany(storedKeys, options);
       const records = ids.map((id, at) =>
-        texts[at] === undefined ? undefined : codec.decode(texts[at], id),
+        texts[at] === undefined ? undefined : read(texts[at], id, options),
       );
-      if (!codec.hasSchema || !texts.includes(undefined)) return records;
-      return Promise.all(ids.map(async (id, at) => records[at] ?? getCoerced(keyOf(id), options)));
+      if (!codec.hasSchema) return records;
+      return Promise.all(ids.map((id, at) => records[at] ?? getCoerced(keyOf(id), options)));
     },
 
     async insert(record, options) {
@@ -109,11 +128,12 @@ async function updateRecord(
   tx[EXPECT]?.([layout.definitionKey], "unchanged");
   for (let attempt = 0; attempt < UPDATE_ATTEMPTS; attempt++) {
     const [text] = await scope.exclusively(tx, (own) => own.getMany(keys));
-    const old = text === undefined ? undefined : codec.decode(text, id);
+    const unfit = text === undefined ? undefined : codec.unmigratable(text, id);
+    const old = unfit ?? (text === undefined ? undefined : codec.decode(text, id));
     const before = JSON.stringify(old);
     const next = await change(old);
     if (next === undefined) {
-      if (JSON.stringify(old) === before) return old;
+      if (JSON.stringify(old) === before) return unfit ? codec.decode(text as string, id) : old;
       throw new TypeError("the update() callback changed its argument but did not return it");
     }
     const indexed = context.declared.flatMap(({ fields }) => fields);
