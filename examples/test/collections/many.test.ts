@@ -196,11 +196,7 @@ test.each([undefined, z.string(), z.iso.datetime()])(
       ...(at && { schema }),
     });
     await dated.putMany(range(5).map((id) => ({ id, at: `2030-01-05T1${id}:00:00.000Z` })));
-    const wrong = [
-      new Date(0).toUTCString(),
-      "2030-01-05T18:00:00+09:00",
-      "2030-01-05T10:00:00Z"
-    ];
+    const wrong = [new Date(0).toUTCString(), "2030-01-05T18:00:00+09:00", "2030-01-05T10:00:00Z"];
     for (const lt of wrong) await expect(dated.by.at.count({ lt })).rejects.toThrow("holds dates");
     for (const lt of [...wrong, "31.12.2020", "2030-1", "2031-01-01T00:00:00Z"])
       await expect(dated.by.at.deleteMany({ lt })).rejects.toThrow("holds dates");
@@ -226,6 +222,14 @@ test("a value that the field may hold keeps its result", async () => {
   expect(await mixed.by.at.count({ prefix: [6.5] })).toBe(0);
   expect(await (await open(db)).by.at.count({ prefix: ["007" as never] })).toBe(0);
   await expect(mixed.by.at.deleteMany({ lt: new Date(0).toJSON() })).rejects.toThrow("numbers");
+});
+
+test("gte: null is no condition for a deletion", async () => {
+  const indexes = { at: { fields: ["at"], includeMissing: true } } as const;
+  const things = await openCollection(await openStore(), "items", { key: "id", indexes });
+  await things.putMany([{ id: 1 }, { id: 2, at: 2 }]);
+  await expect(things.by.at.deleteMany({ gte: null })).rejects.toThrow("requires a condition");
+  expect(await things.by.at.deleteMany({ gt: null })).toBe(1);
 });
 
 test("a record is found by the key that a later schema shows", async () => {

@@ -21,7 +21,8 @@ const TYPES = new Map([
 const SAMPLE = 1000;
 const STORED_DATE = /^#s:\d{4}-\d\d-\d\d(t[\d:.]+(z|[+-][\d:]+)?)?(#|$)/i;
 /** What `toISOString` gives or its beginning, possibly followed by a character that sorts after all of it. */
-const ISO_BOUND = /^(\d{0,4}|\d{4}-([01]?|\d\d|\d\d-[0-3]?)|\d{4}-\d\d-\d\d(T[\d:.]*|T[\d:.]{12}Z)?)[z~-\uffff]*$/;
+const ISO_BOUND =
+  /^(\d{0,4}|\d{4}-([01]?|\d\d|\d\d-[0-3]?)|\d{4}-\d\d-\d\d(T[\d:.]*|T[\d:.]{12}Z)?)[z~-\uffff]*$/;
 
 export interface Querying {
   readonly context: Context;
@@ -57,7 +58,8 @@ export async function checkBounds(
     // `startsWith` matches only strings.
     if (!TYPES.has(type) || name === "startsWith") continue;
     const refuse = (types: string | undefined): never => {
-      const effect = types === "dates" ? " in another form" : ", so it would match all records or none";
+      const effect =
+        types === "dates" ? " in another form" : ", so it would match all records or none";
       const message = `${name} is ${kindOf(value)}, but ${field.subject} holds ${types}${effect}; convert the bound`;
       throw refusal(querying, message);
     };

@@ -42,7 +42,7 @@ export async function deleteMatches(
   if (missing !== undefined) throw new TypeError(`${missing} of deleteMany() is undefined`);
   // An empty string, as from a search box, is before every other and begins it.
   const narrows = (name: string): boolean =>
-    !["limit", "prefix"].includes(name) &&
+    !["limit", "prefix", query?.gte === null && "gte"].includes(name) &&
     (name.startsWith("lt") || query?.[name as keyof AnyQuery] !== "");
   if (plan.base === "" && !given.some(narrows))
     throw new TypeError("deleteMany() requires a condition; to delete all records, use clear()");
