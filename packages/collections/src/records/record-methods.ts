@@ -23,25 +23,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
   const encode = (record: unknown): EncodedRecord => keepAsSample(context, codec.encode(record));
   const { getCoerced, refuseCoerced } = coercedKeys(context, scope);
   const bulk = { scope, writer, encode };
-  const names = context.declared.flatMap(({ fields }) =>
-    fields.flatMap((path) => path.match(/[^.[\]]+/g) ?? []),
-  );
-  /** An indexed default that differs with each read is stored first, so that its index finds it. */
-  const read = (text: string, id: string, options: RecordOptions | undefined): unknown => {
-    const record = codec.decode(text, id);
-    if (!codec.hasSchema || names.every((name) => text.includes(`"${name}":`))) return record;
-    if (JSON.stringify(record) === JSON.stringify(codec.decode(text, id))) return record;
-    const store = async (tx: TextTransaction): Promise<unknown> => {
-      await migrateRecords(context, tx, [id]);
-      return codec.decode((await tx.get(layout.recordPrefix + id)) ?? text, id);
-    };
-    return scope
-      .transaction(
-        (tx) => scope.exclusively(tx, store),
-        scope.isShared ? options : { ...options, independent: true },
-      )
-      .catch((error: unknown) => (isReadOnly(error) ? record : Promise.reject(error)));
-  };
+  const read = recordReader(context, scope);
   return {
     async get(key, options) {
       checkCall(options, "get()");
@@ -60,7 +42,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
         texts[at] === undefined ? undefined : read(texts[at], id, options),
       );
       if (!codec.hasSchema) return records;
-      return Promise.all(ids.map((id, at) => records[at] ?? getCoerced(keyOf(id), options)));
+      return Promise.all(ids.map(async (id, at) => records[at] ?? getCoerced(keyOf(id), options)));
     },
 
     async insert(record, options) {
@@ -109,6 +91,26 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       if (existing === undefined) await refuseCoerced(key, options);
       return existing !== undefined;
     },
+  };
+}
+
+/** Decodes records. A default that differs with each read is stored first, so that its index finds it. */
+function recordReader(context: Context, scope: Scope) {
+  const { layout, codec, declared } = context;
+  const names = declared.flatMap(({ fields }) => fields.join(".").match(/[^.[\]]+/g) ?? []);
+  return (text: string, id: string, options: RecordOptions | undefined): unknown => {
+    const record = codec.decode(text, id);
+    if (!codec.hasSchema || names.every((name) => text.includes(`"${name}":`))) return record;
+    if (JSON.stringify(record) === JSON.stringify(codec.decode(text, id))) return record;
+    const store = async (tx: TextTransaction): Promise<unknown> => {
+      await migrateRecords(context, tx, [id]);
+      return codec.decode((await tx.get(layout.recordPrefix + id)) ?? text, id);
+    };
+    const work = (tx: TextTransaction): Promise<unknown> => scope.exclusively(tx, store);
+    return scope.transaction(work, { ...options, independent: true }).catch((error: unknown) => {
+      if (isReadOnly(error)) return record;
+      throw error;
+    });
   };
 }
 
