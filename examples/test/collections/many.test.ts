@@ -420,11 +420,16 @@ test("a source is read one step ahead, and closed after a failure", async () => 
       isClosed = true;
     }
   }
-  const error = await failureOf(things.putMany(source()));
+  const generator = source();
+  const error = await failureOf(things.putMany(generator));
+  await expect(things.putMany(generator)).rejects.toThrow("a failed call has closed");
   expect(error.message).toMatch(
-    /records\[1100\].*putMany\(error\.remaining\).*after its first 1101 records/,
+    /records\[1100\].*putMany\(error\.remaining\).*create it again.*follows its first 1101 records/,
   );
   expect([isClosed, await things.count()]).toEqual([true, 1000]);
+  await things.putMany((error.remaining as Item[]).filter(({ id }) => id !== 1100));
+  await things.putMany(items(2000).slice(1101));
+  expect(await things.count()).toBe(1999);
   const dirty = new Map(items(600).map((item) => [item.id, { ...item, at: -1 }]));
   const flushed = things.putMany(dirty.values());
   dirty.clear();

@@ -130,6 +130,79 @@ describe.each(
     expect((await rows.by.slug.get("7"))?.id).toBe(107);
   });
 
+  const rowsOf = (length: number) => range(length).map((id) => ({ id, slug: `${id}`, n: id }));
+
+  test.each([{}, { limit: 1 }])(
+    "a slow update holds up a deletion %o, but no other write",
+    async (limit) => {
+      const rows = await open(`slow${Object.keys(limit).length}`);
+      await rows.putMany(rowsOf(5));
+      let release!: () => void;
+      const gate = new Promise<void>((resolve) => (release = resolve));
+      const slow = rows.update(1, (row) => gate.then(() => ({ ...row!, slug: "new", n: 4 })));
+      const purge = (options: object) =>
+        rows.by.n.deleteMany({ prefix: [4], ...limit, ...options });
+      for (const options of [{ timeoutMs: 20 }, { signal: AbortSignal.timeout(20) }]) {
+        const code = expect.stringMatching(/TIMEOUT|ABORTED/);
+        await expect(purge(options)).rejects.toMatchObject({ code });
+      }
+      const purged = purge({});
+      await rows.put({ id: 0, slug: "0", n: 4 });
+      await expect(rows.delete(1, { timeoutMs: 20 })).rejects.toThrow();
+      await expect(rows.put({ id: 7, slug: "1", n: 0 }, { timeoutMs: 20 })).rejects.toThrow();
+      release();
+      await slow;
+      expect(await purged).toBe("limit" in limit ? 1 : 2);
+      expect(await rows.getMany([0, 1])).toEqual([{ id: 0, slug: "0", n: 4 }, undefined]);
+    },
+  );
+
+  test("calls within a transaction apply in call order", async () => {
+    const rows = await open("within");
+    await rows.putMany(rowsOf(3));
+    const results = await view().transaction((tx) =>
+      Promise.all([
+        rows.in(tx).update(5, async () => ({ id: 5, slug: "5", n: await rows.in(tx).count() })),
+        rows.in(tx).by.n.deleteMany({ gte: 1 }),
+        rows.in(tx).insertMany([{ id: 1, slug: "2", n: 9 }]),
+        rows.in(tx).update(2, (row) => row && { ...row, n: 0 }),
+        rows.in(tx).count(),
+      ]),
+    );
+    expect(results).toMatchObject([{ n: 3 }, 3, [{ id: 1 }], undefined, 2]);
+    await view().transaction((tx) =>
+      rows
+        .in(tx)
+        .update(0, async (row) => ({ ...row!, n: await rows.in(tx).deleteMany({ gt: 0 }) })),
+    );
+    expect((await rows.list()).items).toEqual([{ id: 0, slug: "0", n: 1 }]);
+  });
+
+  test("clear follows other handles, and precedes transactions and new owners of values", async () => {
+    const db = view();
+    const options = {
+      schema: unchecked<Row>(),
+      key: "id",
+      indexes: { slug: { fields: ["slug"], unique: true } },
+    } as const;
+    const rows = await openCollection(db, "cleared", options);
+    const other = await openCollection(db, "cleared", options);
+    const fresh = [590, 591, 592].map((id) => ({ id: id + 100, slug: `${id}`, n: 0 }));
+    const undone = async (tx: Parameters<typeof rows.in>[0]) => {
+      await rows.in(tx).put({ id: 599, slug: "599", n: 599 });
+      throw new Error("undo");
+    };
+    const loaded = other.putMany(rowsOf(600));
+    const cleared = rows.clear();
+    const later = [
+      expect(db.transaction(undone)).rejects.toThrow("undo"),
+      db.transaction((tx) => rows.in(tx).update(598, (row) => row && { ...row, n: 0 })),
+    ];
+    await loaded;
+    await Promise.all([rows.insert(fresh[0]!), rows.insertMany(fresh.slice(1)), ...later]);
+    expect([await cleared, (await rows.list()).items]).toEqual([600, fresh]);
+  });
+
   test("an update's function can write its own record independently", async () => {
     const rows = await open("inner");
     let runs = 0;

@@ -1,17 +1,19 @@
 /** `putMany` and `insertMany`: reads any iterable, and writes it in transactions of bounded size. */
-import { classifyError, type RecordWrite } from "@titan/kv-common";
+import { classifyError } from "@titan/kv-common";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError, messageOf } from "../model/errors.js";
 import { BoundedReader, LARGEST_STEP, RECORD_OVERHEAD, STEP_BYTES } from "./bounded-reads.js";
 import { nextTurn } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
-import type { RecordWriter } from "./record-writer.js";
+import type { RecordWriter, Transact } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
 
 /** These are in memory already, and their owner may change them as soon as the call has returned. */
 const IN_MEMORY = /^\[object (Array|Set|Map)( Iterator)?\]$/;
 /** So much of another synchronous source is checked before the first write. */
 const READ_AHEAD = 32 * 2 ** 20;
+/** The generators that a failed call has closed. They would now look empty. */
+const closed = new WeakSet<object>();
 
 interface Bulk {
   readonly scope: Scope;
@@ -31,6 +33,10 @@ export async function writeMany(
   if (!isObject || !(Symbol.iterator in records || Symbol.asyncIterator in records)) {
     throw new TypeError(`${call} requires an array or another iterable of records`);
   }
+  if (closed.has(records))
+    throw new TypeError(
+      `${call} was given a generator that a failed call has closed; create a new one`,
+    );
   const isInMemory = IN_MEMORY.test(Object.prototype.toString.call(records));
   const isWhole = bulk.scope.isShared || isInMemory;
   const load = new Load(bulk, call === "insertMany()", options);
@@ -45,6 +51,7 @@ export async function writeMany(
     await load.flush(true);
     return load.stored;
   } catch (cause) {
+    if ("next" in records && "return" in records) closed.add(records);
     throw load.failure(call, cause, isInMemory);
   }
 }
@@ -91,8 +98,8 @@ class Load {
 
   async flush(isLast: boolean): Promise<void> {
     this.#hasReadAll = isLast;
-    await this.#bulk.writer.inOrder(this.#batch, this.#mode.options, (order) =>
-      this.#writeBatch(order, isLast),
+    await this.#bulk.writer.inOrder(this.#batch, this.#mode.options, (transact) =>
+      this.#writeBatch(transact, isLast),
     );
     this.#batch = this.#batch.slice(this.#done);
     this.#done = 0;
@@ -101,7 +108,7 @@ class Load {
     if (!isLast) await nextTurn();
   }
 
-  async #writeBatch(order: RecordWrite, isLast: boolean): Promise<void> {
+  async #writeBatch(transact: Transact, isLast: boolean): Promise<void> {
     const { scope, writer } = this.#bulk;
     const batch = this.#batch;
     if (scope.isShared) this.#size = batch.length;
@@ -115,7 +122,7 @@ class Load {
         .filter(({ text }, at) => (bytes += text.length) <= STEP_BYTES || at === 0 || isAtomic);
       try {
         const reader = isAtomic || step.length === 1 ? undefined : this.#reader;
-        await writer.writeStep(step, this.#mode, order, reader);
+        await writer.writeStep(step, this.#mode.mustBeNew, transact, reader);
       } catch (error) {
         const { kind, outcome } = classifyError(error);
         if (kind !== "too-large" || step.length === 1 || scope.isShared) {
@@ -149,7 +156,7 @@ class Load {
         : `The next ${inDoubt} may be stored too, so${mustBeNew ? " leave out those that getMany() finds, and" : ""}`;
     const rest = this.#hasReadAll
       ? ""
-      : `, and then with the source after its first ${read} records`;
+      : `. The source is closed, so then create it again, and pass what follows its first ${read} records`;
     const advice = `${state} continue with ${call.slice(0, -1)}error.remaining)${rest}`;
     // These are not enumerable, so that a log of the error does not hold the records.
     const details = {

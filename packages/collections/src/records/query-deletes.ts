@@ -7,7 +7,6 @@ import { dataOf } from "../format/layout.js";
 import { CollectionError, messageOf } from "../model/errors.js";
 import { BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
 import { nextTurn, readDefinition, readLeniently, type TextTransaction } from "./context.js";
-import { DeletionOrder } from "./deletion-order.js";
 import { checkBounds, type Querying } from "./query-bounds.js";
 import { type AnyQuery, BOUNDS, isInRange, planQuery, type QueryPlan } from "./query-plan.js";
 import {
@@ -19,9 +18,18 @@ import {
   select,
   storedRange,
 } from "./query-rows.js";
-import type { RecordWriter } from "./record-writer.js";
-import type { Listed } from "./scopes.js";
+import type { RecordWriter, RunningDeletion } from "./record-writer.js";
+import { type Listed, waitFor } from "./scopes.js";
+import { SeenRecords } from "./seen-records.js";
 import { writeRecords } from "./writes.js";
+
+interface Wanted {
+  readonly ids: readonly string[];
+  readonly limit: number;
+  readonly isSpared: (id: string) => boolean;
+  /** Whether only to count the matches. */
+  readonly isTrial: boolean;
+}
 
 interface Step {
   /** How many of the given records the step has decided. */
@@ -55,92 +63,163 @@ export async function deleteInSteps(
   writer: RecordWriter,
   plan: QueryPlan,
 ): Promise<number> {
-  const deletion = new Deletion(querying, plan);
+  const unread: Error[] = [];
+  let deletion: Deletion | undefined;
   try {
-    return await deletion.run(writer);
+    await querying.scope.inOrder((scope) => {
+      deletion = new Deletion({ ...querying, scope }, plan, writer, unread);
+      return deletion.ended;
+    });
+    await report(plan, unread);
+    return deletion?.written ?? 0;
   } catch (cause) {
-    const { written } = deletion;
+    const written = deletion?.written ?? 0;
     if (written === 0 || querying.scope.isShared) throw cause;
     const rest = Number.isFinite(plan.limit)
       ? `, of which at most ${Number(plan.limit) - written} are left`
       : "";
     const message = `the deletion failed after it had deleted at least ${written} records: ${messageOf(cause)}. Repeat the call to delete the rest${rest}`;
     throw new CollectionError("COLLECTION_PARTLY_WRITTEN", message, { written, cause });
-  } finally {
-    await deletion.order.end();
   }
 }
 
-class Deletion {
+/** It follows the earlier writes. A later one does not wait for it, but has its own records decided first. */
+class Deletion implements RunningDeletion {
   written = 0;
-  readonly order: DeletionOrder;
+  readonly ended: Promise<void>;
   readonly #querying: Querying;
   readonly #plan: QueryPlan;
+  /** `onError` may write, so it receives these between steps. */
+  readonly #unread: Error[];
   readonly #reader = new BoundedReader();
+  readonly #earlier = new Map<string, Promise<unknown>>();
+  readonly #decided = new SeenRecords((limit) => {
+    throw new RangeError(`over ${limit} writes were called meanwhile`);
+  });
+  readonly #decisions = new Set<Promise<unknown>>();
+  readonly #first: Promise<Listed[]>;
   #source!: Source;
   #size = LARGEST_STEP;
+  #isOver = false;
+  #failure: { readonly cause: unknown } | undefined;
 
-  constructor(querying: Querying, plan: QueryPlan) {
-    this.#querying = querying;
-    this.#plan = plan;
-    // With a limit, only the listing tells which records are meant.
-    const canDecide = !querying.scope.isShared && !Number.isFinite(plan.limit);
-    const decide = canDecide ? (ids: string[]) => this.#delete(ids, []) : undefined;
-    this.order = new DeletionOrder(querying.context, decide, querying.scope.isShared);
-  }
-
-  async run(writer: RecordWriter): Promise<number> {
-    const [querying, plan] = [this.#querying, this.#plan];
-    const { context, scope, target } = querying;
-    const { options, limit = Number.POSITIVE_INFINITY } = plan;
+  constructor(querying: Querying, plan: QueryPlan, { calls }: RecordWriter, unread: Error[]) {
+    [this.#querying, this.#plan, this.#unread] = [querying, plan, unread];
+    const { scope, target } = querying;
     // An independent call may come from within one of those writes.
-    const earlier = scope.isShared || options.independent === true ? undefined : writer.settled();
-    // In the caller's transaction, a single step lets a failure change nothing.
-    const largest = scope.isShared ? Number.POSITIVE_INFINITY : LARGEST_STEP;
-    const count = plan.mayRepeat || isSelective(plan) ? largest : Math.min(largest, limit);
-    const list = (after?: string): Promise<Listed[]> =>
-      scope.scan(storedRange(this.#source, after, count), options, !target.index);
-    const unread: Error[] = [];
-    let next: Promise<Listed[]> | undefined;
-    const step = async (listed: Listed[], isFirst: boolean): Promise<void> => {
-      const positions = listed.map(({ key }) => key.slice(this.#source.start.length));
-      if (isFirst) await checkBounds(querying, plan, [positions[0], positions.at(-1)], true);
-      // The next step is listed during the current one, which saves a cluster its round trips.
-      next = listed.length === count && !scope.isShared ? list(positions.at(-1)) : undefined;
-      next?.catch(() => undefined);
-      await this.#delete(target.index ? listed.map(({ value }) => value) : positions, unread);
-      if (next === undefined || this.written === limit) this.order.isComplete = true;
-    };
-    await this.order.step(async () => {
-      await earlier;
-      // `onError` may write, so it runs between steps.
-      const onError = plan.onError && ((error: Error): unknown => unread.push(error));
-      const index = await target.whenCurrent(scope, { ...plan, onError }, async () => {
-        const definition = await scope.get(context.layout.definitionKey, options);
-        return readyIndex(context, context.definitions.parse(definition), target);
+    if (!scope.isShared && plan.options.independent !== true)
+      for (const { changes, end } of calls.writes.values()) {
+        const settled = Promise.allSettled([end]);
+        for (const { id } of changes) {
+          const other = this.#earlier.get(id);
+          if (target.index || isInRange(plan, id))
+            this.#earlier.set(id, other?.then(() => settled) ?? settled);
+        }
+      }
+    if (!scope.isShared) calls.deletions.add(this);
+    this.#first = this.#begin();
+    this.ended = this.#run()
+      .catch((cause: unknown) => void (this.#failure ??= { cause }))
+      .then(async () => {
+        this.#isOver = true;
+        calls.deletions.delete(this);
+        await Promise.allSettled(this.#decisions);
+        if (this.#failure !== undefined) throw this.#failure.cause;
       });
-      this.#source = { context, plan, index, start: index?.prefix ?? context.layout.recordPrefix };
-      await step(await list(), true);
-    });
-    while (!this.order.isComplete) {
-      await report(plan, unread);
-      await nextTurn();
-      const listed = (await next) ?? [];
-      await this.order.step(() => step(listed, false));
-    }
-    await report(plan, unread);
-    return this.written;
   }
 
-  /** Deletes those of the records that match, in as many transactions as their sizes need. */
-  async #delete(all: readonly string[], unread: Error[]): Promise<void> {
+  async decide(all: string[], isIndependent: boolean): Promise<boolean> {
+    const ids = all.filter((id) => !this.#decided.has(id));
+    if (this.#isOver || ids.length === 0) return false;
+    if (!isIndependent) for (const id of ids) await this.#earlier.get(id);
+    const plan = { ...this.#plan, options: { ...this.#plan.options, independent: true } };
+    // With a limit, only the listing tells which of the matching records are meant.
+    const isTrial = Number.isFinite(plan.limit);
+    try {
+      // An earlier write may have stored the first record that shows a bound to be mistaken.
+      if ((await this.#first).length === 0) await this.#listFirst(plan);
+      const decision = this.#delete(ids, plan, isTrial);
+      this.#decisions.add(decision);
+      const matches = await decision.finally(() => this.#decisions.delete(decision));
+      if (isTrial && matches > 0) await this.ended;
+      for (const id of ids) this.#decided.add(id);
+      return matches > 0;
+    } catch (cause) {
+      if (!this.#isOver) this.#failure = { cause };
+      this.#isOver = true;
+      return false;
+    }
+  }
+
+  async #begin(): Promise<Listed[]> {
+    const [{ context, scope, target }, plan] = [this.#querying, this.#plan];
+    const onError = plan.onError && ((error: Error): unknown => this.#unread.push(error));
+    const index = await target.whenCurrent(scope, { ...plan, onError }, async () => {
+      const definition = await scope.get(context.layout.definitionKey, plan.options);
+      return readyIndex(context, context.definitions.parse(definition), target);
+    });
+    this.#source = { context, plan, index, start: index?.prefix ?? context.layout.recordPrefix };
+    return this.#listFirst(plan);
+  }
+
+  async #listFirst(plan: QueryPlan): Promise<Listed[]> {
+    const listed = await this.#list();
+    const ends = [listed[0], listed.at(-1)].map((one) => one && this.#positionOf(one));
+    await checkBounds(this.#querying, plan, ends, true);
+    return listed;
+  }
+
+  #positionOf({ key }: Listed): string {
+    return key.slice(this.#source.start.length);
+  }
+
+  get #count(): number {
+    const plan = this.#plan;
+    // In the caller's transaction, a single step lets a failure change nothing.
+    const largest = this.#querying.scope.isShared ? Number.POSITIVE_INFINITY : LARGEST_STEP;
+    return plan.mayRepeat || isSelective(plan) ? largest : Math.min(largest, plan.limit ?? largest);
+  }
+
+  #list(last?: Listed): Promise<Listed[]> {
+    const { scope, target } = this.#querying;
+    const range = storedRange(this.#source, last && this.#positionOf(last), this.#count);
+    return scope.scan(range, this.#plan.options, !target.index);
+  }
+
+  async #run(): Promise<void> {
+    const [{ scope, target }, plan] = [this.#querying, this.#plan];
+    let listed = await this.#first;
+    if (this.#earlier.size > 0) {
+      await waitFor(scope, Promise.all(new Set(this.#earlier.values())), plan.options);
+      this.#earlier.clear();
+      listed = await this.#begin();
+    }
+    while (!this.#isOver) {
+      // The next step is listed during the current one, which saves a cluster its round trips.
+      const hasMore = listed.length === this.#count && !scope.isShared;
+      const next = hasMore ? this.#list(listed.at(-1)) : undefined;
+      next?.catch(() => undefined);
+      await this.#delete(
+        listed.map((one) => (target.index ? one.value : this.#positionOf(one))),
+        plan,
+      );
+      if (next === undefined || this.written === plan.limit) return;
+      await report(plan, this.#unread);
+      await nextTurn();
+      listed = await next;
+    }
+  }
+
+  /** Deletes and counts those of the records that match, in as many transactions as their sizes need. */
+  async #delete(all: readonly string[], plan: QueryPlan, isTrial = false): Promise<number> {
     const { scope } = this.#querying;
-    const { options, limit = Number.POSITIVE_INFINITY } = this.#plan;
-    let at = 0;
+    const { options, limit = Number.POSITIVE_INFINITY } = plan;
+    const isSpared = (id: string): boolean => this.#isOver || this.#decided.has(id);
+    let [at, matches] = [0, 0];
     // Even without records, a step confirms that the index still exists.
     do {
       const ids = scope.isShared ? all : all.slice(at, at + this.#size);
-      const wanted = { ids, limit: limit - this.written, order: this.order };
+      const wanted = { ids, limit: limit - this.written, isSpared, isTrial };
       const work = (tx: TextTransaction): Promise<Step> =>
         scope.exclusively(tx, (own) =>
           deleteStep(this.#querying, this.#source, own, this.#reader, wanted),
@@ -148,8 +227,10 @@ class Deletion {
       try {
         const { examined, deleted, errors } = await scope.transaction(work, options);
         at += examined;
+        matches += deleted;
+        if (isTrial && deleted > 0) break;
         this.written += deleted;
-        for (const error of errors) unread.push(error);
+        if (plan === this.#plan) for (const error of errors) this.#unread.push(error);
         this.#size = Math.min(this.#size + (this.#size >> 2) + 1, LARGEST_STEP);
       } catch (error) {
         this.#size = ids.length >> 1;
@@ -157,6 +238,7 @@ class Deletion {
           throw error;
       }
     } while (at < all.length && this.written < limit);
+    return matches;
   }
 }
 
@@ -165,7 +247,7 @@ async function deleteStep(
   { context, plan, index, start }: Source,
   tx: TextTransaction,
   reader: BoundedReader,
-  { ids, limit, order }: { ids: readonly string[]; limit: number; order: DeletionOrder },
+  { ids, limit, isSpared, isTrial }: Wanted,
 ): Promise<Step> {
   const keys = ids.map((id) => context.layout.recordPrefix + id);
   const maxBytes = scope.isShared ? Number.POSITIVE_INFINITY : STEP_BYTES;
@@ -189,10 +271,10 @@ async function deleteStep(
     if (matches.length === limit) break;
     if (text === undefined || decided.has(id) || !matchesRange(text, id)) continue;
     decided.add(id);
-    if (order.spares(id, text)) continue;
+    if (isSpared(id)) continue;
     if (isSelective(plan) && select(context, plan, { text, id }, errors) === SKIPPED) continue;
     matches.push({ id });
   }
-  if (matches.length > 0) await writeRecords(context, tx, matches);
+  if (matches.length > 0 && !isTrial) await writeRecords(context, tx, matches);
   return { examined: texts.length, deleted: matches.length, errors };
 }

@@ -4,10 +4,11 @@ import { keyOf } from "../format/layout.js";
 import type { Index, RecordOptions, Records } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
 import { writeMany } from "./bulk-writes.js";
+import type { Invoke } from "./call-order.js";
 import { coercedKeys, keepAsSample } from "./coerced-keys.js";
 import { type Context, isReadOnly, type TextTransaction } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
-import { alreadyExists, type RecordWriter, type Spare } from "./record-writer.js";
+import { alreadyExists, type RecordWriter, type Transact } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
 import { migrateRecords, writeRecords } from "./writes.js";
 
@@ -72,14 +73,14 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
         throw new TypeError("update() requires a function: (old) => next");
       }
       let existed = false as boolean;
-      const noting: Change<unknown> = (old) => {
-        existed = old !== undefined;
-        return change(old);
+      const update = (transact: Transact, invoke: Invoke): Promise<unknown> => {
+        const noting: Change<unknown> = (old) => {
+          existed = old !== undefined;
+          return invoke(() => change(old));
+        };
+        return transact([{ id }], (tx) => updateRecord(context, scope, tx, id, noting));
       };
-      const record = await writer.inOrder([{ id }], options, (order, spare) => {
-        const update = { id, change: noting, spare };
-        return scope.transaction((tx) => updateRecord(context, scope, tx, update), options, order);
-      });
+      const record = await writer.inOrder([{ id }], options, update, id);
       if (!existed && record === undefined) await refuseCoerced(key, options);
       return record;
     },
@@ -122,7 +123,8 @@ async function updateRecord(
   context: Context,
   scope: Scope,
   tx: TextTransaction,
-  { id, change, spare }: { id: string; change: Change<unknown>; spare: Spare },
+  id: string,
+  change: Change<unknown>,
 ): Promise<unknown> {
   const { layout, codec } = context;
   // Both keys are read together, which saves a cluster one round trip.
@@ -146,7 +148,6 @@ async function updateRecord(
       const message = `update() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
       throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: keyOf(id) });
     }
-    if (encoded !== undefined) spare([encoded]);
     const [replaced] = await scope.exclusively(tx, (own) =>
       writeRecords(context, own, [encoded ?? { id }], ([stored]) => stored === text),
     );

@@ -1,20 +1,42 @@
 /** Runs the transactions that write records, in the order of the calls. */
 import { EXPECT, type RecordWrite } from "@titan/kv-common";
-import { ChurnMap } from "@titan/platform";
+import { ChurnMap, ChurnSet } from "@titan/platform";
 import { keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError, isCollectionError } from "../model/errors.js";
 import { type BoundedReader, LARGEST_STEP } from "./bounded-reads.js";
+import type { Invoke } from "./call-order.js";
 import type { Context, TextTransaction } from "./context.js";
-import { runningDeletions } from "./deletion-order.js";
 import type { EncodedRecord } from "./record-codec.js";
-import type { Scope } from "./scopes.js";
+import { type Scope, waitFor } from "./scopes.js";
 import { type RecordChange, type Replaced, writeRecords } from "./writes.js";
 
-/** Keeps the deletions that were called earlier from deleting these records. */
-export type Spare = (changes: readonly RecordChange[]) => void;
+/** Runs one transaction of a call, which writes `changes`. */
+export type Transact = <R>(
+  changes: readonly RecordChange[],
+  work: (tx: TextTransaction) => Promise<R>,
+) => Promise<R>;
+
+export interface RunningDeletion {
+  readonly ended: Promise<unknown>;
+  /** Applies the deletion to these records now, and never again. Resolves to whether it deleted any. */
+  decide(ids: string[], isIndependent: boolean): Promise<boolean>;
+}
+
+/** The unfinished calls on a collection, except for those within a caller's transaction. */
+interface Calls {
+  readonly writes: ChurnSet<{
+    readonly changes: readonly RecordChange[];
+    readonly end: Promise<unknown>;
+  }>;
+  readonly deletions: Set<RunningDeletion>;
+}
+
+/** By store or client, since a program may open a collection more than once. */
+const calls = new WeakMap<object, Map<string, Calls>>();
 
 export class RecordWriter {
+  readonly calls: Calls;
   readonly #context: Context;
   readonly #scope: Scope;
   /** Whether the last step of a `putMany` had only new records, as in a first load. */
@@ -24,13 +46,17 @@ export class RecordWriter {
     string,
     { readonly number: number; readonly end: Promise<unknown> }
   >();
-  /** The unfinished calls that write several records. */
-  readonly #batches = new Set<Promise<unknown>>();
-  #calls = 0;
+  #count = 0;
 
   constructor(context: Context, scope: Scope) {
     this.#context = context;
     this.#scope = scope;
+    const byName = calls.get(context.db) ?? new Map<string, Calls>();
+    this.calls = byName.get(context.layout.name) ?? {
+      writes: new ChurnSet(),
+      deletions: new Set(),
+    };
+    calls.set(context.db, byName.set(context.layout.name, this.calls));
   }
 
   /** @param stored what the stored record must be for the change to be written */
@@ -42,9 +68,7 @@ export class RecordWriter {
     const isWanted = ([old]: Replaced): boolean =>
       stored === "any" || (old === undefined) === (stored === "absent");
     const work = this.#work([change], stored === "absent", isWanted);
-    return this.inOrder([change], options, (order) =>
-      this.#scope.transaction(work, options, order),
-    );
+    return this.inOrder([change], options, (transact) => transact([change], work));
   }
 
   /**
@@ -53,8 +77,8 @@ export class RecordWriter {
    */
   async writeStep(
     records: readonly EncodedRecord[],
-    { mustBeNew, options }: { mustBeNew: boolean; options: RecordOptions | undefined },
-    order: RecordWrite,
+    mustBeNew: boolean,
+    transact: Transact,
     reader: BoundedReader | undefined,
   ): Promise<void> {
     const context = this.#context;
@@ -67,7 +91,7 @@ export class RecordWriter {
     const areNew = (replaced: Replaced): boolean => replaced.every((text) => text === undefined);
     const work = this.#work(distinct, mustBeNew || this.#isLoading, mustBeNew ? areNew : undefined);
     const step = reader ? (tx: TextTransaction) => work(reader.limit(context, tx)) : work;
-    const replaced = await this.#scope.transaction(step, options, order);
+    const replaced = await transact(distinct, step);
     this.#isLoading = areNew(replaced);
     const existing = mustBeNew ? distinct.find((_, at) => replaced[at] !== undefined) : undefined;
     if (existing !== undefined) throw alreadyExists(context, existing.id, "already exists");
@@ -77,7 +101,8 @@ export class RecordWriter {
   async inOrder<R>(
     changes: readonly RecordChange[],
     options: RecordOptions | undefined,
-    call: (order: RecordWrite, spare: Spare) => Promise<R>,
+    call: (transact: Transact, invoke: Invoke) => Promise<R>,
+    updated?: string,
   ): Promise<R> {
     const { layout } = this.#context;
     const order: RecordWrite = {
@@ -86,46 +111,72 @@ export class RecordWriter {
       bytes: changes.slice(0, LARGEST_STEP).reduce((sum, { text = "" }) => sum + text.length, 0),
       isOneStep: changes.length === 1,
     };
-    const earlier = runningDeletions(this.#context);
-    const spare: Spare = (written) => {
-      for (const deletion of earlier) deletion.spare(written);
-    };
-    const start = (): Promise<R> => {
-      spare(changes);
-      return call(order, spare);
-    };
-    // A deletion may itself be waiting for the transaction from which such a call comes.
-    const waits = earlier.length > 0 && !this.#scope.isShared && options?.independent !== true;
-    const turn = waits && Promise.all(earlier.map((deletion) => deletion.decide(changes)));
-    const run = turn ? () => turn.then(start) : start;
-    let batch: Promise<R> | undefined;
+    const [scope, { writes }, deletions] = [this.#scope, this.calls, [...this.calls.deletions]];
+    // A wait within the transaction keeps the call's place in the order, its deadline and its signal.
+    const transact: Transact = (step, work) =>
+      scope.transaction(
+        deletions.length === 0
+          ? work
+          : (tx) => this.#afterDeletions(deletions, step, options, () => work(tx)),
+        options,
+        order,
+      );
+    const run = (): Promise<R> => scope.inOrder((_, invoke) => call(transact, invoke), updated);
+    if (scope.isShared) return run();
+    const end = order.isOneStep
+      ? this.#afterOwners((changes[0] as RecordChange).id, options, run)
+      : run();
+    const write = { changes, end };
+    writes.add(write);
     try {
-      if (order.isOneStep && !this.#scope.isShared)
-        return await this.#afterOwners((changes[0] as RecordChange).id, run);
-      batch = run();
-      this.#batches.add(batch);
-      return await batch;
+      return await end;
     } finally {
-      if (batch !== undefined) this.#batches.delete(batch);
+      writes.delete(write);
       order.turn?.end();
     }
   }
 
-  /** Waits for the writes that have been called so far. */
-  settled(): Promise<unknown> {
-    const single = Array.from(this.#pending.values(), ({ end }) => end);
-    return Promise.allSettled([...single, ...this.#batches]);
+  async #afterDeletions<R>(
+    deletions: readonly RunningDeletion[],
+    changes: readonly RecordChange[],
+    options: RecordOptions | undefined,
+    work: () => Promise<R>,
+  ): Promise<R> {
+    const [ids, isIndependent] = [changes.map(({ id }) => id), options?.independent === true];
+    for (const deletion of deletions) await deletion.decide(ids, isIndependent);
+    return work().catch(async (failure: unknown) => {
+      const owner = this.#ownerIn(failure);
+      // Once the owner is deleted, the transaction has a conflict and runs again.
+      for (const deletion of owner === undefined ? [] : deletions) {
+        const isDeleted = await deletion.decide([owner as string], isIndependent);
+        // Each further record could cost another attempt.
+        if (isDeleted && ids.length > 1) await Promise.allSettled([deletion.ended]);
+      }
+      throw failure;
+    });
+  }
+
+  /** The record that has the unique value, if `failure` reports one. */
+  #ownerIn(failure: unknown): string | undefined {
+    const isTaken =
+      isCollectionError(failure, "COLLECTION_DUPLICATE") && failure.index !== undefined;
+    return isTaken ? this.#context.layout.idOf(failure.key) : undefined;
   }
 
   /** A unique value is no duplicate if an earlier call is taking it from its owner. */
-  async #afterOwners<R>(id: string, call: () => Promise<R>): Promise<R> {
+  async #afterOwners<R>(
+    id: string,
+    options: RecordOptions | undefined,
+    call: () => Promise<R>,
+  ): Promise<R> {
     const pending = this.#pending;
-    const number = ++this.#calls;
+    const number = ++this.#count;
     const retry = async (failure: unknown): Promise<R> => {
-      if (!isCollectionError(failure, "COLLECTION_DUPLICATE") || failure.index === undefined)
-        throw failure;
-      const owner = pending.get(this.#context.layout.idOf(failure.key));
-      if (owner !== undefined && owner.number < number) await Promise.allSettled([owner.end]);
+      const ownerId = this.#ownerIn(failure);
+      if (ownerId === undefined) throw failure;
+      const owner = pending.get(ownerId);
+      if (owner !== undefined && owner.number < number)
+        await waitFor(this.#scope, Promise.allSettled([owner.end]), options);
       return call();
     };
     const own = { number, end: pending.size === 0 ? call() : call().catch(retry) };

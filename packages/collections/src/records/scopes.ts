@@ -11,6 +11,7 @@ import {
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { RecordOptions } from "../model/api.js";
+import { CallOrder, type Invoke } from "./call-order.js";
 import { type Context, type TextTransaction, textOf } from "./context.js";
 
 const SNAPSHOT_ATTEMPTS = 3;
@@ -47,12 +48,25 @@ export interface Scope {
   ): Promise<R>;
   /** Keeps other calls on the transaction from running between the reads and writes of `work`. */
   exclusively<R>(tx: TextTransaction, work: Work<R>): Promise<R>;
+  /** Runs a writing call after the earlier calls of the caller's transaction. Its reads use `inner`. */
+  inOrder<R>(call: (inner: Scope, invoke: Invoke) => Promise<R>, updated?: string): Promise<R>;
+}
+
+/** Waits for other calls. The store enforces the caller's deadline and signal, with its own errors. */
+export async function waitFor(
+  scope: Scope,
+  end: Promise<unknown>,
+  options?: RecordOptions,
+): Promise<void> {
+  if (options?.timeoutMs === undefined && options?.signal === undefined) await end;
+  else
+    await scope.transaction(() => end, { ...options, timeoutMs: options.timeoutMs ?? 2 ** 31 - 1 });
 }
 
 export function storeScope(store: KeyValueStore<string>): Scope {
   const plain = (options?: RecordOptions): RecordOptions | undefined =>
     options && { timeoutMs: options.timeoutMs, signal: options.signal };
-  return {
+  const scope: Scope = {
     isShared: false,
     get: (key, options) => store.get(key, plain(options)),
     getMany: (keys, options) => store.getMany(keys, plain(options)),
@@ -79,11 +93,14 @@ export function storeScope(store: KeyValueStore<string>): Scope {
       return store.transaction(work, ordered);
     },
     exclusively: (tx, work) => work(tx),
+    inOrder: (call) => call(scope, (change) => change()),
   };
+  return scope;
 }
 
 /** The last call that each transaction has started and not finished. */
 const running = new WeakMap<object, Promise<unknown>>();
+const orders = new WeakMap<object, Map<string, CallOrder>>();
 
 /** @param given the caller's object, which identifies the transaction unless it is a view */
 export function transactionScope(context: Context, given: object, tx: TextTransaction): Scope {
@@ -125,15 +142,21 @@ export function transactionScope(context: Context, given: object, tx: TextTransa
       "writes of the same record or unique value overlapped in one transaction; await each, or pass the same tx to in() instead of different views",
     );
   };
-  return {
+  const byName = orders.get(given) ?? new Map<string, CallOrder>();
+  const order = byName.get(context.layout.name) ?? new CallOrder();
+  orders.set(given, byName.set(context.layout.name, order));
+  const scopeWith = (read: typeof inTurn): Scope => ({
     isShared: true,
-    get: (key) => call(inTurn(() => tx.get(key))),
-    getMany: (keys) => call(inTurn(() => tx.getMany(keys))),
-    scan: (range) => call(inTurn(() => scan(range))),
-    snapshot: (work) => call(inTurn(() => work(tx))),
+    get: (key) => call(read(() => tx.get(key))),
+    getMany: (keys) => call(read(() => tx.getMany(keys))),
+    scan: (range) => call(read(() => scan(range))),
+    snapshot: (work) => call(read(() => work(tx))),
     transaction: (work) => call(work(tx)),
     exclusively: (_, work) => inTurn(() => detectingOverlap(tx, work, onOverlap)),
-  };
+    inOrder: (work, updated) =>
+      call(order.write((invoke) => work(scopeWith(inTurn), invoke), updated)),
+  });
+  return scopeWith((work) => order.read(() => inTurn(work)));
 }
 
 /**
