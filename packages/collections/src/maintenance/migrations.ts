@@ -162,7 +162,11 @@ export async function whenCurrent<R>(
 function warnOnce(context: Context, message: string): void {
   if (warned.has(context)) return;
   warned.add(context);
-  if (typeof process === "object") process.emitWarning(message, "TitanCollectionWarning");
+  const type = "TitanCollectionWarning";
+  // Browsers and edge runtimes have no process, or a partial one.
+  const host = (globalThis as { process?: Partial<NodeJS.Process> }).process;
+  if (host?.emitWarning === undefined) console.warn(`${type}: ${message}`);
+  else host.emitWarning(message, type);
 }
 
 export function codeOf({ type }: Problem): CollectionError["code"] {
