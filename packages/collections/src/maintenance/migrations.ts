@@ -163,8 +163,8 @@ function warnOnce(context: Context, message: string): void {
   if (warned.has(context)) return;
   warned.add(context);
   const type = "TitanCollectionWarning";
-  // Browsers and edge runtimes have no process, or a partial one.
   const host = (globalThis as { process?: Partial<NodeJS.Process> }).process;
+  // oxlint-disable-next-line no-console -- browsers and edge runtimes have no other way to warn
   if (host?.emitWarning === undefined) console.warn(`${type}: ${message}`);
   else host.emitWarning(message, type);
 }
