@@ -6,7 +6,7 @@ import type { SimCluster } from "../cluster/sim-cluster.js";
 import { runClient } from "../quorum/phases.js";
 import { tagsOfRanges } from "../splits/phases.js";
 
-/** The shards of a run with splits grow from one or two to at most four. */
+/** The shards of a run with splits grow from one or two to four, and rarely further by themselves. */
 const SPLIT_TAGS = 4;
 const UNLOCK_WITHIN_MS = 10_000;
 /** Commands that a coordinator sends again if it gets no answer. */
@@ -80,13 +80,18 @@ export async function awaitUnlocked(cluster: SimCluster): Promise<void> {
 
 /** A home forgets verdicts at its next decision, so one commit at each must leave only its own. */
 export async function checkRecords(cluster: SimCluster): Promise<void> {
-  const { shardTags, world } = cluster;
+  const { world } = cluster;
   const hasOldVerdicts = (value: Uint8Array): boolean =>
     value.filter((byte) => byte < 0x80).length > NUMBERS_WITH_ONE_VERDICT;
   const stale = (): string | undefined => findRecord(cluster, VERDICTS, hasOldVerdicts);
   await awaitUnlocked(cluster);
   const client = new SimClient(cluster, "operator");
   await runClient(client, async () => {
+    const shards = cluster.replicas.map?.shards.length ?? 0;
+    const shardTags =
+      shards > cluster.shardTags.length
+        ? await client.insist("locate", (sdk) => findShardTags(sdk, shards))
+        : cluster.shardTags;
     for (let home = 1; home < shardTags.length; home++) {
       const writes = shardTags.slice(0, home + 1).map((key) => ({ type: "delete", key }) as const);
       await client.insist(`commit at shard ${home}`, (sdk) => sdk.batch(writes));
