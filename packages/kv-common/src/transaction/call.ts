@@ -133,7 +133,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     let result: CommitResult;
     let failure: unknown;
     try {
-      if (this.#recordWait !== undefined) await this.#recordWait;
+      if (this.ended === undefined && this.#recordWait !== undefined) await this.#recordWait;
       this.#attemptStartMs = this.clock.monotonicMs();
       for (;;) {
         if (this.ended !== undefined) throw this.ended.error;
