@@ -180,3 +180,15 @@ test.each([0, 1])(
       expect(await users.by.uid.get(user!.uid)).toEqual(user);
   },
 );
+
+test("reads store what a migration generates before they show it", async () => {
+  const { db, old } = await openStore();
+  const migrations: Migration[] = [(one) => ({ token: crypto.randomUUID(), ...one })];
+  const links = await openCollection(db, "c", { ...BARE, migrations });
+  await old.putMany(range(4).map((id) => ({ id })));
+  const shown = [await links.get(0), ...(await links.getMany([1]))];
+  shown.push(...(await links.list({ gte: 2, limit: 1 })).items);
+  for await (const link of links.iterate({ gte: 3 })) shown.push(link);
+  await links.build();
+  expect(shown).toEqual((await links.list()).items);
+});

@@ -162,7 +162,7 @@ describe.each(
     await rows.putMany(rowsOf(3));
     const results = await view().transaction((tx) =>
       Promise.all([
-        rows.in(tx).update(5, async () => ({ id: 5, slug: "5", n: await rows.in(tx).count() })),
+        rows.in(tx).update(5, () => ({ id: 5, slug: "5", n: 3 })),
         rows.in(tx).by.n.deleteMany({ gte: 1 }),
         rows.in(tx).insertMany([{ id: 1, slug: "2", n: 9 }]),
         rows.in(tx).update(2, (row) => row && { ...row, n: 0 }),
@@ -176,6 +176,40 @@ describe.each(
         .update(0, async (row) => ({ ...row!, n: await rows.in(tx).deleteMany({ gt: 0 }) })),
     );
     expect((await rows.list()).items).toEqual([{ id: 0, slug: "0", n: 1 }]);
+  });
+
+  test("an update's function may wait for any later call of its transaction", async () => {
+    const rows = await open("waiting");
+    await rows.putMany(rowsOf(3));
+    await view().transaction(async (tx) => {
+      const own = rows.in(tx);
+      let parent: Promise<Row> | undefined;
+      const adopt = async (row?: Row) => {
+        const { id } = await (parent ??= own.insert({ id: 9, slug: "9", n: 0 }));
+        return { ...row!, n: id + (await shared)!.n };
+      };
+      const updates = [own.update(0, adopt), own.update(1, adopt)];
+      const shared = own.get(2);
+      await Promise.all(updates);
+    });
+    expect(await rows.getMany([0, 1, 9])).toMatchObject([{ n: 11 }, { n: 11 }, { n: 0 }]);
+  });
+
+  test("a burst that replaces the records of many groups keeps its order", async () => {
+    const rows = await open("replaced");
+    await rows.putMany(rowsOf(20));
+    const fresh = range(20).map((n) => ({ id: 100 + n, slug: `new ${n}`, n }));
+    const deleted = await Promise.all(
+      fresh.map(async (row) => {
+        const [count] = await Promise.all([
+          rows.by.n.deleteMany({ prefix: [row.n] }),
+          rows.put(row),
+        ]);
+        return count;
+      }),
+    );
+    expect(deleted).toEqual(fresh.map(() => 1));
+    expect((await rows.list()).items).toEqual(fresh);
   });
 
   test("clear follows other handles, and precedes transactions and new owners of values", async () => {

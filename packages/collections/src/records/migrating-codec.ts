@@ -67,6 +67,11 @@ export class MigratingCodec extends RecordCodec {
     }
   }
 
+  lacksMigrations(text: string): boolean {
+    if (this.version === 0 || text.endsWith(`"${VERSION}":${this.version}}`)) return false;
+    return versionOf(dataOf(text)) < this.version;
+  }
+
   /** The stored record if a migration fails on it. Without a schema, `update` can correct it. */
   unmigratable(text: string, id: string): Fields | undefined {
     const stored = this.hasSchema ? undefined : this.#ifVersioned(text);

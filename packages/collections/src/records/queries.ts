@@ -4,6 +4,7 @@ import type { Index, Page, RecordOptions } from "../model/api.js";
 import { BoundedReader, LARGEST_READ, READ_BYTES, RECORD_OVERHEAD } from "./bounded-reads.js";
 import { coerced } from "./coerced-keys.js";
 import { type Context, nextTurn, readDefinition, type TextTransaction, textOf } from "./context.js";
+import { storeGenerated, variesByRead } from "./generated-values.js";
 import { checkBounds, type Querying } from "./query-bounds.js";
 import { deleteMatches } from "./query-deletes.js";
 import { fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
@@ -203,7 +204,15 @@ function pageReader(context: Context, scope: Scope, target: QueryTarget): PageRe
     return "rows" in fetched ? fetched : inTransaction(plan, wanted, fetched.options);
   };
   return async (plan, wanted) => {
-    const found = await target.whenCurrent(scope, plan, () => read(plan, wanted));
+    let found = await target.whenCurrent(scope, plan, () => read(plan, wanted));
+    const ids = found.rows
+      .filter(
+        ({ text, id }) => context.codec.lacksMigrations(text) && variesByRead(context, text, id),
+      )
+      .map(({ id }) => id);
+    for (let at = 0; at < ids.length; at += FIRST_PAGE)
+      await storeGenerated(context, scope, ids.slice(at, at + FIRST_PAGE), plan.options);
+    if (ids.length > 0) found = await read(plan, wanted);
     if (wanted.kind !== "unique" && wanted.after === undefined) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
       await checkBounds({ context, scope, target }, plan, ends);

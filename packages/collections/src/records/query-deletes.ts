@@ -67,8 +67,11 @@ export async function deleteInSteps(
   let deletion: Deletion | undefined;
   try {
     await querying.scope.inOrder((scope) => {
-      deletion = new Deletion({ ...querying, scope }, plan, writer, unread);
-      return deletion.ended;
+      const start = (): Promise<void> => {
+        deletion = new Deletion({ ...querying, scope }, plan, writer, unread);
+        return deletion.ended;
+      };
+      return scope.isShared ? start() : writer.inLine("deletion", plan.options, start);
     });
     await report(plan, unread);
     return deletion?.written ?? 0;
@@ -87,6 +90,7 @@ export async function deleteInSteps(
 class Deletion implements RunningDeletion {
   written = 0;
   readonly ended: Promise<void>;
+  readonly hasHandler: boolean;
   readonly #querying: Querying;
   readonly #plan: QueryPlan;
   /** `onError` may write, so it receives these between steps. */
@@ -105,6 +109,7 @@ class Deletion implements RunningDeletion {
 
   constructor(querying: Querying, plan: QueryPlan, { calls }: RecordWriter, unread: Error[]) {
     [this.#querying, this.#plan, this.#unread] = [querying, plan, unread];
+    this.hasHandler = plan.onError !== undefined;
     const { scope, target } = querying;
     // An independent call may come from within one of those writes.
     if (!scope.isShared && plan.options.independent !== true)

@@ -6,11 +6,12 @@ import { CollectionError, show } from "../model/errors.js";
 import { writeMany } from "./bulk-writes.js";
 import type { Invoke } from "./call-order.js";
 import { coercedKeys, keepAsSample } from "./coerced-keys.js";
-import { type Context, isReadOnly, type TextTransaction } from "./context.js";
+import type { Context, TextTransaction } from "./context.js";
+import { storeGenerated, variesByRead } from "./generated-values.js";
 import type { EncodedRecord } from "./record-codec.js";
 import { alreadyExists, type RecordWriter, type Transact } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
-import { migrateRecords, writeRecords } from "./writes.js";
+import { writeRecords } from "./writes.js";
 
 /** The `REMOVE` of the store and the SDK. */
 const REMOVE = Symbol.for("titan.remove");
@@ -42,7 +43,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       const records = ids.map((id, at) =>
         texts[at] === undefined ? undefined : read(texts[at], id, options),
       );
-      if (!codec.hasSchema) return records;
+      if (!codec.hasSchema && codec.version === 0) return records;
       return Promise.all(ids.map(async (id, at) => records[at] ?? getCoerced(keyOf(id), options)));
     },
 
@@ -95,23 +96,17 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
   };
 }
 
-/** Decodes records. A default that differs with each read is stored first, so that its index finds it. */
+/** Decodes records. Of generated defaults, only indexed ones are stored first. */
 function recordReader(context: Context, scope: Scope) {
-  const { layout, codec, declared } = context;
+  const { codec, declared } = context;
   const names = declared.flatMap(({ fields }) => fields.join(".").match(/[^.[\]]+/g) ?? []);
   return (text: string, id: string, options: RecordOptions | undefined): unknown => {
-    const record = codec.decode(text, id);
-    if (!codec.hasSchema || names.every((name) => text.includes(`"${name}":`))) return record;
-    if (JSON.stringify(record) === JSON.stringify(codec.decode(text, id))) return record;
-    const store = async (tx: TextTransaction): Promise<unknown> => {
-      await migrateRecords(context, tx, [id]);
-      return codec.decode((await tx.get(layout.recordPrefix + id)) ?? text, id);
-    };
-    const work = (tx: TextTransaction): Promise<unknown> => scope.exclusively(tx, store);
-    return scope.transaction(work, { ...options, independent: true }).catch((error: unknown) => {
-      if (isReadOnly(error)) return record;
-      throw error;
-    });
+    const lacksField = codec.hasSchema && !names.every((name) => text.includes(`"${name}":`));
+    if (!(lacksField || codec.lacksMigrations(text)) || !variesByRead(context, text, id))
+      return codec.decode(text, id);
+    return storeGenerated(context, scope, [id], options).then(([stored = text]) =>
+      codec.decode(stored, id),
+    );
   };
 }
 

@@ -17,7 +17,13 @@ export type Transact = <R>(
   work: (tx: TextTransaction) => Promise<R>,
 ) => Promise<R>;
 
+/** Each write consults all deletions that run, so further ones wait, and with them all later calls. */
+const MAX_DELETIONS = 8;
+const MAX_WAITING = 2 ** 20;
+
 export interface RunningDeletion {
+  /** Whether its `onError` may wait for later calls. Such a deletion makes none of them wait. */
+  readonly hasHandler: boolean;
   readonly ended: Promise<unknown>;
   /** Applies the deletion to these records now, and never again. Resolves to whether it deleted any. */
   decide(ids: string[], isIndependent: boolean): Promise<boolean>;
@@ -30,6 +36,9 @@ interface Calls {
     readonly end: Promise<unknown>;
   }>;
   readonly deletions: Set<RunningDeletion>;
+  /** Resolves when the last call that waits behind deletions has started. */
+  line?: Promise<void> | undefined;
+  waiting: number;
 }
 
 /** By store or client, since a program may open a collection more than once. */
@@ -55,6 +64,7 @@ export class RecordWriter {
     this.calls = byName.get(context.layout.name) ?? {
       writes: new ChurnSet(),
       deletions: new Set(),
+      waiting: 0,
     };
     calls.set(context.db, byName.set(context.layout.name, this.calls));
   }
@@ -97,12 +107,52 @@ export class RecordWriter {
     if (existing !== undefined) throw alreadyExists(context, existing.id, "already exists");
   }
 
+  /** Starts a call after those that wait for running deletions to end. */
+  inLine<R>(
+    kind: "write" | "deletion",
+    options: RecordOptions | undefined,
+    start: () => Promise<R>,
+  ): Promise<R> {
+    const { calls } = this;
+    const blocking = (): RunningDeletion[] => [...calls.deletions].filter((one) => !one.hasHandler);
+    const isFull = (): boolean => kind === "deletion" && blocking().length >= MAX_DELETIONS;
+    if (options?.independent === true || (calls.line === undefined && !isFull())) return start();
+    if (calls.waiting >= MAX_WAITING)
+      throw new RangeError(
+        `the program has too many calls in flight: ${calls.waiting} wait for deletions`,
+      );
+    calls.waiting += 1;
+    const turn = (calls.line ?? Promise.resolve()).then(async () => {
+      while (isFull())
+        await Promise.race(blocking().map(({ ended }) => ended)).catch(() => undefined);
+    });
+    const waited = waitFor(this.#scope, turn, options);
+    const result = waited.then(start);
+    calls.line = Promise.allSettled([turn, waited]).then(() => {
+      if (--calls.waiting === 0) calls.line = undefined;
+    });
+    return result;
+  }
+
   /** Runs a call whose transactions follow the earlier calls on its records, and precede the later ones. */
-  async inOrder<R>(
+  inOrder<R>(
     changes: readonly RecordChange[],
     options: RecordOptions | undefined,
     call: (transact: Transact, invoke: Invoke) => Promise<R>,
     updated?: string,
+  ): Promise<R> {
+    const start = (invoke: Invoke): Promise<R> =>
+      this.#start(changes, options, (transact) => call(transact, invoke));
+    return this.#scope.inOrder(
+      (_, invoke) => this.inLine("write", options, () => start(invoke)),
+      updated,
+    );
+  }
+
+  async #start<R>(
+    changes: readonly RecordChange[],
+    options: RecordOptions | undefined,
+    call: (transact: Transact) => Promise<R>,
   ): Promise<R> {
     const { layout } = this.#context;
     const order: RecordWrite = {
@@ -121,7 +171,7 @@ export class RecordWriter {
         options,
         order,
       );
-    const run = (): Promise<R> => scope.inOrder((_, invoke) => call(transact, invoke), updated);
+    const run = (): Promise<R> => call(transact);
     if (scope.isShared) return run();
     const end = order.isOneStep
       ? this.#afterOwners((changes[0] as RecordChange).id, options, run)

@@ -154,9 +154,9 @@ export function transactionScope(context: Context, given: object, tx: TextTransa
     transaction: (work) => call(work(tx)),
     exclusively: (_, work) => inTurn(() => detectingOverlap(tx, work, onOverlap)),
     inOrder: (work, updated) =>
-      call(order.write((invoke) => work(scopeWith(inTurn), invoke), updated)),
+      call(order.run((invoke) => work(scopeWith(inTurn), invoke), updated)),
   });
-  return scopeWith((work) => order.read(() => inTurn(work)));
+  return scopeWith((work) => order.run(() => inTurn(work)));
 }
 
 /**
