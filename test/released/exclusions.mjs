@@ -147,5 +147,11 @@ export const EXCLUSIONS = {
       test: "an event has no character that a line reader could take for a line break",
       corrected: "A watch's media type had a charset, which programs for 9c69d673 refuse.",
     },
+    {
+      file: "examples/test/collections/edge-cases.test.ts",
+      test: "a default that is not stored fails the build, and verify reports it",
+      corrected:
+        "An index omitted the records that read with a default. Builds and queries now store it.",
+    },
   ],
 };

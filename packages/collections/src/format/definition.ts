@@ -76,8 +76,9 @@ export class DefinitionParser {
       throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message);
     }
     const stored = (dataOf(text) ?? {}) as unknown as StoredDefinition;
-    if (stored.format > FORMAT_VERSION) {
-      const message = `the collection ${name} has format ${stored.format}; upgrade @titan/collections`;
+    // Only a definition of format 1 can be deleted and made again, since it lists no migrations.
+    if (stored.format > (isWellFormed(stored) ? FORMAT_VERSION : 1)) {
+      const message = `the collection ${name} has format ${stored.format}, and this release cannot read its definition; upgrade @titan/collections`;
       throw new CollectionError("COLLECTION_UNSUPPORTED", message);
     }
     if (!isWellFormed(stored)) {
