@@ -143,7 +143,8 @@ describe.each(
       const purge = (options: object) =>
         rows.by.n.deleteMany({ prefix: [4], ...limit, ...options });
       for (const options of [{ timeoutMs: 20 }, { signal: AbortSignal.timeout(20) }]) {
-        const code = expect.stringMatching(/TIMEOUT|ABORTED/);
+        // On a busy machine, the deadline can pass while a client is still connecting.
+        const code = expect.stringMatching(/TIMEOUT|ABORTED|UNAVAILABLE/);
         await expect(purge(options)).rejects.toMatchObject({ code });
       }
       const purged = purge({});

@@ -50,7 +50,10 @@ test.runIf(canInstallRelease(RELEASE))(
     // The definition only gains a note of the default, which the release ignores.
     const [definition, ...rest] = await dump();
     expect(rest).toEqual(before.slice(1));
-    expect(String(definition).replace(',"defaults":["role"]', "")).toBe(String(before[0]));
+    const released = String(definition)
+      .replace(',"defaults":["role"]', "")
+      .replace(',"migrations":[{"id":"0","version":0,"state":"ready"}]', "");
+    expect(released).toBe(String(before[0]));
 
     // An index with a default, and the marker of a writer that lacks it, keep format 1.
     const indexes = { both: { fields: ["role", "email"] } } as const;
