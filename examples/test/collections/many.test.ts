@@ -327,26 +327,15 @@ test("a key that the schema derives from other fields finds no other record", as
   expect([await users.get("bob"), await users.delete("bob")]).toEqual([undefined, false]);
 });
 
-test("a cursor survives bounds that move, and never leads outside them", async () => {
+test("a cursor has its released form, and belongs to its bounds", async () => {
   const things = await open(await openStore());
   await things.putMany(items(8));
-  const next = async (reverse: boolean, gte: number, lt: number) => {
-    const { cursor } = await things.by.at.list({ reverse, gte: 1, lt: 7, limit: 2 });
-    return ids((await things.by.at.list({ reverse, gte, lt, cursor })).items).join("");
-  };
-  expect([await next(false, 0, 8), await next(false, 5, 7), await next(false, 0, 2)]).toEqual([
-    "34567",
-    "56",
-    "",
-  ]);
-  expect([await next(true, 0, 8), await next(true, 1, 3), await next(true, 6, 8)]).toEqual([
-    "43210",
-    "21",
-    "",
-  ]);
   // Release 0.3.0 gave this cursor after the second record.
   const cursor = "85e12f22I246YTIjbjphMg";
   expect(ids((await things.by.at.list({ gte: 1, lt: 5, cursor })).items)).toEqual([3, 4]);
+  expect((await things.by.at.list({ gte: 1, lt: 5, limit: 2 })).cursor).toBe(cursor);
+  const moved = things.by.at.list({ gte: 1, lt: 6, cursor });
+  await expect(moved).rejects.toMatchObject(code("WRONG_CURSOR"));
 });
 
 test("a deletion needs a condition, spares a record that has changed, and can be repeated", async () => {

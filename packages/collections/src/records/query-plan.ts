@@ -178,40 +178,24 @@ export function cursorAt(target: QueryTarget, range: OrderedRange, position: str
     ? String.fromCharCode(...new TextEncoder().encode(position))
     : position;
   const base64 = btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-  return checksum(target, range, position, false) + base64;
+  return checksum(target, range, position) + base64;
 }
 
 function positionOf(target: QueryTarget, range: OrderedRange, cursor: unknown): string {
   try {
     const bytes = atob((cursor as string).slice(8).replaceAll("-", "+").replaceAll("_", "/"));
     const position = new TextDecoder().decode(Uint8Array.from(bytes, (one) => one.charCodeAt(0)));
-    const own = cursorAt(target, range, position);
-    const isOwn =
-      own === cursor || checksum(target, range, position, true) + own.slice(8) === cursor;
-    if (isOwn && position.startsWith(range.prefix)) return position;
+    if (cursorAt(target, range, position) === cursor && isInRange(range, position)) return position;
   } catch {
     // Text that is not base64 is refused below.
   }
-  const message = `the cursor does not belong to this query of ${target.label}; pass it with the same prefix, startsWith, kinds of bounds and reverse`;
+  const message = `the cursor does not belong to this query of ${target.label}; pass it with the same prefix, bounds and reverse`;
   throw new CollectionError("COLLECTION_WRONG_CURSOR", message);
 }
 
-/**
- * FNV-1a, as eight hexadecimal digits. It covers the kinds of the bounds, so that their values can
- * follow the clock. The cursors of release 0.3.0 have the `exact` form.
- */
-function checksum(
-  { label, index }: QueryTarget,
-  range: OrderedRange,
-  position: string,
-  exact: boolean,
-): string {
-  const kinds = range.bounds.filter(({ name }) => name !== "startsWith");
-  const bounds =
-    exact || kinds.length === 0
-      ? `${range.from} ${range.to}`
-      : `${range.base} ${kinds.map(({ name, type }) => name + type).join()}`;
-  const text = `${label} ${index?.fields.join()} ${index?.unique} ${range.prefix} ${bounds} ${range.reverse} ${position}`;
+/** FNV-1a, as eight hexadecimal digits. */
+function checksum({ label, index }: QueryTarget, range: OrderedRange, position: string): string {
+  const text = `${label} ${index?.fields.join()} ${index?.unique} ${range.prefix} ${range.from} ${range.to} ${range.reverse} ${position}`;
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
   return (hash >>> 0).toString(16).padStart(8, "0");
