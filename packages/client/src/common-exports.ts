@@ -6,6 +6,7 @@ export type {
   ErrorKind,
   JsonInput,
   JsonValue,
+  KeyPart,
   KeyValueStore,
   Remove,
   StandardSchema,
@@ -18,7 +19,7 @@ export type {
   TransactionRange,
   ValueCodec,
 } from "@titan/kv-common";
-export { bytesValues, classifyError, jsonValues, REMOVE, stringValues } from "@titan/kv-common";
+export { bytesValues, classifyError, decodeKey, encodeKey, jsonValues, keyPrefix, REMOVE, stringValues } from "@titan/kv-common";
 export type { WatchPosition } from "./call/history-places.js";
 export type {
   AccessAdmin,

@@ -32,6 +32,7 @@ export { checkConditionText, checkOperationText } from "./exact-json.js";
 export { HoldIndex } from "./hold-index.js";
 export { isSameJson } from "./json-merge.js";
 export { formatPath, type JsonPath } from "./json-path.js";
+export { decodeScalar, encodeScalar, isDate } from "./key-parts.js";
 export {
   isWithin,
   type KeyBounds,
@@ -102,6 +103,7 @@ export {
   type RunOptions,
 } from "./transaction/record-write.js";
 export { TransactionRunner } from "./transaction/runner.js";
+export { decodeKey, encodeKey, type KeyPart, keyPrefix } from "./tuple-keys.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
 export { applyChange, isThenable, retryConflicts, type UpdateCoding } from "./update.js";
 export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./value-changes.js";

@@ -1,0 +1,77 @@
+/**
+ * Encodes values as parts of keys, so that byte order is their natural order. Each part begins with
+ * `#`, which sorts before everything within a part. Collections store these forms, so they must not
+ * change. See docs/formats/collections.md.
+ *
+ *   true → #b:true    42 → #n:b42    -42 → #n:Y57~    "New York" → #s:New%20York
+ */
+
+// biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are escaped
+const ESCAPED = /[\x00-%{-\x7f]/g; // oxlint-disable-line no-control-regex
+const PLAIN = /^[&-z]*$/;
+const LONE_SURROGATE = /\p{Cs}/u;
+/** Letters give the number of digits before the point. After the last one, three digits give it. */
+const LENGTHS = "abcdefghijklmnopqrstuvwxyz";
+const NEGATIVE_LENGTHS = "ZYXWVUTSRQPONMLKJIHGFEDCBA";
+
+/** @returns `undefined` unless the value is a well-formed string, a finite number or a boolean */
+export function encodeScalar(value: unknown): string | undefined {
+  if (typeof value === "string") return encodeString(value);
+  if (typeof value === "number" && Number.isFinite(value)) return `#n:${encodeNumber(value)}`;
+  return typeof value === "boolean" ? `#b:${value}` : undefined;
+}
+
+export function isDate(value: unknown): value is Date {
+  return Object.prototype.toString.call(value) === "[object Date]";
+}
+
+function encodeString(text: string): string | undefined {
+  if (PLAIN.test(text)) return `#s:${text}`;
+  if (LONE_SURROGATE.test(text)) return undefined;
+  // Each of the two escape characters lies in the range that it replaces, which keeps the order.
+  const escaped = text.replace(ESCAPED, (character) => {
+    const hex = character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0");
+    return `${character <= "%" ? "%" : "|"}${hex}`;
+  });
+  return `#s:${escaped}`;
+}
+
+function encodeNumber(value: number): string {
+  if (value >= 0 && Number.isSafeInteger(value)) {
+    const integer = `${value}`;
+    return LENGTHS[integer.length - 1] + integer;
+  }
+  const digits = plainDecimal(Math.abs(value));
+  const point = digits.indexOf(".");
+  const length = point < 0 ? digits.length : point;
+  const letter = Math.min(length, LENGTHS.length) - 1;
+  const rest = length < LENGTHS.length ? digits : `${String(length).padStart(3, "0")}${digits}`;
+  // The final "~" makes -1 sort after -1.5.
+  return value < 0 ? `${NEGATIVE_LENGTHS[letter]}${invert(rest)}~` : `${LENGTHS[letter]}${rest}`;
+}
+
+/** The shortest digits that identify a positive number, without an exponent. */
+function plainDecimal(value: number): string {
+  const text = String(value);
+  if (!text.includes("e")) return text;
+  const [mantissa = "", exponent] = text.split("e");
+  const [digits, shift] = [mantissa.replace(".", ""), Number(exponent)];
+  return shift > 0 ? digits.padEnd(shift + 1, "0") : `0.${"0".repeat(-shift - 1)}${digits}`;
+}
+
+function invert(digits: string): string {
+  return digits.replace(/\d/g, (digit) => String(9 - Number(digit)));
+}
+
+/** @param part without its leading `#` */
+export function decodeScalar(part: string): string | number | boolean {
+  const body = part.slice(2);
+  if (part.startsWith("b:")) return body === "true";
+  if (!part.startsWith("n:")) {
+    return body.replace(/[%|]([\dA-F]{2})/g, (_, hex: string) =>
+      String.fromCharCode(Number.parseInt(hex, 16)),
+    );
+  }
+  const digits = body.slice(/^[zA]/.test(body) ? 4 : 1);
+  return body.endsWith("~") ? -Number(invert(digits.slice(0, -1))) : Number(digits);
+}
