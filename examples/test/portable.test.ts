@@ -1,6 +1,8 @@
 /** The same random calls give the same results, errors and contents on every backend. */
 import { inspect } from "node:util";
-import { classifyError } from "@titan/client";
+import { decodeKey } from "@titan/bitcask";
+import { classifyError, encodeKey } from "@titan/client";
+import { keyPrefix } from "@titan/client/fetch";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { BACKENDS, type Db, type ViewOf } from "./backends.js";
 import { type Call, collect, DAY_MS, randomCall, TOO_LONG } from "./random-calls.js";
@@ -74,6 +76,19 @@ test(`${CALLS} random calls agree (TITAN_SEED=${SEED})`, async () => {
   }
   expect([...kinds]).toEqual(expect.arrayContaining([undefined, "invalid-argument", "aborted"]));
   expect(kinds).not.toContain("other");
+});
+
+test("tuple keys are scanned in the order of their parts", async () => {
+  const parts = [false, new Date(-1), new Date(0), -10, -9.5, 9, 10, "", "{t}", "\uffff", "😀"];
+  const tuples = parts.map((part) => ["t", part, 1]);
+  for (const { name, view } of backends) {
+    const db = view("string");
+    await db.putMany([["t"], ["tt", 1], ...tuples].map((key) => [encodeKey(key), ""] as const));
+    const scan = async (range: object) => (await collect(db.keys(range))).map(decodeKey);
+    expect(await scan({ prefix: keyPrefix(["t"]) }), name).toEqual(tuples);
+    const range = { gt: `${encodeKey(["t", -10])}$`, lte: `${encodeKey(["t", 10])}$` };
+    expect(await scan(range), name).toEqual(tuples.slice(4, 7));
+  }
 });
 
 test("a watch takes null for no signal", async () => {

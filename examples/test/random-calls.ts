@@ -1,6 +1,6 @@
 /** Seeded random calls of `KeyValueStore`, some of them with one wrong argument. */
 import { createHash } from "node:crypto";
-import { type ActiveTransaction, REMOVE } from "@titan/client";
+import { type ActiveTransaction, encodeKey, keyPrefix, REMOVE } from "@titan/client";
 import type { Db } from "./backends.js";
 
 type Method = Exclude<keyof Db, "view" | "close" | symbol>;
@@ -19,7 +19,8 @@ export const DAY_MS = 86_400_000;
 
 export const TOO_LONG = "k".repeat(70_000);
 
-const KEYS = ["a", "a/1", "a/2", "b", "{t}c", "é", "😀", "\uffff", Uint8Array.of(97, 0)];
+const TUPLES = [["a", -1.5], ["a", 10, new Date(0)], ["a{t}"]].map(encodeKey);
+const KEYS = ["a", "a/1", "a/2", "b", "{t}c", "é", "😀", "\uffff", Uint8Array.of(97, 0), ...TUPLES];
 const TEXTS = ["", "x", "7", "-3", "07", '"x"', '{"a": 1}', "9007199254740991"];
 const JSON_VALUES = [0, 7, -1.5, "x", null, true, [1], { a: 1 }];
 const WRONG = [undefined, null, -1, 0, 0.5, Number.NaN, "", "x", "\ud800", TOO_LONG, true, {}, []];
@@ -56,7 +57,7 @@ export function randomCall(seed: string): Call {
       { key: key(), value: value(), is: is() },
     ]);
   const bounds = () => ({
-    prefix: pick(["", "", "a", undefined]),
+    prefix: pick(["", "", "a", keyPrefix(["a"]), undefined]),
     ...pick([{}, { gt: key() }, { gte: key() }]),
     ...pick([{}, { lt: key() }, { lte: key() }]),
   });
