@@ -1,13 +1,14 @@
 /**
  * A job queue with delays, retries and dead letters. Jobs start in the order of their due times,
- * and each runs at least once. With the hash tag, a worker polls one shard instead of all:
+ * and each runs at least once. Keys are tuples after a hash tag, so a worker polls only one shard:
  *
- *   {name}:jobs:asap:DUE:ID   a job that is due     running:{name}:jobs:ID   its worker's lock
- *   {name}:jobs:later:DUE:ID  a delayed job         tries:{name}:jobs:ID     how often it started
- *   dead:{name}:jobs:ID       a dead letter
+ *   ["asap", due, ...id]   a job that is due     ["running", ...id]   its worker's lock
+ *   ["later", due, ...id]  a delayed job         ["tries", ...id]     how often it started
+ *   ["dead", ...id]        a dead letter
  */
 import { randomUUID } from "node:crypto";
-import type { Entry, Lock, TitanClient, WriteResult } from "@titan/client";
+import type { Entry, KeyPart, Lock, TitanClient, WriteResult } from "@titan/client";
+import { decodeKey, encodeKey, keyPrefix } from "@titan/client";
 
 /** `signal` fires when the worker has lost the job or `maxRunMs` is over. Stop working then. */
 type Run<Job> = (job: Job, context: { signal: AbortSignal; attempt: number }) => unknown;
@@ -47,14 +48,14 @@ class JobQueue<Job> {
   readonly #json: TitanClient<Job>;
   /** Jobs are moved as bytes, so one that does not decode fails like any other. */
   readonly #bytes: TitanClient<Uint8Array>;
-  readonly #prefix: string;
+  readonly #tag: string;
   readonly #settings: Settings;
   #lastAddedMs = 0;
 
   constructor(client: TitanClient, name: string, settings: Settings) {
     this.#json = client.view<Job>({ values: "json" });
     this.#bytes = client.view({ values: "bytes" });
-    this.#prefix = `{${name.replaceAll(/[%{}]/g, encodeURIComponent)}}:jobs:`;
+    this.#tag = `{${encodeKey(["jobs", name])}}`;
     this.#settings = settings;
   }
 
@@ -63,14 +64,14 @@ class JobQueue<Job> {
     checkRange("delayMs", delayMs, -Infinity, 36_500 * DAY_MS);
     // A clock that is set back must not let a job overtake earlier ones.
     this.#lastAddedMs = Math.max(this.#lastAddedMs, Date.now());
-    const now = sortable(this.#lastAddedMs);
-    const id = `${now}-${sortable(sequence++)}-${randomUUID()}`;
-    const key = delayMs > 0 ? this.#laterKey(id, delayMs) : `${this.#prefix}asap:${now}:${id}`;
+    const now = this.#lastAddedMs;
+    const id = [now, sequence++, randomUUID()];
+    const key = delayMs > 0 ? this.#laterKey(id, delayMs) : this.#key("asap", now, ...id);
     return this.#json.put(key, job);
   }
 
   deadLetters(): AsyncIterableIterator<Job> {
-    return this.#json.values({ prefix: `dead:${this.#prefix}` });
+    return this.#json.values({ prefix: this.#tag + keyPrefix(["dead"]) });
   }
 
   /** Waits up to `waitMs` for a job and runs it; rejects when the job does. Call it in a loop. */
@@ -79,14 +80,15 @@ class JobQueue<Job> {
     const endMs = performance.now() + waitMs;
     const { holdMs } = this.#settings;
     const ttlMs = Math.max(holdMs, MIN_LOCK_MS);
-    const prefix = `${this.#prefix}asap:`;
+    const prefix = this.#tag + keyPrefix(["asap"]);
     for (;;) {
       const leftMs = Math.max(0, endMs - performance.now());
       const pauseMs = Math.ceil(Math.min(await this.#promote(), leftMs, CHECK_MS));
       let [entry] = await this.#bytes.take({ prefix, holdMs: ttlMs, waitMs: pauseMs });
       while (entry !== undefined) {
         // The lock renews itself, which extends the hold for as long as the job runs.
-        const lock = await this.#bytes.tryLock(this.#keyFor("running", entry), { ttlMs });
+        const running = this.#key("running", ...this.#parse(entry).id);
+        const lock = await this.#bytes.tryLock(running, { ttlMs });
         try {
           if (lock !== undefined && (await this.#attempt(entry, lock, run))) return;
         } finally {
@@ -101,12 +103,12 @@ class JobQueue<Job> {
 
   /** Makes the earliest delayed job available if it is due. @returns milliseconds until it is */
   async #promote(): Promise<number> {
-    const prefix = `${this.#prefix}later:`;
+    const prefix = this.#tag + keyPrefix(["later"]);
     for await (const entry of this.#bytes.entries({ prefix, pageSize: 4 })) {
-      const dueAndId = entry.key.slice(prefix.length);
-      const dueInMs = Number.parseInt(dueAndId, 10) - Date.now();
+      const { due, id } = this.#parse(entry);
+      const dueInMs = due - Date.now();
       if (dueInMs > 0) return dueInMs;
-      if (await this.#move(entry, `${this.#prefix}asap:${dueAndId}`)) return 0;
+      if (await this.#move(entry, this.#key("asap", due, ...id))) return 0;
     }
     return Infinity;
   }
@@ -115,7 +117,8 @@ class JobQueue<Job> {
   async #attempt(entry: Entry<Uint8Array>, lock: Lock, run: Run<Job>): Promise<boolean> {
     if (!(await this.#bytes.has(entry.key))) return false;
     const { holdMs, tries, maxRunMs } = this.#settings;
-    const [counter, dead] = [this.#keyFor("tries", entry), this.#keyFor("dead", entry)];
+    const { id } = this.#parse(entry);
+    const [counter, dead] = [this.#key("tries", ...id), this.#key("dead", ...id)];
     // Counted in advance, so that a job that crashes its workers also runs out of tries.
     const { value: attempt } = await this.#bytes.increment(counter);
     if (attempt > tries) return this.#move(entry, dead, counter);
@@ -124,7 +127,7 @@ class JobQueue<Job> {
       await withDeadline(maxRunMs, lock.signal, (signal) => run(job, { signal, attempt }));
     } catch (error) {
       if (lock.signal.aborted) throw error; // The job may be another worker's by now.
-      if (attempt < tries) await this.#move(entry, this.#laterKey(idOf(entry), holdMs));
+      if (attempt < tries) await this.#move(entry, this.#laterKey(id, holdMs));
       else await this.#move(entry, dead, counter);
       throw error;
     }
@@ -143,12 +146,17 @@ class JobQueue<Job> {
     return succeeded;
   }
 
-  #laterKey(id: string, delayMs: number): string {
-    return `${this.#prefix}later:${sortable(Date.now() + delayMs)}:${id}`;
+  #laterKey(id: KeyPart[], delayMs: number): string {
+    return this.#key("later", Math.ceil(Date.now() + delayMs), ...id);
   }
 
-  #keyFor(kind: "running" | "tries" | "dead", entry: Entry<Uint8Array>): string {
-    return `${kind}:${this.#prefix}${idOf(entry)}`;
+  #key(...parts: KeyPart[]): string {
+    return this.#tag + encodeKey(parts);
+  }
+
+  #parse({ key }: Entry<Uint8Array>): { due: number; id: KeyPart[] } {
+    const [, due, ...id] = decodeKey(key.slice(this.#tag.length));
+    return { due: Number(due), id };
   }
 }
 
@@ -172,14 +180,6 @@ async function withDeadline(
   } finally {
     clearTimeout(timer);
   }
-}
-
-function idOf({ key }: Entry<Uint8Array>): string {
-  return key.slice(key.lastIndexOf(":") + 1);
-}
-
-function sortable(value: number): string {
-  return String(Math.ceil(value)).padStart(13, "0");
 }
 
 function checkRange(name: string, value: number, min: number, max: number): void {

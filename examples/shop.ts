@@ -1,5 +1,5 @@
 /** A shop's carts, login limit and inboxes, ported from ioredis. Comments name Redis's commands. */
-import type { KeyValueStore } from "@titan/client";
+import { encodeKey, type KeyValueStore, keyPrefix } from "@titan/client";
 
 export function shopper(db: KeyValueStore<string>, id: string) {
   const user = `{user:${encodeURIComponent(id)}}`;
@@ -18,9 +18,9 @@ export function shopper(db: KeyValueStore<string>, id: string) {
     // RPUSH, LPOP with a count
     async notify(text: string): Promise<void> {
       const { value } = await db.increment(`${user}:notified`);
-      await db.put(`${user}:inbox:${String(value).padStart(16, "0")}`, text);
+      await db.put(user + encodeKey(["inbox", value]), text);
     },
-    readInbox: () => db.take({ prefix: `${user}:inbox:`, limit: 20 }),
+    readInbox: () => db.take({ prefix: user + keyPrefix(["inbox"]), limit: 20 }),
     // SCAN with DEL
     forget: () => db.deleteRange({ prefix: user }),
   };

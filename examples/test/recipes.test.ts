@@ -1,6 +1,7 @@
 /** The recipes and examples under concurrency, with failures and with awkward values. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { encodeKey } from "@titan/client";
 import { createTestServer, type TestServer } from "@titan/client/testing";
 import { openCollection } from "@titan/collections";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -265,7 +266,7 @@ test("one user gets a name, however it is spelled", async () => {
 test("relays lose neither a failed message nor one that is rewritten", async () => {
   const db = json();
   const relay = await recipe("relay", db);
-  await times(150, (at) => db.put(`outbox:${at}`, at));
+  await times(150, (at) => db.put(encodeKey(["outbox", at]), at));
   const publish = vi.fn(async (key: string, message: number) => {
     if (message === 0) throw new Error("refused");
     if (message === 1) await db.put(key, null);
