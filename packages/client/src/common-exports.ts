@@ -19,7 +19,16 @@ export type {
   TransactionRange,
   ValueCodec,
 } from "@titan/kv-common";
-export { bytesValues, classifyError, decodeKey, encodeKey, jsonValues, keyPrefix, REMOVE, stringValues } from "@titan/kv-common";
+export {
+  bytesValues,
+  classifyError,
+  decodeKey,
+  encodeKey,
+  jsonValues,
+  keyPrefix,
+  REMOVE,
+  stringValues,
+} from "@titan/kv-common";
 export type { WatchPosition } from "./call/history-places.js";
 export type {
   AccessAdmin,
