@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { chartPage, chartSchema } from "./chart-values.js";
 import { formatsPage } from "./format-versions.js";
@@ -21,4 +22,15 @@ test("the chart's values.schema.json is current (`npm run docs` updates it)", as
 
 test("the accepted versions in docs/formats are current (`npm run docs` updates them)", async () => {
   await expect(formatsPage()).toMatchFileSnapshot("../docs/formats/README.md");
+});
+
+test("docs/reference/api.md lists exactly the options of Bitcask.open", () => {
+  const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), "utf8");
+  const source = read("packages/bitcask/src/model/options.ts");
+  const declaration = /^export interface BitcaskOptions .*?^}/ms.exec(source)?.[0] ?? "";
+  const declared = declaration.match(/(?<=^ {2}readonly )\w+/gm) ?? [];
+  const section = /^### Store options$.*?^#/ms.exec(read("docs/reference/api.md"))?.[0] ?? "";
+  const firstColumn = section.match(/^\| `[^|]+/gm) ?? [];
+  const listed = firstColumn.join("").match(/\w+/g) ?? [];
+  expect(listed.toSorted()).toEqual(["values", "keys", ...declared].toSorted());
 });
