@@ -58,7 +58,7 @@ export const FORK_BUGS: readonly PlantedBug[] = inPart("forks", [
   },
   {
     name: "rescue-prefers-the-longer-history",
-    file: `${NODE}/recovery/backup/cluster-pins.ts`,
+    file: `${NODE}/recovery/backup/stale-pins.ts`,
     before: "if (view.holdsFork?.(shard) === true)",
     after: "if (false)",
     suits: (scenario) => forks(scenario) && (scenario.rollback?.newKeys ?? 0) > 30,

@@ -3,20 +3,23 @@
 import type { Clock } from "@titan/platform";
 import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin, ShardToPin } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
-import { fromStoreKey, toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
+import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { parseToken } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import { noReplica } from "../../routing/shard-access.js";
 import type { Freshness } from "../../shard/shard-replica.js";
-import { changesOf, readParts } from "../../shard/state/prepared-table.js";
+import { readParts } from "../../shard/state/prepared-table.js";
 import { decodeStoredRecord } from "../../shard/state/stored-record.js";
 import { PREPARED_PREFIX } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import { Leases } from "../cuts/leases.js";
-import { cutLost, shardsChanged } from "./gated/backup-gates.js";
-import { type PinSource, pinMark, pinShard, type ShardSnapshot } from "./shard-pin.js";
+import { pinMark } from "./cut-pins.js";
+import { cutLost } from "./gated/backup-gates.js";
+import { shardsChanged } from "./pin-calls.js";
+import { type PinSource, pinShard, type ShardSnapshot } from "./shard-pin.js";
+import { checkBase } from "./stale-pins.js";
 
 interface LocalPinsDeps extends PinSource {
   readonly self: number;
@@ -234,23 +237,6 @@ export class LocalPins {
 
 export function lostPin(why: string): ReadPinResponse {
   return { entries: [], more: false, lost: why };
-}
-
-/**
- * A base from a cut may have a transaction's writes in place of the values that a stale replica still
- * shows. Clients up to 0.2.0 would leave those out, and write a backup that cannot be restored.
- */
-function checkBase({ view, mayBeCut }: Pinned, request: ReadPinRequest, entries: KeyValue[]): void {
-  const { keyspaceId, sinceRevision } = request;
-  const parts = mayBeCut ? readParts(view).filter(({ ticket }) => ticket <= sinceRevision) : [];
-  const changes = parts.flatMap((part) => [...changesOf(part, true), ...changesOf(part, false)]);
-  const written = new Set(changes.map(({ storeKey }) => toMapKey(storeKey)));
-  const mayBeMissing = ({ key, revision }: KeyValue): boolean =>
-    revision <= sinceRevision && written.has(toMapKey(toStoreKey(keyspaceId, key)));
-  if (written.size === 0 || !entries.some(mayBeMissing) || !mayBeCut?.(sinceRevision)) return;
-  const message =
-    "the base backup may have a transaction that this replica lacks: take a full backup";
-  throw new KvError({ code: "CLUSTER_STATE", message });
 }
 
 async function readPage(

@@ -1,18 +1,29 @@
 /** Chooses the replicas that pin a shard, and calls them. */
 
 import { PinShardsRequest, ShardPin, type ShardToPin } from "@titan/proto";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { toKvError } from "../../model/kv/engine-failure.js";
+import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
 import { holdersOf } from "../../model/map/cluster-map.js";
-import { layoutOf } from "../../model/map/shard-layout.js";
+import { layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { type PeerCall, peerCall, protobuf } from "../../peer/peer-call.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
-import { shardsChanged } from "./gated/backup-gates.js";
 
 type PinCall = PeerCall<PinShardsRequest, ShardPin>;
 const REQUEST = protobuf(PinShardsRequest);
 export const PIN_SHARD: PinCall = peerCall(40, "pinShard", "plain", REQUEST, protobuf(ShardPin));
+
+/** Failures which mean that a replica is gone, and not just busy. */
+export const GONE: ReadonlySet<KvErrorCode> = new Set([
+  "PEER_UNREACHABLE",
+  "TIMED_OUT",
+  "NOT_LEADER",
+  "NOT_SERVING",
+  "STORE_FAILED",
+  "READ_FAILED",
+  "CORRUPT",
+]);
 
 export function pinOn(
   view: ClusterView,
@@ -71,4 +82,23 @@ export function pinFailure(shard: number, errors: readonly unknown[]): KvError {
   const why = code === "NOT_IMPLEMENTED" ? "upgrade the nodes that host it" : cause?.message;
   const message = `shard ${shard} cannot be backed up: ${why}`;
   return new KvError({ code, message, metadata }, { cause });
+}
+
+export function shardsChanged(): KvError {
+  return new KvError({
+    code: "CLUSTER_STATE",
+    message: "a shard has split since the backup began: start a new backup",
+    metadata: { snapshot: "lost" },
+  });
+}
+
+/** By number. */
+export function shardsOf({ count }: ShardLayout): number[] {
+  return Array.from({ length: count }, (_, shard) => shard);
+}
+
+export function goneOrThrow(error: unknown): KvError {
+  const known = toKvError(error);
+  if (known === undefined || !GONE.has(known.code)) throw error;
+  return known;
 }

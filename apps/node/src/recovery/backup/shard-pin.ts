@@ -1,27 +1,18 @@
-/**
- * The snapshot behind one pin.
- *
- * A client of an earlier release copies as many shards as its map had, even if one has split since.
- * Its pin of that shard is *merged*: it also covers the local replicas of the newer shards.
- */
+/** The snapshot behind one pin. */
 
 import type { ShardPin, ShardToPin } from "@titan/proto";
-import { decode, struct, text } from "../../model/layout.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { noReplica } from "../../routing/shard-access.js";
 import { decodeCommand } from "../../shard/commands/command-codec.js";
-import { SHARD_CUT } from "../../shard/cut/cut-types.js";
 import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
 import { readShardHead } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
-import type { KeyRange, StoreView } from "../../shard/store/shard-store.js";
-import { mergeCommits, shardsChanged } from "./gated/backup-gates.js";
-
-/** The `mark` of a `ShardToPin`. */
-export const MARK_TO_PIN = struct({ cut: text, part: SHARD_CUT });
+import type { StoreView } from "../../shard/store/shard-store.js";
+import { merged } from "./merged-pin.js";
+import { shardsChanged } from "./pin-calls.js";
 
 type Replica = Pick<OpenShardReplica, "pin" | "status"> & Partial<OpenShardReplica>;
 
@@ -50,24 +41,6 @@ export interface ShardSnapshot {
   /** False if the log shows that no cut was taken at a revision. Absent if merged or of a cut. */
   readonly mayBeCut?: (revision: number) => boolean;
   readonly ofCut?: Pick<ShardPin, "cut" | "latestChange" | "unrecorded">;
-}
-
-/** Claims this node's view of a cut. @throws KvError those of a claim */
-export async function pinMark(
-  source: PinSource,
-  mark: Uint8Array,
-  scope: RequestScope,
-): Promise<ShardSnapshot> {
-  const { cut, part } = decode(MARK_TO_PIN, mark);
-  const { shard, revision, nowMs: logMs } = part;
-  const replica = source.replica(shard);
-  if (replica?.cuts === undefined) throw noReplica(shard);
-  const { keys } = replica.status();
-  const view = await replica.cuts.claim(part, scope);
-  const { nowMs, latestChange } = replica.cuts.describe(part);
-  // With `unrecorded`, a client of release 0.2.0 starts over instead of resuming with gates.
-  const ofCut = { cut, latestChange, unrecorded: true };
-  return { view, revision, lastCommit: 0, keys, nowMs, logMs, end: undefined, ofCut };
 }
 
 /** @throws KvError those of a read; `CLUSTER_STATE` if the shard has split and cannot be merged */
@@ -118,55 +91,5 @@ export async function pinShard(
   } catch (error) {
     for (const one of [{ view }, ...children]) one.view.release();
     throw error;
-  }
-}
-
-function merged(
-  parent: ShardSnapshot,
-  children: readonly ShardSnapshot[],
-  splitRevision: number,
-): ShardSnapshot {
-  const all = [parent, ...children];
-  const views = all.map(({ view }) => view);
-  return {
-    view: {
-      entriesSync: (range) => mergeEntries(views, range),
-      get isOpen() {
-        return views.every(({ isOpen }) => isOpen);
-      },
-      release() {
-        for (const view of views) view.release();
-      },
-    },
-    revision: parent.revision,
-    lastCommit: mergeCommits(all.map(({ lastCommit }) => lastCommit)),
-    keys: all.reduce((sum, { keys }) => sum + keys, 0),
-    nowMs: Math.max(...all.map(({ nowMs }) => nowMs)),
-    logMs: Math.min(...all.map(({ logMs }) => logMs)),
-    end: undefined,
-    splitRevision,
-  };
-}
-
-/** In ascending order. No key is in two of the views. */
-function* mergeEntries(
-  views: readonly PinView[],
-  range: KeyRange,
-): ReturnType<PinView["entriesSync"]> {
-  const iterators = views.map((view) => view.entriesSync(range)[Symbol.iterator]());
-  try {
-    const heads = iterators.flatMap((rest) => {
-      const first = rest.next();
-      return first.done === true ? [] : { row: first.value, rest };
-    });
-    while (heads.length > 0) {
-      const head = heads.reduce((a, b) => (Buffer.compare(a.row.key, b.row.key) < 0 ? a : b));
-      yield head.row;
-      const next = head.rest.next();
-      if (next.done === true) heads.splice(heads.indexOf(head), 1);
-      else head.row = next.value;
-    }
-  } finally {
-    for (const iterator of iterators) iterator.return?.();
   }
 }

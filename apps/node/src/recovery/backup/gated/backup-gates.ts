@@ -20,6 +20,8 @@ import type { ShardLayout } from "../../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../../model/request-scope.js";
 import type { RoutingDeps } from "../../../routing/attempts.js";
 import { ShardRequests } from "../../../routing/shard-requests.js";
+import { mergeCommits } from "../merged-pin.js";
+import { shardsChanged, shardsOf } from "../pin-calls.js";
 
 /** For each shard, its last cross-shard commit that the backup includes, or 0. */
 export type LastCommits = readonly number[];
@@ -44,8 +46,6 @@ const FIRST_CLOSE_MS = 2_000;
 const MAX_CLOSE_MS = 60_000;
 const MAX_ATTEMPTS = 3;
 const MAX_POLL_MS = 100;
-/** Keeps sums of revisions exact. */
-const COMMIT_MODULUS = 2 ** 52;
 
 export class BackupGates {
   readonly #deps: RoutingDeps;
@@ -160,13 +160,6 @@ export class BackupGates {
   }
 }
 
-/** The last commit of a pin that covers several shards. It changes with any of theirs. */
-export function mergeCommits(commits: readonly number[]): number {
-  return commits.reduce(
-    (sum, one) => ((sum % COMMIT_MODULUS) + (one % COMMIT_MODULUS)) % COMMIT_MODULUS,
-  );
-}
-
 export function cutLost(): KvError {
   return new KvError({
     code: "CLUSTER_STATE",
@@ -174,19 +167,6 @@ export function cutLost(): KvError {
       "the shard's snapshots are lost, and a new one could contain only part of a transaction: start a new backup",
     metadata: { snapshot: "lost" },
   });
-}
-
-export function shardsChanged(): KvError {
-  return new KvError({
-    code: "CLUSTER_STATE",
-    message: "a shard has split since the backup began: start a new backup",
-    metadata: { snapshot: "lost" },
-  });
-}
-
-/** By number. */
-export function shardsOf({ count }: ShardLayout): number[] {
-  return Array.from({ length: count }, (_, shard) => shard);
 }
 
 function isTemporary(error: unknown): error is KvError {

@@ -17,8 +17,9 @@ import {
   pinOn,
   rankHolders,
   reachableHolders,
+  shardsChanged,
 } from "../pin-calls.js";
-import { BackupGates, type LastCommits, shardsChanged } from "./backup-gates.js";
+import { BackupGates, type LastCommits } from "./backup-gates.js";
 
 /** How long transactions wait for the slower replicas of a shard to be pinned. */
 const SPARE_MS = 250;

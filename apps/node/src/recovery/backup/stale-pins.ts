@@ -1,0 +1,144 @@
+/** Pins the most advanced replicas that are left, without asking a majority. */
+
+import type {
+  KeyValue,
+  PinShardsRequest,
+  ReadPinRequest,
+  ShardPin,
+  ShardToPin,
+} from "@titan/proto";
+import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { formatToken, layoutAt, layoutOf } from "../../model/map/shard-layout.js";
+import type { Deadline } from "../../model/request-scope.js";
+import { type Timers, waitFor } from "../../model/waiting.js";
+import type { ClusterView } from "../../routing/shard-routes.js";
+import { changesOf, readParts } from "../../shard/state/prepared-table.js";
+import { checkCount, goneOrThrow, pinOn, rankHolders, shardsChanged } from "./pin-calls.js";
+import type { ShardSnapshot } from "./shard-pin.js";
+
+interface Deps {
+  readonly view: ClusterView;
+  readonly clock: Timers;
+  renewAll(
+    request: { backupId: string; fromShard: number },
+    timeoutMs: number,
+    isAsked: (node: number) => boolean,
+  ): Promise<ShardPin[]>;
+}
+
+/** How often a stale backup checks whether a forked replica has opened. */
+const OPEN_POLL_MS = 50;
+
+export async function pinStale(
+  deps: Deps,
+  shards: readonly number[],
+  request: PinShardsRequest,
+  deadline: Deadline,
+) {
+  const count = request.shardCount ?? (await staleCount(deps, shards, request, deadline));
+  if (shards.some((shard) => shard >= count)) throw shardsChanged();
+  checkCount(deps.view, request, count);
+  const layout = layoutAt(deps.view.map, count);
+  const pins = shards.map((shard) => {
+    const isSplit = layout.generationOf(shard) > 0;
+    const endToken = isSplit ? formatToken(layout.rangeOf(shard).end) : undefined;
+    return pinNewest(deps, { shard, shardCount: count, endToken }, request, deadline);
+  });
+  return (await Promise.all(pins)).filter((pin) => pin !== undefined);
+}
+
+/**
+ * How many shards a stale backup has whose client does not say. It asks for all that have no pin,
+ * so either other pins tell, or the last shard is among those that it asks for.
+ */
+async function staleCount(
+  deps: Deps,
+  shards: readonly number[],
+  request: PinShardsRequest,
+  deadline: Deadline,
+) {
+  const { map, peers } = deps.view;
+  const { count, foundingCount } = layoutOf(map);
+  if (request.allShards === true || featureLevelOf(map) < FEATURE_LEVELS.splits) return count;
+  const all = { backupId: request.backupId, fromShard: 0 };
+  const [held] = await deps.renewAll(all, deadline.leftMs / 4, (node) => peers.isReachable(node));
+  if (held?.shardCount !== undefined) return held.shardCount;
+  const known = Math.max(foundingCount, ...shards.map((shard) => shard + 1));
+  // The shards that were copied before may have been narrower than this client's map says.
+  if (known < count && shards.length < known) throw shardsChanged();
+  return known;
+}
+
+async function pinNewest(
+  deps: Deps,
+  wanted: ShardToPin,
+  request: PinShardsRequest,
+  deadline: Deadline,
+) {
+  const { view } = deps;
+  const { shard, shardCount = 0 } = wanted;
+  const timeoutMs = deadline.leftMs;
+  const scope = { timeoutMs: timeoutMs / 2 };
+  // A forked replica is read only through its own node, and then whatever its revision.
+  // Under a forked map, other nodes may give its keyspace numbers another meaning.
+  if (view.holdsFork?.(shard) === true) return pinFork(deps, wanted, request, deadline);
+  const asked = rankHolders(view, shard, request.avoidNode).map((node) =>
+    pinOn(view, node, wanted, request, scope).catch(async (error: unknown) => {
+      if (!isSnapshotLost(error)) return void goneOrThrow(error);
+      // The replica has split. While no map says so, it cannot cover the shard and counts as gone.
+      await view.fetchMap?.(node, { timeoutMs: timeoutMs / 4 });
+      if (view.map.shards.length > shardCount) throw error;
+      return undefined;
+    }),
+  );
+  // A replica that was just being added must not pass for an empty shard.
+  const { move, origin } = view.map.shards[shard] ?? {};
+  const pins = (await Promise.all(asked))
+    .filter((pin) => pin !== undefined)
+    .filter(({ node, revision }) => node !== move?.add || revision > 0)
+    .filter(({ revision }) => revision >= (origin?.revision ?? 0));
+  pins.sort((a, b) => b.revision - a.revision);
+  // No peer may read the quorum records of a node whose map has forked.
+  const own = pins.find(({ node }) => node === view.nodeNumber && view.isMapForked?.());
+  return own ?? pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
+}
+
+/** If the replica does not open in time, the shard is missing: no other has the forked writes. */
+async function pinFork(
+  deps: Deps,
+  wanted: ShardToPin,
+  request: PinShardsRequest,
+  deadline: Deadline,
+) {
+  const { view, clock } = deps;
+  const halfMs = deadline.leftMs / 2;
+  while (view.replica(wanted.shard) === undefined) {
+    if (deadline.leftMs <= halfMs || deadline.callerSignal?.aborted === true) return undefined;
+    await waitFor(clock, OPEN_POLL_MS);
+  }
+  return pinOn(view, view.nodeNumber, wanted, request, { timeoutMs: deadline.leftMs / 2 });
+}
+
+/**
+ * A base from a cut may have a transaction's writes in place of the values that a stale replica still
+ * shows. Clients up to 0.2.0 would leave those out, and write a backup that cannot be restored.
+ */
+export function checkBase(
+  { view, mayBeCut }: ShardSnapshot,
+  request: ReadPinRequest,
+  entries: KeyValue[],
+): void {
+  const { keyspaceId, sinceRevision } = request;
+  const parts = mayBeCut ? readParts(view).filter(({ ticket }) => ticket <= sinceRevision) : [];
+  const changes = parts.flatMap((part) => [...changesOf(part, true), ...changesOf(part, false)]);
+  const written = new Set(changes.map(({ storeKey }) => toMapKey(storeKey)));
+  const mayBeMissing = ({ key, revision }: KeyValue): boolean =>
+    revision <= sinceRevision && written.has(toMapKey(toStoreKey(keyspaceId, key)));
+  if (written.size === 0 || !entries.some(mayBeMissing) || !mayBeCut?.(sinceRevision)) return;
+  const message =
+    "the base backup may have a transaction that this replica lacks: take a full backup";
+  throw new KvError({ code: "CLUSTER_STATE", message });
+}
