@@ -6,7 +6,7 @@ import type { Router } from "../routing/router.js";
 import { ShardAccess } from "../routing/shard-access.js";
 import { type ClusterView, ShardRoutes } from "../routing/shard-routes.js";
 import { ClusterPins, type PageReader, servePins } from "./backup/cluster-pins.js";
-import { GatedPins } from "./backup/gated/gated-pins.js";
+import { GatedPins } from "./backup/gated-pins.js";
 import { LocalPins } from "./backup/local-pins.js";
 import { readQuorumPage } from "./backup/quorum-entries.js";
 import { RescuePins } from "./backup/rescue/rescue-pins.js";

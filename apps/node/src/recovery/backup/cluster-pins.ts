@@ -2,7 +2,7 @@
  * Takes, renews and reads the pins of a backup on whichever nodes keep the shards.
  *
  * A *pin* is one replica's view of a shard. A backup normally pins a *cut*, the state of all shards at
- * one instant. Stale backups pin whichever replicas are left, and `gated/` has the older protocol.
+ * one instant. Stale backups pin whichever replicas are left, and `gated-pins.ts` has the older protocol.
  */
 
 import {
@@ -26,7 +26,7 @@ import type { ClusterView } from "../../routing/shard-routes.js";
 import { forkedReplica } from "../../shard/replica-errors.js";
 import type { Cuts } from "../cuts/cuts.js";
 import { pinCut } from "./cut-pins.js";
-import type { GatedPins } from "./gated/gated-pins.js";
+import type { GatedPins } from "./gated-pins.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
 import { goneOrThrow, PIN_SHARD, shardsOf } from "./pin-calls.js";
 import { pinStale } from "./stale-pins.js";

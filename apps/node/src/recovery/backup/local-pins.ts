@@ -16,7 +16,7 @@ import { PREPARED_PREFIX } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import { Leases } from "../cuts/leases.js";
 import { pinMark } from "./cut-pins.js";
-import { cutLost } from "./gated/backup-gates.js";
+import { cutLost } from "./gated-pins.js";
 import { shardsChanged } from "./pin-calls.js";
 import { type PinSource, pinShard, type ShardSnapshot } from "./shard-pin.js";
 import { checkBase } from "./stale-pins.js";

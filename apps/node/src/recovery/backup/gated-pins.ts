@@ -1,0 +1,306 @@
+/**
+ * The older way to pin a backup, for earlier clients, clusters below feature level 8 and full disks.
+ * It keeps transactions whole, but a backup may hold a write and miss an earlier one on another shard.
+ *
+ * All shards are polled until two successive rounds give the same last commits and the second finds
+ * nothing prepared. A transaction in that cut was decided before the second round began, so all its
+ * parts are applied. The gate only lets this happen under load: safety depends on no timeout.
+ *
+ * A cut is of one layout. Gates carry its generations, and sealing a shard for a split counts as a
+ * commit, so no cut has a shard that has given keys to one outside the cut.
+ *
+ * Gates and the record of a cut are log entries. On full disks the shards are only read instead,
+ * which succeeds because they then accept few transactions.
+ */
+
+import { randomHex } from "@titan/platform";
+import type { PinShardsRequest, RenewPinsRequest, ShardPin, ShardToPin } from "@titan/proto";
+import { KvError } from "../../model/kv/kv-error.js";
+import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { waitFor } from "../../model/waiting.js";
+import type { RoutingDeps } from "../../routing/attempts.js";
+import { ShardRequests } from "../../routing/shard-requests.js";
+import { mergeCommits } from "./merged-pin.js";
+import {
+  checkCount,
+  needsMerging,
+  pinFailure,
+  pinOn,
+  rankHolders,
+  reachableHolders,
+  shardsChanged,
+  shardsOf,
+} from "./pin-calls.js";
+
+/** For each shard, its last cross-shard commit that the backup includes, or 0. */
+type LastCommits = readonly number[];
+
+/** Pins every shard at the cut. */
+type PinAll = (cut: LastCommits, scope: RequestScope) => Promise<void>;
+
+/** Reads a shard's state linearizably. */
+type Probe = (shard: number, scope: RequestScope) => Promise<ShardPin>;
+
+interface Gates {
+  readonly id: Uint8Array;
+  readonly layout: ShardLayout;
+  /** How many shards the backup has. The cut merges any others into their ancestors. */
+  readonly shardCount: number;
+}
+
+/** Stores the cuts of recent backups, so that any node can replace a lost pin. */
+const REGISTER_SHARD = 0;
+/** The gate opens by itself after this long. Each further attempt doubles it. */
+const FIRST_CLOSE_MS = 2_000;
+const MAX_CLOSE_MS = 60_000;
+const MAX_ATTEMPTS = 3;
+const MAX_POLL_MS = 100;
+/** How long transactions wait for the slower replicas of a shard to be pinned. */
+const SPARE_MS = 250;
+
+export class GatedPins {
+  readonly #deps: RoutingDeps;
+  readonly #requests: ShardRequests;
+
+  constructor(deps: RoutingDeps) {
+    this.#deps = deps;
+    this.#requests = new ShardRequests(deps);
+  }
+
+  async pin(
+    shards: readonly number[],
+    request: PinShardsRequest,
+    deadline: Deadline,
+    areDisksFull: () => Promise<boolean>,
+  ): Promise<ShardPin[]> {
+    const { map } = this.#deps.view;
+    const layout = layoutOf(map);
+    const pinAt = (cut: LastCommits): Promise<ShardPin[]> => {
+      const shardCount = cut.length || (request.shardCount ?? layout.count);
+      const wanted = request.allShards === true && cut.length > 0 ? [...cut.keys()] : shards;
+      if (wanted.some((shard) => shard >= shardCount)) throw shardsChanged();
+      if (cut.length > 0) checkCount(this.#deps.view, request, shardCount);
+      return Promise.all(
+        wanted.map((shard) =>
+          this.#pinCurrent({ shard, lastCommit: cut[shard], shardCount }, request, deadline.leftMs),
+        ),
+      );
+    };
+    if (!this.#hasTransactions || shards.length < layout.count) {
+      const cut = await this.#findCut(request.backupId, deadline.scope());
+      // Only its first call names all shards that the client knows.
+      const isFirst = cut.length === 0 && isWholeLayout(shards, layout) && needsMerging(request);
+      if (!isFirst || shards.length === layout.count) return pinAt(cut);
+      return pinAt(await this.#takeCut(layout, shards.length, request, deadline.scope()));
+    }
+    const canProbe = featureLevelOf(map) >= FEATURE_LEVELS.fullDiskBackups;
+    if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
+      const probe = (shard: number, { timeoutMs }: RequestScope) =>
+        this.#pinCurrent({ shard, probe: true }, request, timeoutMs);
+      const cut = await this.#observe(layout, probe, deadline.scope());
+      if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
+    }
+    return pinAt(await this.#takeCut(layout, layout.count, request, deadline.scope()));
+  }
+
+  /** Selects the held pins that a gated or stale backup may read. */
+  async usable(all: ShardPin[], request: RenewPinsRequest, timeoutMs: number): Promise<ShardPin[]> {
+    const { foundingCount } = layoutOf(this.#deps.view.map);
+    // A client has to ask for the newest child again, and so shows that it knows all shards.
+    const pins = all.filter(
+      ({ shard, shardCount }) => shard < foundingCount || shard + 1 !== shardCount,
+    );
+    if (pins.every(({ stale }) => stale === true)) return pins;
+    // An attempt that failed may have left pins of another cut.
+    const cut = await this.#findCut(request.backupId, { timeoutMs: timeoutMs / 2 });
+    return pins.filter(
+      ({ shard, lastCommit = 0, shardCount = cut.length }) =>
+        lastCommit === (cut[shard] ?? 0) && (cut.length === 0 || shardCount === cut.length),
+    );
+  }
+
+  get #hasTransactions(): boolean {
+    return featureLevelOf(this.#deps.view.map) >= FEATURE_LEVELS.transactions;
+  }
+
+  /** The empty cut admits only snapshots without any cross-shard transaction. */
+  async #findCut(backupId: string, scope: RequestScope): Promise<LastCommits> {
+    return this.#hasTransactions ? this.#find(backupId, scope) : [];
+  }
+
+  /** @returns an empty cut if none is recorded */
+  async #find(backupId: string, scope: RequestScope): Promise<LastCommits> {
+    try {
+      return await this.#record(backupId, [], scope);
+    } catch (error) {
+      throw error instanceof KvError && error.code === "DISK_FULL" ? cutLost() : error;
+    }
+  }
+
+  /** Pins every reachable replica, since a lost pin cannot be taken again after the next commit. */
+  async #takeCut(
+    layout: ShardLayout,
+    shardCount: number,
+    request: PinShardsRequest,
+    scope: RequestScope,
+  ): Promise<LastCommits> {
+    const started: Promise<ShardPin>[] = [];
+    const pinReplicas = async (wanted: ShardToPin, left: RequestScope): Promise<void> => {
+      const pins = reachableHolders(this.#deps.view, wanted.shard).map((node) =>
+        pinOn(this.#deps.view, node, wanted, request, left),
+      );
+      started.push(...pins);
+      await Promise.any(pins).catch(({ errors }: AggregateError) => {
+        throw pinFailure(wanted.shard, errors);
+      });
+      await waitFor(this.#deps.clock, SPARE_MS, left.signal, (wake) => {
+        void Promise.allSettled(pins).then(wake);
+      });
+    };
+    const pinAll = async (cut: LastCommits, left: RequestScope): Promise<void> => {
+      const wanted = cut.map((lastCommit, shard) => ({
+        shard,
+        lastCommit,
+        shardCount: cut.length,
+      }));
+      await Promise.all(wanted.map((one) => pinReplicas(one, left)));
+    };
+    try {
+      return await this.#take(request.backupId, { layout, shardCount }, pinAll, scope);
+    } finally {
+      // A pin that arrived after the backup's release would stay until its lease ends.
+      await Promise.allSettled(started);
+    }
+  }
+
+  /** Any replica will do, because it first catches up with what its leader has committed. */
+  async #pinCurrent(wanted: ShardToPin, request: PinShardsRequest, timeoutMs: number) {
+    const nodes = rankHolders(this.#deps.view, wanted.shard, request.avoidNode);
+    const scope = { timeoutMs: timeoutMs / (nodes.length + 1) };
+    const errors: KvError[] = [];
+    for (const node of nodes) {
+      try {
+        return await pinOn(this.#deps.view, node, wanted, request, scope);
+      } catch (error) {
+        if (!(error instanceof KvError)) throw error;
+        errors.push(error);
+      }
+    }
+    throw pinFailure(wanted.shard, errors);
+  }
+
+  /** Writes nothing. @returns undefined if transactions are in progress */
+  async #observe(
+    layout: ShardLayout,
+    probe: Probe,
+    scope: RequestScope,
+  ): Promise<LastCommits | undefined> {
+    const deadline = new Deadline(this.#deps.clock, scope);
+    const round = () =>
+      Promise.all(shardsOf(layout).map((shard) => probe(shard, deadline.scope())));
+    const cut = (await round()).map(({ lastCommit = 0 }) => lastCommit);
+    const isQuiet = (one: ShardPin) =>
+      one.hasPrepared === false && one.lastCommit === cut[one.shard];
+    return (await round()).every(isQuiet) ? cut : undefined;
+  }
+
+  /**
+   * @returns the recorded cut, which is another one if a retry of this call was faster
+   * @throws KvError as {@link shardsChanged} if the layout is outdated
+   */
+  async #take(
+    backupId: string,
+    shards: Pick<Gates, "layout" | "shardCount">,
+    pinAll: PinAll,
+    scope: RequestScope,
+  ): Promise<LastCommits> {
+    const { layout } = shards;
+    const deadline = new Deadline(this.#deps.clock, scope);
+    // A retry of this call must not open its gates.
+    const gates = { id: Buffer.from(randomHex(this.#deps.random, 32), "hex"), ...shards };
+    let holdMs = Math.max(FIRST_CLOSE_MS, 2 * (this.#deps.view.electionMs ?? 0));
+    for (let attempt = 1; ; attempt += 1, holdMs *= 2) {
+      // While a shard has no majority, closing the other gates would only block transactions.
+      await Promise.all(this.#setGates(gates, 0, deadline.scope()));
+      const recorded = await this.#record(backupId, [], deadline.scope());
+      if (recorded.length > 0) return recorded;
+      try {
+        const cut = await this.#pinBehindGates(gates, pinAll, deadline.scope(holdMs));
+        return await this.#record(backupId, cut, deadline.scope());
+      } catch (error) {
+        if (this.#deps.view.map.shards.length > layout.count) throw shardsChanged();
+        if (!isTemporary(error)) throw error;
+        // The transactions that have waited get their turn.
+        if (attempt === MAX_ATTEMPTS || !(await deadline.pause(holdMs / 2))) {
+          const message = `the shards' snapshots could not be taken between transactions: ${error.message}`;
+          throw new KvError({ code: "TIMED_OUT", message }, { cause: error });
+        }
+      }
+    }
+  }
+
+  async #pinBehindGates(gates: Gates, pinAll: PinAll, scope: RequestScope): Promise<LastCommits> {
+    const hold = new Deadline(this.#deps.clock, scope);
+    try {
+      const { layout, shardCount } = gates;
+      const commits = await this.#drain(gates, hold);
+      const cut = commits.slice(0, shardCount).map((own, shard) => {
+        const newer = layout.descendantsOf(shard, shardCount - 1);
+        return mergeCommits([own, ...newer.map((child) => commits[child] ?? 0)]);
+      });
+      await pinAll(cut, hold.scope());
+      return cut;
+    } finally {
+      await Promise.allSettled(this.#setGates(gates, 0, hold.scope()));
+    }
+  }
+
+  async #drain(gates: Gates, hold: Deadline): Promise<LastCommits> {
+    let cut: LastCommits = [];
+    for (let round = 0; ; round += 1) {
+      const holdMs = Math.max(1, Math.ceil(hold.leftMs));
+      const shards = await Promise.all(this.#setGates(gates, holdMs, hold.scope()));
+      const busy = shards.find((one) => one.prepared > 0 || one.lastCommit !== cut[one.shard]);
+      if (busy === undefined) return cut;
+      cut = shards.map(({ lastCommit }) => lastCommit);
+      if (!(await hold.pause(Math.min(MAX_POLL_MS, 2 ** round - 1)))) {
+        throw hold.timedOut(`the transactions on shard ${busy.shard} did not finish`);
+      }
+    }
+  }
+
+  /** A `holdMs` of 0 opens the gates, unless another backup holds them. */
+  #setGates({ id, layout }: Gates, holdMs: number, scope: RequestScope) {
+    const body = { type: "gate", id, closeMs: Math.min(holdMs, MAX_CLOSE_MS) } as const;
+    return shardsOf(layout).map((shard) => {
+      const generation = holdMs === 0 ? undefined : layout.generationOf(shard);
+      return this.#requests.write(shard, body, undefined, scope, generation);
+    });
+  }
+
+  async #record(backupId: string, commits: LastCommits, scope: RequestScope): Promise<LastCommits> {
+    const body = { type: "backup-cut", id: Buffer.from(backupId, "hex"), commits } as const;
+    return (await this.#requests.write(REGISTER_SHARD, body, undefined, scope)).commits;
+  }
+}
+
+/** Whether these distinct shards were all shards at some time. */
+function isWholeLayout(shards: readonly number[], { foundingCount }: ShardLayout): boolean {
+  return shards.length >= foundingCount && shards.every((shard) => shard < shards.length);
+}
+
+export function cutLost(): KvError {
+  return new KvError({
+    code: "CLUSTER_STATE",
+    message:
+      "the shard's snapshots are lost, and a new one could contain only part of a transaction: start a new backup",
+    metadata: { snapshot: "lost" },
+  });
+}
+
+function isTemporary(error: unknown): error is KvError {
+  return error instanceof KvError && (error.code === "TIMED_OUT" || isSnapshotLost(error));
+}
