@@ -6,7 +6,6 @@ import type { Router } from "../routing/router.js";
 import { ShardAccess } from "../routing/shard-access.js";
 import { type ClusterView, ShardRoutes } from "../routing/shard-routes.js";
 import { ClusterPins, type PageReader, servePins } from "./backup/cluster-pins.js";
-import { GatedPins } from "./backup/gated-pins.js";
 import { LocalPins } from "./backup/local-pins.js";
 import { readQuorumPage } from "./backup/quorum-entries.js";
 import { RescuePins } from "./backup/rescue/rescue-pins.js";
@@ -51,8 +50,7 @@ export function openRecovery(setup: RecoverySetup): Recovery {
   const rescue = new RescuePins({ view, clock, local: localPins }, peers);
   const cuts = new Cuts({ ...routing, replica });
   cuts.serve(peers);
-  const gated = new GatedPins(routing);
-  const pins = new ClusterPins({ view, local: localPins, cuts, gated, clock });
+  const pins = new ClusterPins({ ...routing, local: localPins, cuts });
   const leases = new SnapshotLeases({
     clock,
     limits: {

@@ -157,7 +157,7 @@ function malformed(node: number): KvError {
   return new KvError({ code: "INTERNAL", message });
 }
 
-function replicaOf(view: Pick<ClusterView, "replica">, shard: number): ShardReplica {
+export function replicaOf<R>(view: { replica(shard: number): R | undefined }, shard: number): R {
   const replica = view.replica(shard);
   if (replica === undefined) throw noReplica(shard);
   return replica;

@@ -42,7 +42,11 @@ test("old versions make no write fail, and end a backup only when the process is
       await put(a);
       await using snapshot = await db.snapshot();
       const { localPins } = partsOf(node).front.recovery;
-      const pin = await localPins.pin(BACKUP_ID, { shard: 0 }, false, LIMITS);
+      const pin = await localPins.pin(
+        BACKUP_ID,
+        { kind: "gated", shard: 0, lastCommit: 0 },
+        LIMITS,
+      );
       const [prefix, after] = [Uint8Array.of(), Uint8Array.of()];
       const page = { backupId: BACKUP_ID, pin, keyspaceId: 1, prefix, after, sinceRevision: 0 };
 

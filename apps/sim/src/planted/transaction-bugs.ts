@@ -76,10 +76,10 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
   },
   {
     name: "pin-is-taken-outside-the-gate",
-    file: "apps/node/src/recovery/backup/local-pins.ts",
-    before: "if (!fits(lastCommit)) throw cutLost();",
+    file: "apps/node/src/recovery/backup/gated-pins.ts",
+    before: "if (lastCommit !== request.lastCommit) throw startOver(CUT_LOST);",
     // No pin from behind the gate fits, so each is replaced after the gate has reopened.
-    after: "const lastCommit = snapshot.lastCommit + 1;",
+    after: "lastCommit += 1;",
     suits: stalls("bank"),
   },
   {

@@ -19,27 +19,24 @@ import { presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
-import type { Timers } from "../../model/waiting.js";
 import { peerCall, protobuf } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
-import type { ClusterView } from "../../routing/shard-routes.js";
+import type { RoutingDeps } from "../../routing/attempts.js";
 import { forkedReplica } from "../../shard/replica-errors.js";
 import type { Cuts } from "../cuts/cuts.js";
 import { pinCut } from "./cut-pins.js";
-import type { GatedPins } from "./gated-pins.js";
+import { GatedPins } from "./gated-pins.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
-import { goneOrThrow, PIN_SHARD, shardsOf } from "./pin-calls.js";
+import { goneOrThrow, PIN_SHARD } from "./pin-calls.js";
+import { decodePinRequest } from "./pin-request.js";
 import { pinStale } from "./stale-pins.js";
 
 /** Reads a page on the node that holds its pin. */
 export type PageReader = (request: ReadPinRequest, scope: RequestScope) => Promise<ReadPinResponse>;
 
-interface ClusterPinsDeps {
-  readonly view: ClusterView;
+interface ClusterPinsDeps extends RoutingDeps {
   readonly local: LocalPins;
   readonly cuts: Cuts;
-  readonly gated: GatedPins;
-  readonly clock: Timers;
 }
 
 /** A node that hangs holds up a renewal no longer than this. */
@@ -52,19 +49,22 @@ const READ_PIN = peerCall(42, "readPin", "plain", protobuf(ReadPinRequest), PAGE
 
 /** Registers the peers' calls. It must be called once, before the transport starts. */
 export function servePins(peers: PeerCalls, local: LocalPins, read: PageReader): void {
-  peers.serve(PIN_SHARD, ({ backupId, shards: [wanted = { shard: 0 }], stale }, scope, from) => {
-    if (from !== peers.self && local.isForked(wanted.shard)) throw forkedReplica();
-    return local.pin(backupId, wanted, stale, scope);
+  peers.serve(PIN_SHARD, (call, scope, from) => {
+    const request = decodePinRequest(call);
+    if (from !== peers.self && local.isForked(request.shard)) throw forkedReplica();
+    return local.pin(call.backupId, request, scope);
   });
   peers.serve(RENEW_PINS, (call) => ({ pins: local.renew(call.backupId, call.fromShard) }));
-  peers.serve(READ_PIN, (request, scope) => read(request, scope));
+  peers.serve(READ_PIN, read);
 }
 
 export class ClusterPins {
   readonly #deps: ClusterPinsDeps;
+  readonly #gated: GatedPins;
 
   constructor(deps: ClusterPinsDeps) {
     this.#deps = deps;
+    this.#gated = new GatedPins(deps);
   }
 
   async pin(
@@ -72,20 +72,23 @@ export class ClusterPins {
     scope: RequestScope,
     areDisksFull: () => Promise<boolean>,
   ): Promise<ShardPin[]> {
-    const { view, clock, cuts, gated } = this.#deps;
+    const { view, clock, cuts } = this.#deps;
     const deadline = new Deadline(clock, scope);
+    const all = { backupId: request.backupId, fromShard: 0 };
+    const earlierPins = (): Promise<ShardPin[]> =>
+      this.#renewAll(all, deadline.leftMs / 4, (node) => view.peers.isReachable(node));
+    const job = { view, clock, request, deadline, earlierPins };
     const canCut = !request.stale && featureLevelOf(view.map) >= FEATURE_LEVELS.orderedBackups;
     if (canCut && request.ordered && request.allShards && !(await areDisksFull())) {
-      return pinCut(view, cuts, request, deadline);
+      return pinCut(job, cuts);
     }
-    const staleDeps = { view, clock, renewAll: this.#renewAll.bind(this) };
     for (;;) {
       const layout = layoutOf(view.map);
       const named = request.shards.map(({ shard }) => shard);
-      const shards = request.allShards === true ? shardsOf(layout) : [...new Set(named)];
+      const shards = [...(request.allShards === true ? layout.order.keys() : new Set(named))];
       try {
-        if (request.stale) return await pinStale(staleDeps, shards, request, deadline);
-        return await gated.pin(shards, request, deadline, areDisksFull);
+        if (request.stale) return await pinStale(job, shards);
+        return await this.#gated.pin(job, shards, areDisksFull);
       } catch (error) {
         const hasSplit = view.map.shards.length > layout.count && isSnapshotLost(error);
         if (!hasSplit) throw error;
@@ -96,7 +99,7 @@ export class ClusterPins {
   async renew(request: RenewPinsRequest, timeoutMs: number): Promise<ShardPin[]> {
     const all = await this.#renewAll(request, timeoutMs / 2, () => true);
     const pins = all.filter(({ cut }) => cut === request.cut);
-    return request.cut === undefined ? this.#deps.gated.usable(pins, request, timeoutMs) : pins;
+    return request.cut === undefined ? this.#gated.usable(pins, request, timeoutMs) : pins;
   }
 
   async read(request: ReadPinRequest, timeoutMs: number): Promise<ReadPinResponse> {
@@ -124,9 +127,6 @@ export class ClusterPins {
     const answers = await Promise.allSettled(
       others.map(({ number }) => peers.call(number, RENEW_PINS, request, scope)),
     );
-    const theirs = answers.flatMap((answer) =>
-      answer.status === "fulfilled" ? answer.value.pins : [],
-    );
-    return [...own, ...theirs];
+    return own.concat(answers.flatMap((one) => (one.status === "fulfilled" ? one.value.pins : [])));
   }
 }

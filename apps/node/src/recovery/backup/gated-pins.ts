@@ -14,7 +14,7 @@
  */
 
 import { randomHex } from "@titan/platform";
-import type { PinShardsRequest, RenewPinsRequest, ShardPin, ShardToPin } from "@titan/proto";
+import type { RenewPinsRequest, ShardPin, ShardToPin } from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
 import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
@@ -22,27 +22,30 @@ import { layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { waitFor } from "../../model/waiting.js";
 import type { RoutingDeps } from "../../routing/attempts.js";
+import { replicaOf } from "../../routing/shard-access.js";
 import { ShardRequests } from "../../routing/shard-requests.js";
+import { PREPARED_PREFIX } from "../../shard/state/system-keys.js";
+import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import { mergeCommits } from "./merged-pin.js";
 import {
   checkCount,
   needsMerging,
+  type PinJob,
   pinFailure,
   pinOn,
   rankHolders,
   reachableHolders,
   shardsChanged,
-  shardsOf,
+  startOver,
 } from "./pin-calls.js";
+import type { GatedRequest } from "./pin-request.js";
+import { type PinSource, type PinSteps, pinShard } from "./shard-pin.js";
 
 /** For each shard, its last cross-shard commit that the backup includes, or 0. */
 type LastCommits = readonly number[];
 
 /** Pins every shard at the cut. */
 type PinAll = (cut: LastCommits, scope: RequestScope) => Promise<void>;
-
-/** Reads a shard's state linearizably. */
-type Probe = (shard: number, scope: RequestScope) => Promise<ShardPin>;
 
 interface Gates {
   readonly id: Uint8Array;
@@ -60,6 +63,8 @@ const MAX_ATTEMPTS = 3;
 const MAX_POLL_MS = 100;
 /** How long transactions wait for the slower replicas of a shard to be pinned. */
 const SPARE_MS = 250;
+const CUT_LOST =
+  "the shard's snapshots are lost, and a new one could contain only part of a transaction";
 
 export class GatedPins {
   readonly #deps: RoutingDeps;
@@ -71,39 +76,36 @@ export class GatedPins {
   }
 
   async pin(
+    job: PinJob,
     shards: readonly number[],
-    request: PinShardsRequest,
-    deadline: Deadline,
     areDisksFull: () => Promise<boolean>,
   ): Promise<ShardPin[]> {
-    const { map } = this.#deps.view;
-    const layout = layoutOf(map);
+    const { view, request, deadline } = job;
+    const layout = layoutOf(view.map);
+    const canProbe = featureLevelOf(view.map) >= FEATURE_LEVELS.fullDiskBackups;
     const pinAt = (cut: LastCommits): Promise<ShardPin[]> => {
       const shardCount = cut.length || (request.shardCount ?? layout.count);
       const wanted = request.allShards === true && cut.length > 0 ? [...cut.keys()] : shards;
       if (wanted.some((shard) => shard >= shardCount)) throw shardsChanged();
-      if (cut.length > 0) checkCount(this.#deps.view, request, shardCount);
-      return Promise.all(
-        wanted.map((shard) =>
-          this.#pinCurrent({ shard, lastCommit: cut[shard], shardCount }, request, deadline.leftMs),
-        ),
-      );
+      if (cut.length > 0) checkCount(job, shardCount);
+      const pinOne = (shard: number): Promise<ShardPin> =>
+        this.#pinCurrent(job, { shard, lastCommit: cut[shard], shardCount }, deadline.leftMs);
+      return Promise.all(wanted.map(pinOne));
     };
     if (!this.#hasTransactions || shards.length < layout.count) {
       const cut = await this.#findCut(request.backupId, deadline.scope());
       // Only its first call names all shards that the client knows.
-      const isFirst = cut.length === 0 && isWholeLayout(shards, layout) && needsMerging(request);
-      if (!isFirst || shards.length === layout.count) return pinAt(cut);
-      return pinAt(await this.#takeCut(layout, shards.length, request, deadline.scope()));
+      const { length } = shards;
+      const isWholeLayout = length >= layout.foundingCount && shards.every((one) => one < length);
+      const isFirst = cut.length === 0 && isWholeLayout && needsMerging(request);
+      if (!isFirst || length === layout.count) return pinAt(cut);
+      return pinAt(await this.#takeCut(job, layout, length));
     }
-    const canProbe = featureLevelOf(map) >= FEATURE_LEVELS.fullDiskBackups;
     if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
-      const probe = (shard: number, { timeoutMs }: RequestScope) =>
-        this.#pinCurrent({ shard, probe: true }, request, timeoutMs);
-      const cut = await this.#observe(layout, probe, deadline.scope());
+      const cut = await this.#observe(job, layout);
       if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
     }
-    return pinAt(await this.#takeCut(layout, layout.count, request, deadline.scope()));
+    return pinAt(await this.#takeCut(job, layout, layout.count));
   }
 
   /** Selects the held pins that a gated or stale backup may read. */
@@ -136,22 +138,16 @@ export class GatedPins {
     try {
       return await this.#record(backupId, [], scope);
     } catch (error) {
-      throw error instanceof KvError && error.code === "DISK_FULL" ? cutLost() : error;
+      throw error instanceof KvError && error.code === "DISK_FULL" ? startOver(CUT_LOST) : error;
     }
   }
 
   /** Pins every reachable replica, since a lost pin cannot be taken again after the next commit. */
-  async #takeCut(
-    layout: ShardLayout,
-    shardCount: number,
-    request: PinShardsRequest,
-    scope: RequestScope,
-  ): Promise<LastCommits> {
+  async #takeCut(job: PinJob, layout: ShardLayout, shardCount: number): Promise<LastCommits> {
     const started: Promise<ShardPin>[] = [];
     const pinReplicas = async (wanted: ShardToPin, left: RequestScope): Promise<void> => {
-      const pins = reachableHolders(this.#deps.view, wanted.shard).map((node) =>
-        pinOn(this.#deps.view, node, wanted, request, left),
-      );
+      const nodes = reachableHolders(job.view, wanted.shard);
+      const pins = nodes.map((node) => pinOn(job, node, wanted, left));
       started.push(...pins);
       await Promise.any(pins).catch(({ errors }: AggregateError) => {
         throw pinFailure(wanted.shard, errors);
@@ -161,15 +157,11 @@ export class GatedPins {
       });
     };
     const pinAll = async (cut: LastCommits, left: RequestScope): Promise<void> => {
-      const wanted = cut.map((lastCommit, shard) => ({
-        shard,
-        lastCommit,
-        shardCount: cut.length,
-      }));
-      await Promise.all(wanted.map((one) => pinReplicas(one, left)));
+      const wanted = cut.map((lastCommit, shard) => ({ shard, lastCommit }));
+      await Promise.all(wanted.map((one) => pinReplicas({ ...one, shardCount: cut.length }, left)));
     };
     try {
-      return await this.#take(request.backupId, { layout, shardCount }, pinAll, scope);
+      return await this.#take(job, { layout, shardCount }, pinAll);
     } finally {
       // A pin that arrived after the backup's release would stay until its lease ends.
       await Promise.allSettled(started);
@@ -177,13 +169,13 @@ export class GatedPins {
   }
 
   /** Any replica will do, because it first catches up with what its leader has committed. */
-  async #pinCurrent(wanted: ShardToPin, request: PinShardsRequest, timeoutMs: number) {
-    const nodes = rankHolders(this.#deps.view, wanted.shard, request.avoidNode);
+  async #pinCurrent(job: PinJob, wanted: ShardToPin, timeoutMs: number): Promise<ShardPin> {
+    const nodes = rankHolders(job.view, wanted.shard, job.request.avoidNode);
     const scope = { timeoutMs: timeoutMs / (nodes.length + 1) };
     const errors: KvError[] = [];
     for (const node of nodes) {
       try {
-        return await pinOn(this.#deps.view, node, wanted, request, scope);
+        return await pinOn(job, node, wanted, scope);
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         errors.push(error);
@@ -193,14 +185,11 @@ export class GatedPins {
   }
 
   /** Writes nothing. @returns undefined if transactions are in progress */
-  async #observe(
-    layout: ShardLayout,
-    probe: Probe,
-    scope: RequestScope,
-  ): Promise<LastCommits | undefined> {
-    const deadline = new Deadline(this.#deps.clock, scope);
-    const round = () =>
-      Promise.all(shardsOf(layout).map((shard) => probe(shard, deadline.scope())));
+  async #observe(job: PinJob, layout: ShardLayout): Promise<LastCommits | undefined> {
+    const deadline = new Deadline(this.#deps.clock, job.deadline.scope());
+    const probe = (shard: number): Promise<ShardPin> =>
+      this.#pinCurrent(job, { shard, probe: true }, deadline.scope().timeoutMs);
+    const round = (): Promise<ShardPin[]> => Promise.all([...layout.order.keys()].map(probe));
     const cut = (await round()).map(({ lastCommit = 0 }) => lastCommit);
     const isQuiet = (one: ShardPin) =>
       one.hasPrepared === false && one.lastCommit === cut[one.shard];
@@ -211,14 +200,10 @@ export class GatedPins {
    * @returns the recorded cut, which is another one if a retry of this call was faster
    * @throws KvError as {@link shardsChanged} if the layout is outdated
    */
-  async #take(
-    backupId: string,
-    shards: Pick<Gates, "layout" | "shardCount">,
-    pinAll: PinAll,
-    scope: RequestScope,
-  ): Promise<LastCommits> {
+  async #take(job: PinJob, shards: Omit<Gates, "id">, pinAll: PinAll): Promise<LastCommits> {
     const { layout } = shards;
-    const deadline = new Deadline(this.#deps.clock, scope);
+    const { backupId } = job.request;
+    const deadline = new Deadline(this.#deps.clock, job.deadline.scope());
     // A retry of this call must not open its gates.
     const gates = { id: Buffer.from(randomHex(this.#deps.random, 32), "hex"), ...shards };
     let holdMs = Math.max(FIRST_CLOSE_MS, 2 * (this.#deps.view.electionMs ?? 0));
@@ -232,7 +217,9 @@ export class GatedPins {
         return await this.#record(backupId, cut, deadline.scope());
       } catch (error) {
         if (this.#deps.view.map.shards.length > layout.count) throw shardsChanged();
-        if (!isTemporary(error)) throw error;
+        const isTemporary =
+          error instanceof KvError && (error.code === "TIMED_OUT" || isSnapshotLost(error));
+        if (!isTemporary) throw error;
         // The transactions that have waited get their turn.
         if (attempt === MAX_ATTEMPTS || !(await deadline.pause(holdMs / 2))) {
           const message = `the shards' snapshots could not be taken between transactions: ${error.message}`;
@@ -275,7 +262,7 @@ export class GatedPins {
   /** A `holdMs` of 0 opens the gates, unless another backup holds them. */
   #setGates({ id, layout }: Gates, holdMs: number, scope: RequestScope) {
     const body = { type: "gate", id, closeMs: Math.min(holdMs, MAX_CLOSE_MS) } as const;
-    return shardsOf(layout).map((shard) => {
+    return [...layout.order.keys()].map((shard) => {
       const generation = holdMs === 0 ? undefined : layout.generationOf(shard);
       return this.#requests.write(shard, body, undefined, scope, generation);
     });
@@ -287,20 +274,29 @@ export class GatedPins {
   }
 }
 
-/** Whether these distinct shards were all shards at some time. */
-function isWholeLayout(shards: readonly number[], { foundingCount }: ShardLayout): boolean {
-  return shards.length >= foundingCount && shards.every((shard) => shard < shards.length);
+export function gatedSteps(request: GatedRequest): PinSteps {
+  return {
+    canReuse: (pin) => pin.cut === undefined && (pin.lastCommit ?? 0) === request.lastCommit,
+    take: (source, scope) => pinShard(source, request, { type: "linearizable" }, scope),
+    describe({ lastCommit }) {
+      if (lastCommit !== request.lastCommit) throw startOver(CUT_LOST);
+      return { lastCommit: lastCommit || undefined };
+    },
+  };
 }
 
-export function cutLost(): KvError {
-  return new KvError({
-    code: "CLUSTER_STATE",
-    message:
-      "the shard's snapshots are lost, and a new one could contain only part of a transaction: start a new backup",
-    metadata: { snapshot: "lost" },
-  });
-}
-
-function isTemporary(error: unknown): error is KvError {
-  return error instanceof KvError && (error.code === "TIMED_OUT" || isSnapshotLost(error));
+/** Reports the state of a shard, and keeps no snapshot. */
+export async function probeShard(
+  source: PinSource,
+  shard: number,
+  scope: RequestScope,
+): Promise<ShardPin> {
+  const { view } = await replicaOf(source, shard).pin({ type: "linearizable" }, scope);
+  try {
+    const [prepared] = view.keysSync({ prefix: PREPARED_PREFIX });
+    const state = { lastCommit: lastCommitOf(view), hasPrepared: prepared !== undefined };
+    return { shard, node: source.self, revision: 0, pinnedAtMs: 0, keys: 0, ...state };
+  } finally {
+    view.release();
+  }
 }

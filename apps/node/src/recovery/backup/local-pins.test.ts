@@ -8,6 +8,7 @@ import { encodeStoredRecord } from "../../shard/state/stored-record.js";
 import { HEAD_KEY } from "../../shard/state/system-keys.js";
 import type { StoreView } from "../../shard/store/shard-store.js";
 import { LocalPins } from "./local-pins.js";
+import { decodePinRequest } from "./pin-request.js";
 
 test("snapshots are bounded, and released when their shard is done or their lease ends", async () => {
   const timers = new Set<() => void>();
@@ -26,7 +27,8 @@ test("snapshots are bounded, and released when their shard is done or their leas
   });
   const clock = { schedule, wallMs: () => 0, monotonicMs: () => 0 } as unknown as Clock;
   const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
-  const pin = (id: number) => pins.pin(String(id), { shard: 0 }, false, { timeoutMs: 1 });
+  const pin = (id: number) =>
+    pins.pin(String(id), { kind: "gated", shard: 0, lastCommit: 0 }, { timeoutMs: 1 });
   const open = () => views.filter(({ isOpen }) => isOpen).length;
 
   for (let id = 0; id < 16; id += 1) await pin(id);
@@ -61,7 +63,7 @@ test("a retry that pins a later cut leaves the earlier pin readable", async () =
   } as unknown as Clock;
   const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
   const pinAt = (cut: number) =>
-    pins.pin("id", { shard: 0, lastCommit: cut }, false, { timeoutMs: 1 });
+    pins.pin("id", { kind: "gated", shard: 0, lastCommit: cut }, { timeoutMs: 1 });
 
   const pin = await pinAt(5);
   lastCommit = 9;
@@ -93,9 +95,14 @@ test("a stale pin covers its range exactly, whether its replica is behind a spli
     monotonicMs: () => 0,
   } as unknown as Clock;
   const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
-  const lowerHalf = { shard: 0, shardCount: 2, endToken: "8000000000000000" };
+  const lowerHalf = decodePinRequest({
+    backupId: "",
+    shards: [{ shard: 0, shardCount: 2, endToken: "8000000000000000" }],
+    stale: true,
+    avoidNode: 0,
+  });
 
-  const pin = await pins.pin("behind", lowerHalf, true, { timeoutMs: 1 });
+  const pin = await pins.pin("behind", lowerHalf, { timeoutMs: 1 });
   const all = { keyspaceId: 1, prefix: Uint8Array.of(), after: Uint8Array.of(), sinceRevision: 0 };
   const { entries } = await pins.read({ backupId: "behind", pin, ...all });
   const own = keys.filter((key) => tokenOf(key) < 2n ** 63n);
@@ -103,6 +110,6 @@ test("a stale pin covers its range exactly, whether its replica is behind a spli
   expect(own.length).toBeLessThan(keys.length);
 
   layout = { generation: 2, end: 2n ** 62n };
-  const past = pins.pin("past", lowerHalf, true, { timeoutMs: 1 });
+  const past = pins.pin("past", lowerHalf, { timeoutMs: 1 });
   await expect(past).rejects.toMatchObject({ metadata: { snapshot: "lost" } });
 });

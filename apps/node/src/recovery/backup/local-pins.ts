@@ -1,30 +1,20 @@
 /** The snapshots that this node holds for running backups. */
 
 import type { Clock } from "@titan/platform";
-import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin, ShardToPin } from "@titan/proto";
+import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import { parseToken } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
-import { noReplica } from "../../routing/shard-access.js";
-import type { Freshness } from "../../shard/shard-replica.js";
-import { readParts } from "../../shard/state/prepared-table.js";
 import { decodeStoredRecord } from "../../shard/state/stored-record.js";
-import { PREPARED_PREFIX } from "../../shard/state/system-keys.js";
-import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import { Leases } from "../cuts/leases.js";
-import { pinMark } from "./cut-pins.js";
-import { cutLost } from "./gated-pins.js";
+import { cutSteps } from "./cut-pins.js";
+import { gatedSteps, probeShard } from "./gated-pins.js";
 import { shardsChanged } from "./pin-calls.js";
-import { type PinSource, pinShard, type ShardSnapshot } from "./shard-pin.js";
-import { checkBase } from "./stale-pins.js";
-
-interface LocalPinsDeps extends PinSource {
-  readonly self: number;
-  readonly clock: Clock;
-}
+import type { PinRequest } from "./pin-request.js";
+import type { PinSource, PinSteps, ShardSnapshot } from "./shard-pin.js";
+import { checkBase, staleSteps } from "./stale-pins.js";
 
 interface Pinned extends ShardSnapshot {
   readonly pin: ShardPin;
@@ -45,14 +35,13 @@ const READ_COST_BYTES = 1024;
 export const NOT_HELD = "the node no longer holds its snapshot";
 const FREED = "its snapshot was ended to free memory (the node has reached --max-memory)";
 const NOTHING = new Uint8Array(0);
-const ANY_AGE: Freshness = { type: "stale", maxStalenessMs: 0, atLeast: 0 };
 
 export class LocalPins {
-  readonly #deps: LocalPinsDeps;
+  readonly #deps: PinSource;
   /** Retries may overlap, so a shard has a pin for each cut that was tried. */
   readonly #leases: Leases<Set<Pinned>>;
 
-  constructor(deps: LocalPinsDeps) {
+  constructor(deps: PinSource) {
     this.#deps = deps;
     this.#leases = new Leases(deps.clock, LEASE_MS, (pins) => {
       for (const { view } of pins) view.release();
@@ -76,48 +65,24 @@ export class LocalPins {
    * @throws KvError those of a read; `CLUSTER_STATE` if too many backups are running, or the replica
    *   is past `lastCommit` or `shardCount`
    */
-  async pin(
-    id: string,
-    wanted: ShardToPin,
-    stale: boolean,
-    scope: RequestScope,
-  ): Promise<ShardPin> {
+  async pin(id: string, request: PinRequest, scope: RequestScope): Promise<ShardPin> {
     const { self: node, clock } = this.#deps;
-    const { shard, shardCount, mark } = wanted;
-    if (wanted.probe === true) return this.#probe(shard, scope);
-    const fits = (lastCommit = 0): boolean => stale || lastCommit === (wanted.lastCommit ?? 0);
-    const held = (): ShardPin | undefined => {
-      if (mark !== undefined) return undefined;
-      // Nodes of earlier releases give no count.
-      const earlier = this.#pinsOf(id, shard)
-        .filter(({ pin }) => (pin.shardCount ?? shardCount) === (shardCount ?? pin.shardCount))
-        .find(({ pin, view }) => view.isOpen && pin.cut === undefined && fits(pin.lastCommit));
-      if (earlier === undefined) return undefined;
-      this.#extend(id);
-      return earlier.pin;
-    };
-    const spare = held();
+    const { shard, shardCount } = request;
+    if (request.kind === "probe") return probeShard(this.#deps, shard, scope);
+    const steps = stepsOf(request);
+    const spare = this.#reuse(id, request, steps);
     if (spare !== undefined) return spare;
-    const freshness: Freshness = stale ? ANY_AGE : { type: "linearizable" };
-    const snapshot = await (mark === undefined
-      ? pinShard(this.#deps, wanted, freshness, scope)
-      : pinMark(this.#deps, mark, scope));
-    const { view, revision, lastCommit, keys } = snapshot;
+    const snapshot = await steps.take(this.#deps, scope);
+    const { view, revision, keys } = snapshot;
     try {
-      const concurrent = held();
+      const concurrent = this.#reuse(id, request, steps);
       if (concurrent !== undefined) {
         view.release();
         return concurrent;
       }
-      if (!fits(lastCommit)) throw cutLost();
+      const { endToken, ...fields } = steps.describe(snapshot);
       const pinnedAtMs = Math.floor(clock.wallMs());
-      const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys, ...snapshot.ofCut };
-      if (lastCommit > 0) pin.lastCommit = lastCommit;
-      if (stale) pin.stale = true;
-      if (stale && snapshot.store) pin.hasPrepared = readParts(view).length > 0;
-      if (shardCount !== undefined) pin.shardCount = shardCount;
-      const end = wanted.endToken === undefined ? undefined : parseToken(wanted.endToken);
-      const endToken = end === snapshot.end ? undefined : end;
+      const pin: ShardPin = { shard, shardCount, node, revision, pinnedAtMs, keys, ...fields };
       this.#add(id, { ...snapshot, pin, endToken });
       return pin;
     } catch (error) {
@@ -190,17 +155,13 @@ export class LocalPins {
     this.#leases.endFromAge(0, "released");
   }
 
-  async #probe(shard: number, scope: RequestScope): Promise<ShardPin> {
-    const replica = this.#deps.replica(shard);
-    if (replica === undefined) throw noReplica(shard);
-    const { view } = await replica.pin({ type: "linearizable" }, scope);
-    try {
-      const [prepared] = view.keysSync({ prefix: PREPARED_PREFIX });
-      const state = { lastCommit: lastCommitOf(view), hasPrepared: prepared !== undefined };
-      return { shard, node: this.#deps.self, revision: 0, pinnedAtMs: 0, keys: 0, ...state };
-    } finally {
-      view.release();
-    }
+  #reuse(id: string, { shard, shardCount }: PinRequest, steps: PinSteps): ShardPin | undefined {
+    // Nodes of earlier releases give no count.
+    const earlier = this.#pinsOf(id, shard)
+      .filter(({ pin }) => (pin.shardCount ?? shardCount) === (shardCount ?? pin.shardCount))
+      .find(({ pin, view }) => view.isOpen && steps.canReuse(pin));
+    if (earlier !== undefined) this.#extend(id);
+    return earlier?.pin;
   }
 
   #add(id: string, held: Pinned): void {
@@ -233,6 +194,11 @@ export class LocalPins {
     }
     return this.#leases.extend(id, new Set());
   }
+}
+
+function stepsOf(request: Exclude<PinRequest, { kind: "probe" }>): PinSteps {
+  if (request.kind === "cut") return cutSteps(request);
+  return request.kind === "stale" ? staleSteps(request) : gatedSteps(request);
 }
 
 export function lostPin(why: string): ReadPinResponse {

@@ -3,8 +3,11 @@
  * Its pin of that shard is *merged*: it also covers the local replicas of the newer shards.
  */
 
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
 import type { KeyRange } from "../../shard/store/shard-store.js";
-import type { PinView, ShardSnapshot } from "./shard-pin.js";
+import { shardsChanged } from "./pin-calls.js";
+import type { PinTarget, PinView, ShardSnapshot } from "./shard-pin.js";
 
 /** Keeps sums of revisions exact. */
 const COMMIT_MODULUS = 2 ** 52;
@@ -14,6 +17,18 @@ export function mergeCommits(commits: readonly number[]): number {
   return commits.reduce(
     (sum, one) => ((sum % COMMIT_MODULUS) + (one % COMMIT_MODULUS)) % COMMIT_MODULUS,
   );
+}
+
+/** @returns each child that the client does not know, with the revision at which it began */
+export function childrenToMerge(
+  map: Pick<ClusterMap, "shards">,
+  { shard, shardCount = 1, merge }: PinTarget,
+  generation: number,
+): Map<number, number> {
+  const children = merge === true ? layoutOf(map).childrenOf(shard) : [];
+  const newer = children.filter((child) => child >= shardCount && child <= generation);
+  if (newer.at(-1) !== generation) throw shardsChanged();
+  return new Map(newer.map((child) => [child, map.shards[child]?.origin?.revision ?? 0]));
 }
 
 export function merged(
@@ -38,7 +53,6 @@ export function merged(
     keys: all.reduce((sum, { keys }) => sum + keys, 0),
     nowMs: Math.max(...all.map(({ nowMs }) => nowMs)),
     logMs: Math.min(...all.map(({ logMs }) => logMs)),
-    end: undefined,
     splitRevision,
   };
 }

@@ -5,10 +5,21 @@ import { toKvError } from "../../model/kv/engine-failure.js";
 import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
 import { holdersOf } from "../../model/map/cluster-map.js";
-import { layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
-import type { RequestScope } from "../../model/request-scope.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
+import type { Deadline, RequestScope } from "../../model/request-scope.js";
+import type { Timers } from "../../model/waiting.js";
 import { type PeerCall, peerCall, protobuf } from "../../peer/peer-call.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
+
+/** A client's request for pins, on the node that coordinates it. */
+export interface PinJob {
+  readonly view: ClusterView;
+  readonly clock: Timers;
+  readonly request: PinShardsRequest;
+  readonly deadline: Deadline;
+  /** Renews and lists the pins that the backup already has on the reachable nodes. */
+  earlierPins(): Promise<ShardPin[]>;
+}
 
 type PinCall = PeerCall<PinShardsRequest, ShardPin>;
 const REQUEST = protobuf(PinShardsRequest);
@@ -26,10 +37,9 @@ export const GONE: ReadonlySet<KvErrorCode> = new Set([
 ]);
 
 export function pinOn(
-  view: ClusterView,
+  { view, request }: PinJob,
   node: number,
   shard: ShardToPin,
-  request: PinShardsRequest,
   scope: RequestScope,
 ): Promise<ShardPin> {
   const wanted = needsMerging(request) ? { ...shard, merge: true } : shard;
@@ -50,11 +60,8 @@ export function rankHolders(view: ClusterView, shard: number, avoidNode: number)
 }
 
 /** A backup that resumes with the count of an outdated map would omit the newer shards. */
-export function checkCount(
-  view: ClusterView,
-  { allShards, shards, shardCount }: PinShardsRequest,
-  count: number,
-): void {
+export function checkCount({ view, request }: PinJob, count: number): void {
+  const { allShards, shards, shardCount } = request;
   if (allShards === true || count === layoutOf(view.map).foundingCount) return;
   const known = shardCount ?? Math.max(...shards.map(({ shard }) => shard + 1));
   if (known !== count) throw shardsChanged();
@@ -84,17 +91,14 @@ export function pinFailure(shard: number, errors: readonly unknown[]): KvError {
   return new KvError({ code, message, metadata }, { cause });
 }
 
-export function shardsChanged(): KvError {
-  return new KvError({
-    code: "CLUSTER_STATE",
-    message: "a shard has split since the backup began: start a new backup",
-    metadata: { snapshot: "lost" },
-  });
+/** Tells the client that its pins cannot be replaced. */
+export function startOver(reason: string): KvError {
+  const message = `${reason}: start a new backup`;
+  return new KvError({ code: "CLUSTER_STATE", message, metadata: { snapshot: "lost" } });
 }
 
-/** By number. */
-export function shardsOf({ count }: ShardLayout): number[] {
-  return Array.from({ length: count }, (_, shard) => shard);
+export function shardsChanged(): KvError {
+  return startOver("a shard has split since the backup began");
 }
 
 export function goneOrThrow(error: unknown): KvError {

@@ -1,24 +1,37 @@
 /** The snapshot behind one pin. */
 
+import type { Clock } from "@titan/platform";
 import type { ShardPin, ShardToPin } from "@titan/proto";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { layoutOf } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
-import { noReplica } from "../../routing/shard-access.js";
+import { replicaOf } from "../../routing/shard-access.js";
 import { decodeCommand } from "../../shard/commands/command-codec.js";
 import type { OpenShardReplica } from "../../shard/running-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
 import { readShardHead } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import type { StoreView } from "../../shard/store/shard-store.js";
-import { merged } from "./merged-pin.js";
+import { childrenToMerge, merged } from "./merged-pin.js";
 import { shardsChanged } from "./pin-calls.js";
 
 type Replica = Pick<OpenShardReplica, "pin" | "status"> & Partial<OpenShardReplica>;
 
 export interface PinSource {
+  readonly self: number;
+  readonly clock: Clock;
   readonly replica: (shard: number) => Replica | undefined;
   readonly map: () => Pick<ClusterMap, "shards">;
+}
+
+export type PinTarget = Pick<ShardToPin, "shard" | "shardCount" | "merge">;
+
+/** What differs between the kinds of pin on the node that keeps one. */
+export interface PinSteps {
+  /** Whether an earlier pin of the same backup and shard serves instead of a new one. */
+  canReuse(pin: ShardPin): boolean;
+  take(source: PinSource, scope: RequestScope): Promise<ShardSnapshot>;
+  /** The fields that only this kind sets. @throws KvError if the snapshot cannot be used */
+  describe(snapshot: ShardSnapshot): Partial<ShardPin> & { endToken?: bigint | undefined };
 }
 
 export type PinView = Pick<StoreView, "entriesSync" | "isOpen" | "release">;
@@ -35,24 +48,23 @@ export interface ShardSnapshot {
   /** The time of the last command, which decides what has expired. */
   readonly logMs: number;
   /** Where the shard's own range ends, if it was ever sealed. */
-  readonly end: bigint | undefined;
+  readonly end?: bigint | undefined;
   /** Set if it is merged: from this revision on, its shards count separately. */
   readonly splitRevision?: number;
   /** False if the log shows that no cut was taken at a revision. Absent if merged or of a cut. */
   readonly mayBeCut?: (revision: number) => boolean;
-  readonly ofCut?: Pick<ShardPin, "cut" | "latestChange" | "unrecorded">;
+  readonly latestChange?: ShardPin["latestChange"];
 }
 
 /** @throws KvError those of a read; `CLUSTER_STATE` if the shard has split and cannot be merged */
 export async function pinShard(
   source: PinSource,
-  wanted: ShardToPin,
+  wanted: PinTarget,
   freshness: Freshness,
   scope: RequestScope,
 ): Promise<ShardSnapshot> {
   const { shard, shardCount = 1 } = wanted;
-  const replica = source.replica(shard);
-  if (replica === undefined) throw noReplica(shard);
+  const replica = replicaOf(source, shard);
   const { view, nowMs, layout } = await replica.pin(freshness, scope);
   const children: ShardSnapshot[] = [];
   try {
@@ -74,20 +86,14 @@ export async function pinShard(
       },
     };
     if (layout === undefined || layout.generation < shardCount) return own;
-    if (wanted.merge !== true) throw shardsChanged();
-    const map = source.map();
-    const newer = layoutOf(map)
-      .childrenOf(shard)
-      .filter((child) => child >= shardCount && child <= layout.generation);
-    if (newer.at(-1) !== layout.generation) throw shardsChanged();
-    const startOf = (child: number): number => map.shards[child]?.origin?.revision ?? 0;
-    for (const child of newer) {
+    const newer = childrenToMerge(source.map(), wanted, layout.generation);
+    for (const [child, firstRevision] of newer) {
       const snapshot = await pinShard(source, { ...wanted, shard: child }, freshness, scope);
       children.push(snapshot);
       // A replica that waits for its data must not pass for an empty shard.
-      if (snapshot.revision < startOf(child)) throw shardsChanged();
+      if (snapshot.revision < firstRevision) throw shardsChanged();
     }
-    return merged(own, children, Math.min(...newer.map(startOf)));
+    return merged(own, children, Math.min(...newer.values()));
   } catch (error) {
     for (const one of [{ view }, ...children]) one.view.release();
     throw error;

@@ -1,51 +1,37 @@
 /** Pins the most advanced replicas that are left, without asking a majority. */
 
-import type {
-  KeyValue,
-  PinShardsRequest,
-  ReadPinRequest,
-  ShardPin,
-  ShardToPin,
-} from "@titan/proto";
+import type { KeyValue, ReadPinRequest, ShardPin, ShardToPin } from "@titan/proto";
 import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { formatToken, layoutAt, layoutOf } from "../../model/map/shard-layout.js";
-import type { Deadline } from "../../model/request-scope.js";
-import { type Timers, waitFor } from "../../model/waiting.js";
-import type { ClusterView } from "../../routing/shard-routes.js";
+import { waitFor } from "../../model/waiting.js";
 import { changesOf, readParts } from "../../shard/state/prepared-table.js";
-import { checkCount, goneOrThrow, pinOn, rankHolders, shardsChanged } from "./pin-calls.js";
-import type { ShardSnapshot } from "./shard-pin.js";
-
-interface Deps {
-  readonly view: ClusterView;
-  readonly clock: Timers;
-  renewAll(
-    request: { backupId: string; fromShard: number },
-    timeoutMs: number,
-    isAsked: (node: number) => boolean,
-  ): Promise<ShardPin[]>;
-}
+import {
+  checkCount,
+  goneOrThrow,
+  type PinJob,
+  pinOn,
+  rankHolders,
+  shardsChanged,
+} from "./pin-calls.js";
+import type { StaleRequest } from "./pin-request.js";
+import { type PinSteps, pinShard, type ShardSnapshot } from "./shard-pin.js";
 
 /** How often a stale backup checks whether a forked replica has opened. */
 const OPEN_POLL_MS = 50;
 
-export async function pinStale(
-  deps: Deps,
-  shards: readonly number[],
-  request: PinShardsRequest,
-  deadline: Deadline,
-) {
-  const count = request.shardCount ?? (await staleCount(deps, shards, request, deadline));
+export async function pinStale(job: PinJob, shards: readonly number[]): Promise<ShardPin[]> {
+  const { view, request } = job;
+  const count = request.shardCount ?? (await staleCount(job, shards));
   if (shards.some((shard) => shard >= count)) throw shardsChanged();
-  checkCount(deps.view, request, count);
-  const layout = layoutAt(deps.view.map, count);
+  checkCount(job, count);
+  const layout = layoutAt(view.map, count);
   const pins = shards.map((shard) => {
     const isSplit = layout.generationOf(shard) > 0;
     const endToken = isSplit ? formatToken(layout.rangeOf(shard).end) : undefined;
-    return pinNewest(deps, { shard, shardCount: count, endToken }, request, deadline);
+    return pinNewest(job, { shard, shardCount: count, endToken });
   });
   return (await Promise.all(pins)).filter((pin) => pin !== undefined);
 }
@@ -54,39 +40,28 @@ export async function pinStale(
  * How many shards a stale backup has whose client does not say. It asks for all that have no pin,
  * so either other pins tell, or the last shard is among those that it asks for.
  */
-async function staleCount(
-  deps: Deps,
-  shards: readonly number[],
-  request: PinShardsRequest,
-  deadline: Deadline,
-) {
-  const { map, peers } = deps.view;
+async function staleCount(job: PinJob, shards: readonly number[]): Promise<number> {
+  const { map } = job.view;
   const { count, foundingCount } = layoutOf(map);
-  if (request.allShards === true || featureLevelOf(map) < FEATURE_LEVELS.splits) return count;
-  const all = { backupId: request.backupId, fromShard: 0 };
-  const [held] = await deps.renewAll(all, deadline.leftMs / 4, (node) => peers.isReachable(node));
-  if (held?.shardCount !== undefined) return held.shardCount;
+  if (job.request.allShards === true || featureLevelOf(map) < FEATURE_LEVELS.splits) return count;
+  const [earlier] = await job.earlierPins();
+  if (earlier?.shardCount !== undefined) return earlier.shardCount;
   const known = Math.max(foundingCount, ...shards.map((shard) => shard + 1));
   // The shards that were copied before may have been narrower than this client's map says.
   if (known < count && shards.length < known) throw shardsChanged();
   return known;
 }
 
-async function pinNewest(
-  deps: Deps,
-  wanted: ShardToPin,
-  request: PinShardsRequest,
-  deadline: Deadline,
-) {
-  const { view } = deps;
+async function pinNewest(job: PinJob, wanted: ShardToPin): Promise<ShardPin | undefined> {
+  const { view, request, deadline } = job;
   const { shard, shardCount = 0 } = wanted;
   const timeoutMs = deadline.leftMs;
   const scope = { timeoutMs: timeoutMs / 2 };
   // A forked replica is read only through its own node, and then whatever its revision.
   // Under a forked map, other nodes may give its keyspace numbers another meaning.
-  if (view.holdsFork?.(shard) === true) return pinFork(deps, wanted, request, deadline);
+  if (view.holdsFork?.(shard) === true) return pinFork(job, wanted);
   const asked = rankHolders(view, shard, request.avoidNode).map((node) =>
-    pinOn(view, node, wanted, request, scope).catch(async (error: unknown) => {
+    pinOn(job, node, wanted, scope).catch(async (error: unknown) => {
       if (!isSnapshotLost(error)) return void goneOrThrow(error);
       // The replica has split. While no map says so, it cannot cover the shard and counts as gone.
       await view.fetchMap?.(node, { timeoutMs: timeoutMs / 4 });
@@ -107,19 +82,28 @@ async function pinNewest(
 }
 
 /** If the replica does not open in time, the shard is missing: no other has the forked writes. */
-async function pinFork(
-  deps: Deps,
-  wanted: ShardToPin,
-  request: PinShardsRequest,
-  deadline: Deadline,
-) {
-  const { view, clock } = deps;
+async function pinFork(job: PinJob, wanted: ShardToPin): Promise<ShardPin | undefined> {
+  const { view, clock, deadline } = job;
   const halfMs = deadline.leftMs / 2;
   while (view.replica(wanted.shard) === undefined) {
     if (deadline.leftMs <= halfMs || deadline.callerSignal?.aborted === true) return undefined;
     await waitFor(clock, OPEN_POLL_MS);
   }
-  return pinOn(view, view.nodeNumber, wanted, request, { timeoutMs: deadline.leftMs / 2 });
+  return pinOn(job, view.nodeNumber, wanted, { timeoutMs: deadline.leftMs / 2 });
+}
+
+export function staleSteps(request: StaleRequest): PinSteps {
+  const anyAge = { type: "stale", maxStalenessMs: 0, atLeast: 0 } as const;
+  return {
+    canReuse: (pin) => pin.cut === undefined,
+    take: (source, scope) => pinShard(source, request, anyAge, scope),
+    describe: ({ view, store, lastCommit, end }) => ({
+      stale: true,
+      lastCommit: lastCommit || undefined,
+      hasPrepared: store && readParts(view).length > 0,
+      endToken: request.endToken === end ? undefined : request.endToken,
+    }),
+  };
 }
 
 /**

@@ -1,0 +1,25 @@
+/** What one replica is asked to pin. On the wire, the optional fields of `ShardToPin` select the kind. */
+
+import type { PinShardsRequest } from "@titan/proto";
+import { decode, struct, text, type ValueOf } from "../../model/layout.js";
+import { parseToken } from "../../model/map/shard-layout.js";
+import { SHARD_CUT } from "../../shard/cut/cut-types.js";
+import type { PinTarget } from "./shard-pin.js";
+
+/** The `mark` of a `ShardToPin`. */
+export const MARK_TO_PIN = struct({ cut: text, part: SHARD_CUT });
+
+export type CutRequest = PinTarget & { readonly kind: "cut" } & ValueOf<typeof MARK_TO_PIN>;
+export type StaleRequest = PinTarget & { readonly kind: "stale"; readonly endToken?: bigint };
+export type GatedRequest = PinTarget & { readonly kind: "gated"; readonly lastCommit: number };
+type ProbeRequest = PinTarget & { readonly kind: "probe" };
+export type PinRequest = CutRequest | StaleRequest | GatedRequest | ProbeRequest;
+
+export function decodePinRequest({ shards, stale }: PinShardsRequest): PinRequest {
+  const { probe, mark, endToken, lastCommit = 0, ...target } = shards[0] ?? { shard: 0 };
+  if (probe === true) return { kind: "probe", ...target };
+  if (mark !== undefined) return { kind: "cut", ...target, ...decode(MARK_TO_PIN, mark) };
+  if (!stale) return { kind: "gated", ...target, lastCommit };
+  if (endToken === undefined) return { kind: "stale", ...target };
+  return { kind: "stale", ...target, endToken: parseToken(endToken) };
+}
