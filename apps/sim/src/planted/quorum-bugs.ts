@@ -32,7 +32,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = inPart("quorum", [
   },
   {
     name: "quorum-is-a-minority",
-    file: `${DATA_PLANE}/tally.ts`,
+    file: "apps/node/src/model/map/alter.ts",
     before: "Math.floor(replicas / 2) + 1",
     after: "Math.max(1, Math.floor(replicas / 2))",
     needs: ["contexts", "isolation", "partition", "minority reboot"],

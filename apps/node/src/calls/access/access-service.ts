@@ -123,7 +123,7 @@ async function importRules(
     standby !== undefined && checkRules !== undefined
       ? followAccess(access, standby, { users, roles }).access
       : await admin.preview(change, caller.certificateNames);
-  const kept = [...differing("user", users, after.users), ...differing("role", roles, after.roles)];
+  const kept = keptDefinitions({ users, roles }, after);
   if (checkRules !== undefined) return { kept, lockout: lockoutIn(after, authorizer, caller) };
   await admin.change(change, caller.certificateNames);
   return { kept };
@@ -167,11 +167,13 @@ export function decodeRules(rules: Uint8Array): AccessState {
   }
 }
 
-function differing(what: string, given: (User | Role)[], kept: (User | Role)[]): string[] {
-  const byName = new Map(kept.map((one) => [one.name, one]));
-  return given
-    .filter((one) => !isDeepStrictEqual(one, byName.get(one.name)))
-    .map(({ name }) => `${what} ${name}`);
+/** Names the users and roles that `after` does not define as they were given. */
+export function keptDefinitions(given: AccessState, after: AccessState): string[] {
+  return (["user", "role"] as const).flatMap((what) => {
+    const byName = new Map(after[`${what}s`].map((one) => [one.name, one]));
+    const kept = given[`${what}s`].filter((one) => !isDeepStrictEqual(one, byName.get(one.name)));
+    return kept.map(({ name }) => `${what} ${name}`);
+  });
 }
 
 function toGrant({ permission, keyspace, prefix }: AccessGrant) {

@@ -104,7 +104,7 @@ function replicaCounts({ shards }: ClusterMap): { fewest: number; most: number }
   return { fewest: Math.min(...counts), most: Math.max(...counts) };
 }
 
-function countOf(level: QuorumLevel, replicas: number): number {
+export function countOf(level: QuorumLevel, replicas: number): number {
   if (typeof level === "number") return level;
   return level === "all" ? replicas : Math.floor(replicas / 2) + 1;
 }

@@ -1,6 +1,7 @@
 /** Counts the responses to one operation, and settles as soon as the result is certain. */
 
 import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
+import { countOf } from "../../model/map/alter.js";
 import type { QuorumLevel } from "../../model/map/cluster-map.js";
 import type { Deadline } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
@@ -36,11 +37,6 @@ export function checkLevel(field: string, level: QuorumLevel, replicationFactor:
     field,
     `must be from 1 to the replication factor (${replicationFactor}), not ${level}`,
   );
-}
-
-function countOf(level: QuorumLevel, replicas: number): number {
-  if (level === "all") return replicas;
-  return level === "quorum" ? Math.floor(replicas / 2) + 1 : level;
 }
 
 /** Whether every read quorum intersects every write quorum. */

@@ -13,7 +13,7 @@ import { ADMIN, ADMIN_STEP } from "../../calls/rpc/access-rules.js";
 import type { UnaryCall } from "../../calls/rpc/call-definition.js";
 import type { Calls, ServiceHandlers } from "../../calls/rpc/calls.js";
 import { toKeyspaceMessage } from "../../calls/rpc/quorum-codec.js";
-import { BACKUP_PAGE_BYTES, ENTRIES, SMALL } from "../../calls/rpc/response-sizes.js";
+import { BACKUP_PAGE_BYTES, ENTRIES, SMALL, sum } from "../../calls/rpc/response-sizes.js";
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
@@ -199,10 +199,6 @@ async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, scop
 }
 
 function bytesOf({ entries }: RestoreEntriesRequest): number {
-  let bytes = 0;
-  for (const entry of entries) {
-    bytes += entry.key.length;
-    for (const { value } of entry.versions?.siblings ?? [entry]) bytes += value.length;
-  }
-  return bytes;
+  const values = entries.flatMap<Pick<KeyValue, "value">>((one) => one.versions?.siblings ?? one);
+  return sum(entries, ({ key }) => key.length) + sum(values, ({ value }) => value.length);
 }

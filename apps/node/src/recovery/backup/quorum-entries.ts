@@ -125,17 +125,13 @@ interface Restoring {
  * @returns how many keys were kept
  */
 export async function restoreSiblings(
-  {
-    router,
-    map,
-    clock,
-    clusterClock,
-  }: Pick<Cluster, "map" | "clock" | "clusterClock"> & { router: Router },
+  parts: Pick<Cluster, "map" | "clock" | "clusterClock"> & { router: Router },
   keyspace: MapKeyspace,
   entries: readonly KeyValue[],
   scope: RequestScope,
   { onlyAbsent = false, r = "quorum", admit }: Restoring = {},
 ): Promise<number> {
+  const { router, map, clock, clusterClock } = parts;
   const { w: usual = 1 } = keyspace.quorum ?? {};
   // While the replication factor is falling, shards have more replicas than it says.
   const { replicationFactor, shards } = map.current;

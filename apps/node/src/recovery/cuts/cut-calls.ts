@@ -6,7 +6,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import { EMPTY_BODY, peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import { type RoutingDeps, runAttempts } from "../../routing/attempts.js";
-import { noReplica } from "../../routing/shard-access.js";
+import { replicaOf } from "../../routing/shard-access.js";
 import { MARKED, PROBED, type Probed } from "../../shard/cut/cut-types.js";
 import type { ReplicaCuts } from "../../shard/cut/replica-cuts.js";
 import { VERDICT } from "../../shard/transaction-types.js";
@@ -70,7 +70,5 @@ export function serveSteps(peers: Pick<PeerCalls, "serve">, deps: CutDeps): void
 }
 
 function cutsOf(deps: CutDeps, shard: number): ReplicaCuts {
-  const replica = deps.replica(shard);
-  if (replica === undefined) throw noReplica(shard);
-  return replica.cuts;
+  return replicaOf(deps, shard).cuts;
 }

@@ -1,8 +1,7 @@
 /** Turns the primary's keyspaces, quotas and access rules into those that a standby can have. */
 
-import { isDeepStrictEqual } from "node:util";
 import type { StandbyCatalog } from "@titan/proto";
-import { decodeRules } from "../../calls/access/access-service.js";
+import { decodeRules, keptDefinitions } from "../../calls/access/access-service.js";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { type AccessState, NO_ACCESS_STATE } from "../../model/map/access-state.js";
@@ -63,10 +62,7 @@ function toAccess(
   const { users, roles } = rules.length === 0 ? NO_ACCESS_STATE : decodeRules(rules);
   const before = map.access ?? NO_ACCESS_STATE;
   const { access } = followAccess(before, standby, { users, roles });
-  const own = [
-    ...differing(users, access.users).map((name) => `user ${name}`),
-    ...differing(roles, access.roles).map((name) => `role ${name}`),
-  ];
+  const own = keptDefinitions({ users, roles }, access);
   if (own.length > 0) warnings.push(`the standby keeps its own definition of ${own.join(", ")}`);
   const keptUser = adminIn(access) === undefined ? adminIn(before) : undefined;
   if (keptUser === undefined) return { users, roles };
@@ -75,14 +71,4 @@ function toAccess(
       "restart the restorer with other credentials",
   );
   return { users, roles, keptUser };
-}
-
-function differing(
-  given: readonly { name: string }[],
-  kept: readonly { name: string }[],
-): string[] {
-  const byName = new Map(kept.map((one) => [one.name, one]));
-  return given
-    .filter((one) => !isDeepStrictEqual(one, byName.get(one.name)))
-    .map(({ name }) => name);
 }
