@@ -19,13 +19,13 @@ export function cutMetrics<Parts extends WatchedParts>(
   sampler.one("titan_cut_views", "Views of cuts that this node's replicas keep.", ({ cluster }) =>
     cluster?.replicas.replicas().reduce((sum, { cuts }) => sum + cuts.views, 0),
   );
-  const hold = metricsIn(registry).histogram(
+  const freeze = metricsIn(registry).histogram(
     "titan_cut_hold_duration_seconds",
     "Time from the first mark of a cut to its last release. No write is held for longer.",
   );
   return {
     follow: (stats: CutStats): void => {
-      stats.onHold = (heldMs) => hold.observe(heldMs / 1000);
+      stats.onFreeze = (frozenMs) => freeze.observe(frozenMs / 1000);
     },
   };
 }

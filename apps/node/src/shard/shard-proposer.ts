@@ -18,7 +18,7 @@ import {
   writesNothing,
 } from "./commands/command-codec.js";
 import { isDeferredResult } from "./commands/command-runner.js";
-import { WriteHold } from "./cut/write-hold.js";
+import { WriteFreeze } from "./cut/write-freeze.js";
 import { LockQueue } from "./lock-queue.js";
 import type { LockWaits } from "./lock-waits.js";
 import { LogTail } from "./log-tail.js";
@@ -62,7 +62,7 @@ const TICK_MS = 100;
 const MAX_TICK_SHARE = 0.1;
 
 export class ShardProposer {
-  readonly hold: WriteHold;
+  readonly freeze: WriteFreeze;
   readonly #init: ProposerInit;
   readonly #group: RaftGroup;
   readonly #machine: ShardMachine;
@@ -81,7 +81,7 @@ export class ShardProposer {
     this.#group = group;
     this.#machine = machine;
     this.#clock = clock;
-    this.hold = new WriteHold(group, init.ports.clock);
+    this.freeze = new WriteFreeze(group, init.ports.clock);
     this.#tail = new LogTail(group, init.ports.clock);
     this.#queue = new LockQueue({
       machine,
@@ -150,7 +150,7 @@ export class ShardProposer {
     scope: RequestScope,
     freesSpace = hasTrait(command, "freesSpace"),
   ): Promise<Uint8Array> {
-    if (this.hold.holds(command)) return this.#submitAfterHold(command, scope, freesSpace);
+    if (this.freeze.blocks(command)) return this.#submitAfterFreeze(command, scope, freesSpace);
     const { timeoutMs } = scope;
     // Leadership may have changed while the command waited for its quota or a cut.
     if (this.#group.role !== "leader") return Promise.reject(notLeader(this.#group.leader));
@@ -159,8 +159,8 @@ export class ShardProposer {
     return this.#send(command, inTimeMs, freesSpace);
   }
 
-  #submitAfterHold(command: Uint8Array, scope: RequestScope, freesSpace: boolean) {
-    return this.hold.wait(scope, (left) => this.#submit(command, left, freesSpace));
+  #submitAfterFreeze(command: Uint8Array, scope: RequestScope, freesSpace: boolean) {
+    return this.freeze.wait(scope, (left) => this.#submit(command, left, freesSpace));
   }
 
   #send(command: Uint8Array, timeoutMs: number, freesSpace: boolean): Promise<Uint8Array> {

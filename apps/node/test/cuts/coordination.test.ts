@@ -21,7 +21,7 @@ test("a cut from any node has every acknowledged write and no later one, on ever
   }
 });
 
-test("a marked shard holds all commands, in order, until the last shard is marked", async () => {
+test("a marked shard blocks all commands, in order, until the last shard is marked", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const prepared = await cluster.run(0, prepare([put("t", "1")], { home: 1 }));
@@ -29,30 +29,30 @@ test("a marked shard holds all commands, in order, until the last shard is marke
   const taking = cluster.cuts().take(LIMITS);
   await reached();
   const commands = [put("a", "1"), finish(prepared), { type: "expire" } as const, put("a", "2")];
-  const held = commands.map((body) => watched(cluster.propose(0, body)));
+  const blocked = commands.map((body) => watched(cluster.propose(0, body)));
   const impatient = cluster.propose(0, put("late", "1"), { timeoutMs: 20 });
   await expect(world.settled(impatient)).rejects.toMatchObject({
     code: "TIMED_OUT",
     outcome: "not-applied",
   });
   await world.run(80);
-  expect(held.map(({ isDone }) => isDone)).toEqual([false, false, false, false]);
+  expect(blocked.map(({ isDone }) => isDone)).toEqual([false, false, false, false]);
   expect(await world.get(cluster.leader(0), "a")).toBeUndefined();
   resume();
   expect(await cluster.contents(await world.settled(taking), 0)).toEqual({});
-  await world.settled(Promise.all(held.map(({ promise }) => promise)));
+  await world.settled(Promise.all(blocked.map(({ promise }) => promise)));
   expect(await cluster.contents(await cluster.take(), 0)).toEqual({ a: "2", t: "1" });
 });
 
-test("a hold ends by itself, and its cut is replaced, since it would have only the later write", async () => {
+test("a freeze ends by itself, and its cut is replaced, since it would have only the later write", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const { reached, resume } = cluster.pauseAt("markShard 1");
   const taking = cluster.cuts().take(LIMITS);
   await reached();
-  const heldAtMs = world.clock.monotonicMs();
+  const blockedAtMs = world.clock.monotonicMs();
   await cluster.run(0, put("customer", "1"));
-  expect(world.clock.monotonicMs() - heldAtMs).toBeLessThan(300);
+  expect(world.clock.monotonicMs() - blockedAtMs).toBeLessThan(300);
   await cluster.run(1, put("order", "1"));
   resume();
   const cut = await world.settled(taking);
@@ -60,7 +60,7 @@ test("a hold ends by itself, and its cut is replaced, since it would have only t
   expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, reused: 0, abandoned: 1, refused: 0 });
 });
 
-test("a release that comes after the end of the hold is refused", async () => {
+test("a release that comes after the end of the freeze is refused", async () => {
   const cluster = await CutWorld.start();
   const { reached, resume } = cluster.pauseAt("releaseShard 1");
   const taking = cluster.cuts().take(LIMITS);
@@ -74,7 +74,7 @@ test("a leader that was cut off and replaced cannot release", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const { cuts } = cluster.replica(1, 2);
-  const mark = { generation: 0, id: 7, holdMs: 2_000 };
+  const mark = { generation: 0, id: 7, freezeMs: 2_000 };
   const { revision } = await world.settled(cuts.mark(mark, LIMITS));
   world.isolate(2);
   const releasing = cuts.release({ id: 7, revision, parts: [] }, LIMITS);
@@ -84,25 +84,28 @@ test("a leader that was cut off and replaced cannot release", async () => {
   await expect(world.settled(releasing)).rejects.toMatchObject({ code: "NOT_LEADER" });
 });
 
-test("a change of leader ends the hold at once, and the held writes were not applied", async () => {
+test("a change of leader ends the freeze at once, and the blocked writes were not applied", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const { cuts } = cluster.replica(1, 2);
-  await world.settled(cuts.mark({ generation: 0, id: 7, holdMs: 60_000 }, LIMITS));
-  const held = watched(cluster.propose(1, put("a", "1")));
+  await world.settled(cuts.mark({ generation: 0, id: 7, freezeMs: 60_000 }, LIMITS));
+  const blocked = watched(cluster.propose(1, put("a", "1")));
   await cluster.lead(1, 3);
-  expect(held.isDone).toBe(true);
-  await expect(held.promise).rejects.toMatchObject({ code: "NO_LEADER", outcome: "not-applied" });
+  expect(blocked.isDone).toBe(true);
+  await expect(blocked.promise).rejects.toMatchObject({
+    code: "NO_LEADER",
+    outcome: "not-applied",
+  });
 });
 
-test("a second coordinator's mark lets the held writes through and ends the first cut", async () => {
+test("a second coordinator's mark lets the blocked writes through and ends the first cut", async () => {
   const cluster = await CutWorld.start({ nodes: 1 });
   const { world } = cluster;
   const { cuts } = cluster.leader(1);
-  const first = await world.settled(cuts.mark({ generation: 0, id: 1, holdMs: 2_000 }, LIMITS));
-  const held = cluster.propose(1, put("a", "1"));
-  const second = await world.settled(cuts.mark({ generation: 0, id: 2, holdMs: 2_000 }, LIMITS));
-  expect((await held).revision).toBe(second.revision - 1);
+  const first = await world.settled(cuts.mark({ generation: 0, id: 1, freezeMs: 2_000 }, LIMITS));
+  const blocked = cluster.propose(1, put("a", "1"));
+  const second = await world.settled(cuts.mark({ generation: 0, id: 2, freezeMs: 2_000 }, LIMITS));
+  expect((await blocked).revision).toBe(second.revision - 1);
   const release = (id: number, { revision }: typeof first) =>
     world.settled(cuts.release({ id, revision, parts: [] }, LIMITS));
   await expect(release(1, first)).rejects.toMatchObject({ code: "TIMED_OUT" });
@@ -122,7 +125,7 @@ test("a caller does not join a cut that has begun", async () => {
   expect(await cluster.contents(await world.settled(second), 0)).toEqual({ a: "1" });
 });
 
-test("a shard without a leader makes no other shard hold or log anything", async () => {
+test("a shard without a leader makes no other shard freeze or log anything", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   for (const node of [2, 3]) await world.settled(cluster.replica(1, node).close());
@@ -135,7 +138,7 @@ test("a shard without a leader makes no other shard hold or log anything", async
   expect(cluster.leader(0).appliedIndex).toBe(appliedIndex);
 });
 
-test("a shard that answers probes but cannot commit makes the others hold only once", async () => {
+test("a shard that answers probes but cannot commit makes the others freeze only once", async () => {
   const cluster = await CutWorld.start();
   const full = new KvError({ code: "DISK_FULL", message: "no space is left" });
   cluster.intercept = (step, send) => (step === "markShard 1" ? Promise.reject(full) : send());
@@ -150,7 +153,7 @@ test("a shard that answers probes but cannot commit makes the others hold only o
   expect((await cluster.take()).shards).toHaveLength(2);
 });
 
-test("a shard that is slower than the hold gets a longer one", async () => {
+test("a shard that is slower than the freeze gets a longer one", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;
   cluster.intercept = (step, send) =>
@@ -172,13 +175,13 @@ test("a caller gets its cut even if the attempt outlasts one call to the coordin
   expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, reused: 0, abandoned: 0, refused: 0 });
 });
 
-test("one shard needs no hold", async () => {
+test("one shard needs no freeze", async () => {
   const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
-  const holds: number[] = [];
-  cluster.cuts().stats.onHold = (heldMs) => holds.push(heldMs);
+  const freezes: number[] = [];
+  cluster.cuts().stats.onFreeze = (frozenMs) => freezes.push(frozenMs);
   await cluster.run(0, put("a", "1"));
   expect(await cluster.contents(await cluster.take(), 0)).toEqual({ a: "1" });
-  expect(holds).toEqual([]);
+  expect(freezes).toEqual([]);
 });
 
 test("below feature level 7 nothing is sent", async () => {

@@ -10,17 +10,17 @@ function delayMarks(cluster: CutWorld, ms: number): void {
       : send();
 }
 
-/** The share of the time that writes are held, while a caller takes cuts after writes of its own. */
+/** The share of the time that writes are blocked, while a caller takes cuts after writes of its own. */
 async function shareOf(cluster: CutWorld, cuts: number): Promise<number> {
   const { clock } = cluster.world;
   const startedMs = clock.monotonicMs();
-  let heldMs = 0;
-  cluster.cuts().stats.onHold = (ms) => (heldMs += ms);
+  let frozenMs = 0;
+  cluster.cuts().stats.onFreeze = (ms) => (frozenMs += ms);
   for (let cut = 0; cut < cuts; cut += 1) {
     await cluster.run(1, put("own", `${cut}`));
     await cluster.take();
   }
-  return heldMs / (clock.monotonicMs() - startedMs);
+  return frozenMs / (clock.monotonicMs() - startedMs);
 }
 
 test("an unchanged cluster serves its last cut again at once, and logs nothing", async () => {
@@ -85,13 +85,13 @@ test("a caller that never pauses delays a writer for a tenth of the time, after 
   })();
   expect(await shareOf(cluster, 12)).toBeGreaterThan(0.2);
   await shareOf(cluster, 2);
-  // A hold begins a few milliseconds before the writer's next command arrives.
+  // A freeze begins a few milliseconds before the writer's next command arrives.
   expect(await shareOf(cluster, 4)).toBeCloseTo(0.105, 2);
   stop.abort();
   await cluster.world.settled(writing);
 });
 
-test("at feature level 7 no cut serves again, and a whole hold counts as a delay", async () => {
+test("at feature level 7 no cut serves again, and a whole freeze counts as a delay", async () => {
   const cluster = await CutWorld.start();
   cluster.map = { ...cluster.map, featureLevel: 7 };
   expect((await cluster.take()).id).not.toBe((await cluster.take()).id);

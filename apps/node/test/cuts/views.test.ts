@@ -102,14 +102,14 @@ test("the overlay has the branch that was committed, and nothing of an aborted p
   expect(await cluster.contents(await cluster.take(), 0)).toEqual({ b: "otherwise" });
 });
 
-test("a decision that was held is not in the cut, although the release comes after it", async () => {
+test("a decision that was blocked is not in the cut, although the release comes after it", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;
   const prepared = await cluster.run(0, prepare([put("a", "new")], { home: 1 }));
   assert(prepared.status === "voted");
   const { cuts, group } = cluster.leader(1);
   const { revision } = await world.settled(
-    cuts.mark({ generation: 0, id: 1, holdMs: 500 }, LIMITS),
+    cuts.mark({ generation: 0, id: 1, freezeMs: 500 }, LIMITS),
   );
   const deciding = cluster.propose(1, commit(prepared));
   const readIndex = group.readIndex.bind(group);
@@ -225,7 +225,7 @@ test("an open view keeps its range after a split, and a later one hides the othe
   await cluster.run(0, { type: "seal", child: 1, epoch: 2, start: 0n, middle, end: TOKEN_SPACE });
   const { cuts, layout } = cluster.leader(0);
   const mark = (generation: number) =>
-    cluster.world.settled(cuts.mark({ generation, id: 1, holdMs: 0 }, LIMITS));
+    cluster.world.settled(cuts.mark({ generation, id: 1, freezeMs: 0 }, LIMITS));
   await expect(mark(0)).rejects.toMatchObject({ code: "WRONG_SHARD" });
   await cluster.run(0, { type: "unseal", revision: layout!.seal!.revision, isPublished: true });
   await expect(mark(0)).rejects.toMatchObject({ code: "WRONG_SHARD" });

@@ -8,9 +8,9 @@ const BACKUP = "packages/backup/src";
 const CHANGE_PAGES = `${NODE}/recovery/feed/change-pages.ts`;
 const DELTA_WRITER = `${BACKUP}/continuous/delta-writer.ts`;
 const PROMOTE = `${BACKUP}/standby/promote.ts`;
-const HOLD = {
-  file: `${NODE}/shard/cut/write-hold.ts`,
-  before: "return this.#hold !== undefined && command !== this.#hold.mark;",
+const FREEZE = {
+  file: `${NODE}/shard/cut/write-freeze.ts`,
+  before: "return this.#freeze !== undefined && command !== this.#freeze.mark;",
 };
 /** The kind of a command is its second byte. */
 const KINDS = { prepare: 10, decide: 11, finish: 12, resolve: 13 };
@@ -35,16 +35,16 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
   {
     // Transactions still wait, so that only the real-time order suffers.
     name: "writes-resume-before-all-shards-are-marked",
-    ...HOLD,
-    after: `return this.#hold !== undefined &&
+    ...FREEZE,
+    after: `return this.#freeze !== undefined &&
       ${JSON.stringify(Object.values(KINDS))}.includes(command[1]);`,
     suits: hasSlowSteps,
   },
   {
     // A finish alone changes no view: the verdict that it follows is in the home's.
     name: "decision-and-finish-pass-the-hold",
-    ...HOLD,
-    after: `return this.#hold !== undefined && command !== this.#hold.mark &&
+    ...FREEZE,
+    after: `return this.#freeze !== undefined && command !== this.#freeze.mark &&
       command[1] !== ${KINDS.decide} && command[1] !== ${KINDS.finish};`,
     suits: hasSlowSteps,
   },

@@ -8,14 +8,14 @@
  *   shard that is down fails the attempt before any write is delayed.
  * - A **mark** is a log command. Each replica that applies it pins a **view** of its store, which
  *   is named by the mark's revision. A reader **claims** the view to keep it.
- * - A **write hold** keeps a leader from proposing anything after the mark. It ends with the
- *   **release**, and otherwise at its time limit, a change of leader or the next hold.
+ * - A **write freeze** keeps a leader from proposing anything after the mark. It ends with the
+ *   **release**, and otherwise at its time limit, a change of leader or the next freeze.
  * - The **overlay** is the writes of the transaction parts that are still prepared in a view,
  *   although their home's view has committed them. Readers see it on top of the view.
  *
  * Invariants:
  * 1. Every mark is applied before the first release is sent.
- * 2. A release succeeds only if its hold still exists and a read barrier then passes in the same
+ * 2. A release succeeds only if its freeze still exists and a read barrier then passes in the same
  *    term. That proves that the shard had committed nothing after its mark.
  * 3. By 1 and 2, the views are the state of all shards when the first release was sent. If one
  *    write was acknowledged before another began, a cut never has only the later one.
@@ -26,13 +26,13 @@
  * it. Its `finish` is still on the way to shard 0.
  * 1. Both leaders answer the probe.
  * 2. Shard 0 applies its mark at revision 42 and reports ticket 41 as prepared. Shard 1 applies
- *    its mark at revision 97. The `finish` arrives now, and waits in the hold.
+ *    its mark at revision 97. The `finish` arrives now, and waits in the freeze.
  * 3. Both are released. Shard 1 reads the verdict for ticket 41 from its view and returns it.
  * 4. The cut is revision 42 of shard 0 with the overlay of ticket 41, and revision 97 of shard 1.
  *
- * Had a hold run out before step 3, its release would have failed, and with it the attempt.
+ * Had a freeze run out before step 3, its release would have failed, and with it the attempt.
  *
- * Two cases need no hold. A single shard is cut by its mark alone. And if the probes find every
+ * Two cases need no freeze. A single shard is cut by its mark alone. And if the probes find every
  * shard still at its mark of the last cut, with no key due to expire, that cut is used again.
  */
 
@@ -51,10 +51,10 @@ export interface AttemptPlan {
   readonly forBackup: boolean;
   /** The time for each step that holds nothing. */
   readonly stepMs: number;
-  /** The longest hold. It grows if the probes show that the shards are far away. */
-  readonly holdMs: number;
-  readonly maxHoldMs: number;
-  /** These shards must commit a mark without a hold first. */
+  /** The longest freeze. It grows if the probes show that the shards are far away. */
+  readonly freezeMs: number;
+  readonly maxFreezeMs: number;
+  /** These shards must commit a mark without a freeze first. */
   readonly suspects: ReadonlySet<number>;
   /** The cut that serves again if no shard has changed. */
   readonly last: TakenCut | undefined;
@@ -67,12 +67,12 @@ interface Leader extends Probed {
 }
 
 /** A mark needs a sync and a round of replication, and the release another message. */
-const HOLD_PER_PROBE = 4;
+const FREEZE_PER_PROBE = 4;
 
 export class CutAttempt {
-  /** From the first mark to the last release; undefined if no shard was held. */
-  heldMs: number | undefined;
-  /** The longest wait of a write; the whole hold if a shard has not reported it. */
+  /** From the first mark to the last release; undefined if no shard was frozen. */
+  frozenMs: number | undefined;
+  /** The longest wait of a write; the whole freeze if a shard has not reported it. */
   delayMs = 0;
   /** The shards that have not applied their mark. */
   readonly unmarked = new Set<number>();
@@ -87,7 +87,7 @@ export class CutAttempt {
   /** @throws KvError */
   async run(): Promise<TakenCut> {
     const { view, clock } = this.#deps;
-    const { id, stepMs, maxHoldMs, suspects, last } = this.#plan;
+    const { id, stepMs, maxFreezeMs, suspects, last } = this.#plan;
     const layout = layoutOf(view.map);
     const startedMs = clock.monotonicMs();
     const leaders = await Promise.all(
@@ -105,41 +105,43 @@ export class CutAttempt {
       const { revision, nowMs, atMs } = await this.#mark(only, 0, stepMs);
       return { id, atMs, shards: [{ shard: only.shard, revision, nowMs, committed: [] }] };
     }
-    const neededMs = HOLD_PER_PROBE * (clock.monotonicMs() - startedMs);
+    const neededMs = FREEZE_PER_PROBE * (clock.monotonicMs() - startedMs);
     const tried = leaders.filter(({ shard }) => suspects.has(shard));
     await Promise.all(tried.map((leader) => this.#mark(leader, 0, stepMs)));
     return this.#cut(
       leaders,
-      Math.ceil(Math.min(maxHoldMs, Math.max(this.#plan.holdMs, neededMs))),
+      Math.ceil(Math.min(maxFreezeMs, Math.max(this.#plan.freezeMs, neededMs))),
     );
   }
 
-  async #cut(leaders: readonly Leader[], holdMs: number): Promise<TakenCut> {
+  async #cut(leaders: readonly Leader[], freezeMs: number): Promise<TakenCut> {
     const { clock } = this.#deps;
     const { id, stepMs } = this.#plan;
     const startedMs = clock.monotonicMs();
     try {
-      const marks = await Promise.all(leaders.map((leader) => this.#mark(leader, holdMs, holdMs)));
+      const marks = await Promise.all(
+        leaders.map((leader) => this.#mark(leader, freezeMs, freezeMs)),
+      );
       const atMs = Math.max(...marks.map((mark) => mark.atMs));
       return { id, atMs, shards: await this.#release(leaders, marks) };
     } catch (error) {
       this.delayMs = Infinity;
       for (const { node, shard } of leaders) {
-        // A hold that this call misses ends by itself.
+        // A freeze that this call misses ends by itself.
         this.#deps.view.peers
           .call(node, ABANDON, { shard, id }, { timeoutMs: stepMs })
           .catch(() => {});
       }
       throw error;
     } finally {
-      this.heldMs = Math.min(holdMs, clock.monotonicMs() - startedMs);
-      this.delayMs = Math.min(this.delayMs, this.heldMs);
+      this.frozenMs = Math.min(freezeMs, clock.monotonicMs() - startedMs);
+      this.delayMs = Math.min(this.delayMs, this.frozenMs);
     }
   }
 
-  async #mark({ node, shard, generation }: Leader, holdMs: number, timeoutMs: number) {
+  async #mark({ node, shard, generation }: Leader, freezeMs: number, timeoutMs: number) {
     const { id, forBackup } = this.#plan;
-    const request = { shard, generation, id, holdMs, forBackup };
+    const request = { shard, generation, id, freezeMs, forBackup };
     this.unmarked.add(shard);
     const marked = await naming(
       shard,

@@ -23,7 +23,7 @@ const MARK_CALL = struct({
   shard: varint,
   generation: varint,
   id: varint,
-  holdMs: varint,
+  freezeMs: varint,
   forBackup: flag,
 });
 const MARK_ANSWER = join(MARKED, struct({ atMs: varint }));

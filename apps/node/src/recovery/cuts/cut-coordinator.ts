@@ -27,12 +27,12 @@ const SUSTAINED = { chargePerDelay: 10, creditMs: 5_000, maxPauseMs: 1_000 };
 const BACKOFF = { firstMs: 100, maxMs: 1_000 };
 /** A cut serves again for this long, which leaves its callers time to claim its views. */
 const REUSE_MS = 1_000;
-const MIN_HOLD_MS = 250;
+const MIN_FREEZE_MS = 250;
 /** This and the time of a step grow to the election timeout, where that is longer. */
-const MAX_HOLD_MS = 2_000;
+const MAX_FREEZE_MS = 2_000;
 const STEP_MS = 1_500;
-/** The next hold may take this many times as long as the last one. */
-const HOLD_MARGIN = { afterCut: 4, afterFailure: 2 };
+/** The next freeze may take this many times as long as the last one. */
+const FREEZE_MARGIN = { afterCut: 4, afterFailure: 2 };
 
 type Waiter = (result: TakenCut | Error) => void;
 
@@ -62,7 +62,7 @@ export class CutCoordinator {
   #isRunning = false;
   #nextStartMs = -Infinity;
   #paidUntilMs = -Infinity;
-  #holdMs = MIN_HOLD_MS;
+  #freezeMs = MIN_FREEZE_MS;
   #failures = 0;
   #last: TakenCut | undefined;
   #reuseUntilMs = -Infinity;
@@ -137,13 +137,13 @@ export class CutCoordinator {
       id,
       forBackup,
       stepMs: Math.max(STEP_MS, electionMs),
-      holdMs: this.#holdMs,
-      maxHoldMs: Math.max(MAX_HOLD_MS, electionMs),
+      freezeMs: this.#freezeMs,
+      maxFreezeMs: Math.max(MAX_FREEZE_MS, electionMs),
       suspects: this.#suspects,
       last: forBackup || startedMs >= this.#reuseUntilMs ? undefined : this.#last,
     });
     const result = await attempt.run().catch((error: unknown) => error as Error);
-    const { heldMs, delayMs, unmarked } = attempt;
+    const { frozenMs, delayMs, unmarked } = attempt;
     const hasFailed = result instanceof Error;
     this.#failures = hasFailed ? this.#failures + 1 : 0;
     const lastAtMs = this.#last?.atMs ?? 0;
@@ -152,14 +152,14 @@ export class CutCoordinator {
       return (this.#last = { ...result, atMs: Math.max(lastAtMs, result.atMs) });
     }
     // The set goes on shrinking while the marks of an abandoned attempt are answered.
-    if (heldMs !== undefined || !hasFailed) this.#suspects = unmarked;
-    if (heldMs !== undefined) {
-      const margin = hasFailed ? HOLD_MARGIN.afterFailure : HOLD_MARGIN.afterCut;
-      this.#holdMs = Math.max(MIN_HOLD_MS, margin * heldMs);
+    if (frozenMs !== undefined || !hasFailed) this.#suspects = unmarked;
+    if (frozenMs !== undefined) {
+      const margin = hasFailed ? FREEZE_MARGIN.afterFailure : FREEZE_MARGIN.afterCut;
+      this.#freezeMs = Math.max(MIN_FREEZE_MS, margin * frozenMs);
     }
     const restedMs = clock.monotonicMs() + REST_PER_DELAY * delayMs;
     this.#nextStartMs = Math.max(startedMs + this.#spacingMs(), restedMs);
-    this.#stats.record(hasFailed, heldMs);
+    this.#stats.record(hasFailed, frozenMs);
     if (hasFailed) return result;
     this.#charge(delayMs);
     this.#reuseUntilMs = startedMs + REUSE_MS;

@@ -31,10 +31,10 @@ interface ReplicaCutsDeps {
 
 export interface MarkRequest {
   readonly generation: number;
-  /** Names the hold. */
+  /** Names the freeze. */
   readonly id: number;
-  /** The longest hold; 0 for none. */
-  readonly holdMs: number;
+  /** The longest freeze; 0 for none. */
+  readonly freezeMs: number;
   /** Makes the shard remember the mark. */
   readonly forBackup?: boolean | undefined;
 }
@@ -95,16 +95,16 @@ export class ReplicaCuts {
 
   /** Proposes a mark, and holds all later commands. @returns also the cluster's time after it */
   async mark(
-    { generation, id, holdMs, forBackup }: MarkRequest,
+    { generation, id, freezeMs, forBackup }: MarkRequest,
     scope: RequestScope,
   ): Promise<Marked & { readonly atMs: number }> {
     const { machine, proposer, time } = this.#deps;
     this.#assertLeader();
-    // Waiting for the unseal would keep the other shards held.
+    // Waiting for the unseal would keep the other shards frozen.
     if (machine.isSealed) throw wrongShard(machine.generation);
     const body = { type: "mark", forBackup } as const;
     const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
-    if (holdMs > 0) proposer.hold.begin(id, command, holdMs);
+    if (freezeMs > 0) proposer.freeze.begin(id, command, freezeMs);
     try {
       const result = decodeResult(await proposer.propose(command, scope));
       if (result.type !== "mark") throw new Error("assertion: expected a mark result");
@@ -117,31 +117,31 @@ export class ReplicaCuts {
   }
 
   /**
-   * Ends a hold, and proves that the shard had committed nothing after its mark when this was called.
+   * Ends a freeze, and proves that the shard had committed nothing after its mark when this was called.
    * @returns the parts' verdicts at the mark (undefined if undecided), and the longest wait of a write
-   * @throws KvError `TIMED_OUT` if the hold has ended before, `NOT_LEADER`
+   * @throws KvError `TIMED_OUT` if the freeze has ended before, `NOT_LEADER`
    */
   async release(
     { id, revision, parts }: ReleaseRequest,
     scope: RequestScope,
   ): Promise<{ verdicts: (Verdict | undefined)[]; delayMs: number }> {
     const { group, machine, barrier, proposer } = this.#deps;
-    const hold = proposer.hold.release(id);
+    const freeze = proposer.freeze.release(id);
     this.#assertLeader();
-    if (hold === undefined) {
+    if (freeze === undefined) {
       const message = "the shard resumed its writes before all shards had taken their snapshots";
       throw new KvError({ code: "TIMED_OUT", message });
     }
     // A newer leader may have taken writes that this one has not heard of.
     await barrier.pass(LINEARIZABLE, scope);
-    if (group.term !== hold.term) throw notLeader(group.leader);
+    if (group.term !== freeze.term) throw notLeader(group.leader);
     const verdicts = this.#readStore(() => verdictsIn(machine.marks.find(revision).view, parts));
-    return { verdicts, delayMs: hold.delayMs };
+    return { verdicts, delayMs: freeze.delayMs };
   }
 
-  /** Ends a hold, if it still exists. */
+  /** Ends a freeze, if it still exists. */
   abandon(id: number): void {
-    this.#deps.proposer.hold.release(id);
+    this.#deps.proposer.freeze.release(id);
   }
 
   /**

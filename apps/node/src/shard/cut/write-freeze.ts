@@ -1,64 +1,64 @@
 /**
  * Keeps a leader from proposing anything between a cut's mark and its release.
  *
- * Bound: a command waits for one hold at most, since a new hold first ends the current one.
+ * Bound: a command waits for one freeze at most, since a new freeze first ends the current one.
  */
 
 import type { RaftGroup } from "@titan/raft";
 import { type RequestScope, timedOut } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 
-interface ActiveWriteHold {
+interface ActiveWriteFreeze {
   readonly id: number;
   readonly term: number;
   readonly mark: Uint8Array;
   readonly endMs: number;
-  /** The held commands, in order of arrival. The node's admission limits bound them. */
+  /** The blocked commands, in order of arrival. The node's admission limits bound them. */
   readonly waiters: Set<() => void>;
   readonly cancels: readonly (() => void)[];
-  /** When the first command was held. */
+  /** When the first command was blocked. */
   firstWaitMs?: number;
 }
 
-export class WriteHold {
+export class WriteFreeze {
   readonly #group: RaftGroup;
   readonly #clock: Timers;
-  #hold: ActiveWriteHold | undefined;
+  #freeze: ActiveWriteFreeze | undefined;
 
   constructor(group: RaftGroup, clock: Timers) {
     this.#group = group;
     this.#clock = clock;
   }
 
-  /** Holds every command but `mark`, for `holdMs` or until the leader changes. */
-  begin(id: number, mark: Uint8Array, holdMs: number): void {
+  /** Blocks every command but `mark`, for `freezeMs` or until the leader changes. */
+  begin(id: number, mark: Uint8Array, freezeMs: number): void {
     this.#end();
     const end = (): void => void this.release(id);
-    this.#hold = {
+    this.#freeze = {
       id,
       term: this.#group.term,
       mark,
-      endMs: this.#clock.monotonicMs() + holdMs,
+      endMs: this.#clock.monotonicMs() + freezeMs,
       waiters: new Set(),
-      cancels: [this.#clock.schedule(holdMs, end), this.#group.onLeaderChange(end)],
+      cancels: [this.#clock.schedule(freezeMs, end), this.#group.onLeaderChange(end)],
     };
   }
 
-  /** @returns the hold's term and the longest wait of a command; undefined if it has ended before */
+  /** @returns the freeze's term and the longest wait of a command; undefined if it has ended before */
   release(id: number): { readonly term: number; readonly delayMs: number } | undefined {
-    if (this.#hold?.id !== id) return undefined;
+    if (this.#freeze?.id !== id) return undefined;
     const nowMs = this.#clock.monotonicMs();
-    const { term, firstWaitMs = nowMs } = this.#hold;
+    const { term, firstWaitMs = nowMs } = this.#freeze;
     this.#end();
     return { term, delayMs: Math.ceil(nowMs - firstWaitMs) };
   }
 
-  holds(command: Uint8Array): boolean {
-    return this.#hold !== undefined && command !== this.#hold.mark;
+  blocks(command: Uint8Array): boolean {
+    return this.#freeze !== undefined && command !== this.#freeze.mark;
   }
 
   /**
-   * Calls `send` in the turn in which the hold ends, with the time that is left.
+   * Calls `send` in the turn in which the freeze ends, with the time that is left.
    * @throws KvError `TIMED_OUT`, not applied
    */
   wait<Result>(
@@ -66,9 +66,9 @@ export class WriteHold {
     send: (scope: RequestScope) => Promise<Result>,
   ): Promise<Result> {
     const clock = this.#clock;
-    const hold = this.#hold as ActiveWriteHold;
-    const { waiters, endMs } = hold;
-    hold.firstWaitMs ??= clock.monotonicMs();
+    const freeze = this.#freeze as ActiveWriteFreeze;
+    const { waiters, endMs } = freeze;
+    freeze.firstWaitMs ??= clock.monotonicMs();
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     return new Promise((resolve, reject) => {
       const giveUp = (): void => {
@@ -87,10 +87,10 @@ export class WriteHold {
   }
 
   #end(): void {
-    const hold = this.#hold;
-    if (hold === undefined) return;
-    this.#hold = undefined;
-    for (const cancel of hold.cancels) cancel();
-    for (const waiter of hold.waiters) waiter();
+    const freeze = this.#freeze;
+    if (freeze === undefined) return;
+    this.#freeze = undefined;
+    for (const cancel of freeze.cancels) cancel();
+    for (const waiter of freeze.waiters) waiter();
   }
 }
