@@ -206,14 +206,14 @@ export class GatedPins {
     const deadline = new Deadline(this.#deps.clock, job.deadline.scope());
     // A retry of this call must not open its gates.
     const gates = { id: Buffer.from(randomHex(this.#deps.random, 32), "hex"), ...shards };
-    let holdMs = Math.max(FIRST_CLOSE_MS, 2 * (this.#deps.view.electionMs ?? 0));
-    for (let attempt = 1; ; attempt += 1, holdMs *= 2) {
+    let closeMs = Math.max(FIRST_CLOSE_MS, 2 * (this.#deps.view.electionMs ?? 0));
+    for (let attempt = 1; ; attempt += 1, closeMs *= 2) {
       // While a shard has no majority, closing the other gates would only block transactions.
       await Promise.all(this.#setGates(gates, 0, deadline.scope()));
       const recorded = await this.#record(backupId, [], deadline.scope());
       if (recorded.length > 0) return recorded;
       try {
-        const cut = await this.#pinBehindGates(gates, pinAll, deadline.scope(holdMs));
+        const cut = await this.#pinBehindGates(gates, pinAll, deadline.scope(closeMs));
         return await this.#record(backupId, cut, deadline.scope());
       } catch (error) {
         if (this.#deps.view.map.shards.length > layout.count) throw shardsChanged();
@@ -221,7 +221,7 @@ export class GatedPins {
           error instanceof KvError && (error.code === "TIMED_OUT" || isSnapshotLost(error));
         if (!isTemporary) throw error;
         // The transactions that have waited get their turn.
-        if (attempt === MAX_ATTEMPTS || !(await deadline.pause(holdMs / 2))) {
+        if (attempt === MAX_ATTEMPTS || !(await deadline.pause(closeMs / 2))) {
           const message = `the shards' snapshots could not be taken between transactions: ${error.message}`;
           throw new KvError({ code: "TIMED_OUT", message }, { cause: error });
         }
@@ -230,40 +230,40 @@ export class GatedPins {
   }
 
   async #pinBehindGates(gates: Gates, pinAll: PinAll, scope: RequestScope): Promise<LastCommits> {
-    const hold = new Deadline(this.#deps.clock, scope);
+    const closed = new Deadline(this.#deps.clock, scope);
     try {
       const { layout, shardCount } = gates;
-      const commits = await this.#drain(gates, hold);
+      const commits = await this.#drain(gates, closed);
       const cut = commits.slice(0, shardCount).map((own, shard) => {
         const newer = layout.descendantsOf(shard, shardCount - 1);
         return mergeCommits([own, ...newer.map((child) => commits[child] ?? 0)]);
       });
-      await pinAll(cut, hold.scope());
+      await pinAll(cut, closed.scope());
       return cut;
     } finally {
-      await Promise.allSettled(this.#setGates(gates, 0, hold.scope()));
+      await Promise.allSettled(this.#setGates(gates, 0, closed.scope()));
     }
   }
 
-  async #drain(gates: Gates, hold: Deadline): Promise<LastCommits> {
+  async #drain(gates: Gates, closed: Deadline): Promise<LastCommits> {
     let cut: LastCommits = [];
     for (let round = 0; ; round += 1) {
-      const holdMs = Math.max(1, Math.ceil(hold.leftMs));
-      const shards = await Promise.all(this.#setGates(gates, holdMs, hold.scope()));
+      const closeMs = Math.max(1, Math.ceil(closed.leftMs));
+      const shards = await Promise.all(this.#setGates(gates, closeMs, closed.scope()));
       const busy = shards.find((one) => one.prepared > 0 || one.lastCommit !== cut[one.shard]);
       if (busy === undefined) return cut;
       cut = shards.map(({ lastCommit }) => lastCommit);
-      if (!(await hold.pause(Math.min(MAX_POLL_MS, 2 ** round - 1)))) {
-        throw hold.timedOut(`the transactions on shard ${busy.shard} did not finish`);
+      if (!(await closed.pause(Math.min(MAX_POLL_MS, 2 ** round - 1)))) {
+        throw closed.timedOut(`the transactions on shard ${busy.shard} did not finish`);
       }
     }
   }
 
-  /** A `holdMs` of 0 opens the gates, unless another backup holds them. */
-  #setGates({ id, layout }: Gates, holdMs: number, scope: RequestScope) {
-    const body = { type: "gate", id, closeMs: Math.min(holdMs, MAX_CLOSE_MS) } as const;
+  /** A `closeMs` of 0 opens the gates, unless another backup holds them. */
+  #setGates({ id, layout }: Gates, closeMs: number, scope: RequestScope) {
+    const body = { type: "gate", id, closeMs: Math.min(closeMs, MAX_CLOSE_MS) } as const;
     return [...layout.order.keys()].map((shard) => {
-      const generation = holdMs === 0 ? undefined : layout.generationOf(shard);
+      const generation = closeMs === 0 ? undefined : layout.generationOf(shard);
       return this.#requests.write(shard, body, undefined, scope, generation);
     });
   }

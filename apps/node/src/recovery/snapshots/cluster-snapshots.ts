@@ -24,14 +24,14 @@ import type { Cuts } from "../cuts/cuts.js";
 import { catchUp, holdersIn, type OnNode, withFailover } from "./failover.js";
 import { fetcherOf, localFetchers, mergePage, readPage, shareOf } from "./local-reads.js";
 import {
-  HOLD_SNAPSHOT,
   type KeysCall,
+  LEASE_SNAPSHOT,
   type PageCall,
   READ_SNAPSHOT,
   RELEASE_SNAPSHOT,
   RENEW_SNAPSHOT,
   SCAN_SNAPSHOT,
-  type SnapshotHoldCall,
+  type SnapshotLeaseCall,
 } from "./snapshot-bodies.js";
 import type { SnapshotLeases } from "./snapshot-leases.js";
 
@@ -43,7 +43,7 @@ interface ClusterSnapshotsDeps {
   readonly leases: SnapshotLeases;
 }
 
-export interface OpenRequest extends Pick<SnapshotHoldCall, "owner" | "forBackup"> {
+export interface OpenRequest extends Pick<SnapshotLeaseCall, "owner" | "forBackup"> {
   /** An open snapshot whose cut the new one shares. */
   readonly from?: Uint8Array | undefined;
 }
@@ -76,7 +76,7 @@ export class ClusterSnapshots {
     const { owner, forBackup, from } = request;
     const deadline = new Deadline(clock, scope);
     let coverage: SnapshotScope;
-    let sourceFor: (shards: readonly number[]) => SnapshotHoldCall["source"];
+    let sourceFor: (shards: readonly number[]) => SnapshotLeaseCall["source"];
     if (from === undefined) {
       const cut = await cuts.take(deadline.scope(), forBackup);
       // The map must list every keyspace that the cut has keys of.
@@ -101,7 +101,7 @@ export class ClusterSnapshots {
       return {
         ...coverage,
         id,
-        revisions: await this.#holdAll(calls, coverage.shardCount, deadline),
+        revisions: await this.#leaseAll(calls, coverage.shardCount, deadline),
       };
     } catch (error) {
       void this.release(id);
@@ -219,8 +219,8 @@ export class ClusterSnapshots {
   }
 
   /** @returns the revisions by shard */
-  #holdAll(
-    calls: readonly (readonly [number, SnapshotHoldCall])[],
+  #leaseAll(
+    calls: readonly (readonly [number, SnapshotLeaseCall])[],
     shardCount: number,
     deadline: Deadline,
   ): Promise<number[]> {
@@ -228,9 +228,9 @@ export class ClusterSnapshots {
     const revisions: number[] = [];
     let missing = shardCount;
     return new Promise((resolve, reject) => {
-      const holdOn = async ([node, call]: readonly [number, SnapshotHoldCall]): Promise<void> => {
+      const leaseOn = async ([node, call]: readonly [number, SnapshotLeaseCall]): Promise<void> => {
         for (let isPending = true; isPending && missing > 0 && deadline.leftMs > 0; ) {
-          const answer = await peers.call(node, HOLD_SNAPSHOT, call, {
+          const answer = await peers.call(node, LEASE_SNAPSHOT, call, {
             timeoutMs: deadline.leftMs,
           });
           for (const { shard, revision } of answer.held) {
@@ -241,8 +241,8 @@ export class ClusterSnapshots {
           isPending = answer.isPending;
         }
       };
-      void Promise.allSettled(calls.map(holdOn)).then((results) => {
-        if (missing > 0) reject(holdFailure(results));
+      void Promise.allSettled(calls.map(leaseOn)).then((results) => {
+        if (missing > 0) reject(leaseFailure(results));
       });
     });
   }
@@ -275,7 +275,7 @@ export class ClusterSnapshots {
   }
 }
 
-function holdFailure(results: readonly PromiseSettledResult<void>[]): Error {
+function leaseFailure(results: readonly PromiseSettledResult<void>[]): Error {
   const errors = results.flatMap((one) => (one.status === "rejected" ? [one.reason as Error] : []));
   const message = "a shard has no replica that can hold the snapshot; try again";
   return (

@@ -10,8 +10,8 @@ import { isViewLost } from "../../shard/cut/cut-types.js";
 import type { CutView } from "../../shard/cut/cut-view.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "../../shard/shard-replica.js";
 import {
-  HOLD_SNAPSHOT,
   type KeysCall,
+  LEASE_SNAPSHOT,
   type PageCall,
   READ_SNAPSHOT,
   RELEASE_SNAPSHOT,
@@ -28,7 +28,7 @@ const FIRST_KEY: PageSize = { maxKeys: 1, maxBytes: MIN_PAGE_BYTES, keysOnly: tr
 
 /** Registers the peers' calls. It must be called once, before the transport starts. */
 export function serveSnapshots(peers: Pick<PeerCalls, "serve">, leases: SnapshotLeases): void {
-  peers.serve(HOLD_SNAPSHOT, (call) => leases.hold(call));
+  peers.serve(LEASE_SNAPSHOT, (call) => leases.acquire(call));
   peers.serve(RENEW_SNAPSHOT, (id) => leases.renew(id));
   peers.serve(RELEASE_SNAPSHOT, (id) => leases.release(id));
   peers.serve(READ_SNAPSHOT, (call, scope) => readKeys(leases, call, scope));

@@ -16,7 +16,7 @@ import { decodeReadEntries, encodeReadEntries } from "../../routing/peer-bodies.
 import { KEYSPACE, RANGE } from "../../shard/commands/fields.js";
 import { SHARD_CUT } from "../../shard/cut/cut-types.js";
 
-const SNAPSHOT_HOLD_CALL = struct({
+const SNAPSHOT_LEASE_CALL = struct({
   id: sizedBytes,
   /** The client whose limit it counts against. */
   owner: text,
@@ -30,14 +30,14 @@ const SNAPSHOT_HOLD_CALL = struct({
     (type) => `unknown snapshot source ${type}`,
   ),
 });
-export type SnapshotHoldCall = ValueOf<typeof SNAPSHOT_HOLD_CALL>;
+export type SnapshotLeaseCall = ValueOf<typeof SNAPSHOT_LEASE_CALL>;
 
-const SNAPSHOT_HOLD_ANSWER = struct({
+const SNAPSHOT_LEASE_ANSWER = struct({
   held: list(struct({ shard: varint, revision: varint }), 2),
   /** Whether more shards may be held soon. */
   isPending: flag,
 });
-export type SnapshotHoldAnswer = ValueOf<typeof SNAPSHOT_HOLD_ANSWER>;
+export type SnapshotLeaseAnswer = ValueOf<typeof SNAPSHOT_LEASE_ANSWER>;
 
 /** It is answered like the call `read`, with the entries of the first keys. */
 const KEYS_CALL = struct({
@@ -60,12 +60,12 @@ export type PageCall = ValueOf<typeof PAGE_CALL>;
 
 const ENTRIES = counted({ encode: encodeReadEntries, decode: decodeReadEntries });
 
-export const HOLD_SNAPSHOT = peerCall(
+export const LEASE_SNAPSHOT = peerCall(
   50,
   "holdSnapshot",
   "plain",
-  SNAPSHOT_HOLD_CALL,
-  SNAPSHOT_HOLD_ANSWER,
+  SNAPSHOT_LEASE_CALL,
+  SNAPSHOT_LEASE_ANSWER,
 );
 export const RENEW_SNAPSHOT = peerCall(51, "renewSnapshot", "plain", BYTES, EMPTY_BODY);
 export const RELEASE_SNAPSHOT = peerCall(52, "releaseSnapshot", "plain", BYTES, EMPTY_BODY);

@@ -1,7 +1,7 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import type { CutView } from "../../shard/cut/cut-view.js";
-import type { SnapshotHoldCall } from "./snapshot-bodies.js";
+import type { SnapshotLeaseCall } from "./snapshot-bodies.js";
 import { SnapshotLeases } from "./snapshot-leases.js";
 
 const LIMIT = { code: "QUOTA_EXCEEDED", metadata: { snapshot: "limit" } };
@@ -23,9 +23,9 @@ function rig() {
     },
   });
   const shards = [0, 1].map((shard) => ({ shard, revision: 7, nowMs: 0, committed: [] }));
-  const hold = (name: string, cut = name, more: Partial<SnapshotHoldCall> = {}) => {
+  const acquire = (name: string, cut = name, more: Partial<SnapshotLeaseCall> = {}) => {
     const source = { type: "cut", id: cut, shards } as const;
-    return leases.hold({ id: idOf(name), owner: "ada", forBackup: false, source, ...more });
+    return leases.acquire({ id: idOf(name), owner: "ada", forBackup: false, source, ...more });
   };
   const renewFor = async (ms: number, ...names: string[]): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 10_000) {
@@ -34,12 +34,12 @@ function rig() {
     }
   };
   const openViews = () => views.filter(({ isOpen }) => isOpen).length;
-  return { clock, leases, views, world, hold, renewFor, openViews };
+  return { clock, leases, views, world, acquire, renewFor, openViews };
 }
 
 test("an abandoned snapshot ends with its lease, and leaves no view or timer", async () => {
-  const { clock, leases, hold, openViews } = rig();
-  await hold("a");
+  const { clock, leases, acquire, openViews } = rig();
+  await acquire("a");
   await clock.advanceAsync(29_000);
   expect(leases.view(idOf("a"), 0).revision).toBe(7);
   await clock.advanceAsync(1_000);
@@ -48,19 +48,19 @@ test("an abandoned snapshot ends with its lease, and leaves no view or timer", a
 });
 
 test("renewals keep a snapshot until the maximum age, and a backup's beyond it", async () => {
-  const { leases, hold, renewFor } = rig();
-  await hold("a");
-  await hold("b", "b", { forBackup: true });
+  const { leases, acquire, renewFor } = rig();
+  await acquire("a");
+  await acquire("b", "b", { forBackup: true });
   await renewFor(60_000, "a", "b");
   expect(() => leases.view(idOf("a"), 0)).toThrow("--max-snapshot-age");
   expect([leases.size, leases.oldestAgeMs]).toEqual([1, 60_000]);
 });
 
 test("a low disk ends old snapshots, also those of backups, but not new ones", async () => {
-  const { leases, hold, renewFor, world, openViews } = rig();
-  await hold("old", "old", { forBackup: true });
+  const { leases, acquire, renewFor, world, openViews } = rig();
+  await acquire("old", "old", { forBackup: true });
   await renewFor(40_000, "old");
-  await hold("new");
+  await acquire("new");
   world.isDiskLow = true;
   await renewFor(10_000, "old", "new");
   expect(() => leases.view(idOf("old"), 0)).toThrow("to free disk space");
@@ -68,33 +68,33 @@ test("a low disk ends old snapshots, also those of backups, but not new ones", a
 });
 
 test("memory is freed by ending the old snapshots, also those of backups", async () => {
-  const { clock, leases, hold, openViews } = rig();
-  await hold("old", "old", { forBackup: true });
+  const { clock, leases, acquire, openViews } = rig();
+  await acquire("old", "old", { forBackup: true });
   await clock.advanceAsync(5_000);
-  await hold("new");
+  await acquire("new");
   leases.freeMemory(5_000);
   expect(() => leases.view(idOf("old"), 0)).toThrow("--max-key-memory");
   expect([leases.size, leases.ends.memory, openViews()]).toEqual([1, 1, 2]);
 });
 
 test("clients, the node and backups have separate limits", async () => {
-  const { leases, hold } = rig();
-  await Promise.all([hold("a"), hold("b")]);
-  await expect(hold("c")).rejects.toMatchObject(LIMIT);
-  await hold("d", "d", { owner: "grace" });
-  await expect(hold("e", "e", { owner: "grace" })).rejects.toThrow("--max-snapshots");
-  await hold("f", "f", { forBackup: true });
+  const { leases, acquire } = rig();
+  await Promise.all([acquire("a"), acquire("b")]);
+  await expect(acquire("c")).rejects.toMatchObject(LIMIT);
+  await acquire("d", "d", { owner: "grace" });
+  await expect(acquire("e", "e", { owner: "grace" })).rejects.toThrow("--max-snapshots");
+  await acquire("f", "f", { forBackup: true });
   leases.release(idOf("a"));
-  await hold("c");
+  await acquire("c");
   expect(leases.size).toBe(4);
 });
 
 test("snapshots of one cut share its views, and their number is bounded too", async () => {
-  const { leases, hold, openViews } = rig();
+  const { leases, acquire, openViews } = rig();
   const names = Array.from({ length: 127 }, (_, at) => `s${at}`);
-  await Promise.all(names.map((name) => hold(name, "cut")));
-  await hold("fork", "", { source: { type: "snapshot", id: idOf("s0") } });
-  await expect(hold("excess", "cut")).rejects.toMatchObject(LIMIT);
+  await Promise.all(names.map((name) => acquire(name, "cut")));
+  await acquire("fork", "", { source: { type: "snapshot", id: idOf("s0") } });
+  await expect(acquire("excess", "cut")).rejects.toMatchObject(LIMIT);
   for (const name of names) leases.release(idOf(name));
   expect([openViews(), leases.view(idOf("fork"), 1).isOpen]).toEqual([2, true]);
   leases.release(idOf("fork"));
@@ -102,12 +102,12 @@ test("snapshots of one cut share its views, and their number is bounded too", as
 });
 
 test("a lagging replica delays no answer, and its late view is not leaked", async () => {
-  const { clock, leases, hold, world, views, openViews } = rig();
+  const { clock, leases, acquire, world, views, openViews } = rig();
   let catchUp = (): void => {};
   world.claimed = new Promise((resolve) => {
     catchUp = resolve;
   });
-  const answer = hold("a");
+  const answer = acquire("a");
   await clock.advanceAsync(200);
   expect(await answer).toEqual({ held: [{ shard: 0, revision: 7 }], isPending: true });
   expect(() => leases.view(idOf("a"), 1)).toThrow(expect.objectContaining({ code: "NOT_LEADER" }));
@@ -117,16 +117,16 @@ test("a lagging replica delays no answer, and its late view is not leaked", asyn
   expect([views.length, openViews()]).toEqual([2, 0]);
 });
 
-test("a hold that its release has overtaken is refused", async () => {
-  const { leases, hold, views } = rig();
+test("a lease that its release has overtaken is refused", async () => {
+  const { leases, acquire, views } = rig();
   leases.release(idOf("a"));
-  await expect(hold("a")).rejects.toThrow("it was released");
+  await expect(acquire("a")).rejects.toThrow("it was released");
   expect(views).toEqual([]);
 });
 
 test("the loss of one view names its shard, and leaves the others readable", async () => {
-  const { leases, hold } = rig();
-  await hold("a");
+  const { leases, acquire } = rig();
+  await acquire("a");
   leases.view(idOf("a"), 1).release();
   const lost = expect.objectContaining({ metadata: { snapshot: "lost", shards: "1" } });
   expect(() => leases.views(idOf("a"), [0, 1])).toThrow(lost);

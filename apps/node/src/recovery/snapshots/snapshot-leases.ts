@@ -11,7 +11,7 @@ import { waitFor } from "../../model/waiting.js";
 import type { ShardCut } from "../../shard/cut/cut-types.js";
 import type { CutView } from "../../shard/cut/cut-view.js";
 import { type EndReason, Leases } from "../cuts/leases.js";
-import type { SnapshotHoldAnswer, SnapshotHoldCall } from "./snapshot-bodies.js";
+import type { SnapshotLeaseAnswer, SnapshotLeaseCall } from "./snapshot-bodies.js";
 
 export interface LeaseLimits {
   readonly cuts: number;
@@ -27,7 +27,7 @@ interface SnapshotLeasesDeps {
   readonly isDiskLow: () => Promise<boolean>;
 }
 
-interface HeldCut {
+interface LeasedCut {
   readonly id: string;
   readonly views: Map<number, CutView>;
   /** By shard, until the replica has applied the mark. They never reject. */
@@ -36,7 +36,7 @@ interface HeldCut {
 }
 
 interface Lease {
-  readonly cut: HeldCut;
+  readonly cut: LeasedCut;
   readonly forBackup: boolean;
   /** The names of the allowances that it counts against. */
   readonly pools: readonly string[];
@@ -69,7 +69,7 @@ export class SnapshotLeases {
   };
   readonly #deps: SnapshotLeasesDeps;
   readonly #leases: Leases<Lease>;
-  readonly #cuts = new Map<string, HeldCut>();
+  readonly #cuts = new Map<string, LeasedCut>();
   readonly #pools = new Map<string, Pool>();
   #cancelSweep: (() => void) | undefined;
   #isCheckingDisk = false;
@@ -92,7 +92,7 @@ export class SnapshotLeases {
    * Starts a lease, and claims its views. It may be repeated.
    * @throws KvError `QUOTA_EXCEEDED`, `NOT_SERVING`, or that the snapshot is lost
    */
-  async hold(call: SnapshotHoldCall): Promise<SnapshotHoldAnswer> {
+  async acquire(call: SnapshotLeaseCall): Promise<SnapshotLeaseAnswer> {
     const { views, claims } = (this.#leases.get(nameOf(call.id)) ?? this.#start(call)).cut;
     if (claims.size > 0) {
       await waitFor(this.#deps.clock, ANSWER_MS, undefined, (wake) => {
@@ -154,7 +154,7 @@ export class SnapshotLeases {
     );
   }
 
-  #start({ id, owner, forBackup, source }: SnapshotHoldCall): Lease {
+  #start({ id, owner, forBackup, source }: SnapshotLeaseCall): Lease {
     const { clock, limits } = this.#deps;
     if (this.#isStopped)
       throw new KvError({ code: "NOT_SERVING", message: "the node is stopping" });
@@ -182,12 +182,12 @@ export class SnapshotLeases {
   }
 
   /** Backups and clients see different revisions in a cut's overlay, so each has its own claims. */
-  #cutOf(cutId: string, forBackup: boolean): HeldCut {
+  #cutOf(cutId: string, forBackup: boolean): LeasedCut {
     const id = forBackup ? `backup ${cutId}` : cutId;
     return this.#cuts.get(id) ?? { id, views: new Map(), claims: new Map(), leases: 0 };
   }
 
-  #claim(cut: HeldCut, wanted: ShardCut, forBackup: boolean): void {
+  #claim(cut: LeasedCut, wanted: ShardCut, forBackup: boolean): void {
     const { shard } = wanted;
     if (cut.views.has(shard) || cut.claims.has(shard)) return;
     const keep = (view: CutView): void => {
@@ -237,11 +237,11 @@ type Allowance = readonly [pool: string, cuts: number, where: string];
 
 /** The snapshots that count against one allowance. */
 class Pool {
-  readonly #leasesByCut = new Map<HeldCut, number>();
+  readonly #leasesByCut = new Map<LeasedCut, number>();
   #leases = 0;
 
   /** @throws KvError `QUOTA_EXCEEDED` if there is no room for another snapshot of `cut` */
-  check(cut: HeldCut, [, limit, where]: Allowance): void {
+  check(cut: LeasedCut, [, limit, where]: Allowance): void {
     const hasCut = this.#leasesByCut.has(cut) || this.#leasesByCut.size < limit;
     if (hasCut && this.#leases < limit * SNAPSHOTS_PER_CUT) return;
     throw new KvError({
@@ -253,14 +253,14 @@ class Pool {
     });
   }
 
-  add(cut: HeldCut): this {
+  add(cut: LeasedCut): this {
     this.#leasesByCut.set(cut, (this.#leasesByCut.get(cut) ?? 0) + 1);
     this.#leases += 1;
     return this;
   }
 
   /** @returns how many snapshots are left */
-  remove(cut: HeldCut): number {
+  remove(cut: LeasedCut): number {
     const left = (this.#leasesByCut.get(cut) ?? 0) - 1;
     if (left > 0) this.#leasesByCut.set(cut, left);
     else this.#leasesByCut.delete(cut);
