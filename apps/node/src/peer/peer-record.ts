@@ -91,7 +91,7 @@ export class RecordReader {
         throw new MalformedBytes(`invalid record size: ${size} bytes`);
       }
       if (left < SIZE_BYTES + size || left < SIZE_BYTES) {
-        this.#hold(chunk.subarray(at), SIZE_BYTES + size);
+        this.#keepPartial(chunk.subarray(at), SIZE_BYTES + size);
         return;
       }
       at += SIZE_BYTES;
@@ -111,7 +111,7 @@ export class RecordReader {
     return chunk;
   }
 
-  #hold(rest: Uint8Array, needed: number): void {
+  #keepPartial(rest: Uint8Array, needed: number): void {
     if (rest.length === 0) return;
     this.#held = [rest];
     this.#heldBytes = rest.length;

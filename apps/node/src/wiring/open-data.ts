@@ -50,7 +50,7 @@ export async function openData(
   }
   // The directory is checked first, since opening the log would add files to an unusable one.
   await unlocked.read();
-  const { held, log, logs } = await holdWithLog(path, unlocked.logPath, logDeps);
+  const { held, log, logs } = await openWithLog(path, unlocked.logPath, logDeps);
   const close = () => log.close().finally(() => held.release());
   try {
     // Another process may have changed the key before this one got the lock.
@@ -87,7 +87,7 @@ export async function openData(
 }
 
 /** The log is opened through the held directory, so that its appends fail if it is moved out. */
-async function holdWithLog(path: string, logPath: string, deps: OpenLogDeps) {
+async function openWithLog(path: string, logPath: string, deps: OpenLogDeps) {
   const { ports } = deps;
   if (ports.fileSystem.holdDirectory !== undefined) await ports.fileSystem.makeDirectory(path);
   const held = new HeldDirectory(ports.fileSystem, path);

@@ -52,7 +52,7 @@ export function loadRelease(path: string): Release {
   shortenHistories(release);
   watchVerdicts(release);
   stallRequests(release);
-  holdBarriers(release);
+  delayBarriers(release);
   return release;
 }
 
@@ -227,15 +227,15 @@ function stallRequests({ ShardRequests, ReplicaCuts, ReadBarrier }: Release): vo
   stall(ReadBarrier, ["pass"], [30, 100, 200], stallsBarriers);
 }
 
-function holdBarriers({ ReadBarrier }: Release): void {
+function delayBarriers({ ReadBarrier }: Release): void {
   // oxlint-disable-next-line typescript/unbound-method
   const { pass } = ReadBarrier.prototype;
   ReadBarrier.prototype.pass = function held(...args) {
     const [node, process] = [currentNode(), currentProcess()];
-    const { holdBarrier } = node.cluster;
-    if (holdBarrier === undefined) return pass.apply(this, args);
+    const { delayBarrier } = node.cluster;
+    if (delayBarrier === undefined) return pass.apply(this, args);
     return new Promise<void>((resolve) => {
-      if (!holdBarrier(node, () => process.post(resolve))) resolve();
+      if (!delayBarrier(node, () => process.post(resolve))) resolve();
     }).then(() => pass.apply(this, args));
   };
 }

@@ -37,10 +37,11 @@ export async function readWhileLagging(
   let early: Promise<void> | undefined;
   if (dice.chance(0.6)) {
     let skipped = dice.nextInt(2);
-    cluster.holdBarrier = (node, pass) => node === reader && skipped-- === 0 && held.push(pass) > 0;
+    cluster.delayBarrier = (node, pass) =>
+      node === reader && skipped-- === 0 && held.push(pass) > 0;
     early = at(reader, read);
     await pause();
-    cluster.holdBarrier = undefined;
+    cluster.delayBarrier = undefined;
   }
   const link = world.network.link(leader.machine, reader.machine);
   link.cuts += 1;

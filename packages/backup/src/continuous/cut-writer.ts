@@ -148,7 +148,7 @@ export class CutWriter {
       unlessEpoch: mayBeIdle ? this.#known?.epoch : undefined,
     });
     const taken = { ...round, answer, timeMs: calls.wallMs(), quorum };
-    const release = this.#hold(answer);
+    const release = this.#keepLeased(answer);
     try {
       checkCluster(this.#store, answer.clusterId);
       const isIdle = last !== undefined && answer.snapshotId.length === 0;
@@ -426,7 +426,7 @@ export class CutWriter {
   }
 
   /** Renews a cut's snapshot. @returns a function that releases it, and never fails */
-  #hold({ snapshotId, leaseMs }: TakeCutResponse): () => Promise<unknown> {
+  #keepLeased({ snapshotId, leaseMs }: TakeCutResponse): () => Promise<unknown> {
     if (snapshotId.length === 0) return async () => {};
     const calls = this.#calls;
     const renew = (): void => {

@@ -146,7 +146,7 @@ class Restorer {
           "the standby is being promoted: repeat titan promote if it was interrupted",
         );
         await calls.pause(this.#pollMs);
-      } else if (mayTakeOver || state.holder === "") heldTerm = await this.#hold(state, feed);
+      } else if (mayTakeOver || state.holder === "") heldTerm = await this.#claimTerm(state, feed);
       else throw mismatch("another restorer has taken over this standby: run only one");
       state = await this.#persist(() => readStandby(calls));
       // It was refused, although nobody has claimed a later term.
@@ -157,7 +157,7 @@ class Restorer {
   }
 
   /** Follows the backup until the standby refuses it. @returns its term, or -1 if it got none */
-  async #hold(seen: GetStandbyResponse, feed: Feed): Promise<number> {
+  async #claimTerm(seen: GetStandbyResponse, feed: Feed): Promise<number> {
     let loader: StandbyLoader | undefined;
     try {
       const claim = StandbyTerm.claimer(this.#calls, seen, false);

@@ -232,7 +232,7 @@ export class LogWriter {
       this.#jobs.splice(0, jobs.length, ...left);
       if (left.length === 0) return true;
       if (error.code === "RAFT_WAL_INDEX_FULL" && left.some(({ update }) => hasEntries(update))) {
-        this.#jobs = this.#held.hold(this.#jobs);
+        this.#jobs = this.#held.defer(this.#jobs);
         this.#indexFullSince ??= this.#deps.livedMs();
         this.#deps.onIndexFull();
         return true;
@@ -351,7 +351,7 @@ export class HeldJobs {
   }
 
   /** Starts holding jobs back. @returns those of `jobs` that need not wait, in order */
-  hold(jobs: readonly WriteJob[]): WriteJob[] {
+  defer(jobs: readonly WriteJob[]): WriteJob[] {
     this.#isHolding = true;
     return jobs.filter((job) => !this.takes(job));
   }

@@ -153,7 +153,7 @@ export class SnapshotSender {
     const { meta, file } = isTemporary
       ? await storeSnapshot(group)
       : { meta: snapshot.meta, file: snapshotFile(snapshot) ?? "" };
-    this.#host.files.hold(file);
+    this.#host.files.retain(file);
     return { group: group.id, file, meta, isTemporary };
   }
 

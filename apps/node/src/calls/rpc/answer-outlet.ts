@@ -44,7 +44,7 @@ export abstract class AnswerOutlet<Stream extends Closable = Closable>
     return this.#unsentBytes;
   }
 
-  holdUntilClosed(memory: Reservation): void {
+  keepUntilClosed(memory: Reservation): void {
     if (this.#attach(memory)) memory.budget.supervise(this);
   }
 

@@ -33,7 +33,7 @@ export interface UnaryContext extends RequestContext {
   /** Whether the client has cancelled the call. */
   readonly isGone?: boolean;
   /** Releases the memory of a large answer when that is sent or the client is gone. */
-  readonly outlet?: { holdUntilClosed(memory: Reservation): void };
+  readonly outlet?: { keepUntilClosed(memory: Reservation): void };
 }
 
 export interface StreamContext extends RequestContext {
@@ -360,7 +360,7 @@ export class Calls {
       else {
         // Front ends keep the request for as long as the call.
         memory.resize(bytes + (work.requestBytes?.(request) ?? 0));
-        outlet.holdUntilClosed(memory);
+        outlet.keepUntilClosed(memory);
       }
       caller.audit(method, work, request, "OK", result.answer);
       return result.answer;

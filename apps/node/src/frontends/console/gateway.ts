@@ -59,7 +59,7 @@ export class Gateway {
 
   call<Name extends UnaryName>(method: Name, fields: Fields<Name>): Promise<ResponseOf<Name>> {
     const outlet = {
-      holdUntilClosed: (memory: Reservation) => keepMemoryFor(this.#browser, memory),
+      keepUntilClosed: (memory: Reservation) => keepMemoryFor(this.#browser, memory),
     };
     return this.#invoke(method, fields, { outlet }) as Promise<ResponseOf<Name>>;
   }

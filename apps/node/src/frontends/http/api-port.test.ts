@@ -199,7 +199,7 @@ test.each([
   const rig = await openPort(async (exchange) => {
     const memory = new Reservation(rig.uploads, exchange.peer);
     memory.resize(isNeeded ? 2 * BUDGET : 1);
-    exchange.outlet.holdUntilClosed(memory);
+    exchange.outlet.keepUntilClosed(memory);
     exchange.send(200, [], UNREADABLE);
   });
   rig.open(put(0)).socket.pause();
@@ -430,7 +430,7 @@ describe("HTTP/2", () => {
       const rig = await openSession(async (exchange) => {
         const memory = new Reservation(rig.uploads, exchange.peer);
         memory.resize(isNeeded ? 2 * BUDGET : 1);
-        exchange.outlet.holdUntilClosed(memory);
+        exchange.outlet.keepUntilClosed(memory);
         exchange.send(200, [], UNREADABLE);
       });
       const stream = rig.start({ ":method": "GET" }).stream.pause();

@@ -22,7 +22,7 @@ import { Exchange, type ExchangeDeps, type HeaderList, type RequestHead } from "
 /** Before a GOAWAY, new requests are held until a round of this length has been quiet. */
 const ROUND_MS = 100;
 const MAX_ROUNDS = 7;
-const MAX_HELD = 256;
+const MAX_DEFERRED = 256;
 /**
  * After 1,000 quick cancellations, Node ends a connection with an error, which fails its other
  * requests too. It stops counting after a GOAWAY, so the client is asked to reconnect before that.
@@ -69,7 +69,7 @@ export class Http2Connection extends ApiConnection {
   readonly #headTimer = new PhaseTimer();
   #cancelled = 0;
   #session: ServerHttp2Session | undefined;
-  #hold: { readonly exchanges: Exchange[]; readonly cancel: () => void } | undefined;
+  #deferred: { readonly exchanges: Exchange[]; readonly cancel: () => void } | undefined;
   /** The latest stream whose headers have arrived, and how much had been read by then. */
   #latest = { id: 0, bytesRead: 0 };
 
@@ -104,7 +104,7 @@ export class Http2Connection extends ApiConnection {
   }
 
   attach(session: ServerHttp2Session): void {
-    this.#session = session.once("close", () => this.#hold?.cancel());
+    this.#session = session.once("close", () => this.#deferred?.cancel());
     session.on("stream", (stream, headers, _flags, rawHeaders: readonly string[] = []) =>
       this.#add(stream, headers, rawHeaders),
     );
@@ -116,7 +116,7 @@ export class Http2Connection extends ApiConnection {
    */
   drain(): void {
     if (this.refusal !== undefined || this.#session?.closed === true) return this.#goAway();
-    if (this.#hold === undefined) this.#holdRound([], 1);
+    if (this.#deferred === undefined) this.#deferRound([], 1);
   }
 
   check(): void {
@@ -130,16 +130,16 @@ export class Http2Connection extends ApiConnection {
     else this.#goAway();
   }
 
-  #holdRound(exchanges: Exchange[], round: number): void {
+  #deferRound(exchanges: Exchange[], round: number): void {
     const { id } = this.#latest;
     // The answer to a running request may prompt another request.
     const unanswered = [...this.#exchanges].filter(({ response }) => !response.headersSent);
     const isRunning = unanswered.length > exchanges.length;
     const cancel = this.deps.clock.schedule(ROUND_MS, () => {
       if (round === MAX_ROUNDS || (!isRunning && id === this.#latest.id)) this.#goAway();
-      else this.#holdRound(exchanges, round + 1);
+      else this.#deferRound(exchanges, round + 1);
     });
-    this.#hold = { exchanges, cancel };
+    this.#deferred = { exchanges, cancel };
   }
 
   #countCancelled(): void {
@@ -150,12 +150,12 @@ export class Http2Connection extends ApiConnection {
   }
 
   #goAway(): void {
-    const hold = this.#hold;
-    this.#hold = undefined;
-    hold?.cancel();
+    const deferred = this.#deferred;
+    this.#deferred = undefined;
+    deferred?.cancel();
     this.timer.hurry();
     this.#session?.close();
-    for (const exchange of hold?.exchanges ?? []) this.deps.serve(exchange, this);
+    for (const exchange of deferred?.exchanges ?? []) this.deps.serve(exchange, this);
   }
 
   #add(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]): void {
@@ -177,8 +177,8 @@ export class Http2Connection extends ApiConnection {
     });
     if (exchange.headerBytes > this.deps.maxHeaderBytes)
       exchange.sendFailure(this.headersTooLarge());
-    else if (this.#hold === undefined) this.deps.serve(exchange, this);
-    else if (this.#hold.exchanges.push(exchange) >= MAX_HELD) this.#goAway();
+    else if (this.#deferred === undefined) this.deps.serve(exchange, this);
+    else if (this.#deferred.exchanges.push(exchange) >= MAX_DEFERRED) this.#goAway();
   }
 }
 

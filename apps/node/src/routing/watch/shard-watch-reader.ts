@@ -109,7 +109,7 @@ export class ShardWatchReader implements HistoryFeedMember {
     this.#at ??= now;
     if (this.#at > now) {
       // The position is from another history, such as that of a cluster that was founded anew.
-      this.#hold({ type: "compacted", oldest: now });
+      this.#buffer({ type: "compacted", oldest: now });
       return;
     }
     let waitMs = 0;
@@ -146,14 +146,14 @@ export class ShardWatchReader implements HistoryFeedMember {
       return waitMs;
     }
     if (answer.type === "compacted") {
-      this.#hold(answer);
+      this.#buffer(answer);
       return undefined;
     }
     const idleMs = isBehind ? Math.min(POLL_MS, 2 * waitMs + LAG_WAIT_MS) : POLL_MS;
     const nextWaitMs = answer.progress > this.at ? 0 : idleMs;
     const changes = answer.changes.filter((change) => this.#deps.isMeant(change));
     if (changes.length === 0) this.#at = answer.progress;
-    else this.#hold({ ...answer, changes });
+    else this.#buffer({ ...answer, changes });
     // The changes may be views of the whole page.
     this.#memory?.resize(changes.length === 0 ? 0 : bytesOf(answer.changes));
     this.#begin();
@@ -170,7 +170,7 @@ export class ShardWatchReader implements HistoryFeedMember {
     if (held === undefined) {
       this.#at = this.progress;
       this.#memory?.resize(bytes);
-      this.#hold({ type: "changes", changes, progress });
+      this.#buffer({ type: "changes", changes, progress });
       return true;
     }
     const isFull = held.type !== "changes" || held.changes.length >= HELD.changes;
@@ -223,7 +223,7 @@ export class ShardWatchReader implements HistoryFeedMember {
     this.#deps.onNews(this);
   }
 
-  #hold(answer: ShardHistory): void {
+  #buffer(answer: ShardHistory): void {
     this.#held = answer;
     this.#heldBytes = answer.type === "changes" ? bytesOf(answer.changes) : 0;
     this.#deps.onNews(this);

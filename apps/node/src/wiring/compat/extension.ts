@@ -168,8 +168,8 @@ function contextOf(call: UnaryContext, waitedMs: number): UnaryContext {
     metadata,
     timeLeftMs: timeLeftMs === undefined ? undefined : timeLeftMs - waitedMs,
     outlet: {
-      holdUntilClosed: (memory) =>
-        call.outlet ? call.outlet.holdUntilClosed(memory) : memory.release(),
+      keepUntilClosed: (memory) =>
+        call.outlet ? call.outlet.keepUntilClosed(memory) : memory.release(),
     },
     get isGone() {
       return call.isGone === true;

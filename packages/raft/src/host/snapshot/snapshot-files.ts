@@ -92,7 +92,7 @@ export class SnapshotFiles {
 
   /** Yields the file's raw bytes from position `from` on. It is not removed meanwhile. */
   async *readEncoded(name: string, from = 0): AsyncGenerator<Uint8Array> {
-    this.hold(name);
+    this.retain(name);
     try {
       const handle = await this.#open(name);
       try {
@@ -116,7 +116,7 @@ export class SnapshotFiles {
   }
 
   /** Keeps a file from being removed, until {@link release} has been called as often. */
-  hold(name: string): void {
+  retain(name: string): void {
     this.#readers.set(name, (this.#readers.get(name) ?? 0) + 1);
   }
 
