@@ -1,5 +1,5 @@
 /** What a failing seed prints: the command, the smallest schedule that still fails, and its history. */
-import { seconds } from "./history.js";
+import { seconds } from "./notes.js";
 import type { Runner } from "./runner.js";
 import { scenarioOf } from "./scenario.js";
 import type { Job, Report } from "./worker.js";

@@ -1,8 +1,8 @@
 /** A process that runs seeds, one at a time, as `runner.ts` asks. */
 import type { Violation } from "@titan/testkit/world";
 import { loadRelease, type Release } from "./cluster/release.js";
-import { renderNote } from "./history.js";
 import { isLeaderRun, runLeaders } from "./leader-run.js";
+import { renderNote } from "./notes.js";
 import { runScenario } from "./run-seed.js";
 import { runScale, type Size } from "./scale/scale-run.js";
 import { type Selection, scenarioOf } from "./scenario.js";

@@ -4,7 +4,7 @@ import { inspect } from "node:util";
 import type { Logger, NodeOptions, RunningNode } from "@titan/node";
 import type { RaftHost, StateMachine } from "@titan/raft";
 import { Machine, type Process } from "@titan/testkit/world";
-import { renderDetails } from "../history.js";
+import { renderDetails } from "../notes.js";
 import { NODES } from "./release.js";
 import type { SimCluster } from "./sim-cluster.js";
 import { MAX_DRIFT } from "./time-checker.js";

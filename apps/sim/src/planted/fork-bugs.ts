@@ -15,7 +15,7 @@ const forksMap = (scenario: Scenario): boolean =>
 export const FORK_BUGS: readonly PlantedBug[] = inPart("forks", [
   {
     name: "terms-have-the-same-id",
-    file: `${HOST}/history/term-history.ts`,
+    file: `${HOST}/identity/term-starts.ts`,
     before: "host.ports.random.nextInt(2 ** 32)",
     after: "1",
     suits: (scenario) => forks(scenario) && scenario.rollback?.lostTerms === 1,

@@ -4,7 +4,7 @@
  */
 import type { Result } from "@titan/testkit/transactions";
 import type { SimCluster } from "../cluster/sim-cluster.js";
-import { seconds } from "../history.js";
+import { seconds } from "../notes.js";
 
 const KEYSPACE_BYTES = 2;
 /** An account with this balance has no key, so that keys are often created and deleted. */

@@ -6,7 +6,7 @@ import type { ClusterPlan } from "../cluster/cluster-plan.js";
 import { FIRST_SHARD_GROUP, META_GROUP } from "../cluster/replica-checker.js";
 import { SimClient } from "../cluster/sim-client.js";
 import { type Releases, SimCluster } from "../cluster/sim-cluster.js";
-import { seconds } from "../history.js";
+import { seconds } from "../notes.js";
 import { shardsLed, unsettled } from "../placement-check.js";
 import { Traffic } from "./traffic.js";
 

@@ -76,7 +76,7 @@ export class StandbyLoader {
   readonly #limits: StandbyLimits;
   #feed: Feed;
   /** Whether `#feed` is known to have the cuts that the standby has. */
-  #isSameHistory = false;
+  #isSameTimeline = false;
   /** These three may be ahead of the standby's record after a failed update, but never wrong. */
   #position: Position | undefined;
   #momentMs: number;
@@ -115,7 +115,7 @@ export class StandbyLoader {
   use(feed: Feed): void {
     checkPrimary(this.#saved, feed.identity);
     this.#feed = feed;
-    this.#isSameHistory = false;
+    this.#isSameTimeline = false;
   }
 
   /** May be called again after any failure. */
@@ -175,10 +175,10 @@ export class StandbyLoader {
 
   async #hasDiverged({ feedId, ready, readyMs }: Position): Promise<boolean> {
     if (feedId !== this.#feed.identity.id) return true;
-    if (this.#isSameHistory) return false;
+    if (this.#isSameTimeline) return false;
     const cut = await unlessDamaged(this.#feed.cut(ready));
-    this.#isSameHistory = cut?.timeMs === readyMs;
-    return cut !== undefined && !this.#isSameHistory;
+    this.#isSameTimeline = cut?.timeMs === readyMs;
+    return cut !== undefined && !this.#isSameTimeline;
   }
 
   async #copyNewest(signal: AbortSignal): Promise<void> {

@@ -58,7 +58,7 @@ export class MemoryFile {
     return this.#cached.size;
   }
 
-  /** Marks the history so far, for a sync that takes effect later than it was called. */
+  /** Marks the changes so far, for a sync that takes effect later than it was called. */
   get ordinal(): number {
     return this.#lastOrdinal;
   }
@@ -103,7 +103,7 @@ export class MemoryFile {
     this.#sizes = this.#sizes.filter((version) => version.ordinal > upTo);
   }
 
-  /** A sync that answers with an error; the history is gone whatever became of the bytes. */
+  /** A sync that answers with an error; the unsynced changes are gone whatever became of the bytes. */
   failSync(pages: FailedSyncPages): void {
     if (pages === "written") this.sync();
     this.#dirty.clear();
@@ -202,7 +202,7 @@ export class MemoryFile {
     return new MemoryFile(this.inode, content);
   }
 
-  /** A copy with the same images and history, and no handles. */
+  /** A copy with the same images and changes, and no handles. */
   clone(): MemoryFile {
     const twin = new MemoryFile(this.inode);
     twin.#cached = this.#cached.clone();
@@ -214,7 +214,7 @@ export class MemoryFile {
     return twin;
   }
 
-  /** Takes on the contents of a file that has survived a power cut, and forgets the history. */
+  /** Takes on the contents of a file that has survived a power cut, and forgets the changes. */
   protected replaceWith(survivor: MemoryFile): void {
     this.#cached = survivor.#cached;
     this.#durable = survivor.#durable;

@@ -30,7 +30,7 @@ export interface HardState {
 
 /**
  * Identifies one *founding* (creation) of a group, so that separately created groups are never
- * mixed; see `host/history/group-history.ts`.
+ * mixed; see `host/identity/group-identity.ts`.
  */
 export interface History {
   /** Drawn at random by a leader; 0 while there is none. */
@@ -45,7 +45,7 @@ export interface History {
   readonly terms?: readonly TermStart[] | undefined;
 }
 
-/** The first entry of a term; see `host/history/term-history.ts`. */
+/** The first entry of a term; see `host/identity/term-starts.ts`. */
 export interface TermStart extends LogPosition {
   /** 32 random bits, drawn by the term's leader. */
   readonly id: number;

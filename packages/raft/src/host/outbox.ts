@@ -11,7 +11,7 @@ import type { StatedHistory, WireMessage } from "./wire/host-message.js";
 
 interface SendingGroup {
   readonly id: number;
-  readonly history: { readonly own: History; stateFor(message: WireMessage): StatedHistory };
+  readonly identity: { readonly own: History; stateFor(message: WireMessage): StatedHistory };
   reportUnreachable(peer: NodeId): void;
 }
 
@@ -43,7 +43,7 @@ export class Outbox {
     const frame = this.#frames.get(to) ?? this.#open(to);
     const { builder, groups } = frame;
     const before = builder.length;
-    builder.add({ group: group.id, message, history: group.history.stateFor(message) });
+    builder.add({ group: group.id, message, history: group.identity.stateFor(message) });
     if (builder.length > this.#transport.maxFrameBytes && groups.size > 0) {
       // The transport would refuse the whole frame, so this message starts a new one.
       builder.cutTo(before);
@@ -54,7 +54,7 @@ export class Outbox {
     if (builder.length > this.#transport.maxFrameBytes) {
       // The settings guarantee room for the largest message, but not for a lineage beside it.
       builder.cutTo(before);
-      builder.add({ group: group.id, message, history: group.history.own });
+      builder.add({ group: group.id, message, history: group.identity.own });
     }
     groups.add(group);
     if (builder.length >= this.#maxFrameBytes) this.#close(to, frame);

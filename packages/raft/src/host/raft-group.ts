@@ -141,20 +141,20 @@ export class RaftGroup {
     checkOptions("verifyHistory()", options, CALL_OPTIONS);
     const { clock } = this.#engine.ports;
     const deadlineMs = this.#deadline(options);
-    const { history } = this.#hosted;
+    const { identity } = this.#hosted;
     const check = { peer: toNodeId(node), hasMatched: node === this.#engine.nodeId };
-    history.checks.add(check);
+    identity.checks.add(check);
     try {
       while (!this.#hosted.call(() => check.hasMatched)) {
         if (clock.monotonicMs() >= deadlineMs) {
           const message = `node ${node} has not reported its log for group ${this.id}`;
           throw new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message });
         }
-        history.ask(check.peer);
+        identity.ask(check.peer);
         await sleep(clock, this.#engine.options.tickMs);
       }
     } finally {
-      history.checks.delete(check);
+      identity.checks.delete(check);
     }
   }
 

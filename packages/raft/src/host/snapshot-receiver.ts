@@ -55,7 +55,7 @@ export class SnapshotReceiver {
         `group ${decoded.group} is not running on this host`,
       );
     }
-    if (group.history.admit(decoded.message, decoded.history) === undefined) {
+    if (group.identity.admit(decoded.message, decoded.history) === undefined) {
       this.#host.wake();
       const message = `group ${group.id} on this host has another history`;
       throw refusal("RAFT_HOST_OTHER_HISTORY", message);

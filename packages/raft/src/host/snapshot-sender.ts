@@ -127,7 +127,7 @@ export class SnapshotSender {
   ): Promise<void> {
     const { transport, files } = this.#host;
     const announced = { ...message, snapshot: { ...message.snapshot, meta } };
-    const history = group.history.stateFor(announced);
+    const history = group.identity.stateFor(announced);
     const header = encodeHeader({
       group: group.id,
       message: announced,

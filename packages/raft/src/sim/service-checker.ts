@@ -23,7 +23,7 @@ export class ServiceChecker {
   acknowledged = 0;
   readonly #checker: Checker;
   /** The operation at each position, as the first member to get there applied it. */
-  readonly #history: number[] = [];
+  readonly #applied: number[] = [];
   readonly #refused = new Set<number>();
   #lastOperation = 0;
   /** The longest journal that any caller has seen. */
@@ -36,8 +36,8 @@ export class ServiceChecker {
   readonly apply = ({ operations }: Journal, { operation, fails }: Append): number => {
     const length = operations.push(operation);
     if (fails) throw new Error(`operation ${operation} fails`);
-    const known = this.#history[length - 1];
-    if (known === undefined && this.#history.includes(operation)) {
+    const known = this.#applied[length - 1];
+    if (known === undefined && this.#applied.includes(operation)) {
       this.#checker.report("exactly-once", `operation ${operation} is applied twice`);
     } else if ((known ?? operation) !== operation) {
       this.#checker.report(
@@ -45,7 +45,7 @@ export class ServiceChecker {
         `operation ${length} is ${known} and ${operation}`,
       );
     }
-    this.#history[length - 1] = operation;
+    this.#applied[length - 1] = operation;
     if (this.#refused.has(operation)) this.#reportRefused(operation);
     return length;
   };
@@ -56,7 +56,7 @@ export class ServiceChecker {
     const before = this.#seen;
     try {
       const length = await service.execute({ operation, fails }, { timeoutMs });
-      if (this.#history[length - 1] !== operation) {
+      if (this.#applied[length - 1] !== operation) {
         this.#checker.report("acknowledged-durable", `operation ${operation} returned ${length}`);
       }
       this.#observe(length, before + 1);
@@ -67,7 +67,7 @@ export class ServiceChecker {
       this.expectFailure(error);
       if (!isRaftServiceError(error) || error.outcome !== "not-applied") return false;
       this.#refused.add(operation);
-      if (this.#history.includes(operation)) this.#reportRefused(operation);
+      if (this.#applied.includes(operation)) this.#reportRefused(operation);
       return false;
     }
   }
@@ -76,7 +76,7 @@ export class ServiceChecker {
     const before = this.#seen;
     try {
       const { operations } = await service.read(undefined, { timeoutMs });
-      if (operations.some((operation, at) => operation !== this.#history[at])) {
+      if (operations.some((operation, at) => operation !== this.#applied[at])) {
         this.#checker.report("state-machine-safety", `a read returned ${operations.join()}`);
       }
       this.#observe(operations.length, before);

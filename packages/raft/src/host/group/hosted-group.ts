@@ -19,7 +19,7 @@ import type { ApplyTask } from "../../core/ready.js";
 import type { LogStorage, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { onMachine, RaftHostError, toGroupFailure } from "../errors.js";
-import { GroupHistory } from "../history/group-history.js";
+import { GroupIdentity } from "../identity/group-identity.js";
 import type { CompactionOptions, GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
 import type { SessionTable } from "../session/session-table.js";
@@ -74,7 +74,7 @@ export class HostedGroup implements GroupState {
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly leadership: Leadership;
-  readonly history: GroupHistory;
+  readonly identity: GroupIdentity;
   readonly appends: AppendTasks;
   readonly pipeline: ApplyPipeline;
   readonly compaction: Compaction;
@@ -113,7 +113,7 @@ export class HostedGroup implements GroupState {
     this.reads = new Reads(this);
     this.leadership = new Leadership(this);
     const stored = parts.storage.initialState().hardState;
-    this.history = new GroupHistory(this, stored.history);
+    this.identity = new GroupIdentity(this, stored.history);
     this.appends = new AppendTasks({
       group: id,
       stored,
@@ -151,7 +151,7 @@ export class HostedGroup implements GroupState {
   /** @param theirs the sender's history; undefined from an earlier release */
   step(received: PeerMessage | HostMessage | HistoryMessage, theirs?: StatedHistory): void {
     this.#guard(() => {
-      const message = this.history.admit(received, theirs);
+      const message = this.identity.admit(received, theirs);
       if (message === undefined) return;
       if (message.type === "notice-request") {
         this.#notices?.hearRequest(message.from);
@@ -172,7 +172,7 @@ export class HostedGroup implements GroupState {
       if (message.type === "heartbeat-response") this.#probes?.hear(message);
       if (message.type === "append-response") this.#deferred?.hear(message);
       const code = this.#stepCore(message);
-      this.history.learn(message, theirs);
+      this.identity.learn(message, theirs);
       if (code === undefined) return;
       this.host.observer.onDropped?.(message.from, "refused", `${message.type}: ${code}`);
     });
@@ -183,7 +183,7 @@ export class HostedGroup implements GroupState {
     this.#guard(() => {
       const { core } = this;
       core.tick();
-      this.history.tick();
+      this.identity.tick();
       this.appends.tick();
       this.#hasTicked = core.hasReady;
       this.leadership.update();
@@ -258,7 +258,7 @@ export class HostedGroup implements GroupState {
 
   /** Puts a message into this turn's frame for its addressee. */
   send(message: WireMessage): void {
-    if (!this.history.isOutdated(message)) this.host.outbox.add(this, message);
+    if (!this.identity.isOutdated(message)) this.host.outbox.add(this, message);
   }
 
   /** As `send`, but an append may be deferred unless somebody awaits it at its addressee. */
@@ -333,14 +333,14 @@ export class HostedGroup implements GroupState {
 
   #collect(): void {
     const { core } = this;
-    this.history.update();
+    this.identity.update();
     const ready = core.ready();
     for (const { context, index } of ready.readStates) {
       this.reads.confirm(context, index, core.appliedIndex);
     }
     for (const message of ready.messages) this.#route(message);
     if (ready.append !== undefined) {
-      this.appends.add(ready.append, this.history.durable);
+      this.appends.add(ready.append, this.identity.durable);
       const { snapshot } = ready.append;
       if (snapshot !== undefined) this.compaction.installed(snapshot);
     }

@@ -66,7 +66,7 @@ interface HistoryClaim extends Addressed {
   readonly voters: number;
 }
 
-/** Sent only to compare histories, as when two have met; see `history/conflict.ts`. */
+/** Sent only to compare histories, as when two have met; see `identity/conflict.ts`. */
 export type HistoryMessage = HistoryQuery | HistoryClaim;
 
 /** The messages that a hosted group handles itself, without its core. */

@@ -7,7 +7,7 @@ import type { HostPorts } from "../ports.js";
 import type { WireMessage } from "../wire/host-message.js";
 
 /** What the checks of a history need from their group. `HostedGroup` documents these members. */
-export interface HistoryGroup {
+export interface CheckedGroup {
   readonly id: number;
   readonly host: {
     readonly nodeId: NodeId;

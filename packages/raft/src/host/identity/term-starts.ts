@@ -10,23 +10,23 @@ import { type LogIndex, type NodeId, shiftIndex, TERM_ZERO } from "../../core/id
 import type { TermStart } from "../../core/storage.js";
 import { MAX_TERMS } from "../../wal/term-codec.js";
 import type { Lineage } from "../wire/host-message.js";
-import type { HistoryGroup } from "./history-group.js";
+import type { CheckedGroup } from "./checked-group.js";
 
 /** So many of the newest terms are always kept. */
 const RECENT_TERMS = 32;
 const MAX_PEERS = 1024;
 
-export class TermHistory {
+export class TermStarts {
   /** Oldest first. It is replaced, never changed. */
   terms: readonly TermStart[];
-  readonly #group: HistoryGroup;
+  readonly #group: CheckedGroup;
   /** The newest term that each peer is known to share. Messages leave out the earlier ones. */
   readonly #shared = new Map<NodeId, TermStart | undefined>();
   /** Terms that begin up to here are committed. Later ones may still be overwritten. */
   #finalThrough: LogIndex;
   #hasHadLeader = false;
 
-  constructor(group: HistoryGroup, stored: readonly TermStart[] = []) {
+  constructor(group: CheckedGroup, stored: readonly TermStart[] = []) {
     const { core } = group;
     this.#group = group;
     this.#finalThrough = core.commitIndex;

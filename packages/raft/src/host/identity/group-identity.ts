@@ -11,7 +11,7 @@
  * and their messages are not checked. A leader with such a log takes a committed ID from a member,
  * or draws one for a new empty entry once all members have reported that they have none.
  *
- * Copies of one founding can also fork, which `term-history.ts` and `fork.ts` find.
+ * Copies of one founding can also fork, which `term-starts.ts` and `fork.ts` find.
  */
 
 import { crc32 } from "node:zlib";
@@ -30,11 +30,11 @@ import {
   type WireMessage,
   withLineage,
 } from "../wire/host-message.js";
+import type { CheckedGroup } from "./checked-group.js";
 import { Conflict } from "./conflict.js";
 import { compareLineages, type Fork, findFork } from "./fork.js";
-import type { HistoryGroup } from "./history-group.js";
 import { haveOtherFounders, judge } from "./relation.js";
-import { TermHistory } from "./term-history.js";
+import { TermStarts } from "./term-starts.js";
 
 const NO_HISTORY: History = {
   id: 0,
@@ -59,13 +59,13 @@ const WITH_ALL_TERMS: ReadonlySet<WireMessage["type"]> = new Set([
   "history-claim",
 ] as const);
 
-export class GroupHistory {
+export class GroupIdentity {
   /** This member's history. It is replaced, never changed. */
   own: History;
   /** The running calls of `RaftGroup.verifyHistory`. */
   readonly checks = new Set<{ readonly peer: NodeId; hasMatched: boolean }>();
-  readonly #group: HistoryGroup;
-  readonly #terms: TermHistory;
+  readonly #group: CheckedGroup;
+  readonly #terms: TermStarts;
   /** `own` with its terms, and the `own` that it was made from. */
   #durable: { readonly of: History; readonly history: History };
   #conflict: Conflict | undefined;
@@ -74,10 +74,10 @@ export class GroupHistory {
   /** The members that have told this leader, in `term`, that they have no ID. */
   #withoutId: { readonly term: number; readonly members: Set<NodeId> } | undefined;
 
-  constructor(group: HistoryGroup, stored: History | undefined) {
+  constructor(group: CheckedGroup, stored: History | undefined) {
     this.#group = group;
     this.own = stored ?? NO_HISTORY;
-    this.#terms = new TermHistory(group, stored?.terms);
+    this.#terms = new TermStarts(group, stored?.terms);
     this.#durable = { of: this.own, history: this.own };
     this.update();
   }

@@ -19,12 +19,12 @@ import type { NodeId } from "../../core/ids.js";
 import { type ConfigState, isMember } from "../../core/membership.js";
 import { jointVote, type VoteResult } from "../../core/quorum.js";
 import type { HistoryQuery, WireMessage } from "../wire/host-message.js";
-import type { HistoryGroup } from "./history-group.js";
+import type { CheckedGroup } from "./checked-group.js";
 
 const PATIENCE = 3;
 
 export class Conflict {
-  readonly #group: HistoryGroup;
+  readonly #group: CheckedGroup;
   #round = 0;
   #roundStartMs = Number.NEGATIVE_INFINITY;
   /** Of this round: members that are foreign, voters that are not, and members that were claimed. */
@@ -36,7 +36,7 @@ export class Conflict {
   /** The foreign leader that was heard last, and since which round. */
   #leader: { readonly id: NodeId; readonly term: number; readonly round: number } | undefined;
 
-  constructor(group: HistoryGroup) {
+  constructor(group: CheckedGroup) {
     this.#group = group;
   }
 
