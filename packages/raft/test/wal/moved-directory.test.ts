@@ -116,7 +116,7 @@ test("appends fail by the next rotation if an older segment was truncated", asyn
 });
 
 test.runIf(process.platform === "linux")(
-  "its lock names the holder as releases expect that know the record only",
+  "the lock file has the pid and start token that older releases check",
   async () => {
     const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
     const record: unknown = JSON.parse(await readFile(join(directory, "lock"), "utf8"));

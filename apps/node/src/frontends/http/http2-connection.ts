@@ -19,7 +19,7 @@ import {
 } from "./api-connection.js";
 import { Exchange, type ExchangeDeps, type HeaderList, type RequestHead } from "./exchange.js";
 
-/** Before a GOAWAY, new requests are held until a round of this length has been quiet. */
+/** Before a GOAWAY, new requests are deferred until a round of this length has been quiet. */
 const ROUND_MS = 100;
 const MAX_ROUNDS = 7;
 const MAX_DEFERRED = 256;
@@ -112,7 +112,7 @@ export class Http2Connection extends ApiConnection {
 
   /**
    * A request that crosses a GOAWAY is refused, and Node's `fetch` does not resend one with a body.
-   * Node cannot announce a GOAWAY, so requests are held briefly, until busy callers all wait.
+   * Node cannot announce a GOAWAY, so requests are deferred, until busy callers all wait.
    */
   drain(): void {
     if (this.refusal !== undefined || this.#session?.closed === true) return this.#goAway();

@@ -51,7 +51,7 @@ export function requirementsOf(
   level: QuorumLevel,
   opposite: QuorumLevel,
 ): Requirement[] {
-  // Without an overlap to preserve, a move must not stop a lone replica from serving.
+  // At level 1 without overlapping quorums, one current replica suffices, even during a move.
   const sets =
     level === 1 && !overlaps(place, level, opposite) ? place.sets.slice(0, 1) : place.sets;
   return sets.map((nodes, at) => {

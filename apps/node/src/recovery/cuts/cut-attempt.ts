@@ -49,7 +49,7 @@ export type TakenCut = ValueOf<typeof TAKEN_CUT>;
 export interface AttemptPlan {
   readonly id: number;
   readonly forBackup: boolean;
-  /** The time for each step that holds nothing. */
+  /** The time for each step that freezes nothing. */
   readonly stepMs: number;
   /** The longest freeze. It grows if the probes show that the shards are far away. */
   readonly freezeMs: number;

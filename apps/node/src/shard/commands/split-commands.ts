@@ -42,7 +42,7 @@ const SEAL = storeCommand({
     const { index, revision, transactions } = state;
     const seal = { child, epoch, middle, index, revision, nowMs: state.nowMs() };
     state.setLayout({ ...NEVER_SPLIT, start, end, ...state.layout, seal });
-    // A backup that began earlier does not know the child, and notices this as a lost cut.
+    // Counting the seal as a commit makes a gated backup that lacks the child start over.
     transactions.noteCommit(revision, true);
     transactions.dropGates();
     return { type, isSealed: true };

@@ -69,7 +69,7 @@ export class ReplicaCuts {
     return this.#deps.machine.marks.claimed;
   }
 
-  /** Confirms that this replica leads a majority and is not sealed. It holds and writes nothing. */
+  /** Confirms that this replica leads a majority and is not sealed. It blocks and writes nothing. */
   async probe(generation: number, scope: RequestScope): Promise<Probed> {
     const { group, machine, barrier, shardClock, time, ports } = this.#deps;
     this.#assertLeader();
@@ -93,7 +93,7 @@ export class ReplicaCuts {
     return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, lastMark, atMs, atMark };
   }
 
-  /** Proposes a mark, and holds all later commands. @returns also the cluster's time after it */
+  /** Proposes a mark, and blocks all later commands. @returns also the cluster's time after it */
   async mark(
     { generation, id, freezeMs, forBackup }: MarkRequest,
     scope: RequestScope,

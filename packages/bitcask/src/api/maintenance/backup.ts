@@ -23,7 +23,7 @@ import {
 } from "./backup-format.js";
 import { type FrozenFile, freezeFiles } from "./frozen-files.js";
 
-/** What the last frame has room for: the corrections of some 7,000 openings with a wrong clock. */
+/** The extras must fit in the last frame. This allows expiry corrections for about 7,000 clock jumps. */
 const MAX_EXTRAS_BYTES = MAX_PAYLOAD_BYTES - 1024;
 
 /**

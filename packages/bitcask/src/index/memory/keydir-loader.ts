@@ -155,7 +155,7 @@ export class KeydirLoader implements BulkLoad {
     location.flags = fields[at + 5] as number;
     const state = this.#states[index] as number;
     if (location.sequence > this.#lastSequence) this.#lastSequence = location.sequence;
-    // Files hold the keys that came and went since the last merge, however few lived at once.
+    // Deleted and expired keys stay in the files until a merge, so loading may use extra memory for them.
     if (state !== 0 || location.expiresAt !== 0) {
       this.#tables.budget.transientBytes += BYTES_PER_KEY + slice.length;
     }
