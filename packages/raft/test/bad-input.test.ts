@@ -119,7 +119,7 @@ describe("a message", () => {
     expect(node.core.commitIndex).toBe(1);
   });
 
-  test("from a second leader of the same term stops the node that sees it (pitfall 1)", () => {
+  test("from a second leader of the same term stops the node, since election safety is lost", () => {
     const node = follower();
     node.step(beat);
     expect(() => node.core.step(heartbeat({ from: 3, to: 1, term: 2 }))).toThrow(

@@ -92,7 +92,7 @@ describe("check of the quorum", () => {
     expect(cluster.node(3).core.status()).toMatchObject({ role: "follower", leader: 2 });
   });
 
-  test("a member outside the configuration cannot disturb one that is led (pitfall 10)", () => {
+  test("a removed member cannot depose a working leader with a higher term", () => {
     const cluster = Cluster.of(3, CHECKED);
     cluster.campaign(1);
     cluster.settle(
@@ -113,7 +113,7 @@ describe("check of the quorum", () => {
     expect(cluster.leader()?.id).toBe(3);
   });
 
-  test("with lease reads a leader cannot be forgotten, as leases rest on it (pitfall 7)", () => {
+  test("with lease reads a leader cannot be forgotten, as leases rest on it", () => {
     const cluster = Cluster.of(3, { ...CHECKED, readMode: "lease" });
     cluster.campaign(1);
     expect(() => cluster.node(2).core.forgetLeader()).toThrow(

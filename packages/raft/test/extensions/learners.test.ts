@@ -51,7 +51,7 @@ describe("learners", () => {
     expect(node.core.status().role).toBe("candidate");
   });
 
-  test("a learner that is asked does vote: it may be a voter by now (pitfall 10)", () => {
+  test("a learner that is asked does vote: it may be a voter by now", () => {
     const learner = new TestNode({ id: 3, voters: [1, 2], learners: [3], options: PAPER });
     const sent = learner.step(voteRequest({ from: 2, to: 3, term: 2 }));
     expect(sent).toEqual([voteResponse({ from: 3, to: 2, term: 2, granted: true })]);
@@ -96,7 +96,7 @@ describe("learners", () => {
     expect(cluster.node(3).core.status().config).toMatchObject({ voters: [1, 2], learners: [3] });
   });
 
-  test("a learner is promoted only once it has caught up (pitfall 10)", () => {
+  test("a learner is promoted only once it has caught up, so that it cannot stall commits", () => {
     const cluster = withLearner({ maxPromotionLag: 2 });
     cluster.campaign(1);
     cluster.isolate(3);
@@ -113,7 +113,7 @@ describe("learners", () => {
     expect(cluster.node(3).config.voters).toEqual([1, 2, 3]);
   });
 
-  test("so it is while a snapshot is on its way to it (pitfall 10)", () => {
+  test("a learner that still waits for a snapshot is not promoted", () => {
     const cluster = withLearner();
     cluster.campaign(1);
     cluster.isolate(3);

@@ -40,7 +40,7 @@ describe("configuration changes", () => {
     expect(node.core.status().config).toMatchObject({ voters: [1, 2, 3, 4], changedAt: 2 });
   });
 
-  test("a change waits for a commit of the leader's own term (pitfall 8)", () => {
+  test("a change waits for a commit in the leader's term, since an older change may be pending", () => {
     const node = new TestNode({ id: 1, term: 3, log: [1, 2], options: STRICT });
     node.becomeLeader();
     const error = refusal(() => proposeTo(node, "v4"));
@@ -51,13 +51,13 @@ describe("configuration changes", () => {
     expect(node.core.status().lastIndex).toBe(4);
   });
 
-  test("so does one on an empty log, where nothing else could be pending (pitfall 8)", () => {
+  test("a change also waits for that commit on an empty log", () => {
     const node = new TestNode({ id: 1, options: STRICT });
     node.becomeLeader();
     expect(refusal(() => proposeTo(node, "v4")).reason).toBe("no-commit-in-term");
   });
 
-  test("one change at a time: the next waits until the first is applied (pitfall 9)", () => {
+  test("a change waits until the last one is applied, so that majorities overlap", () => {
     const node = new TestNode({ id: 1, options: STRICT });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -69,7 +69,7 @@ describe("configuration changes", () => {
     expect(node.core.status().lastIndex).toBe(3);
   });
 
-  test("two changes in one proposal are refused as well (pitfall 9)", () => {
+  test("two changes in one proposal are refused, since both would be pending", () => {
     const node = new TestNode({ id: 1, options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -94,7 +94,7 @@ describe("configuration changes", () => {
     expect(node.core.status().lastIndex).toBe(ignored + 1);
   });
 
-  test("a node with a committed change that it has not applied does not campaign (pitfall 9)", () => {
+  test("a node with an unapplied change does not campaign, since its voters are outdated", () => {
     const node = new TestNode({ id: 2, term: 1, options: { ...PAPER, maxApplyingBytes: 1 } });
     const change = encodeConfigChange({ transition: "auto", changes: parseMemberChanges("r2") });
     const filler = { type: "normal", data: bytes("x") } as const;
@@ -169,7 +169,7 @@ describe("configuration changes", () => {
     expect(core.status().config).toMatchObject({ voters: [1, 2, 4], votersOutgoing: [] });
   });
 
-  test("a joint change needs both majorities (pitfall 15)", () => {
+  test("a joint change needs both majorities, so that neither decides alone", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3], options: PAPER });
     node.becomeLeader();
     const all = (from: readonly number[], index: number): void => {
@@ -207,7 +207,7 @@ describe("configuration changes", () => {
     expect(cluster.node(2).config).toMatchObject({ votersOutgoing: [], learners: [3, 4] });
   });
 
-  test("a removed leader steps down, and the others elect one (pitfall 10)", () => {
+  test("a removed leader steps down, so that the others can elect one", () => {
     const cluster = Cluster.of(3, STRICT);
     cluster.campaign(1);
     proposeTo(cluster.node(1), "r1");

@@ -20,7 +20,7 @@ describe("pre-vote", () => {
     expect(node.core.status()).toMatchObject({ role: "pre-candidate", term: 3, vote: 2 });
   });
 
-  test("granting changes neither term nor vote, and may be done for several (pitfall 1)", () => {
+  test("granting keeps the term and the real vote, so it may be done for several", () => {
     const node = new TestNode({ id: 1, term: 3, vote: 2, options: PRE_VOTE });
     for (const from of [2, 3]) {
       const sent = node.step(voteRequest({ from, to: 1, term: 4, isPreVote: true }));
@@ -39,7 +39,7 @@ describe("pre-vote", () => {
     expect(cluster.node(3).core.status()).toMatchObject({ term: 1, role: "pre-candidate" });
   });
 
-  test("a node that returns with an old log is refused and its leader stays (pitfall 10)", () => {
+  test("a node that returns with an old log is refused, so that it cannot depose the leader", () => {
     const cluster = Cluster.of(3, PRE_VOTE);
     cluster.campaign(1);
     cluster.isolate(3);

@@ -43,7 +43,7 @@ describe("election priority", () => {
     expect(cluster.leader()?.id).toBe(2);
   });
 
-  test("a node that is not eligible never campaigns, until it is again (pitfall 14)", () => {
+  test("an ineligible node, such as one with a failing disk, campaigns only once it is eligible", () => {
     const cluster = ranked([0, 0, 0]);
     cluster.node(1).core.setEligible(false);
     cluster.tick(1, 100);

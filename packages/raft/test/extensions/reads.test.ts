@@ -103,7 +103,7 @@ describe("reads", () => {
     expect(node.readStates).toEqual([]);
   });
 
-  test("one confirmation releases all reads before it, and none after (pitfall 6)", () => {
+  test("a confirmation releases only earlier reads, since it proves nothing about later ones", () => {
     const node = leaderOf(3);
     node.core.readIndex(1);
     node.core.readIndex(2);
@@ -120,7 +120,7 @@ describe("reads", () => {
     ]);
   });
 
-  test("an answer to an old heartbeat never confirms a repeated context (pitfall 6)", () => {
+  test("an answer to an old heartbeat never confirms a repeated read, which could be stale", () => {
     const node = leaderOf(3);
     node.core.readIndex(1);
     const [first = 0] = positions(node.drain());
@@ -163,7 +163,7 @@ describe("reads", () => {
     expect(node.readStates).toEqual([]);
   });
 
-  test("a new leader answers only after a commit of its own term (pitfall 6)", () => {
+  test("a new leader answers only after a commit in its term, since its commit index may lag", () => {
     const node = new TestNode({ id: 1, term: 1, log: [1], commit: 1, options: PAPER });
     node.becomeLeader();
     node.core.readIndex(1);

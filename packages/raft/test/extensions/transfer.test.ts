@@ -99,7 +99,7 @@ describe("leadership transfer", () => {
     expect(cluster.node(1).core.status().transferee).toBeUndefined();
   });
 
-  test("proposals are refused while it lasts, and nothing of them is kept (pitfall 7)", () => {
+  test("proposals are refused and dropped meanwhile, so that the target can catch up", () => {
     const cluster = led();
     cluster.isolate(3);
     transfer(cluster, 3);

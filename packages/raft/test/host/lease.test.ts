@@ -81,7 +81,7 @@ class OddClock implements Clock {
   }
 }
 
-describe("a leader's lease (pitfall 7)", () => {
+describe("a leader's lease", () => {
   test("serves reads at once, and only when it is asked for", async () => {
     const [leader, follower] = await leased();
     expect(await isServedAtOnce(leader!)).toBe(true);

@@ -52,7 +52,7 @@ describe("terms (§5.1)", () => {
     expect(node.core.status().vote).toBe(3);
   });
 
-  test("a candidate that steps down within its term keeps its own vote (pitfall 1)", () => {
+  test("a candidate that steps down within its term keeps its vote, so it cannot vote twice", () => {
     const node = nodeIn("candidate");
     const { term } = node.core.status();
     node.step(heartbeat({ from: 2, to: 1, term }));

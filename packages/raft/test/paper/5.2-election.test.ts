@@ -81,7 +81,7 @@ describe("election (§5.2)", () => {
     expect(again).toEqual([voteResponse({ from: 1, to: 2, term: 5, granted: true })]);
   });
 
-  test("a vote survives a crash, as it is stored before it is sent (pitfall 1)", () => {
+  test("a vote survives a crash, as it is stored before it is sent", () => {
     const node = new TestNode({ id: 1, term: 4, options });
     node.step(voteRequest({ from: 2, to: 1, term: 5 }));
     node.restart(0);
@@ -136,7 +136,7 @@ describe("election (§5.2)", () => {
     expect(node.core.status()).toMatchObject({ role: "follower", term: 0 });
   });
 
-  test("a leader begins its term with an empty entry (pitfall 3)", () => {
+  test("a leader begins its term with an empty entry, which commits those of earlier terms", () => {
     const node = new TestNode({ id: 1, options, log: [1, 1], term: 1 });
     const sent = ofType(node.becomeLeader(), "append-request");
     expect(sent.map(({ to, entries }) => ({ to, terms: entries.map(({ term }) => term) }))).toEqual(

@@ -78,7 +78,7 @@ describe("replication (§5.3)", () => {
     expect(node.applied.map(({ index }) => index)).toEqual([1, 2, 3]);
   });
 
-  test("a follower never commits beyond what it knows to match (pitfall 4)", () => {
+  test("a follower commits only what it knows to match, since the rest may be replaced", () => {
     const node = new TestNode({ id: 2, term: 2, log: [1, 1, 1, 1], options: PAPER });
     node.step(appendRequest({ from: 1, to: 2, term: 2, previous: at(1, 1), commit: 4 }));
     expect(node.core.status().commitIndex).toBe(1);
@@ -116,7 +116,7 @@ describe("replication (§5.3)", () => {
     },
   );
 
-  test("a delayed append that the log already holds cuts nothing off (pitfall 4)", () => {
+  test("a delayed append truncates nothing, since later entries may be acknowledged", () => {
     const node = new TestNode({ id: 2, term: 1, options: PAPER });
     const entries = entriesOf([1, 1, 1]);
     node.step(appendRequest({ from: 1, to: 2, term: 1, entries }));

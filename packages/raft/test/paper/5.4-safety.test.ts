@@ -13,7 +13,7 @@ describe("safety (§5.4)", () => {
     expect(sent).toEqual([2, 3].map((to) => voteRequest({ from: 1, to, term: 4, last: at(2, 3) })));
   });
 
-  // The logs are compared by term first, then by length: neither alone decides (pitfall 5).
+  // The logs are compared by term first, then by length: neither alone decides.
   test.each([
     { log: [1], last: at(1, 1), granted: true },
     { log: [1], last: at(1, 2), granted: true },

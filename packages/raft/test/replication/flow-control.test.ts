@@ -53,7 +53,7 @@ describe("flow control", () => {
     expect(follower(node)).toMatchObject({ inflightCount: 2, isInflightFull: true });
   });
 
-  test("a heartbeat's answer lets one empty append through a full window (pitfall 15)", () => {
+  test("a heartbeat's answer lets one empty append through a full window, which may be lost", () => {
     const node = leader({ maxInflightMessages: 2 });
     node.propose("a");
     node.propose("b");
@@ -64,7 +64,7 @@ describe("flow control", () => {
     }
   });
 
-  test("when the whole window was lost, the refusal of that append restarts sending (pitfall 15)", () => {
+  test("when the whole window was lost, the refusal of that append restarts sending", () => {
     const node = leader({ maxInflightMessages: 2 });
     node.propose("a");
     node.propose("b");
@@ -108,7 +108,7 @@ describe("flow control", () => {
     expect(appends(node.propose("c"))).toEqual([]);
   });
 
-  test("an answer that confirms what is known ends a probe (pitfall 15)", () => {
+  test("an answer that confirms what is known ends a probe, which would otherwise never end", () => {
     const node = leader({});
     node.core.reportUnreachable(2);
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
@@ -155,7 +155,7 @@ describe("flow control", () => {
     expect(follower(node)).toEqual(before);
   });
 
-  test("a heartbeat never tells a follower to commit what it may not have (pitfall 4)", () => {
+  test("a heartbeat never tells a follower to commit what it may not have", () => {
     const node = new TestNode({ id: 1, voters: [1, 2, 3], options: PAPER });
     node.becomeLeader();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));

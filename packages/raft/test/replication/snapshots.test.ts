@@ -64,7 +64,7 @@ describe("sending snapshots", () => {
     expect(ofType(sent, "snapshot-request")).toHaveLength(1);
   });
 
-  test("one from before the member joined is not sent: it would be ignored (pitfall 11)", () => {
+  test("one from before the member joined is not sent: it would be ignored", () => {
     const node = compactedLeader();
     const changes = parseMemberChanges("v4");
     node.core.proposeConfigChange({ transition: "auto", changes });
@@ -158,7 +158,7 @@ describe("sending snapshots", () => {
 });
 
 describe("receiving snapshots", () => {
-  test("a change still being applied does not undo the snapshot behind it (pitfall 11)", () => {
+  test("a change that is applied late does not undo a newer snapshot's configuration", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     const entry = {
       ...at(1, 1),
@@ -195,7 +195,7 @@ describe("receiving snapshots", () => {
     });
   });
 
-  test("nothing is applied before the snapshot is in place (pitfall 11)", () => {
+  test("nothing is applied before the snapshot, which would overwrite it", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(snapshotRequest({ from: 1, to: 2, term: 2, at: at(2, 9) }));
     node.core.ready();
@@ -206,7 +206,7 @@ describe("receiving snapshots", () => {
     expect(node.core.ready().apply).toBeUndefined();
   });
 
-  test("a node in the middle of it does not campaign (pitfall 11)", () => {
+  test("a node that is installing one does not campaign, since its voters may change", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(snapshotRequest({ from: 1, to: 2, term: 2, at: at(2, 9) }));
     node.core.ready();
@@ -230,7 +230,7 @@ describe("receiving snapshots", () => {
     expect(node.restored).toEqual([]);
   });
 
-  test("one whose configuration does not have this node is ignored (pitfall 17)", () => {
+  test("one whose configuration lacks this node is ignored, since it is meant for another", () => {
     const node = new TestNode({ id: 2, term: 1, options: PAPER });
     const config = foundingConfig({ voters: [1, 3] });
     node.step(snapshotRequest({ from: 1, to: 2, term: 1, at: at(1, 5), config }));

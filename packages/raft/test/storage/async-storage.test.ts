@@ -28,7 +28,7 @@ function finish(node: TestNode, task: AppendTask): void {
 }
 
 describe("asynchronous storage", () => {
-  test("a vote travels behind the write of it (pitfalls 1 and 12)", () => {
+  test("a vote is sent only once it is stored, so that a crash cannot undo it", () => {
     const node = new TestNode({ id: 1, options: PAPER });
     node.core.step(voteRequest({ from: 2, to: 1, term: 1 }));
     const ready = node.core.ready();
@@ -40,7 +40,7 @@ describe("asynchronous storage", () => {
     });
   });
 
-  test("an acknowledgement travels behind the write of the entries (pitfall 12)", () => {
+  test("entries are acknowledged only once they are stored, so that a crash cannot lose them", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, entries: entriesOf([1, 1]) }));
     const ready = node.core.ready();
@@ -72,7 +72,7 @@ describe("asynchronous storage", () => {
     expect(node.core.status().commitIndex).toBe(2);
   });
 
-  test("a single voter commits nothing before its own disk has it (pitfall 12)", () => {
+  test("a single voter commits only what it has stored, since there is no other copy", () => {
     const node = new TestNode({ id: 1, voters: [1], options: PAPER });
     node.becomeLeader();
     const { commitIndex } = node.core.status();
@@ -116,7 +116,7 @@ describe("asynchronous storage", () => {
     expect(node.logTerms()).toEqual([1, 1]);
   });
 
-  test("the report of an overwritten write does not pass for one of the newer (pitfall 2)", () => {
+  test("the late completion of an overwritten write does not mark newer entries as stored", () => {
     const node = new TestNode({ id: 2, options: PAPER });
     // Entry 1 of term 1, replaced by one of term 2, replaced by the first one again in term 3.
     node.core.step(appendRequest({ from: 1, to: 2, term: 1, entries: entriesOf([1]) }));
@@ -187,7 +187,7 @@ describe("restart", () => {
     expect(node.core.hasReady).toBe(false);
   });
 
-  test("it applies again from where its state machine is, and nothing twice (pitfall 12)", () => {
+  test("it resumes at the state machine's index, so that no entry is applied twice", () => {
     const node = new TestNode({ id: 1, term: 1, log: [1, 1, 1], commit: 3, options: PAPER });
     node.restart(2);
     node.drain();
@@ -215,7 +215,7 @@ describe("restart", () => {
     expect(() => node.restart(2)).toThrow(expect.objectContaining({ code: "RAFT_INVARIANT" }));
   });
 
-  test("a leader that tells of a commit beyond a member's log stops that member (pitfall 17)", () => {
+  test("a commit index beyond a member's log stops that member, since it has lost entries", () => {
     const node = new TestNode({ id: 2, term: 1, log: [1], options: PAPER });
     expect(() => node.core.step(heartbeat({ from: 1, to: 2, term: 1, commit: 9 }))).toThrow(
       expect.objectContaining({ code: "RAFT_INVARIANT" }),
