@@ -232,10 +232,10 @@ function delayBarriers({ ReadBarrier }: Release): void {
   const { pass } = ReadBarrier.prototype;
   ReadBarrier.prototype.pass = function held(...args) {
     const [node, process] = [currentNode(), currentProcess()];
-    const { delayBarrier } = node.cluster;
-    if (delayBarrier === undefined) return pass.apply(this, args);
+    const { onBarrier } = node.cluster;
+    if (onBarrier === undefined) return pass.apply(this, args);
     return new Promise<void>((resolve) => {
-      if (!delayBarrier(node, () => process.post(resolve))) resolve();
+      if (!onBarrier(node, () => process.post(resolve))) resolve();
     }).then(() => pass.apply(this, args));
   };
 }

@@ -47,7 +47,7 @@ export class SimCluster {
   /** The share of requests to shards that are delayed. */
   stallRate = 0;
   /** Called before each read barrier. If it returns true, the barrier waits for its call of `pass`. */
-  delayBarrier: ((node: SimNode, pass: () => void) => boolean) | undefined;
+  onBarrier: ((node: SimNode, pass: () => void) => boolean) | undefined;
   /** Watch histories drop their changes beyond this number. */
   maxHistoryChanges = Infinity;
   /** In runs with splits, called with each key that a replica writes or removes. */

@@ -37,11 +37,10 @@ export async function readWhileLagging(
   let early: Promise<void> | undefined;
   if (dice.chance(0.6)) {
     let skipped = dice.nextInt(2);
-    cluster.delayBarrier = (node, pass) =>
-      node === reader && skipped-- === 0 && held.push(pass) > 0;
+    cluster.onBarrier = (node, pass) => node === reader && skipped-- === 0 && held.push(pass) > 0;
     early = at(reader, read);
     await pause();
-    cluster.delayBarrier = undefined;
+    cluster.onBarrier = undefined;
   }
   const link = world.network.link(leader.machine, reader.machine);
   link.cuts += 1;

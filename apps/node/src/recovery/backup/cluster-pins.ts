@@ -77,7 +77,7 @@ export class ClusterPins {
     const all = { backupId: request.backupId, fromShard: 0 };
     const earlierPins = (): Promise<ShardPin[]> =>
       this.#renewAll(all, deadline.leftMs / 4, (node) => view.peers.isReachable(node));
-    const job = { view, clock, request, deadline, earlierPins };
+    const job = { view, clock, request, deadline, earlierPins, areDisksFull };
     const canCut = !request.stale && featureLevelOf(view.map) >= FEATURE_LEVELS.orderedBackups;
     if (canCut && request.ordered && request.allShards && !(await areDisksFull())) {
       return pinCut(job, cuts);
@@ -88,7 +88,7 @@ export class ClusterPins {
       const shards = [...(request.allShards === true ? layout.order.keys() : new Set(named))];
       try {
         if (request.stale) return await pinStale(job, shards);
-        return await this.#gated.pin(job, shards, areDisksFull);
+        return await this.#gated.pin(job, shards);
       } catch (error) {
         const hasSplit = view.map.shards.length > layout.count && isSnapshotLost(error);
         if (!hasSplit) throw error;

@@ -75,11 +75,7 @@ export class GatedPins {
     this.#requests = new ShardRequests(deps);
   }
 
-  async pin(
-    job: PinJob,
-    shards: readonly number[],
-    areDisksFull: () => Promise<boolean>,
-  ): Promise<ShardPin[]> {
+  async pin(job: PinJob, shards: readonly number[]): Promise<ShardPin[]> {
     const { view, request, deadline } = job;
     const layout = layoutOf(view.map);
     const canProbe = featureLevelOf(view.map) >= FEATURE_LEVELS.fullDiskBackups;
@@ -101,7 +97,7 @@ export class GatedPins {
       if (!isFirst || length === layout.count) return pinAt(cut);
       return pinAt(await this.#takeCut(job, layout, length));
     }
-    if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
+    if (canProbe && request.allowUnrecorded === true && (await job.areDisksFull())) {
       const cut = await this.#observe(job, layout);
       if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
     }

@@ -31,12 +31,8 @@ export function childrenToMerge(
   return new Map(newer.map((child) => [child, map.shards[child]?.origin?.revision ?? 0]));
 }
 
-export function merged(
-  parent: ShardSnapshot,
-  children: readonly ShardSnapshot[],
-  splitRevision: number,
-): ShardSnapshot {
-  const all = [parent, ...children];
+/** @param all the parent first */
+export function merged(all: readonly ShardSnapshot[], splitRevision: number): ShardSnapshot {
   const views = all.map(({ view }) => view);
   return {
     view: {
@@ -48,7 +44,7 @@ export function merged(
         for (const view of views) view.release();
       },
     },
-    revision: parent.revision,
+    revision: (all[0] as ShardSnapshot).revision,
     lastCommit: mergeCommits(all.map(({ lastCommit }) => lastCommit)),
     keys: all.reduce((sum, { keys }) => sum + keys, 0),
     nowMs: Math.max(...all.map(({ nowMs }) => nowMs)),

@@ -19,6 +19,7 @@ export interface PinJob {
   readonly deadline: Deadline;
   /** Renews and lists the pins that the backup already has on the reachable nodes. */
   earlierPins(): Promise<ShardPin[]>;
+  areDisksFull(): Promise<boolean>;
 }
 
 type PinCall = PeerCall<PinShardsRequest, ShardPin>;

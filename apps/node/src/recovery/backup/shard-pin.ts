@@ -93,7 +93,7 @@ export async function pinShard(
       // A replica that waits for its data must not pass for an empty shard.
       if (snapshot.revision < firstRevision) throw shardsChanged();
     }
-    return merged(own, children, Math.min(...newer.values()));
+    return merged([own, ...children], Math.min(...newer.values()));
   } catch (error) {
     for (const one of [{ view }, ...children]) one.view.release();
     throw error;

@@ -110,11 +110,8 @@ export function staleSteps(request: StaleRequest): PinSteps {
  * A base from a cut may have a transaction's writes in place of the values that a stale replica still
  * shows. Clients up to 0.2.0 would leave those out, and write a backup that cannot be restored.
  */
-export function checkBase(
-  { view, mayBeCut }: ShardSnapshot,
-  request: ReadPinRequest,
-  entries: KeyValue[],
-): void {
+export function checkBase(pin: ShardSnapshot, request: ReadPinRequest, entries: KeyValue[]): void {
+  const { view, mayBeCut } = pin;
   const { keyspaceId, sinceRevision } = request;
   const parts = mayBeCut ? readParts(view).filter(({ ticket }) => ticket <= sinceRevision) : [];
   const changes = parts.flatMap((part) => [...changesOf(part, true), ...changesOf(part, false)]);

@@ -119,9 +119,8 @@ export class CutAttempt {
     const { id, stepMs } = this.#plan;
     const startedMs = clock.monotonicMs();
     try {
-      const marks = await Promise.all(
-        leaders.map((leader) => this.#mark(leader, freezeMs, freezeMs)),
-      );
+      const mark = (leader: Leader) => this.#mark(leader, freezeMs, freezeMs);
+      const marks = await Promise.all(leaders.map(mark));
       const atMs = Math.max(...marks.map((mark) => mark.atMs));
       return { id, atMs, shards: await this.#release(leaders, marks) };
     } catch (error) {
