@@ -201,6 +201,38 @@ test("an explicit deadline and a signal cover the wait, and the callback never r
   expect(runs).toBe(0);
 });
 
+test("a write that is aborted in the queue fails at once, even behind a hung write of its record", async () => {
+  const { db, finish } = await open();
+  const hung = writeRecord(db, [never]).catch(() => {});
+  const others = times(300, () => db.transaction(() => 1));
+  const stop = new AbortController();
+  const write: RecordWrite = { group: "g", keys: ["r"], bytes: 0, isOneStep: true };
+  const outcomes: unknown[] = [];
+  const options = { signal: stop.signal, [RECORD_WRITE]: write };
+  void db.transaction(() => 1, options as object).catch(({ code }) => outcomes.push(code));
+  // The call is admitted when an earlier one ends, and starts in a later microtask.
+  await db.transaction(() => stop.abort());
+  await others;
+  expect(outcomes).toEqual(["BITCASK_ABORTED"]);
+  await finish(hung, 100);
+});
+
+test("a timeout after conflicts names the overload, but only in a burst", async () => {
+  const { db, clock, finish } = await open();
+  const lose = () =>
+    db
+      .transaction(async (tx) => {
+        const count = (await tx.get("hot")) ?? 0;
+        await db.put("hot", count + 1);
+        clock.advance(500);
+        tx.put("hot", 0);
+      })
+      .then(String, ({ message }) => message as string);
+  expect(await finish(lose())).toMatch(/with conflicts on "hot"\. /);
+  const [message] = await finish(Promise.all([lose(), times(300, () => db.transaction(tick))]));
+  expect(message).toContain('conflicts on "hot", and the program has too many calls in flight');
+});
+
 test("a call beyond the queue's limit is refused at once", async () => {
   const { db } = await open({ maxQueuedWrites: 100 });
   const burst = times(100, () => db.transaction(() => 1));
