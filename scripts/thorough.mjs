@@ -4,7 +4,7 @@
  * `--deployment` adds the tests that need root and the programs of `.ci/install`.
  */
 import { availableParallelism, constants, getPriority } from "node:os";
-import { prepareRelease } from "../apps/node/test/releases/install-release.mjs";
+import { buildRelease, canBuildRelease } from "../test/released/build-release.mjs";
 import { readReleases } from "./project.mjs";
 import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
@@ -60,7 +60,7 @@ async function runForeground() {
 await ensureInstalled();
 if ((await turboChecks(["build"])).code !== 0) process.exit(1);
 // A test would build them too, but without the registry's variables, and while others have deadlines.
-for (const { commit } of readReleases()) prepareRelease(commit);
+for (const { commit } of readReleases()) if (canBuildRelease(commit)) buildRelease(commit);
 await Promise.all([runForeground(), run(BACKGROUND, BACKGROUND.length, LOWER_PRIORITY)]);
 
 // Failures come last, because a CI log may show only its end.

@@ -15,6 +15,8 @@ const OUTPUT = { encoding: "utf8", maxBuffer: 64 * 1024 * 1024 };
 
 const isBuilt = (commit) => existsSync(join(CACHE, commit, FILE_LIST));
 
+const missing = new Set();
+
 /**
  * Whether the release is built or can be built. If not, the reason is printed, and the caller skips
  * its tests.
@@ -23,6 +25,7 @@ const isBuilt = (commit) => existsSync(join(CACHE, commit, FILE_LIST));
  */
 export function canBuildRelease(commit) {
   if (isBuilt(commit)) return true;
+  if (missing.has(commit)) return false;
   const lookup = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT });
   if (lookup.status === 0) return true;
   const reason =
@@ -30,6 +33,7 @@ export function canBuildRelease(commit) {
     "use a full clone, or run `git fetch --unshallow`";
   if (process.env.CI) throw new Error(reason);
   process.stderr.write(`Skipping tests: ${reason}\n`);
+  missing.add(commit);
   return false;
 }
 
@@ -89,6 +93,7 @@ function build(folder) {
 export function buildRelease(commit) {
   const folder = join(CACHE, commit);
   if (!isBuilt(commit)) {
+    if (!canBuildRelease(commit)) throw new Error(`this checkout lacks release ${commit}`);
     mkdirSync(CACHE, { recursive: true });
     const lock = `${folder}.lock`;
     acquireLock(lock);

@@ -22,7 +22,6 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { parseArgs } from "node:util";
-import { brotliDecompressSync } from "node:zlib";
 import { canBuildRelease } from "./build-release.mjs";
 import { EXCLUSIONS } from "./exclusions.mjs";
 
@@ -102,12 +101,7 @@ function isCovered(test, { tests, files }) {
   return [readToday, ...readers].some((read) => isUnchanged(tests[test], files, read));
 }
 
-const archiveOf = (release) => join(import.meta.dirname, `${release}-tests.json.br`);
-
-/** A release's tests come from its archive, if this folder has one, or else from its commit. */
 function testsOf(release) {
-  if (existsSync(archiveOf(release)))
-    return JSON.parse(brotliDecompressSync(readFileSync(archiveOf(release))));
   const args = [join(import.meta.dirname, "select-tests.mjs"), release];
   const options = { stdio: ["ignore", "pipe", "inherit"], maxBuffer: 256 * 1024 * 1024 };
   return JSON.parse(execFileSync(process.execPath, args, options));
@@ -152,9 +146,7 @@ function check(release, root) {
   return selected.length;
 }
 
-const releases = (flags.release ? [flags.release] : RELEASES.toReversed()).filter(
-  (release) => existsSync(archiveOf(release)) || canBuildRelease(release),
-);
+const releases = (flags.release ? [flags.release] : RELEASES.toReversed()).filter(canBuildRelease);
 let matches = 0;
 for (const release of releases) {
   const root = realpathSync(mkdtempSync(join(tmpdir(), "titan-released-tests-")));

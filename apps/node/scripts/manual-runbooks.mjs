@@ -16,7 +16,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
 import { TitanClient } from "@titan/client";
 import { inspectFeed, isFeed, readBackup, verifyBackup } from "@titan/client/backup";
-import { installRelease } from "../test/releases/install-release.mjs";
+import { canInstallRelease, installRelease } from "../test/releases/install-release.mjs";
 import {
   allServing,
   endNode,
@@ -330,6 +330,9 @@ export function prepareRunbooks(nodeProfile, profile) {
       ["Lost site", assertPromoted],
       ["Upgrade", assertUpgraded],
     ]),
-    skipped: new Map(hasDisks ? [] : [["Full disk", "mounting a tmpfs is not allowed here"]]),
+    skipped: new Map([
+      ...(hasDisks ? [] : [["Full disk", "mounting a tmpfs is not allowed here"]]),
+      ...(canInstallRelease("e77ed7d") ? [] : [["Upgrade", "the first release is not in git"]]),
+    ]),
   };
 }

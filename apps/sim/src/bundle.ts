@@ -7,6 +7,8 @@ import { type BuildOptions, build, type Plugin } from "esbuild";
 import { ROOT, SCRATCH, SIM } from "./folders.js";
 import type { PlantedBug } from "./planted/planted-bug.js";
 
+const FIRST_RELEASE = "e77ed7d";
+
 /** The SDK would copy the stream to a real file. */
 const STREAMS_IN_MEMORY = {
   name: "streams in memory",
@@ -82,15 +84,20 @@ export function bundleCheckout(bug?: PlantedBug): Promise<string> {
   });
 }
 
-/** @returns the path of the bundle */
-export async function bundleFirstRelease(): Promise<string> {
-  const installer = pathToFileURL(join(ROOT, "apps/node/test/releases/install-release.mjs"));
-  const { installRelease } = (await import(installer.href)) as {
-    installRelease: (release: string, folder: string) => void;
-  };
+const installer = pathToFileURL(join(ROOT, "apps/node/test/releases/install-release.mjs"));
+const { canInstallRelease, installRelease } = (await import(installer.href)) as {
+  canInstallRelease: (release: string) => boolean;
+  installRelease: (release: string, folder: string) => void;
+};
+
+/** If not, the reason is printed. */
+export const hasFirstRelease = (): boolean => canInstallRelease(FIRST_RELEASE);
+
+/** Builds the release from its commit, unless that is cached. @returns the path of the bundle */
+export function bundleFirstRelease(): Promise<string> {
   const resolveDir = join(SCRATCH, "release");
-  installRelease("e77ed7d", resolveDir);
-  return bundle("e77ed7d", {
+  installRelease(FIRST_RELEASE, resolveDir);
+  return bundle(FIRST_RELEASE, {
     stdin: { contents: readFileSync(join(SIM, "src", "product.ts"), "utf8"), resolveDir },
     external: ["@bufbuild/*", "@grpc/*", "nice-grpc*", "pino", "zod"],
   });

@@ -1,9 +1,9 @@
 /** `pnpm sim`: runs seeds on all cores, and sums up. */
 import { type Arguments, HELP, parseArguments } from "./arguments.js";
-import { bundleCheckout, bundleFirstRelease } from "./bundle.js";
+import { bundleCheckout, hasFirstRelease } from "./bundle.js";
 import { commandOf, describe, explain } from "./explain.js";
 import { huntPlantedBugs } from "./planted/hunt.js";
-import { type Bundles, Runner } from "./runner.js";
+import { Runner, startsOnFirstRelease } from "./runner.js";
 import { measureSizes } from "./scale/report.js";
 import type { Job, Report } from "./worker.js";
 
@@ -39,7 +39,8 @@ function* jobsOf({ ranges, minutes, faults, workloads, history, mode }: Argument
   const endMs = performance.now() + minutes * 60_000;
   for (const [first, last] of ranges) {
     for (let seed = first; seed <= last && performance.now() < endMs; seed++) {
-      yield { seed, faults, workloads, mode, isVerbose: history };
+      const job = { seed, faults, workloads, mode, isVerbose: history };
+      if (!startsOnFirstRelease(job) || hasFirstRelease()) yield job;
     }
   }
 }
@@ -53,7 +54,7 @@ async function runTwice(runner: Runner, job: Job): Promise<Report> {
 }
 
 /** @returns whether all seeds passed */
-async function runSeeds(args: Arguments, bundles: Bundles): Promise<boolean> {
+async function runSeeds(args: Arguments, bundle: string): Promise<boolean> {
   const totals = new Totals();
   // All runners draw from this one, so the first that leaves its loop ends it for the others.
   const jobs = jobsOf(args);
@@ -72,7 +73,7 @@ async function runSeeds(args: Arguments, bundles: Bundles): Promise<boolean> {
       return;
     }
   };
-  const runners = Array.from({ length: args.jobs }, () => new Runner(bundles));
+  const runners = Array.from({ length: args.jobs }, () => new Runner(bundle));
   const progress = setInterval(() => console.error(`... ${totals.summary()}`), PROGRESS_MS);
   await Promise.all(runners.map(work));
   clearInterval(progress);
@@ -94,13 +95,9 @@ async function main(args: Arguments): Promise<boolean> {
     console.log(HELP);
     return true;
   }
-  if (args.sizes) return measureSizes(args, [await bundleCheckout(), ""]);
-  const bug = args.planted ? undefined : args.bug;
-  // No scenario of these modes starts on the first release.
-  const hasNoUpgrades = ["quorum", "recovery", "collections"].includes(args.mode ?? "");
-  const first = hasNoUpgrades ? "" : bundleFirstRelease();
-  const bundles = await Promise.all([bundleCheckout(bug), first]);
-  return args.planted ? huntPlantedBugs(args, bundles) : runSeeds(args, bundles);
+  if (args.sizes) return measureSizes(args, await bundleCheckout());
+  if (args.planted) return huntPlantedBugs(args, await bundleCheckout());
+  return runSeeds(args, await bundleCheckout(args.bug));
 }
 
 try {

@@ -1,11 +1,10 @@
 /** Runs seeds in a process of their own, so that an endless loop is a finding like any other. */
 import { type ChildProcess, execFileSync, fork } from "node:child_process";
 import { join } from "node:path";
+import { bundleFirstRelease } from "./bundle.js";
 import { SCRATCH } from "./folders.js";
+import { scenarioOf } from "./scenario.js";
 import type { Job, Report } from "./worker.js";
-
-/** The paths of the bundles of this checkout and of the first release. */
-export type Bundles = readonly [checkout: string, first: string];
 
 /** Of real time. A seed takes about a second. */
 const GIVE_UP_MS = 300_000;
@@ -30,19 +29,25 @@ const execArgv = [
   ...process.execArgv,
 ];
 
+let firstBundle: Promise<string> | undefined;
+
+export const startsOnFirstRelease = (job: Job): boolean =>
+  job.size === undefined && scenarioOf(job.seed, job).isUpgrade;
+
 export class Runner {
-  readonly #bundles: Bundles;
+  readonly #bundle: string;
   #child: ChildProcess | undefined;
 
-  constructor(bundles: Bundles) {
-    this.#bundles = bundles;
+  constructor(bundle: string) {
+    this.#bundle = bundle;
   }
 
   /** One job at a time. */
-  run(job: Job): Promise<Report> {
-    this.#child ??= fork(join(SCRATCH, "worker.mjs"), this.#bundles, { execArgv, env });
+  async run(job: Job): Promise<Report> {
+    const first = startsOnFirstRelease(job) ? await (firstBundle ??= bundleFirstRelease()) : "";
+    this.#child ??= fork(join(SCRATCH, "worker.mjs"), [this.#bundle], { execArgv, env });
     const child = this.#child;
-    return new Promise((resolve) => {
+    return await new Promise((resolve) => {
       const kill = (): void => void child.kill("SIGKILL");
       const timer = setTimeout(kill, job.size ? GIVE_UP_SCALE_MS : GIVE_UP_MS);
       const finish = (report: Report): void => {
@@ -57,7 +62,7 @@ export class Runner {
         finish({ violation, trace: "", simulatedMs: 0, counts: {}, history: [] });
       };
       process.once("exit", kill);
-      child.once("message", finish).once("exit", onExit).send(job);
+      child.once("message", finish).once("exit", onExit).send([job, first]);
     });
   }
 

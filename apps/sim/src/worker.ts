@@ -23,13 +23,13 @@ export interface Report {
   readonly history: readonly string[];
 }
 
-const [checkoutPath = "", firstPath = ""] = process.argv.slice(2);
-const checkout = loadRelease(checkoutPath);
+const checkout = loadRelease(process.argv[2] ?? "");
 let first: Release | undefined;
 
-async function run(job: Job): Promise<Report> {
+/** @param firstPath the bundle of the first release, if the job needs it */
+async function run(job: Job, firstPath: string): Promise<Report> {
   const scenario = scenarioOf(job.seed, job);
-  if (scenario.isUpgrade) first ??= loadRelease(firstPath);
+  if (firstPath !== "") first ??= loadRelease(firstPath);
   Error.stackTraceLimit = job.isVerbose ? 12 : 0;
   const script = isLeaderRun(job.seed) && job.mode === undefined ? runLeaders : runScenario;
   const releases = { checkout, first: () => first as Release };
@@ -41,5 +41,8 @@ async function run(job: Job): Promise<Report> {
   return { violation, trace, simulatedMs, counts: { ...counts, events }, history };
 }
 
-process.on("message", (job: Job) => void run(job).then((report) => process.send?.(report)));
+process.on(
+  "message",
+  (args: [Job, string]) => void run(...args).then((report) => process.send?.(report)),
+);
 process.on("disconnect", () => process.exit());

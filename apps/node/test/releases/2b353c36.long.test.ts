@@ -1,63 +1,58 @@
 /** Release 2b353c36 runs here itself, and writes the formats that e77ed7d did not have. */
-import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Bitcask, deflateCodec, restore, verify } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { backup } from "@titan/client/backup";
 import { ProcessCluster, withTemporaryDirectory } from "@titan/testkit";
-import { expect, test, vi } from "vitest";
+import { expect, vi } from "vitest";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { withNodes } from "../cluster/support/nodes.js";
-import { installRelease } from "./install-release.mjs";
+import { importSdk, installRelease } from "./install-release.mjs";
+import { testWith } from "./release-test.js";
 import { withUpgradedCluster } from "./upgraded-cluster.js";
 
 const from = "2b353c36";
 const HOUR_MS = 3_600_000;
 
-test("a rolling upgrade loses no call, and can be undone until the feature level rises", () =>
-  withUpgradedCluster(
-    { from, exactlyOnce: true },
-    async ({ directory, nodes, client, oldClient, start, replace }) => {
-      const first = nodes[0]!;
-      const level = () =>
-        Number(
-          /"featureLevel":(\d+)/.exec(
-            readFileSync(join(directory, first.id, "cluster-map.json"), "utf8"),
-          )?.[1],
-        );
-      await expect.poll(level).toBe(3);
-      await client.admin.pauseBalancer();
-      for (const node of nodes) await replace(node, "today");
-      // A backup must log nothing that prevents the rollback.
-      await backup(client, join(directory, "backup"));
-      await replace(first, from);
-      expect(level()).toBe(3);
-      const keys = ["a", "b", "c", "d", "e", "f"];
-      const puts = keys.map((key) => ({ type: "put", key, value: key }) as const);
-      await expect(oldClient.batch(puts)).rejects.toMatchObject({ reason: "CROSS_SHARD" });
+testWith(from)(
+  "a rolling upgrade loses no call, and can be undone until the feature level rises",
+  () =>
+    withUpgradedCluster(
+      { from, exactlyOnce: true },
+      async ({ directory, nodes, client, oldClient, level, replace, expectNoReturn }) => {
+        const first = nodes[0]!;
+        await expect.poll(level).toBe(3);
+        await client.admin.pauseBalancer();
+        for (const node of nodes) await replace(node, "today");
+        // A backup must log nothing that prevents the rollback.
+        await backup(client, join(directory, "backup"));
+        await replace(first, from);
+        expect(level()).toBe(3);
+        const keys = ["a", "b", "c", "d", "e", "f"];
+        const puts = keys.map((key) => ({ type: "put", key, value: key }) as const);
+        await expect(oldClient.batch(puts)).rejects.toMatchObject({ reason: "CROSS_SHARD" });
 
-      await replace(first, "today");
-      await expect(client.transaction((tx) => tx.put("a", "1"))).rejects.toThrow("level 6");
-      await client.admin.resumeBalancer();
-      await expect.poll(level).toBe(FEATURE_LEVEL);
-      // The other nodes learn of the level a moment later.
-      await vi.waitFor(() => oldClient.batch(puts));
-      const txn = await oldClient.txn({ if: [{ key: "a", value: "a" }], then: puts });
-      expect(txn.succeeded).toBe(true);
-      expect(await client.getMany(keys, { consistent: true })).toEqual(keys);
-      await first.process.terminate();
-      start(first, from);
-      await expect(first.process.listening()).rejects.toThrow("nothing was changed");
-      await replace(first, "today");
-    },
-  ));
+        await replace(first, "today");
+        await expect(client.transaction((tx) => tx.put("a", "1"))).rejects.toThrow("level 6");
+        await client.admin.resumeBalancer();
+        await expect.poll(level).toBe(FEATURE_LEVEL);
+        // The other nodes learn of the level a moment later.
+        await vi.waitFor(() => oldClient.batch(puts));
+        const txn = await oldClient.txn({ if: [{ key: "a", value: "a" }], then: puts });
+        expect(txn.succeeded).toBe(true);
+        expect(await client.getMany(keys, { consistent: true })).toEqual(keys);
+        await expectNoReturn();
+      },
+    ),
+);
 
-test.each(["terminate", "kill"] as const)(
+testWith(from).each(["terminate", "kill"] as const)(
   "an encrypted node keeps its users, quotas, holds and transaction results after %s",
   (end) =>
     withTemporaryDirectory("titan-release", async (directory) => {
       const release = installRelease(from, directory);
-      const sdk = (await import(release.sdk)) as { TitanClient: typeof TitanClient };
+      const sdk = await importSdk(from);
       const encryptionKeyFile = join(directory, "key");
       writeFileSync(encryptionKeyFile, "ab".repeat(32), { mode: 0o600 });
       const args = ["--shards", "2", "--encryption-key-file", encryptionKeyFile];
@@ -108,7 +103,7 @@ test.each(["terminate", "kill"] as const)(
     }),
 );
 
-test.each([
+testWith(from).each([
   ["plain", {}],
   ["encrypted", { encryption: { keyId: 7, key: Buffer.alloc(32, 1) } }],
 ])("a store with an index image opens, and its backup restores: %s", (_name, options) =>

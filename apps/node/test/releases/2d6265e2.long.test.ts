@@ -1,13 +1,11 @@
 /** Release 2d6265e2 runs here itself, with the features that 9c69d673 did not have. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import * as collections from "@titan/collections";
-import { expect, test } from "vitest";
+import { expect } from "vitest";
 import { z } from "zod";
-import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
-import { canInstallRelease } from "./install-release.mjs";
+import { testWith } from "./release-test.js";
 import { withUpgradedCluster } from "./upgraded-cluster.js";
 
 const from = "2d6265e2";
@@ -46,14 +44,11 @@ async function resell(seats: Seats, name: string, stop: AbortSignal): Promise<nu
   return 3 * rounds;
 }
 
-test.runIf(canInstallRelease(from))(
+testWith(from)(
   "both releases share a collection at every step of a rolling upgrade and a rollback",
   () =>
     withUpgradedCluster({ from, exactlyOnce: true }, async (cluster) => {
-      const { directory, nodes, client, oldClient, start, replace } = cluster;
-      const first = nodes[0]!;
-      const map = join(directory, first.id, "cluster-map.json");
-      const level = () => Number(/"featureLevel":(\d+)/.exec(readFileSync(map, "utf8"))?.[1]);
+      const { directory, client, oldClient, level, upgrade, expectNoReturn } = cluster;
       await expect.poll(level).toBe(8);
       const entry = join(directory, "node_modules/@titan/collections/dist/index.js");
       const old = (await import(pathToFileURL(entry).href)) as typeof collections;
@@ -84,25 +79,12 @@ test.runIf(canInstallRelease(from))(
       // A failure is reported where the sales are awaited.
       sales.catch(() => undefined);
       await use();
-      await client.admin.pauseBalancer();
-      for (const node of nodes) {
-        await replace(node, "today");
-        await use();
-      }
-      await replace(first, from);
-      await use();
-      await replace(first, "today");
-      await client.admin.resumeBalancer();
-      await expect.poll(level).toBe(FEATURE_LEVEL);
-      await use();
+      await upgrade(use);
       stop.abort();
       const [oldSales, newSales] = await sales;
       const { items } = await seats.list();
       expect(items.reduce((sum, { sold }) => sum + sold, 0)).toBe(oldSales + newSales);
       expect(await seats.verify()).toMatchObject({ problemCount: 0 });
-      await first.process.terminate();
-      start(first, from);
-      await expect(first.process.listening()).rejects.toThrow("nothing was changed");
-      await replace(first, "today");
+      await expectNoReturn();
     }),
 );

@@ -1,13 +1,12 @@
 /** Release 9c69d673 runs here itself, and writes the formats that 9eb556e5 did not have. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { TitanClient } from "@titan/client";
 import * as backups from "@titan/client/backup";
 import { withTemporaryDirectory } from "@titan/testkit";
-import { expect, test } from "vitest";
-import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
+import { expect } from "vitest";
 import { withNodes } from "../cluster/support/nodes.js";
-import { installRelease } from "./install-release.mjs";
+import { importSdk } from "./install-release.mjs";
+import { testWith } from "./release-test.js";
 import { withUpgradedCluster } from "./upgraded-cluster.js";
 
 const from = "9c69d673";
@@ -24,50 +23,35 @@ async function countTo(sdk: TitanClient, count: number): Promise<void> {
   expect(await sdk.keyspace("q").get("1")).toBe("stored");
 }
 
-test("split shards serve both SDKs at every step of a rolling upgrade and a rollback", () =>
-  withUpgradedCluster(
-    { from, exactlyOnce: true },
-    async ({ directory, nodes, client, oldClient, start, replace }) => {
-      const first = nodes[0]!;
-      const map = join(directory, first.id, "cluster-map.json");
-      const level = () => Number(/"featureLevel":(\d+)/.exec(readFileSync(map, "utf8"))?.[1]);
-      await expect.poll(level).toBe(7);
-      await oldClient.admin.createKeyspace("q", { quorum: true });
-      let count = 0;
-      const use = async () => {
-        for (const sdk of [oldClient, client]) await countTo(sdk, ++count);
-      };
-      await use();
-      await oldClient.alter.growShards(3);
-      await expect.poll(async () => (await oldClient.status()).cluster?.shards.length).toBe(3);
-      await client.admin.pauseBalancer();
-      for (const node of nodes) {
-        await replace(node, "today");
+testWith(from)(
+  "split shards serve both SDKs at every step of a rolling upgrade and a rollback",
+  () =>
+    withUpgradedCluster(
+      { from, exactlyOnce: true },
+      async ({ client, oldClient, level, upgrade, expectNoReturn }) => {
+        await expect.poll(level).toBe(7);
+        await oldClient.admin.createKeyspace("q", { quorum: true });
+        let count = 0;
+        const use = async () => {
+          for (const sdk of [oldClient, client]) await countTo(sdk, ++count);
+        };
         await use();
-      }
-      await replace(first, from);
-      await use();
-      await replace(first, "today");
-      await client.admin.resumeBalancer();
-      await expect.poll(level).toBe(FEATURE_LEVEL);
-      await use();
-      await first.process.terminate();
-      start(first, from);
-      await expect(first.process.listening()).rejects.toThrow("nothing was changed");
-      await replace(first, "today");
-    },
-  ));
+        await oldClient.alter.growShards(3);
+        await expect.poll(async () => (await oldClient.status()).cluster?.shards.length).toBe(3);
+        await upgrade(use);
+        await expectNoReturn();
+      },
+    ),
+);
 
-test("its continuous backup is continued and restored", () =>
+testWith(from)("its continuous backup is continued and restored", () =>
   withTemporaryDirectory("titan-release", (directory) =>
     withNodes(async (nodes) => {
-      const { sdk } = installRelease(from, directory);
-      const old = (await import(sdk)) as { TitanClient: typeof TitanClient };
-      const oldBackups = (await import(join(sdk, "../backup/index.js"))) as typeof backups;
+      const old = await importSdk(from);
       const feed = join(directory, "feed");
       const source = await nodes.start({ nodeId: "source" });
       for (const [key, Client, { followBackup }] of [
-        ["old", old.TitanClient, oldBackups],
+        ["old", old.TitanClient, old],
         ["new", TitanClient, backups],
       ] as const) {
         await using client = new Client({ endpoints: [source.address], timeoutMs: 60_000 });
@@ -87,4 +71,5 @@ test("its continuous backup is continued and restored", () =>
       await backups.restore(client, feed);
       expect(await client.getMany(["old", "new"])).toEqual(["after the base", "after the base"]);
     }),
-  ));
+  ),
+);

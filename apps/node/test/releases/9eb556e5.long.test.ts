@@ -1,61 +1,48 @@
 /** Release 9eb556e5 runs here itself, and writes the formats that 2b353c36 did not have. */
-import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Bitcask, verify } from "@titan/bitcask";
 import { TitanClient, type Versions } from "@titan/client";
 import * as backups from "@titan/client/backup";
 import { ProcessCluster, withTemporaryDirectory } from "@titan/testkit";
-import { expect, test } from "vitest";
-import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
+import { expect } from "vitest";
 import { withNodes } from "../cluster/support/nodes.js";
-import { installRelease } from "./install-release.mjs";
+import { importSdk, installRelease } from "./install-release.mjs";
+import { testWith } from "./release-test.js";
 import { withUpgradedCluster } from "./upgraded-cluster.js";
 
 const from = "9eb556e5";
 const HOUR_MS = 3_600_000;
 const KEYS = ["a", "b", "c", "d", "e", "f"];
 
-test("transactions and quorum keyspaces of both SDKs work at every step of a rolling upgrade", () =>
-  withUpgradedCluster(
-    { from, exactlyOnce: true },
-    async ({ directory, nodes, client, oldClient, start, replace }) => {
-      const first = nodes[0]!;
-      const map = join(directory, first.id, "cluster-map.json");
-      const level = () => Number(/"featureLevel":(\d+)/.exec(readFileSync(map, "utf8"))?.[1]);
-      await expect.poll(level).toBe(6);
-      await oldClient.admin.createKeyspace("q", { quorum: true });
-      let count = 0;
-      const use = async () => {
-        for (const sdk of [oldClient, client]) {
-          await sdk.transaction(async (tx) => {
-            for (const key of KEYS) tx.put(key, String(Number((await tx.get(key)) ?? 0) + 1));
-          });
-          const expected = String(++count);
-          expect(await sdk.getMany(KEYS, { consistent: true })).toEqual(KEYS.map(() => expected));
-          await sdk.keyspace("q").put(expected, expected, { ttlMs: HOUR_MS });
-          const written = Array.from({ length: count }, (_, at) => String(at + 1));
-          expect(await sdk.keyspace("q").getMany(written)).toEqual(written);
-        }
-      };
-      await client.admin.pauseBalancer();
-      for (const node of nodes) {
-        await replace(node, "today");
-        await use();
-      }
-      await replace(first, from);
-      await use();
-      await replace(first, "today");
-      await client.admin.resumeBalancer();
-      await expect.poll(level).toBe(FEATURE_LEVEL);
-      await use();
-      await first.process.terminate();
-      start(first, from);
-      await expect(first.process.listening()).rejects.toThrow("nothing was changed");
-      await replace(first, "today");
-    },
-  ));
+testWith(from)(
+  "transactions and quorum keyspaces of both SDKs work at every step of a rolling upgrade",
+  () =>
+    withUpgradedCluster(
+      { from, exactlyOnce: true },
+      async ({ client, oldClient, level, upgrade, expectNoReturn }) => {
+        await expect.poll(level).toBe(6);
+        await oldClient.admin.createKeyspace("q", { quorum: true });
+        let count = 0;
+        const use = async () => {
+          for (const sdk of [oldClient, client]) {
+            await sdk.transaction(async (tx) => {
+              for (const key of KEYS) tx.put(key, String(Number((await tx.get(key)) ?? 0) + 1));
+            });
+            const expected = String(++count);
+            expect(await sdk.getMany(KEYS, { consistent: true })).toEqual(KEYS.map(() => expected));
+            await sdk.keyspace("q").put(expected, expected, { ttlMs: HOUR_MS });
+            const written = Array.from({ length: count }, (_, at) => String(at + 1));
+            expect(await sdk.keyspace("q").getMany(written)).toEqual(written);
+          }
+        };
+        await upgrade(use);
+        await expectNoReturn();
+      },
+    ),
+);
 
-test.each([
+testWith(from).each([
   ["terminate", "memory"],
   ["kill", "disk"],
 ] as const)(
@@ -63,8 +50,7 @@ test.each([
   (end, index) =>
     withTemporaryDirectory("titan-release", async (directory) => {
       const release = installRelease(from, directory);
-      const sdk = (await import(release.sdk)) as { TitanClient: typeof TitanClient };
-      const oldBackups = (await import(join(release.sdk, "../backup/index.js"))) as typeof backups;
+      const sdk = await importSdk(from);
       const [encryptionKeyFile, backup] = [join(directory, "key"), join(directory, "backup")];
       writeFileSync(encryptionKeyFile, "ab".repeat(32), { mode: 0o600 });
       const args = ["--shards", "2", "--index", index, "--encryption-key-file", encryptionKeyFile];
@@ -89,7 +75,7 @@ test.each([
         ({ context } = await quorum.get("cart"));
         await quorum.put("gone", "soon");
         await quorum.delete("gone");
-        await oldBackups.backup(client, backup);
+        await sdk.backup(client, backup);
         await old.process[end]();
       } finally {
         await cluster.close();
@@ -121,7 +107,7 @@ test.each([
     }),
 );
 
-test.each([
+testWith(from).each([
   ["memory", /image|index/],
   ["disk", /\.run/],
 ] as const)("a store with the %s index opens", (index, files) =>

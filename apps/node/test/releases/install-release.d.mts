@@ -1,8 +1,12 @@
+import type * as Sdk from "@titan/client";
+import type * as Backups from "@titan/client/backup";
+
 export function installRelease(
   release: string,
   folder: string,
 ): { server: string; sdk: string; store: string };
 
-export function canInstallRelease(release: string): boolean;
+export function importSdk(release: string): Promise<typeof Sdk & typeof Backups>;
 
-export function prepareRelease(release: string): void;
+/** If not, the reason is printed; in CI, it is thrown. */
+export function canInstallRelease(release: string): boolean;

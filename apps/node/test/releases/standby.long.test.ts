@@ -7,7 +7,7 @@ import * as backups from "@titan/client/backup";
 import { ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testkit";
 import { describe, expect, test } from "vitest";
 import { contents } from "../standby/sites.js";
-import { canInstallRelease, installRelease } from "./install-release.mjs";
+import { canInstallRelease, importSdk, installRelease } from "./install-release.mjs";
 
 const TODAY = join(import.meta.dirname, "..", "..", "bin", "titan-node.js");
 const WAIT = { timeoutMs: 120_000 };
@@ -53,11 +53,8 @@ describe.each(["9c69d673", "2d6265e2"])("from release %s", (commit) => {
     "a standby follows without a reload when they are upgraded as: %s",
     (order) =>
       withTemporaryDirectory("titan-release", async (directory) => {
-        const { sdk, server } = installRelease(commit, directory);
-        const old = {
-          ...((await import(sdk)) as { TitanClient: typeof TitanClient }),
-          ...((await import(join(sdk, "../backup/index.js"))) as typeof backups),
-        };
+        const { server } = installRelease(commit, directory);
+        const old = await importSdk(commit);
         const today = { TitanClient, ...backups };
         await using primary = await startSite(join(directory, "primary"), server, ["--shards=2"]);
         await using standby = await startSite(join(directory, "standby"), server, [

@@ -1,6 +1,6 @@
 /** Three processes that begin with an earlier release, under load from its SDK and from today's. */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
@@ -11,7 +11,9 @@ import {
   waitUntil,
   withTemporaryDirectory,
 } from "@titan/testkit";
-import { installRelease } from "./install-release.mjs";
+import { expect } from "vitest";
+import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
+import { importSdk, installRelease } from "./install-release.mjs";
 
 const TODAY = join(import.meta.dirname, "..", "..", "bin", "titan-node.js");
 const COUNTERS = 4;
@@ -24,10 +26,49 @@ export interface UpgradedCluster {
   readonly nodes: readonly ClusterNode[];
   readonly client: TitanClient;
   readonly oldClient: TitanClient;
-  /** Starts a node that is stopped. */
-  readonly start: (node: ClusterNode, release: Release) => void;
+  /** The feature level that the first node has stored. */
+  readonly level: () => number;
   /** Stops a node, starts it as `release`, and waits until it serves and the load goes on. */
   readonly replace: (node: ClusterNode, release: Release, flags?: string[]) => Promise<void>;
+  /** Upgrades each node, rolls one back and forward, and raises the level, with `use` after each step. */
+  readonly upgrade: (use: () => Promise<void>) => Promise<void>;
+  /** Checks that the earlier release refuses the first node's data and leaves it usable. */
+  readonly expectNoReturn: () => Promise<void>;
+}
+
+type Controls = Omit<UpgradedCluster, "level" | "upgrade" | "expectNoReturn">;
+type Start = (node: ClusterNode, release: Release) => void;
+
+function withProcedures(controls: Controls, from: Release, start: Start): UpgradedCluster {
+  const { directory, nodes, client, replace } = controls;
+  const first = nodes[0]!;
+  const map = join(directory, first.id, "cluster-map.json");
+  const level = () => Number(/"featureLevel":(\d+)/.exec(readFileSync(map, "utf8"))?.[1]);
+  return {
+    ...controls,
+    level,
+    async upgrade(use) {
+      await client.admin.pauseBalancer();
+      for (const node of nodes) {
+        await replace(node, "today");
+        await use();
+      }
+      await replace(first, from);
+      await use();
+      await replace(first, "today");
+      await client.admin.resumeBalancer();
+      await expect.poll(level).toBe(FEATURE_LEVEL);
+      await use();
+    },
+    async expectNoReturn() {
+      await first.process.terminate();
+      start(first, from);
+      await expect(first.process.listening()).rejects.toThrow(
+        "run a newer titan-node; nothing was changed",
+      );
+      await replace(first, "today");
+    },
+  };
 }
 
 /** Counts, so that a write which is lost or applied twice shows in the next answer. */
@@ -84,7 +125,7 @@ export function withUpgradedCluster(
       writeFileSync(script, `${addFlags} await import(${JSON.stringify(href)});`);
     };
     install(from);
-    const sdk = (await import(old.sdk)) as { TitanClient: typeof TitanClient };
+    const sdk = await importSdk(from);
     const cluster = await ProcessCluster.start({
       script,
       directory,
@@ -124,7 +165,7 @@ export function withUpgradedCluster(
       };
       const run = async (): Promise<void> => {
         await progress();
-        await steps({ directory, nodes, client, oldClient, start, replace });
+        await steps(withProcedures({ directory, nodes, client, oldClient, replace }, from, start));
         for (const load of loads) load.stop();
       };
       await Promise.all([run(), ...loads.map(({ ended }) => ended)]);

@@ -12,7 +12,8 @@ import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
-import { canInstallRelease, installRelease } from "../releases/install-release.mjs";
+import { importSdk } from "../releases/install-release.mjs";
+import { testWith } from "../releases/release-test.js";
 import { duringTransfers, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
 
 const WAIT_MS = 120_000;
@@ -23,21 +24,8 @@ const at = (name: string) => join(directory, name);
 afterAll(() => rm(directory, { recursive: true }));
 
 const today = { TitanClient, backup };
-type Sdk = typeof today;
 
-async function load(release: string, hasBackups = true): Promise<Sdk> {
-  const { sdk } = installRelease(release, at(release));
-  const backups = hasBackups ? await import(join(sdk, "../backup/index.js")) : {};
-  return { ...(await import(sdk)), ...backups } as Sdk;
-}
-
-const [first, second, third, fourth] = [
-  await load("e77ed7d", false),
-  await load("2b353c36"),
-  await load("9eb556e5"),
-  await load("9c69d673"),
-];
-const later = canInstallRelease("2d6265e2") ? [await load("2d6265e2")] : [];
+const RELEASES = ["e77ed7d", "2b353c36", "9eb556e5", "9c69d673", "2d6265e2"];
 const KEYS = Array.from({ length: 48 }, (_, number) => `key/${String(number).padStart(2, "0")}`);
 
 function start(nodes = 3): Promise<TestCluster> {
@@ -98,61 +86,68 @@ async function valuesOf(watch: ReturnType<TitanClient["watch"]>, keys = KEYS.len
   return [...values.values()];
 }
 
-test("live and resumed watches of every release see each change of a key once and in order", async () => {
-  await using cluster = await start();
-  const clients = [today, first, second, third, fourth, ...later].map((sdk) =>
-    connect(cluster, sdk),
-  );
-  const [client = connect(cluster)] = clients;
-  const watches = clients.map((one) => one.watch({ prefix: "key/" }));
-  const single = KEYS.slice(0, 8).map((key) => client.watch({ key }));
-  const begun = await Promise.all([...watches, ...single].map((watch) => watch.next()));
-  const saved = begun.map(({ value }) => (value as { position: WatchPosition }).position);
-  const live = Promise.all([
-    ...watches.map((watch) => valuesOf(watch)),
-    ...single.map((watch) => valuesOf(watch, 1)),
-  ]);
+testWith(...RELEASES)(
+  "live and resumed watches of every release see each change of a key once and in order",
+  async () => {
+    await using cluster = await start();
+    const clients = [today, ...(await Promise.all(RELEASES.map(importSdk)))].map((sdk) =>
+      connect(cluster, sdk),
+    );
+    const [client = connect(cluster)] = clients;
+    const watches = clients.map((one) => one.watch({ prefix: "key/" }));
+    const single = KEYS.slice(0, 8).map((key) => client.watch({ key }));
+    const begun = await Promise.all([...watches, ...single].map((watch) => watch.next()));
+    const saved = begun.map(({ value }) => (value as { position: WatchPosition }).position);
+    const live = Promise.all([
+      ...watches.map((watch) => valuesOf(watch)),
+      ...single.map((watch) => valuesOf(watch, 1)),
+    ]);
 
-  const rounds = await countDuring(client, grow(cluster, 6));
+    const rounds = await countDuring(client, grow(cluster, 6));
 
-  const resumed = await Promise.all([
-    ...clients.map((one, index) => valuesOf(one.watch({ prefix: "key/", from: saved[index] }))),
-    ...KEYS.slice(0, 8).map((key) => valuesOf(client.watch({ key, from: saved[0] }), 1)),
-  ]);
-  const all = Array.from({ length: rounds }, (_, round) => String(round + 1));
-  const seen = [...(await live), ...resumed].flat();
-  expect(seen).toHaveLength(2 * (clients.length * KEYS.length + 8));
-  for (const values of seen) expect(values).toEqual(all);
-});
+    const resumed = await Promise.all([
+      ...clients.map((one, index) => valuesOf(one.watch({ prefix: "key/", from: saved[index] }))),
+      ...KEYS.slice(0, 8).map((key) => valuesOf(client.watch({ key, from: saved[0] }), 1)),
+    ]);
+    const all = Array.from({ length: rounds }, (_, round) => String(round + 1));
+    const seen = [...(await live), ...resumed].flat();
+    expect(seen).toHaveLength(2 * (clients.length * KEYS.length + 8));
+    for (const values of seen) expect(values).toEqual(all);
+  },
+);
 
-test("mirrors stay current, and entries and locations name the shard that has the key", async () => {
-  await using cluster = await start();
-  const [client, old] = [connect(cluster), connect(cluster, third)];
-  await putAll(client, "before");
-  const whole = await Promise.all([client, old].map((one) => one.mirror({ prefix: "key/" })));
-  const single = await Promise.all(
-    KEYS.slice(0, 8).map((key) => client.mirror({ gte: key, lte: key })),
-  );
-  await grow(cluster, 5);
+testWith("9eb556e5")(
+  "mirrors stay current, and entries and locations name the shard that has the key",
+  async () => {
+    const third = await importSdk("9eb556e5");
+    await using cluster = await start();
+    const [client, old] = [connect(cluster), connect(cluster, third)];
+    await putAll(client, "before");
+    const whole = await Promise.all([client, old].map((one) => one.mirror({ prefix: "key/" })));
+    const single = await Promise.all(
+      KEYS.slice(0, 8).map((key) => client.mirror({ gte: key, lte: key })),
+    );
+    await grow(cluster, 5);
 
-  for (const [index, mirror] of single.entries()) {
-    await old.put(KEYS[index]!, "after");
-    for (const one of [mirror, ...whole]) {
-      await one.sync();
-      expect(one.get(KEYS[index]!)).toBe("after");
+    for (const [index, mirror] of single.entries()) {
+      await old.put(KEYS[index]!, "after");
+      for (const one of [mirror, ...whole]) {
+        await one.sync();
+        expect(one.get(KEYS[index]!)).toBe("after");
+      }
     }
-  }
-  await Promise.all([...whole, ...single].map((mirror) => mirror.close()));
-  await cluster.settled();
-  const shards: [string, number][] = [];
-  for await (const event of client.watch({ prefix: "key/", initial: true })) {
-    if (event.type === "progress") break;
-    shards.push([event.key, event.shard]);
-    expect((await client.locate(event.key)).shard).toBe(event.shard);
-  }
-  expect(shards).toEqual(KEYS.map((key) => [key, cluster.shardOf(key)]));
-  expect(new Set(shards.map(([, shard]) => shard)).size).toBe(5);
-});
+    await Promise.all([...whole, ...single].map((mirror) => mirror.close()));
+    await cluster.settled();
+    const shards: [string, number][] = [];
+    for await (const event of client.watch({ prefix: "key/", initial: true })) {
+      if (event.type === "progress") break;
+      shards.push([event.key, event.shard]);
+      expect((await client.locate(event.key)).shard).toBe(event.shard);
+    }
+    expect(shards).toEqual(KEYS.map((key) => [key, cluster.shardOf(key)]));
+    expect(new Set(shards.map(([, shard]) => shard)).size).toBe(5);
+  },
+);
 
 test("the replicas of both halves have equal checksums", async () => {
   await using cluster = await start();
@@ -199,49 +194,57 @@ function linesOf(keyspaces: readonly string[], value: string): string[] {
   return keyspaces.flatMap((keyspace) => KEYS.map((key) => `${keyspace}:${key}=${value}`));
 }
 
-test("a backup has every key once when its shards split while it is copied", async () => {
-  await using cluster = await start();
-  const client = connect(cluster);
-  await client.admin.createKeyspace("loose", { quorum: true });
-  await cluster.settled();
-  await putAll(client, "v");
-  await Promise.all(KEYS.map((key) => client.keyspace("loose").put(key, "v")));
-  let count = 1;
-  for (const [sdk, stale] of [
-    [today, false],
-    [third, false],
-    [today, true],
-    [third, true],
-  ] as const) {
-    await cluster.caughtUp();
-    const [path, before] = [at(`copied-${count}`), count];
-    let pages = 0;
-    const onProgress = () => (++pages === 1 ? grow(cluster, (count += 2)) : undefined);
-    const manifest = await sdk.backup(connect(cluster, sdk), path, { stale, onProgress });
-    expect(manifest.shards).toHaveLength(before);
-    expect(await contentsOf(path)).toEqual(linesOf(["default", "loose"], "v"));
-  }
-});
+testWith("9eb556e5")(
+  "a backup has every key once when its shards split while it is copied",
+  async () => {
+    const third = await importSdk("9eb556e5");
+    await using cluster = await start();
+    const client = connect(cluster);
+    await client.admin.createKeyspace("loose", { quorum: true });
+    await cluster.settled();
+    await putAll(client, "v");
+    await Promise.all(KEYS.map((key) => client.keyspace("loose").put(key, "v")));
+    let count = 1;
+    for (const [sdk, stale] of [
+      [today, false],
+      [third, false],
+      [today, true],
+      [third, true],
+    ] as const) {
+      await cluster.caughtUp();
+      const [path, before] = [at(`copied-${count}`), count];
+      let pages = 0;
+      const onProgress = () => (++pages === 1 ? grow(cluster, (count += 2)) : undefined);
+      const manifest = await sdk.backup(connect(cluster, sdk), path, { stale, onProgress });
+      expect(manifest.shards).toHaveLength(before);
+      expect(await contentsOf(path)).toEqual(linesOf(["default", "loose"], "v"));
+    }
+  },
+);
 
-test("an interrupted backup resumes after a split, and an earlier release starts it over", async () => {
-  await using cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: WAIT_MS });
-  await putAll(connect(cluster), "v");
-  let count = 2;
-  for (const [sdk, stale] of [
-    [today, false],
-    [today, true],
-    [third, false],
-    [third, true],
-  ] as const) {
-    const [client, path, before] = [connect(cluster, sdk), at(`resumed-${count}`), count];
-    const onProgress = () => Promise.reject(new Error("interrupted"));
-    await expect(sdk.backup(client, path, { stale, onProgress })).rejects.toThrow("interrupted");
-    await grow(cluster, (count += 1));
-    const manifest = await sdk.backup(client, path, { stale, resume: true });
-    expect(manifest.shards).toHaveLength(sdk === today ? before : count);
-    expect(await contentsOf(path)).toEqual(linesOf(["default"], "v"));
-  }
-});
+testWith("9eb556e5")(
+  "an interrupted backup resumes after a split, and an earlier release starts it over",
+  async () => {
+    const third = await importSdk("9eb556e5");
+    await using cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: WAIT_MS });
+    await putAll(connect(cluster), "v");
+    let count = 2;
+    for (const [sdk, stale] of [
+      [today, false],
+      [today, true],
+      [third, false],
+      [third, true],
+    ] as const) {
+      const [client, path, before] = [connect(cluster, sdk), at(`resumed-${count}`), count];
+      const onProgress = () => Promise.reject(new Error("interrupted"));
+      await expect(sdk.backup(client, path, { stale, onProgress })).rejects.toThrow("interrupted");
+      await grow(cluster, (count += 1));
+      const manifest = await sdk.backup(client, path, { stale, resume: true });
+      expect(manifest.shards).toHaveLength(sdk === today ? before : count);
+      expect(await contentsOf(path)).toEqual(linesOf(["default"], "v"));
+    }
+  },
+);
 
 /** Answers the client's next request for the map as a node would that knows `count` shards. */
 function outdateNextMap(client: TitanClient, count = 1): void {
@@ -259,7 +262,8 @@ function outdateNextMap(client: TitanClient, count = 1): void {
   });
 }
 
-test("a backup omits no shard when it resumes with an outdated map", async () => {
+testWith("9eb556e5")("a backup omits no shard when it resumes with an outdated map", async () => {
+  const third = await importSdk("9eb556e5");
   await using cluster = await start(1);
   await putAll(connect(cluster), "v");
   await grow(cluster, 2);
@@ -275,89 +279,98 @@ test("a backup omits no shard when it resumes with an outdated map", async () =>
   }
 });
 
-test("an earlier release streams a whole backup when shards have split since it read the map", async () => {
-  await using cluster = await start();
-  const client = connect(cluster);
-  await client.admin.createKeyspace("loose", { quorum: true });
-  await cluster.settled();
-  await putAll(client, "old");
-  await Promise.all(KEYS.map((key) => client.keyspace("loose").put(key, "v")));
-  const base = at("before-merged");
-  await third.backup(connect(cluster, third), base);
-  await grow(cluster, 5);
-  await putAll(client, "v");
-  await cluster.caughtUp();
-  const all = linesOf(["default", "loose"], "v");
-  for (const [count, stale, isIncremental] of [
-    [1, false, false],
-    [1, true, false],
-    [2, false, true],
-    [4, true, true],
-  ] as const) {
-    const [old, stream] = [connect(cluster, third), new PassThrough()];
-    const streamed = buffer(stream);
-    outdateNextMap(old, count);
-    const manifest = await third.backup(old, stream, { stale, ...(isIncremental && { base }) });
-    stream.end();
-    expect(manifest.shards).toHaveLength(count);
-    const source = PassThrough.from([await streamed]);
-    expect(await contentsOf(isIncremental ? [base, source] : source)).toEqual(all);
-  }
-
-  // A merged backup serves as a base, also for a client whose map is outdated again.
-  const [old, chain] = [connect(cluster, third), [at("merged"), at("after-merged")]] as const;
-  outdateNextMap(old, 2);
-  await third.backup(old, chain[0]);
-  await putAll(client, "new");
-  outdateNextMap(old, 2);
-  await third.backup(old, chain[1], { base: chain[0] });
-  expect(await contentsOf(chain)).toEqual([
-    ...linesOf(["default"], "new"),
-    ...linesOf(["loose"], "v"),
-  ]);
-});
-
-test("backups during splits and transfers are consistent, and restore into a cluster that splits", async () => {
-  await using cluster = await start();
-  const client = new TitanClient({
-    endpoints: [cluster.endpoint("n2")],
-    exactlyOnce: true,
-    timeoutMs: 60_000,
-  });
-  onTestFinished(() => client.close());
-  await openAccounts(client);
-  const old = connect(cluster, third);
-  const chain: string[] = [];
-  const state = { isGrown: false };
-  const backUp = async (): Promise<void> => {
-    for (let isLast = false; !isLast; ) {
-      isLast = state.isGrown;
-      const [next, stream] = [at(`chain-${chain.length}`), new PassThrough()];
-      const oldStream = new PassThrough();
-      const [streamed, oldStreamed] = [buffer(stream), buffer(oldStream)];
-      await Promise.all([
-        backup(client, next, { base: chain.at(-1) }),
-        backup(client, stream),
-        third.backup(old, oldStream),
-      ]);
+testWith("9eb556e5")(
+  "an earlier release streams a whole backup when shards have split since it read the map",
+  async () => {
+    const third = await importSdk("9eb556e5");
+    await using cluster = await start();
+    const client = connect(cluster);
+    await client.admin.createKeyspace("loose", { quorum: true });
+    await cluster.settled();
+    await putAll(client, "old");
+    await Promise.all(KEYS.map((key) => client.keyspace("loose").put(key, "v")));
+    const base = at("before-merged");
+    await third.backup(connect(cluster, third), base);
+    await grow(cluster, 5);
+    await putAll(client, "v");
+    await cluster.caughtUp();
+    const all = linesOf(["default", "loose"], "v");
+    for (const [count, stale, isIncremental] of [
+      [1, false, false],
+      [1, true, false],
+      [2, false, true],
+      [4, true, true],
+    ] as const) {
+      const [old, stream] = [connect(cluster, third), new PassThrough()];
+      const streamed = buffer(stream);
+      outdateNextMap(old, count);
+      const manifest = await third.backup(old, stream, { stale, ...(isIncremental && { base }) });
       stream.end();
-      oldStream.end();
-      expect(await totalOf(readBackup(PassThrough.from([await oldStreamed])))).toBe(TOTAL);
-      chain.push(next);
-      expect(await totalOf(readBackup(chain))).toBe(TOTAL);
-      expect(await totalOf(readBackup(PassThrough.from([await streamed])))).toBe(TOTAL);
+      expect(manifest.shards).toHaveLength(count);
+      const source = PassThrough.from([await streamed]);
+      expect(await contentsOf(isIncremental ? [base, source] : source)).toEqual(all);
     }
-  };
-  await duringTransfers(client, () =>
-    Promise.all([backUp(), grow(cluster, 8).finally(() => (state.isGrown = true))]),
-  );
-  await second.backup(connect(cluster, second), at("second"));
-  expect(await totalOf(readBackup(at("second")))).toBe(TOTAL);
 
-  await using target = await start(1);
-  const restored = connect(target);
-  const [{ manifest }] = await Promise.all([restore(restored, chain), grow(target, 4)]);
-  expect(await totalOf(restored.scan({ prefix: "account/" }))).toBe(TOTAL);
-  const highest = Math.max(...manifest.shards.map(({ revision }) => revision));
-  for (const key of KEYS) expect((await restored.put(key, "")).revision).toBeGreaterThan(highest);
-});
+    // A merged backup serves as a base, also for a client whose map is outdated again.
+    const [old, chain] = [connect(cluster, third), [at("merged"), at("after-merged")]] as const;
+    outdateNextMap(old, 2);
+    await third.backup(old, chain[0]);
+    await putAll(client, "new");
+    outdateNextMap(old, 2);
+    await third.backup(old, chain[1], { base: chain[0] });
+    expect(await contentsOf(chain)).toEqual([
+      ...linesOf(["default"], "new"),
+      ...linesOf(["loose"], "v"),
+    ]);
+  },
+);
+
+testWith("2b353c36", "9eb556e5")(
+  "backups during splits and transfers are consistent, and restore into a cluster that splits",
+  async () => {
+    const second = await importSdk("2b353c36");
+    const third = await importSdk("9eb556e5");
+    await using cluster = await start();
+    const client = new TitanClient({
+      endpoints: [cluster.endpoint("n2")],
+      exactlyOnce: true,
+      timeoutMs: 60_000,
+    });
+    onTestFinished(() => client.close());
+    await openAccounts(client);
+    const old = connect(cluster, third);
+    const chain: string[] = [];
+    const state = { isGrown: false };
+    const backUp = async (): Promise<void> => {
+      for (let isLast = false; !isLast; ) {
+        isLast = state.isGrown;
+        const [next, stream] = [at(`chain-${chain.length}`), new PassThrough()];
+        const oldStream = new PassThrough();
+        const [streamed, oldStreamed] = [buffer(stream), buffer(oldStream)];
+        await Promise.all([
+          backup(client, next, { base: chain.at(-1) }),
+          backup(client, stream),
+          third.backup(old, oldStream),
+        ]);
+        stream.end();
+        oldStream.end();
+        expect(await totalOf(readBackup(PassThrough.from([await oldStreamed])))).toBe(TOTAL);
+        chain.push(next);
+        expect(await totalOf(readBackup(chain))).toBe(TOTAL);
+        expect(await totalOf(readBackup(PassThrough.from([await streamed])))).toBe(TOTAL);
+      }
+    };
+    await duringTransfers(client, () =>
+      Promise.all([backUp(), grow(cluster, 8).finally(() => (state.isGrown = true))]),
+    );
+    await second.backup(connect(cluster, second), at("second"));
+    expect(await totalOf(readBackup(at("second")))).toBe(TOTAL);
+
+    await using target = await start(1);
+    const restored = connect(target);
+    const [{ manifest }] = await Promise.all([restore(restored, chain), grow(target, 4)]);
+    expect(await totalOf(restored.scan({ prefix: "account/" }))).toBe(TOTAL);
+    const highest = Math.max(...manifest.shards.map(({ revision }) => revision));
+    for (const key of KEYS) expect((await restored.put(key, "")).revision).toBeGreaterThan(highest);
+  },
+);

@@ -5,7 +5,7 @@ import type { Arguments } from "../arguments.js";
 import { bundleCheckout } from "../bundle.js";
 import { commandOf } from "../explain.js";
 import { SIM } from "../folders.js";
-import { type Bundles, Runner } from "../runner.js";
+import { Runner } from "../runner.js";
 import { MODES, scenarioOf } from "../scenario.js";
 import type { Job } from "../worker.js";
 import { PLANTED_BUGS } from "./bugs.js";
@@ -17,7 +17,7 @@ const LONG_FAULT_MS = 3_000;
 const RECORD = join(SIM, "src", "planted", "seeds.json");
 
 /** @returns whether all were found */
-export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promise<boolean> {
+export async function huntPlantedBugs(args: Arguments, bundle: string): Promise<boolean> {
   const read = () => JSON.parse(readFileSync(RECORD, "utf8")) as Record<string, number>;
   const all = PLANTED_BUGS.filter((bug) => bug.part === (args.mode ?? bug.part));
   const { part, parts } = args.share;
@@ -26,9 +26,9 @@ export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promis
   let found = 0;
   console.log("| planted bug | part | was real | seed | found by |\n|---|---|---|---|---|");
   const work = async (): Promise<void> => {
-    const sound = new Runner(bundles);
+    const sound = new Runner(bundle);
     for (const bug of waiting) {
-      const planted = new Runner([await bundleCheckout(bug), bundles[1]]);
+      const planted = new Runner(await bundleCheckout(bug));
       const finding = await find(jobsFor(bug, read()[bug.name]), planted, sound, args.minutes);
       planted.close();
       const cells = [

@@ -1,14 +1,14 @@
 /** `pnpm sim --scale`: measures clusters of several sizes, and prints a Markdown table. */
 import type { Arguments } from "../arguments.js";
-import { type Bundles, Runner } from "../runner.js";
+import { Runner } from "../runner.js";
 
 /** @returns whether all runs passed */
-export async function measureSizes(args: Arguments, bundles: Bundles): Promise<boolean> {
+export async function measureSizes(args: Arguments, bundle: string): Promise<boolean> {
   const { sizes = [], history: isVerbose } = args;
   const columns: Readonly<Record<string, number>>[] = [];
   let hasPassed = true;
   for (const size of sizes) {
-    const runner = new Runner(bundles);
+    const runner = new Runner(bundle);
     const job = { seed: Number(args.seed ?? 1), size, isVerbose };
     const { violation, counts, history } = await runner.run(job);
     runner.close();
