@@ -1,33 +1,21 @@
 /**
- * `npm test`: installs, builds, type-checks, lints and runs the quick tests. It prints totals, and
- * the output of tasks that fail. `--verbose` prints all output; other arguments go to turbo.
+ * `npm test`: installs, builds and runs the quick tests. It prints totals, and the output of tasks
+ * that fail. `--verbose` prints all output; other arguments go to turbo.
  */
 import { availableParallelism } from "node:os";
 import { TestTotals } from "./test-totals.mjs";
 import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
-const TASKS = [
-  "build",
-  "typecheck",
-  "lint",
-  "test",
-  "//#format-check",
-  "//#lint:root",
-  "//#typecheck:root",
-  "//#knip",
-  "//#layers",
-  "//#test:docs",
-];
 // One task more than there are cores fills the gaps in which tests wait.
 const concurrency = `--concurrency=${availableParallelism() + 1}`;
 const options = process.argv.slice(2).filter((option) => option !== "--verbose");
-const args = [...TASKS, concurrency, ...options];
+const args = ["test", "//#test:docs", concurrency, ...options];
 
 await ensureInstalled();
 if (process.argv.includes("--verbose")) {
   process.exitCode = (await turboChecks(args)).code;
 } else {
-  console.log("Building, checking and testing. This takes a few minutes.");
+  console.log("Building and testing. This takes a few minutes.");
   const totals = new TestTotals();
   const print = (line) => {
     const suite = totals.add(line);

@@ -36,6 +36,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm test -- --continue
+      - run: npm run check -- --continue
       - run: npm run pack-check
       - run: npm run install-check -- npm-tarballs
 
