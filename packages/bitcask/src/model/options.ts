@@ -191,6 +191,8 @@ export interface InternalOptions extends BitcaskOptions {
   /** A disk index up to this size is counted while opening, which rebuilds it if that finds damage.
    *  @default 8 MiB */
   readonly countedIndexBytes?: number | undefined;
+  /** Whether `encryption` may be turned on for a store that has none. @default true */
+  readonly mayEncrypt?: boolean | undefined;
   /** Called when a writable store is locked and its directory listed, before it is loaded. */
   readonly onLocked?: (() => Promise<void>) | undefined;
   /** Stores that are given the same object share their `valueCacheBytes`, and the rate of merges
@@ -326,6 +328,7 @@ const DEFAULTS = {
   maxHolds: 100_000,
   memtableEntries: 32_768,
   deferCounts: true,
+  mayEncrypt: true,
   countedIndexBytes: 8 * MIB,
   onLocked: (): Promise<void> => Promise.resolve(),
 };

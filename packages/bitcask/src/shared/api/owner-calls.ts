@@ -31,7 +31,7 @@ import { ANY_TIME, transact } from "./txn.js";
 export function ownerBackend(handle: Handle): ByteBackend {
   return {
     options: handle.options,
-    admit: (call) => handle.write(call),
+    admit: (call, access) => handle.write(call, access),
     update: (coding, key, change, options) => update(handle, coding, copyOf(key), change, options),
     transaction(coding, callback, limits, sync) {
       // Giving way costs an attempt, and only a true conflict may use up a limited number of them.
