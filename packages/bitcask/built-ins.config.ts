@@ -54,8 +54,9 @@ export function builtIns(format: "esm" | "cjs", ...otherPlugins: Plugin[]): Opti
     setup(build) {
       build.onResolve({ filter: new RegExp(`^(node:|${LOADER}$)`) }, (found) => {
         const { path, namespace, importer } = found;
-        // What only the command imports would otherwise be loaded with the shared chunk.
-        const isExempt = namespace === NAMESPACE || /[\\/]src[\\/]cli[\\/][^\\/]+$/.test(importer);
+        // What only the command or the memory ports import would otherwise affect the shared chunks.
+        const isExempt =
+          namespace === NAMESPACE || /[\\/]src[\\/](cli|testing)[\\/][^\\/]+$/.test(importer);
         const isReplaced = !isExempt && (format === "esm" || ON_FIRST_CALL.has(path));
         if (isReplaced || path === LOADER) return { path, namespace: NAMESPACE };
         return { path, external: true, sideEffects: false };

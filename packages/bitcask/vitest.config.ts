@@ -36,6 +36,7 @@ export default preset({
   isolated: [
     "test/behaviour/abandoned-scans.test.ts",
     "test/behaviour/compression.test.ts",
+    "test/behaviour/in-memory.test.ts",
     "test/behaviour/moved-directory.test.ts",
     "test/behaviour/write-through.test.ts",
     "test/disk-index/rebuild-memory.test.ts",

@@ -1,6 +1,7 @@
 /** Adapters open their store later than they are made, when the working directory may have changed. */
 import { existsSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
+import { isInMemory } from "../engine/open/directory.js";
 import type { BitcaskOptions } from "../model/options.js";
 
 /** @returns a function that gives the directory which `path` names now, at each opening */
@@ -8,7 +9,9 @@ export function pinDirectory(
   path: string,
   options: Pick<BitcaskOptions, "ports"> | undefined,
 ): () => string {
-  if (isAbsolute(path) || options?.ports?.fileSystem !== undefined) return () => path;
+  const fileSystem = options?.ports?.fileSystem;
+  if (isAbsolute(path) || fileSystem !== undefined || isInMemory(fileSystem, path))
+    return () => path;
   let pinned = resolve(path);
   let wasOpened = false;
   return () => {

@@ -18,6 +18,8 @@ import {
 } from "../engine/call-arguments.js";
 import { hasLimits, limitWait, limitWrites } from "../engine/call-deadline.js";
 import type { MergeResult } from "../engine/merge/merge.js";
+import { isInMemory } from "../engine/open/directory.js";
+import { type Memory, openInMemory } from "../engine/open/open-in-memory.js";
 import { openStore } from "../engine/open/open-store.js";
 import type { RecordReader } from "../engine/read/record-reader.js";
 import { FrozenView } from "../engine/read/scan.js";
@@ -79,12 +81,13 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   /** The directory, as given to {@link Bitcask.open}. */
   readonly directory: string;
   readonly #store: Store;
+  readonly #memory: Memory | undefined;
   readonly #changes: Changes;
   #closing: Promise<void> | undefined;
   /** Checkpoints under way: closing waits for them. */
   readonly #copies = new Set<Promise<unknown>>();
 
-  private constructor(directory: string, store: Store) {
+  private constructor(directory: string, store: Store, memory?: Memory) {
     const changes = new Changes(
       store,
       (access) => void (access === "write" ? this.#writable() : this.#readable("not-applied")),
@@ -94,11 +97,13 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     this.#changes = changes;
     this.directory = directory;
     this.#store = store;
+    this.#memory = memory;
   }
 
   /**
    * Opens the store in `directory`, creating it unless `createIfMissing` is off. With `values` or
-   * `keys` it is a {@link TypedBitcask}; without them, a store of bytes.
+   * `keys` it is a {@link TypedBitcask}; without them, a store of bytes. `":memory:"` opens a new
+   * store in memory, which lasts until it is closed.
    * @throws BitcaskError `BITCASK_LOCKED`, `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`,
    *   `BITCASK_NOT_FOUND`, `BITCASK_ACCESS_DENIED`, `BITCASK_DISK_FULL`, `BITCASK_INDEX_FULL`,
    *   `BITCASK_INCOMPLETE_COPY`, `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`,
@@ -126,7 +131,11 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     const { values, keys, ...ofStore } = options;
     const coding = values === undefined && keys === undefined ? undefined : createCoding(options);
     const resolved = resolveOptions(coding === undefined ? options : ofStore);
-    const db = new Bitcask(directory, await openStore(directory, resolved));
+    const mayCreate = resolved.createIfMissing && !resolved.readOnly;
+    const db =
+      mayCreate && isInMemory(resolved.fileSystem, directory)
+        ? new Bitcask(directory, ...(await openInMemory(options, resolved)))
+        : new Bitcask(directory, await openStore(directory, resolved));
     return coding === undefined ? db : new TypedBitcask(db, db.#changes, coding, "owner");
   }
 
@@ -356,7 +365,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     const limit = limitWrites(store.options.clock, options);
     return limit((begin) => {
       begin();
-      const copy = makeCheckpoint(store, directory, options);
+      const copy = makeCheckpoint(store, directory, options, this.#memory?.disk);
       this.#copies.add(copy);
       return copy.finally(() => this.#copies.delete(copy));
     });
@@ -399,7 +408,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   async #closeAfterCalls(): Promise<void> {
     const calls = [...this.#copies, ...this.#changes.stop()];
     if (calls.length > 0) await Promise.allSettled(calls);
-    await this.#store.close();
+    await this.#store.close().finally(() => this.#memory?.clear());
   }
 
   #limit<T>(options: CallOptions | undefined, start: () => T | Promise<T>): Promise<T> {

@@ -55,11 +55,11 @@ describe.each(["index.js", "index.cjs"])("%s", (file) => {
     expect(value).toEqual([1]);
   });
 
-  test("a plain store needs neither the code of the disk index nor that of repair", async () => {
+  test("a plain store needs no code of the disk index, of repair or of :memory:", async () => {
     const copy = join(temporaryDirectory(), "dist");
     cpSync(DIST, copy, {
       recursive: true,
-      filter: (path) => !/[\\/](disk|tools)-\w+\.c?js$/.test(path),
+      filter: (path) => !/[\\/](disk|tools|memory-ports)-\w+\.c?js$/.test(path),
     });
     cpSync(join(DIST, "../package.json"), join(copy, "package.json"));
     expect((await run(join(copy, file))).value).toEqual([1]);

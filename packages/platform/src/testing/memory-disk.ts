@@ -10,9 +10,14 @@ import { MemoryFile } from "./memory-file.js";
  */
 export class MemoryDisk {
   private tree = new DirectoryTree({
-    createFile: (inode) => new MemoryFile(inode),
+    createFile: (inode) => this.createFile(inode),
     createError: (code, path, detail) => new FileSystemError(code, path, detail),
   });
+
+  /** @internal */
+  protected createFile(inode: number): MemoryFile {
+    return new MemoryFile(inode);
+  }
 
   file(path: string): MemoryFile {
     return this.tree.file(path);

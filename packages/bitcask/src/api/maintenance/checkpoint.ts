@@ -5,7 +5,13 @@
  */
 
 import type { CallOptions } from "@titan/kv-common";
-import { checkOptions, createSyncedFile, posixCode, unlinkIfPresent } from "@titan/platform";
+import {
+  checkOptions,
+  createSyncedFile,
+  type FileSystem,
+  posixCode,
+  unlinkIfPresent,
+} from "@titan/platform";
 import { CALL_OPTIONS } from "../../engine/call-arguments.js";
 import type { ImageCopy } from "../../engine/open/image-saver.js";
 import type { Store } from "../../engine/store.js";
@@ -48,6 +54,7 @@ export async function makeCheckpoint(
   store: Store,
   directory: string,
   options: CheckpointOptions,
+  targetFiles: FileSystem = store.options.fileSystem,
 ): Promise<CheckpointReport> {
   checkOptions(options, { index: true, indexImage: true, ...CALL_OPTIONS }, "checkpoint()");
   const mode = resolveOptions({ index: options.index }).index ?? store.parts.manifest.current.index;
@@ -72,7 +79,7 @@ export async function makeCheckpoint(
     }
   };
   try {
-    return await CopyTarget.fill(store.options.fileSystem, directory, (target) =>
+    return await CopyTarget.fill(targetFiles, directory, (target) =>
       indexImage && index === undefined
         ? store.saver.lend((freezeIndex) => copy(target, freezeIndex))
         : copy(target),
@@ -94,12 +101,14 @@ async function fill(
   { files, runs, manifest }: FrozenFiles,
   target: CopyTarget,
 ): Promise<CheckpointReport> {
+  const { fileSystem } = store.options;
   let copiedBytes = 0;
   for (const frozen of files) {
     const { file, bytes, isSealed } = frozen;
     if (isSealed) {
       const path = target.claim(dataFileName(file.id));
-      const isCopied = (await linkOrCopy(target.fileSystem, file.path, path)) === "copied";
+      const isCopied =
+        (await linkOrCopy(target.fileSystem, file.path, path, fileSystem)) === "copied";
       if (isCopied) copiedBytes += bytes;
       await linkHint(store, file.id, target);
     } else {
@@ -108,8 +117,8 @@ async function fill(
     }
   }
   for (const name of runs) {
-    const { fileSystem } = target;
-    await linkOrCopy(fileSystem, fileSystem.join(store.parts.directory, name), target.claim(name));
+    const path = fileSystem.join(store.parts.directory, name);
+    await linkOrCopy(target.fileSystem, path, target.claim(name), fileSystem);
   }
   await target.complete(manifest);
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
@@ -137,7 +146,7 @@ async function linkHint(store: Store, fileId: number, target: CopyTarget): Promi
   const { fileSystem } = store.options;
   const path = fileSystem.join(store.parts.directory, hintFileName(fileId));
   try {
-    await linkOrCopy(fileSystem, path, target.claim(hintFileName(fileId)));
+    await linkOrCopy(target.fileSystem, path, target.claim(hintFileName(fileId)), fileSystem);
   } catch (error) {
     // The hint has not been written yet; the copy's first opening reads the data file instead.
     if (posixCode(error) !== "ENOENT") throw error;

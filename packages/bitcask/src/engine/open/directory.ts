@@ -3,11 +3,13 @@
  * telling the store's own files from strangers, removing leftovers.
  */
 
+import { readdirSync } from "node:fs";
 import {
   createSyncedFile,
   DirectoryLock,
   type FileSystem,
   isHeldOpen,
+  posixCode,
   type Random,
   randomHex,
   readSmallFile,
@@ -43,6 +45,7 @@ export interface DirectoryContext {
 export const INCOMPLETE_NAME = "copy.incomplete";
 /** The holds of `take` in a shared store. */
 export const HOLDS_NAME = "holds";
+const MEMORY = ":memory:";
 const DATA_NAME = /^(\d{10})\.data$/;
 const HINT_NAME = /^(\d{10})\.hint$/;
 /** More levels than a path can have in practice. */
@@ -56,8 +59,37 @@ export function dataFileId(name: string): number | undefined {
   return match === null ? undefined : Number(match[1]);
 }
 
-/** Resolves `path` now, because the working directory may change while it is used. */
+/**
+ * Whether `path` asks for a store in memory. It is an ordinary name in a file system without a
+ * working directory, and where an earlier release has created a store under it.
+ */
+export function isInMemory(fileSystem: FileSystem | undefined, path: string): boolean {
+  if (path !== MEMORY || (fileSystem && !fileSystem.resolve)) return false;
+  try {
+    return !readdirSync(path).some((name) => name === MANIFEST_NAME || DATA_NAME.test(name));
+  } catch (error) {
+    // A directory that cannot be listed may hold a store.
+    return !["EACCES", "EMFILE", "ENFILE", "EIO"].includes(posixCode(error) ?? "");
+  }
+}
+
+/**
+ * Resolves `path` now, because the working directory may change while it is used.
+ * @throws BitcaskError `BITCASK_NOT_FOUND` for ":memory:"
+ */
 export function absolutePath(fileSystem: FileSystem, path: string): string {
+  if (isInMemory(fileSystem, path)) {
+    const message =
+      `"${MEMORY}" is not a directory. It makes Bitcask.open() create an empty, writable store ` +
+      "that nothing else can reach; give the path of a directory here";
+    throw new BitcaskError({ code: "BITCASK_NOT_FOUND", message });
+  }
+  if (path === MEMORY && fileSystem.resolve) {
+    const message =
+      `the store in the directory ${fileSystem.resolve(path)} is used instead of one in memory; ` +
+      `move that directory away, or call it "./${MEMORY}"`;
+    process.emitWarning(message, "TitanDirectoryWarning");
+  }
   return fileSystem.resolve?.(path) ?? path;
 }
 
@@ -117,6 +149,7 @@ export async function prepareDirectory(
     throw corruption(message, path);
   }
   if (!options.createIfMissing) throw noStore(directory, " and createIfMissing is off");
+  warnOfOtherDatabase(directory, names);
   const manifest: Manifest = {
     storeId: randomHex(options.random, 32),
     generation: 0,
@@ -137,6 +170,16 @@ export async function prepareDirectory(
     throw writeFailure(error, "create a store in", directory);
   }
   return { manifest, names };
+}
+
+function warnOfOtherDatabase(directory: string, names: readonly string[]): void {
+  const isLevel = names.includes("CURRENT") && names.some((name) => /^MANIFEST-\d+$/.test(name));
+  if (!isLevel && !names.includes("data.mdb")) return;
+  const message =
+    `${directory} holds ${isLevel ? "a LevelDB or RocksDB" : "an LMDB"} database, whose data is ` +
+    "not read: an empty store is created beside it. To copy the data, see " +
+    "https://github.com/titan-kv/titan/blob/main/docs/guide/coming-from.md#copy-the-data";
+  process.emitWarning(message, "TitanDirectoryWarning");
 }
 
 /** What lies in the directory beside the store's own files. */

@@ -1,5 +1,5 @@
 /** Fallbacks for what some file systems (network shares, exFAT, FUSE) cannot do. */
-import { type FileSystem, posixCode } from "@titan/platform";
+import { type FileHandle, type FileSystem, posixCode } from "@titan/platform";
 
 const COPY_CHUNK_BYTES = 1024 * 1024;
 
@@ -19,24 +19,26 @@ export function isUnableToLink(error: unknown): boolean {
   return CANNOT_LINK.has(posixCode(error) ?? "");
 }
 
-/** Hard-links an immutable file, or makes a synced copy where links are not possible. */
+/**
+ * Hard-links an immutable file, or makes a synced copy where links are not possible.
+ * @param origin the file system of `from`
+ */
 export async function linkOrCopy(
   fileSystem: FileSystem,
   from: string,
   to: string,
+  origin: FileSystem = fileSystem,
 ): Promise<"linked" | "copied"> {
   try {
-    await fileSystem.link(from, to);
-    return "linked";
+    if (origin === fileSystem) return await fileSystem.link(from, to).then(() => "linked");
   } catch (error) {
     if (!isUnableToLink(error)) throw error;
   }
-  await copyFile(fileSystem, from, to);
+  await copyFile(await origin.open(from, "read"), fileSystem, to);
   return "copied";
 }
 
-async function copyFile(fileSystem: FileSystem, from: string, to: string): Promise<void> {
-  const source = await fileSystem.open(from, "read");
+async function copyFile(source: FileHandle, fileSystem: FileSystem, to: string): Promise<void> {
   try {
     const target = await fileSystem.open(to, "create-exclusive");
     try {

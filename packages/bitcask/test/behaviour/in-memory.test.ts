@@ -1,0 +1,112 @@
+import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { Bitcask, repair, restore, verify } from "../../src/index.js";
+import { KeyvBitcask } from "../../src/keyv/index.js";
+import { BitcaskLevel } from "../../src/level/index.js";
+import { openShared } from "../../src/shared/index.js";
+import { MemoryFileSystem } from "../../src/testing/index.js";
+import { newDirectory, range } from "../shared/rig.js";
+
+const MEMORY = ":memory:";
+const TEXT = { values: "string" } as const;
+let warnings: unknown[];
+
+beforeEach(() => {
+  const before = process.cwd();
+  process.chdir(newDirectory());
+  warnings = [];
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation((one) => warnings.push(one));
+  onTestFinished(() => {
+    warn.mockRestore();
+    process.chdir(before);
+  });
+});
+
+test("each opening is a new store, and nothing reaches the disk", async () => {
+  await using first = await Bitcask.open(MEMORY, TEXT);
+  await using second = await Bitcask.open(MEMORY, TEXT);
+  await first.put("k", "v");
+  expect([await first.get("k"), await second.get("k")]).toEqual(["v", undefined]);
+  expect([first.directory, readdirSync("."), warnings]).toEqual([MEMORY, [], []]);
+});
+
+test("each adapter has its own, also after a change of directory", async () => {
+  const keyvs = [new KeyvBitcask(MEMORY), new KeyvBitcask(MEMORY)] as const;
+  const levels = [new BitcaskLevel(MEMORY, { errorIfExists: true }), new BitcaskLevel(MEMORY)];
+  mkdirSync("other");
+  process.chdir("other");
+  await Promise.all([keyvs[0].set("k", "v"), levels[0]?.put("k", "v")]);
+  const found = await Promise.all([...keyvs, ...levels].map((db) => db.get("k")));
+  expect(found).toEqual(["v", undefined, "v", undefined]);
+  expect(readdirSync("..", { recursive: true })).toEqual(["other"]);
+  await Promise.all([...keyvs.map((db) => db.disconnect()), ...levels.map((db) => db.close())]);
+});
+
+test("calls that need a directory refuse the name", async () => {
+  await using db = await Bitcask.open(MEMORY);
+  await using onDisk = await Bitcask.open("db");
+  for (const call of [
+    () => Bitcask.openReadOnly(MEMORY),
+    () => Bitcask.open(MEMORY, { createIfMissing: false }),
+    () => openShared(MEMORY),
+    () => verify(MEMORY),
+    () => repair(MEMORY),
+    () => restore(db.backup(), MEMORY),
+    () => db.checkpoint(MEMORY),
+    () => onDisk.checkpoint(MEMORY),
+  ]) {
+    const message = expect.stringContaining("is not a directory");
+    await expect(call()).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND", message });
+  }
+  expect(readdirSync(".")).toEqual(["db"]);
+});
+
+test.each(["memory", "disk"] as const)("copies reach the disk (%s index)", async (index) => {
+  await using db = await Bitcask.open(MEMORY, { index, dataFileMaxBytes: 4096 });
+  for (const at of range(4)) await db.put(`k${at}`, "v".repeat(3000));
+  await db.merge({ all: true });
+  await db.put("last", "v");
+  const report = await db.checkpoint("copy", { indexImage: true });
+  expect(report.copiedBytes).toBe(report.bytes);
+  await restore(db.backup(), "restored");
+  for (const directory of ["copy", "restored"]) {
+    expect((await verify(directory)).ok).toBe(true);
+    await using copy = await Bitcask.open(directory, TEXT);
+    expect([copy.stats().keys, await copy.get("k0")]).toEqual([5, "v".repeat(3000)]);
+  }
+});
+
+test("a store in a directory of that name still opens, with a warning", async () => {
+  const old = await Bitcask.open(`./${MEMORY}`, TEXT);
+  await old.put("k", "v");
+  await old.close();
+  expect(warnings).toEqual([]);
+  for (const open of [
+    () => Bitcask.open(MEMORY, TEXT),
+    () => Bitcask.openReadOnly(MEMORY, TEXT),
+    () => openShared(MEMORY, TEXT),
+  ]) {
+    await using db = await open();
+    expect(await db.get("k")).toBe("v");
+    expect(warnings.splice(0)).toEqual([expect.stringContaining("instead of one in memory")]);
+  }
+  cpSync(MEMORY, "damaged/:memory:", { recursive: true, filter: (path) => !/manifest/.test(path) });
+  process.chdir("damaged");
+  await expect(Bitcask.open(MEMORY)).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
+});
+
+test("a directory of that name without a store is left alone", async () => {
+  mkdirSync(MEMORY);
+  writeFileSync(`${MEMORY}/notes`, "");
+  await (await Bitcask.open(MEMORY)).close();
+  expect([readdirSync(MEMORY), warnings]).toEqual([["notes"], []]);
+});
+
+test("it is an ordinary name in a file system that the caller gives", async () => {
+  const ports = { fileSystem: new MemoryFileSystem() };
+  await (await Bitcask.open(MEMORY, { ports })).close();
+  expect([ports.fileSystem.paths(), warnings]).toEqual([
+    expect.arrayContaining(["/:memory:/manifest"]),
+    [],
+  ]);
+});
