@@ -28,11 +28,14 @@ catalog:
   abstract-level: ^3.1.1
   arktype: ^2.1.0
   axe-core: ^4.14.1
+  classic-level: ^3.0.0
   commander: ^14.0.3
+  devalue: ^6.0.4
   esbuild: ^0.27.7
   fast-check: ^4.10.2
   jsonc-parser: ^3.3.1
   keyv: ^5.6.0
+  lmdb: ^3.5.6
   nice-grpc: ^2.1.18
   nice-grpc-common: ^2.0.4
   nice-grpc-server-health: ^2.0.20
@@ -49,6 +52,7 @@ catalog:
   reflect-metadata: ^0.2.2
   rou3: ^1.0.0
   sql.js: ^1.17.0
+  superjson: ^2.2.7
   tape: ^5.10.2
   ts-proto: 2.18.0
   tsup: 8.5.1
@@ -74,7 +78,10 @@ onlyBuiltDependencies: []
 strictDepBuilds: false
 ignoredBuiltDependencies:
   - "@bufbuild/buf"
+  - classic-level
   - esbuild
+  - lmdb
+  - msgpackr-extract
   - protobufjs
   - workerd
 engineStrict: true

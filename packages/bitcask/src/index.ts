@@ -3,6 +3,8 @@ export {
   type ActiveTransactionCallback,
   bytesValues,
   type Change,
+  // Programs may rely on the members of this union, so it has no serializers.
+  type CodecOption as ValuesOption,
   classifyError,
   decodeKey,
   type ErrorKind,
@@ -25,7 +27,6 @@ export {
   type TransactionRange,
   type ValueCodec,
   type ValueOf,
-  type ValuesOption,
 } from "@titan/kv-common";
 export {
   type Clock,
@@ -81,7 +82,7 @@ export type {
 export type { MergeResult } from "./engine/merge/merge.js";
 export { resizeCacheGroup } from "./engine/read/cache-budget.js";
 export { Snapshot } from "./engine/read/snapshot.js";
-export type { KeysOption, ViewOptions } from "./model/coding.js";
+export type { CodecViewOptions as ViewOptions, KeysOption } from "./model/coding.js";
 export { brotliCodec, type Codec, deflateCodec } from "./model/compression/codec.js";
 export type { CompressionOptions } from "./model/compression/value-packer.js";
 export type { EncryptionKeySource, EncryptionOptions } from "./model/encryption-options.js";

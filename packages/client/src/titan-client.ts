@@ -1,6 +1,12 @@
 /** Puts a client together from its options and ports. */
 
-import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/kv-common";
+import {
+  type InputOf,
+  resolveValues,
+  type UncheckedValues,
+  type ValueOf,
+  type ValuesOption,
+} from "@titan/kv-common";
 import type { TitanClient as Api } from "./features/client/api.js";
 import { KvClient } from "./features/client/kv-client.js";
 import { share } from "./features/view/share.js";
@@ -28,7 +34,7 @@ export interface TitanClientConstructor {
   ): Api<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
   /** JSON with a type that is not checked: `new TitanClient<User>({ values: "json" })`. */
   new <V>(
-    options: ClientOptions<"json", "string"> & { readonly values: "json" },
+    options: ClientOptions<UncheckedValues<V>, "string"> & { readonly values: UncheckedValues<V> },
     ports?: Partial<ClientPorts>,
   ): Api<V extends ValuesOption ? ValueOf<V> : V, string, V extends ValuesOption ? InputOf<V> : V>;
   // The first signature again, since `InstanceType` and `ConstructorParameters` go by the last one.

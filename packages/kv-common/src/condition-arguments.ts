@@ -1,5 +1,5 @@
 /** Checks the conditions that callers of the store and the SDK write, and converts them. */
-import { isDeepStrictEqual } from "node:util";
+import { isDeepStrictEqual, types } from "node:util";
 import { checkOptions, isRecord, reasonOf } from "@titan/platform";
 import {
   ComparedValue,
@@ -147,21 +147,31 @@ function onValue(
   const onBytes = { type: "value", operator, value } as const;
   if (codec.kind === "bytes") return onBytes;
   if (codec.kind === "json") return onJson(value, operator, roundsFractions);
+  // A serializer's text has neither one form for each value, nor the order of the values.
+  const isSerialized = codec.decodeText !== undefined;
   if (!isOrdering(operator)) {
+    const isSame = (stored: ComparedValue): boolean =>
+      isSerialized && isDeepStrictEqual(decoded(stored, codec), codec.decode(value));
     // Under a schema, `refine` alone tells apart values whose bytes differ.
     return {
       ...onBytes,
       refine: (_bytes, order, stored) =>
-        order && compareAsRead(stored, value, codec, roundsFractions),
+        order && (isSame(stored) ? 0 : compareAsRead(stored, value, codec, roundsFractions)),
     };
   }
-  if (!isNumeric(operand)) return onBytes;
-  const refine: Refine = (_bytes, _order, stored) => {
-    const read = decoded(stored, codec);
-    if (!isNumeric(read)) return Number.NaN;
-    return Number(read > operand) - Number(read < operand);
-  };
+  if (!isNumeric(operand) && !isSerialized) return onBytes;
+  if (!isNumeric(operand) && !types.isDate(operand) && typeof operand !== "string")
+    throw new TypeError(`"${operator}" compares numbers, strings or dates only`);
+  const refine: Refine = (_bytes, _order, stored) => compareValues(decoded(stored, codec), operand);
   return { ...onBytes, refine };
+}
+
+/** Values of different types have no order. Strings have that of their UTF-8 bytes, as in JSON. */
+function compareValues(a: unknown, b: unknown): number {
+  if (typeof a === "string" && typeof b === "string")
+    return Buffer.compare(Buffer.from(a), Buffer.from(b));
+  if (types.isDate(a) && types.isDate(b)) return Math.sign(a.getTime() - b.getTime());
+  return isNumeric(a) && isNumeric(b) ? Number(a > b) - Number(a < b) : Number.NaN;
 }
 
 /** A bound need not fit the schema: a positive number may be compared with 0. */

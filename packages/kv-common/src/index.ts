@@ -110,6 +110,7 @@ export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./
 export {
   bytesValues,
   type Change,
+  type CodecOption,
   type InputOf,
   type JsonInput,
   type JsonValue,
@@ -119,6 +120,7 @@ export {
   type ResolvedCodec,
   resolveValues,
   stringValues,
+  type UncheckedValues,
   utf8ToBytes,
   type ValueCodec,
   type ValueOf,

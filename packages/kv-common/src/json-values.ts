@@ -29,6 +29,7 @@ const BUILT_INS: readonly ((value: object) => boolean)[] = [
   types.isArgumentsObject,
 ];
 const classes = new WeakMap<object, ClassInfo>();
+const warnedTypes = new Set<string>();
 
 export function decodeJson(bytes: Uint8Array): unknown {
   return JSON.parse(decoder.decode(bytes));
@@ -46,18 +47,29 @@ export function jsonText(bytes: Uint8Array): string | undefined {
 
 /**
  * As in `JSON.stringify`, `toJSON` is applied and fields that are `undefined` are omitted.
+ * @param warns whether to report the first `Date` and `Buffer`, since nothing will convert them back
  * @throws TypeError with the path of the first part that would not read back
  */
-export function stringifyJson(value: unknown): string {
+export function stringifyJson(value: unknown, warns = false): string {
   if (isScalar(value) || isPlain(value, 0)) return JSON.stringify(value);
   const check = new JsonCheck();
   check.visit(value, "", false);
+  if (warns) for (const [type, path] of check.converted) warnOfConversion(type, path);
   const text = JSON.stringify(value);
   return check.hasNegativeZero ? withNegativeZeros(value, text) : text;
 }
 
 export function encodeJson(value: unknown): Uint8Array {
   return Buffer.from(stringifyJson(value), "utf8");
+}
+
+function warnOfConversion(type: string, path: string): void {
+  warnedTypes.add(type);
+  const message =
+    `${path && `${path}: `}a ${type} is stored as JSON and reads back as ` +
+    `${type === "Date" ? "a string" : "a plain object"}; to keep it, set values to a serializer ` +
+    "such as superjson or devalue, or to a schema that converts it";
+  process.emitWarning(message, "TitanValueWarning");
 }
 
 function isScalar(value: unknown): boolean {
@@ -92,6 +104,8 @@ function fieldCount(array: readonly unknown[]): number {
 /** A separate pass, because a replacer would take `JSON.stringify` off its fast path. */
 class JsonCheck {
   hasNegativeZero = false;
+  /** The path of the first `Date` and `Buffer`, unless the type has had its warning. */
+  readonly converted = new Map<string, string>();
   readonly #ancestors: object[] = [];
   /** The name of each ancestor in its parent. The root's is "". */
   readonly #names: JsonPath = [];
@@ -99,6 +113,7 @@ class JsonCheck {
   visit(given: unknown, name: string | number, mayBeOmitted: boolean): void {
     if (typeof given === "string" || typeof given === "boolean" || given === null) return;
     const value = typeof given === "number" ? given : applyToJson(given, name);
+    if (value !== given) this.#noteConversion(given, name);
     if (typeof value === "number") {
       if (!Number.isFinite(value)) this.#refuse(String(value), name);
       this.hasNegativeZero ||= Object.is(value, -0);
@@ -128,8 +143,18 @@ class JsonCheck {
     this.#ancestors.pop();
   }
 
+  #noteConversion(given: unknown, name: string | number): void {
+    const type = types.isDate(given) ? "Date" : types.isUint8Array(given) && "Buffer";
+    if (type && !warnedTypes.has(type) && !this.converted.has(type))
+      this.converted.set(type, this.#pathOf(name));
+  }
+
+  #pathOf(name: string | number): string {
+    return formatPath([...this.#names, name].slice(1));
+  }
+
   #refuse(what: string, name: string | number): never {
-    const path = formatPath([...this.#names, name].slice(1));
+    const path = this.#pathOf(name);
     throw new TypeError(`${path && `${path}: `}JSON cannot represent ${what}`);
   }
 }

@@ -20,6 +20,12 @@ export interface ValueCodec<V> {
   decode(bytes: Uint8Array): V;
 }
 
+/** Turns values into text and back, as superjson and devalue do. Both methods are synchronous. */
+export interface ValueSerializer<V = unknown> {
+  stringify(value: V): string;
+  parse(text: string): V;
+}
+
 /** What `JSON.parse` can give. */
 export type JsonValue =
   | string
@@ -60,6 +66,11 @@ export const bytesValues: ValueCodec<Uint8Array> = builtIn("bytes", {
 });
 
 const anyJson = builtIn("json", { encode: encodeJson, decode: decodeJson });
+/** Only `resolveValues` chooses this one: a codec that wraps `jsonValues()` may convert dates back. */
+const warningJson = builtIn("json", {
+  encode: (value) => Buffer.from(stringifyJson(value, true), "utf8"),
+  decode: decodeJson,
+});
 
 /**
  * Values as JSON text. Refuses, at any depth, what would not read back: `NaN`, a `Set`, a function,
@@ -78,7 +89,13 @@ export interface AnyValueCodec {
 }
 
 /** A codec's name, a codec, or a Standard Schema (zod, valibot, arktype) for JSON. */
-export type ValuesOption = "string" | "bytes" | "json" | AnyValueCodec | StandardSchema;
+export type CodecOption = "string" | "bytes" | "json" | AnyValueCodec | StandardSchema;
+
+/** What `values` takes. */
+export type ValuesOption = CodecOption | ValueSerializer;
+
+/** The options whose type of values the caller may name, and which do not check it. */
+export type UncheckedValues<V> = "json" | ValueSerializer<V>;
 
 /** What may be written as JSON. Unlike {@link JsonValue} it takes interfaces. */
 export type JsonInput = JsonValue | object;
@@ -94,11 +111,13 @@ export type ValueOf<O extends ValuesOption> =
     ? Output
     : O extends { decode(bytes: Uint8Array): infer V }
       ? V
-      : O extends "bytes"
-        ? Uint8Array
-        : O extends "json"
-          ? JsonValue
-          : string;
+      : O extends { parse(text: string): infer V }
+        ? V
+        : O extends "bytes"
+          ? Uint8Array
+          : O extends "json"
+            ? JsonValue
+            : string;
 
 export interface ResolvedCodec<V> extends ValueCodec<V> {
   /** Decides how values are compared and checked. Strings count as "bytes". */
@@ -109,13 +128,15 @@ export interface ResolvedCodec<V> extends ValueCodec<V> {
   readonly encodeText?: (value: unknown) => string;
 }
 
-/** The codec that `option` names. */
-export function resolveValues(option: ValuesOption): ResolvedCodec<unknown> {
+/** The codec that `option` names. @param warns whether plain JSON reports what it converts */
+export function resolveValues(option: ValuesOption, warns = true): ResolvedCodec<unknown> {
   if (option === "string") return { ...stringValues, kind: "bytes", decodeText: (text) => text };
   if (option === "bytes") return { ...bytesValues, kind: "bytes" };
-  if (option === "json") {
+  // The checks of "json" keep `JSON` itself from storing a `Map` as `{}`.
+  if (option === "json" || option === JSON) {
     const decodeText = (text: string): unknown => JSON.parse(text);
-    return { ...jsonValues(), kind: "json", decodeText, encodeText: stringifyJson };
+    const encodeText = (value: unknown): string => stringifyJson(value, warns);
+    return { ...(warns ? warningJson : anyJson), kind: "json", decodeText, encodeText };
   }
   // Schemas are tested before codecs, because zod's have `encode` and `decode` too.
   if (isStandardSchema(option)) {
@@ -126,16 +147,43 @@ export function resolveValues(option: ValuesOption): ResolvedCodec<unknown> {
       decode: (bytes) => decodeWithSchema(option, bytes),
     };
   }
-  if (typeof option?.encode === "function" && typeof option.decode === "function") {
+  if (hasMethods<AnyValueCodec>(option, "encode", "decode")) {
     const [name, other] = (["encode", "decode"] as const).map(
       (method) => Reflect.get(option[method], CODEC) as "string" | "bytes" | "json" | undefined,
     );
     if (name === undefined || name !== other) return isolated(option);
-    return { ...resolveValues(name), name: option.name };
+    return { ...resolveValues(name, warns), name: option.name };
   }
+  if (hasMethods<ValueSerializer>(option, "stringify", "parse")) return serialized(option);
   throw new TypeError(
-    `values must be "string", "bytes", "json", a schema or a codec, got ${kindOf(option)}`,
+    `values must be "string", "bytes", "json", a schema or a codec, or have stringify and parse; got ${kindOf(option)}`,
   );
+}
+
+function hasMethods<T>(option: unknown, ...names: readonly (keyof T)[]): option is T {
+  return names.every((name) => typeof (option as T | undefined)?.[name] === "function");
+}
+
+/** `undefined` stands for a missing key, so it is neither stored nor read. */
+function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
+  const decodeText = (text: string): unknown => {
+    const value = serializer.parse(text);
+    // superjson returns this for the JSON of other writers, which `update` would then overwrite.
+    if (value === undefined) throw new TypeError("parse() returned undefined");
+    return value;
+  };
+  return {
+    kind: "custom",
+    name: "serialized text",
+    encode(value) {
+      if (value === undefined) throw new TypeError("undefined is not a value; delete the key");
+      const text = serializer.stringify(value);
+      if (typeof text === "string") return utf8ToBytes(text);
+      throw new TypeError(`stringify() must return a string, got ${kindOf(text)}`);
+    },
+    decode: (bytes) => decodeText(decoder.decode(bytes)),
+    decodeText,
+  };
 }
 
 /** Shares no memory with `codec`, which may reuse its output buffer and keep or change its input. */

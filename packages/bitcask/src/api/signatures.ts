@@ -1,5 +1,5 @@
 /** The overloads that work out the types of keys and values from the options. */
-import type { InputOf, KeyOr, ValueOf, ValuesOption } from "@titan/kv-common";
+import type { InputOf, KeyOr, UncheckedValues, ValueOf, ValuesOption } from "@titan/kv-common";
 import type { KeyOf, KeysOption } from "../model/coding.js";
 import type { Key } from "../model/entries.js";
 import type { BitcaskOptions } from "../model/options.js";
@@ -29,7 +29,7 @@ export interface OpenStore<Family extends StoreFamily, Options, Bytes> {
     directory: string,
     options?: Options & { readonly values?: undefined; readonly keys?: undefined },
   ): Promise<Bytes>;
-  /** Opens a store whose values are `"string"`, `"bytes"`, `"json"`, or fit a schema or a codec. */
+  /** Opens a store whose values are `"string"`, `"bytes"`, `"json"`, or have a schema, serializer or codec. */
   <const O extends ValuesOption, Keys extends KeysOption = "string">(
     directory: string,
     options: Options & { readonly values: O; readonly keys?: Keys | undefined },
@@ -39,7 +39,10 @@ export interface OpenStore<Family extends StoreFamily, Options, Bytes> {
    */
   <V>(
     directory: string,
-    options: Options & { readonly values: "json"; readonly keys?: "string" | undefined },
+    options: Options & {
+      readonly values: UncheckedValues<V>;
+      readonly keys?: "string" | undefined;
+    },
   ): Promise<StoreOf<Family, V>>;
   /** Opens a store whose values are strings. */
   <Keys extends KeysOption>(
@@ -61,7 +64,10 @@ export interface CreateView<V, K extends Key, W, Family extends StoreFamily = Em
     readonly keys?: Keys | undefined;
   }): StoreOf<Family, ValueOf<O>, KeyOr<Keys, K>, InputOf<O>>;
   /** The same store as JSON with a type that is not checked: `view<User>({ values: "json" })`. */
-  <T>(options: { readonly values: "json"; readonly keys?: undefined }): StoreOf<Family, T, K>;
+  <T>(options: {
+    readonly values: UncheckedValues<T>;
+    readonly keys?: undefined;
+  }): StoreOf<Family, T, K>;
   /** The same store, perhaps with other keys. Closing a view does nothing. */
   <Keys extends KeysOption = never>(options?: {
     readonly values?: undefined;

@@ -1,5 +1,6 @@
 /** How a store or a view converts keys and values, and how it reports those that do not fit. */
 import {
+  type CodecOption,
   type KeysOption,
   type ResolvedCodec,
   resolveValues,
@@ -15,10 +16,15 @@ export type { KeyOf, KeysOption } from "@titan/kv-common";
 
 /** The types of a store's keys and values. */
 export interface ViewOptions {
-  /** `"string"`, `"bytes"`, `"json"`, a Standard Schema or a codec. @default "string" */
+  /** `"string"`, `"bytes"`, `"json"`, a Standard Schema, a serializer or a codec. @default "string" */
   readonly values?: ValuesOption | undefined;
   /** How keys come back. Calls take both strings and bytes. @default "string" */
   readonly keys?: KeysOption | undefined;
+}
+
+/** The types of a store's keys and values, except for serializers. */
+export interface CodecViewOptions extends ViewOptions {
+  readonly values?: CodecOption | undefined;
 }
 
 /** What a decoding error says about the write during which it happened. */
@@ -26,8 +32,8 @@ type WriteDetails = Pick<BitcaskErrorInit, "outcome" | "result">;
 
 /** Reads values as `V` and keys as `K`, and writes values of `W`. */
 export interface Coding<V, K extends Key, W> {
-  /** What views inherit. */
-  readonly options: ViewOptions;
+  /** What views inherit. It may hold a serializer too, but this type is part of the released API. */
+  readonly options: CodecViewOptions;
   readonly codec: ResolvedCodec<unknown>;
   encode(value: W): Uint8Array;
   /** As `encode`, for a plain write. Text is converted to UTF-8 right in the write queue. */
@@ -66,7 +72,7 @@ export function createCoding(options: ViewOptions): Coding<unknown, Key, unknown
     };
   const encode = checked((value) => toBytes(codec.encode(value), "value"));
   return {
-    options: { values, keys },
+    options: { values: values as CodecOption, keys },
     codec,
     encode,
     encodeForQueue: codec.encodeText === undefined ? encode : checked(codec.encodeText),

@@ -40,7 +40,7 @@ export interface ClientOptions<
    * @default ["127.0.0.1:7420"]
    */
   readonly endpoints?: readonly string[] | undefined;
-  /** How values are stored: as text, bytes or JSON, by a schema or a codec. @default "string" */
+  /** How values are stored: as text, bytes or JSON, or by a schema, serializer or codec. @default "string" */
   readonly values?: Values | undefined;
   /** How keys come back: as text, or as bytes when some are not UTF-8. @default "string" */
   readonly keys?: Keys | undefined;

@@ -1,6 +1,6 @@
 /** A server in memory, for unit tests of programs that use this client. */
 
-import type { InputOf, ValueOf, ValuesOption } from "@titan/kv-common";
+import type { InputOf, UncheckedValues, ValueOf, ValuesOption } from "@titan/kv-common";
 import type { TitanClient as Client } from "../features/client/api.js";
 import type { KeyOf, KeysOption } from "../model/keys.js";
 import { type ClientOptions, checkInteger } from "../model/options.js";
@@ -48,7 +48,9 @@ export interface TestServer extends AsyncDisposable {
     options?: ClientOptions<Values, Keys>,
   ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
   /** JSON with a type that is not checked: `server.client<User>({ values: "json" })`. */
-  client<V>(options: ClientOptions<"json", "string"> & { readonly values: "json" }): Client<V>;
+  client<V>(
+    options: ClientOptions<UncheckedValues<V>, "string"> & { readonly values: UncheckedValues<V> },
+  ): Client<V>;
   // The first signature again, since `ReturnType` and `Parameters` go by the last one.
   client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,

@@ -1,5 +1,5 @@
 import type { ActiveTransaction, TransactionOptions } from "../transaction/api.js";
-import type { Change, InputOf, ValueOf, ValuesOption } from "../values.js";
+import type { Change, InputOf, UncheckedValues, ValueOf, ValuesOption } from "../values.js";
 import type * as kv from "./requests.js";
 import type { CallOptions, Key, KeyOr, KeysOption, StoredEntry } from "./requests.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch.js";
@@ -167,7 +167,10 @@ export interface KeyValueStore<V, K extends Key = string, W = NoInfer<V>> extend
     readonly values: O;
     readonly keys?: Keys | undefined;
   }): KeyValueStore<ValueOf<O>, KeyOr<Keys, K>, InputOf<O>>;
-  view<T>(options: { readonly values: "json"; readonly keys?: undefined }): KeyValueStore<T, K, T>;
+  view<T>(options: {
+    readonly values: UncheckedValues<T>;
+    readonly keys?: undefined;
+  }): KeyValueStore<T, K, T>;
   view<Keys extends KeysOption = never>(options?: {
     readonly values?: undefined;
     readonly keys?: Keys | undefined;

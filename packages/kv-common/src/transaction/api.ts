@@ -1,7 +1,7 @@
 /** The public types of `transaction()`, shared by the store and the SDK. */
 
 import type { Key, OrderedRange, StoredEntry } from "../api/requests.js";
-import type { InputOf, ValueOf, ValuesOption } from "../values.js";
+import type { InputOf, UncheckedValues, ValueOf, ValuesOption } from "../values.js";
 
 export type { Key };
 
@@ -60,7 +60,7 @@ export interface Transaction<V = string, K extends Key = string, W = V> {
     readonly values: O;
   }): Transaction<ValueOf<O>, K, InputOf<O>>;
   /** The same transaction with JSON of an unchecked type: `tx.view<User>({ values: "json" })`. */
-  view<T>(options: { readonly values: "json" }): Transaction<T, K>;
+  view<T>(options: { readonly values: UncheckedValues<T> }): Transaction<T, K>;
 }
 
 /** What `transaction()` passes to its callback. Programs can implement the smaller `Transaction`. */
@@ -71,7 +71,7 @@ export interface ActiveTransaction<V = string, K extends Key = string, W = V>
   view<const O extends ValuesOption>(options: {
     readonly values: O;
   }): ActiveTransaction<ValueOf<O>, K, InputOf<O>>;
-  view<T>(options: { readonly values: "json" }): ActiveTransaction<T, K>;
+  view<T>(options: { readonly values: UncheckedValues<T> }): ActiveTransaction<T, K>;
 }
 
 /**

@@ -200,7 +200,7 @@ function reachable(name: string, address: unknown): string {
 
 function codecOf(name: "state" | "command" | "result", { codecs }: AnyOptions) {
   try {
-    return resolveValues(codecs?.[name] ?? "json");
+    return resolveValues(codecs?.[name] ?? "json", false);
   } catch {
     throw new TypeError(`codecs.${name} must be a schema, or have encode and decode functions`);
   }

@@ -6,6 +6,7 @@ import type {
   InputOf,
   KeyOr,
   TransactionOptions,
+  UncheckedValues,
   ValueOf,
   ValuesOption,
 } from "@titan/kv-common";
@@ -349,7 +350,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
     options: ViewOptions<Keys> & { readonly values: O },
   ): TitanClient<ValueOf<O>, KeyOr<Keys, K>, InputOf<O>>;
   /** JSON with a type that is not checked: `client.view<User>({ values: "json" })`. */
-  view<T>(options: ViewOptions<never> & { readonly values: "json" }): TitanClient<T, K>;
+  view<T>(options: ViewOptions<never> & { readonly values: UncheckedValues<T> }): TitanClient<T, K>;
   view<Keys extends KeysOption = never>(
     options?: ViewOptions<Keys> & { readonly values?: undefined },
   ): TitanClient<V, KeyOr<Keys, K>, W>;
@@ -379,7 +380,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /** JSON with a type that is not checked: `client.quorum<Cart>("carts", { values: "json" })`. */
   quorum<T>(
     name: string,
-    options: QuorumKeyspaceOptions<T> & { readonly values: "json" },
+    options: QuorumKeyspaceOptions<T> & { readonly values: UncheckedValues<T> },
   ): QuorumKeyspace<T, K>;
   quorum(
     name: string,

@@ -1,6 +1,6 @@
 /** The public types of `client.snapshot()`. */
 
-import type { KeyOr, ValueOf, ValuesOption } from "@titan/kv-common";
+import type { KeyOr, UncheckedValues, ValueOf, ValuesOption } from "@titan/kv-common";
 import type { DecodeOptions } from "../../model/errors.js";
 import type { Key, KeysOption } from "../../model/keys.js";
 import type { CallOptions, Entry } from "../../model/requests.js";
@@ -50,7 +50,9 @@ export interface Snapshot<V = string, K extends Key = string> extends AsyncDispo
     options: SnapshotViewOptions<Keys> & { readonly values: O },
   ): Snapshot<ValueOf<O>, KeyOr<Keys, K>>;
   /** JSON with a type that is not checked: `snapshot.view<User>({ values: "json" })`. */
-  view<T>(options: SnapshotViewOptions<never> & { readonly values: "json" }): Snapshot<T, K>;
+  view<T>(
+    options: SnapshotViewOptions<never> & { readonly values: UncheckedValues<T> },
+  ): Snapshot<T, K>;
   view<Keys extends KeysOption = never>(
     options?: SnapshotViewOptions<Keys> & { readonly values?: undefined },
   ): Snapshot<V, KeyOr<Keys, K>>;

@@ -1,0 +1,153 @@
+/** `values` with `stringify` and `parse`, on every backend. */
+import { execFileSync } from "node:child_process";
+import { Bitcask, type KeyValueStore } from "@titan/bitcask";
+import type { openShared } from "@titan/bitcask/shared";
+import { TitanClient } from "@titan/client";
+import { TitanClient as FetchClient } from "@titan/client/fetch";
+import { createTestServer } from "@titan/client/testing";
+import { openCollection } from "@titan/collections";
+import * as devalue from "devalue";
+import superjson from "superjson";
+import { beforeAll, describe, expect, expectTypeOf, test } from "vitest";
+import { z } from "zod";
+import { BACKENDS, type Db } from "./backends.js";
+
+const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
+const rich = () => ({
+  at: new Date(5),
+  big: 2n ** 70n,
+  map: new Map([[1, new Set(["é"])]]),
+  bytes: Uint8Array.of(0, 255),
+});
+type Rich = ReturnType<typeof rich>;
+
+describe.each(Object.keys(BACKENDS))("%s", (backend) => {
+  let json: Db;
+  beforeAll(async () => {
+    const { view, close } = await BACKENDS[backend]!();
+    json = view("json");
+    return close;
+  });
+
+  describe.each(Object.entries({ superjson, devalue }))("%s", (name, values) => {
+    test("every kind of read returns what was written", async () => {
+      const db = json.view<Rich>({ values });
+      await db.put(name, rich());
+      expect(await db.get(name)).toEqual(rich());
+      expect(await db.transaction((tx) => tx.get(name), { readOnly: true })).toEqual(rich());
+      expect(await json.transaction((tx) => tx.view<Rich>({ values }).get(name))).toEqual(rich());
+      const found = [];
+      for await (const { value } of db.entries({ gte: name, lte: name })) found.push(value);
+      expect(found).toEqual([rich()]);
+      await db.update(name, (old) => old && (old.map.clear(), old));
+      expect(await db.get(name)).toEqual({ ...rich(), map: new Map() });
+      const forgetful = db.update(name, (old) => void old?.at.setTime(9));
+      await expect(forgetful).rejects.toThrow("did not return it");
+    });
+
+    test("conditions compare values, not their text", async () => {
+      const db = json.view({ values });
+      const holds = async (stored: unknown, is: "equal" | "less", value: unknown) => {
+        await db.put("compared", stored);
+        return (await db.txn({ if: [{ key: "compared", is, value }], then: [] })).succeeded;
+      };
+      expect(await holds({ a: 1n, b: rich() }, "equal", { b: rich(), a: 1n })).toBe(true);
+      expect(await holds(new Set([1]), "equal", new Set([2]))).toBe(false);
+      expect(await holds(9, "less", 10n)).toBe(true);
+      expect(await holds("a", "less", "a b")).toBe(true);
+      expect(await holds(new Date(-1e14), "less", new Date(-9e13))).toBe(true);
+      expect(await holds("a", "less", new Date(0))).toBe(false);
+      await expect(holds({}, "less", {})).rejects.toThrow("numbers, strings or dates");
+    });
+
+    test("undefined, other JSON and counters are refused", async () => {
+      const db = json.view({ values });
+      await expect(db.put("none", undefined)).rejects.toThrow(TypeError);
+      await expect(db.increment("none")).rejects.toThrow("the counter 1 cannot be read");
+      expect(await json.get("none")).toBeUndefined();
+      await json.put("plain", { a: 1 });
+      await expect(db.get("plain")).rejects.toMatchObject(DECODE_FAILED);
+      await expect(db.update("plain", () => 1)).rejects.toMatchObject(DECODE_FAILED);
+    });
+  });
+});
+
+test("methods keep their object, and must return text", async () => {
+  class Prefixed {
+    readonly #prefix = "n";
+    stringify(value: number): string {
+      return value < 0 ? (undefined as never) : this.#prefix + value;
+    }
+    parse(text: string): number {
+      return Number(text.slice(this.#prefix.length));
+    }
+  }
+  await using db = await Bitcask.open(":memory:", { values: new Prefixed() });
+  await db.put("k", 7);
+  expectTypeOf(db.getSync("k")).toEqualTypeOf<number | undefined>();
+  expect(db.getSync("k")).toBe(7);
+  await expect(db.put("k", -1)).rejects.toThrow("stringify() must return a string");
+});
+
+test("JSON itself has the checks of 'json'", async () => {
+  await using db = await Bitcask.open(":memory:", { values: JSON });
+  await expect(db.put("k", new Map())).rejects.toThrow("JSON cannot represent Map");
+  await db.increment("n");
+  expect(await db.get("n")).toBe(1);
+});
+
+test("a serializer can call a schema, and leaves collections as they are", async () => {
+  const schema = z.object({ at: z.date() });
+  const values = {
+    stringify: (value: z.infer<typeof schema>) => devalue.stringify(schema.parse(value)),
+    parse: (text: string) => schema.parse(devalue.parse(text)),
+  };
+  await using db = await Bitcask.open(":memory:", { values });
+  await db.put("k", { at: new Date(5) });
+  expect((await db.get("k"))?.at.getTime()).toBe(5);
+  await expect(db.put("k", { at: 5 } as never)).rejects.toThrow(TypeError);
+  const users = await openCollection(db, "users", {
+    schema: z.object({ id: z.string() }),
+    key: "id",
+  });
+  await users.put({ id: "ada" });
+  expect(await users.get("ada")).toEqual({ id: "ada" });
+});
+
+test("the type of the values can be named", async () => {
+  const values = superjson;
+  const server = createTestServer();
+  const client = server.client<Rich>({ values });
+  await client.put("k", rich());
+  expect(await client.withValues(values).get("k")).toEqual(rich());
+  await server.close();
+  const compiled = async (open: typeof openShared): Promise<KeyValueStore<Rich>[]> => [
+    await open<Rich>("", { values }),
+    await Bitcask.open<Rich>("", { values: devalue }),
+    new TitanClient<Rich>({ values }),
+    new FetchClient<Rich>({ url: "", values }),
+  ];
+  expectTypeOf(compiled).toBeFunction();
+});
+
+test("plain JSON warns once of dates and of buffers, unless something converts them back", () => {
+  const program = `
+    import { Bitcask, jsonValues } from "@titan/bitcask";
+    import { z } from "zod";
+    process.emitWarning = (message) => console.log(message.split(";")[0]);
+    const db = await Bitcask.open(":memory:", { values: "json" });
+    const at = new Date(0), { encode, decode } = jsonValues();
+    await db.view({ values: z.object({ at: z.coerce.date() }) }).put("k", { at });
+    await db.view({ values: { name: "date", encode, decode: (bytes) => new Date(decode(bytes)) } }).put("k", at);
+    await db.put("k", { at, refused: new Map() }).catch(() => console.log("refused"));
+    await db.put("k", { list: [{ at }, at] });
+    await db.update("k", () => ({ at, file: Buffer.of(1) }));
+    await db.put("k", Buffer.of(1));`;
+  const options = { cwd: import.meta.dirname, encoding: "utf8" } as const;
+  const printed = execFileSync(process.execPath, ["--input-type=module", "-e", program], options);
+  expect(printed.trim().split("\n")).toEqual([
+    "refused",
+    "list[0].at: a Date is stored as JSON and reads back as a string",
+    "file: a Buffer is stored as JSON and reads back as a plain object",
+  ]);
+});
