@@ -24,6 +24,11 @@ const DOCUMENTED_API = /\b(127\.0\.0\.1|localhost):7460\b/g;
 /** Where programs of READMEs listen themselves; each is replaced by a free one. */
 const DOCUMENTED_PEERS = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];
 
+/** What the guide to migration copies. */
+const CREATE_OLD_DATABASES = `
+  new (require("classic-level").ClassicLevel)("./leveldb").put("k", "v");
+  require("lmdb").open("./lmdb").put("k", "v");`;
+
 export class Workshop {
   readonly directory = mkdtempSync(join(tmpdir(), "titan-readme-"));
   #server: ChildProcess | undefined;
@@ -34,6 +39,7 @@ export class Workshop {
 
   async start(): Promise<void> {
     this.#installPackages();
+    this.run(process.execPath, ["-e", CREATE_OLD_DATABASES]);
     this.#peers = await freeAddresses(DOCUMENTED_PEERS.length);
     const addresses = ["--grpc-addr", "127.0.0.1:0", "--api-addr", "127.0.0.1:0"];
     const server = spawn(
@@ -61,8 +67,9 @@ export class Workshop {
     mkdirSync(join(modules, "@types"), { recursive: true });
     mkdirSync(join(modules, "@titan"));
     symlinkSync(join(ROOT, "node_modules", "@types", "node"), join(modules, "@types", "node"));
-    // The guides use it for schemas.
-    symlinkSync(join(ROOT, "examples", "node_modules", "zod"), join(modules, "zod"));
+    // The guides use these.
+    for (const name of ["zod", "superjson", "classic-level", "lmdb"])
+      symlinkSync(join(ROOT, "examples", "node_modules", name), join(modules, name));
     for (const folder of ["packages", "apps"]) {
       for (const name of readdirSync(join(ROOT, folder))) {
         const source = join(ROOT, folder, name);

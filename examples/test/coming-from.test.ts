@@ -1,0 +1,54 @@
+/** Runs the programs of docs/guide/coming-from.md on real databases. */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Bitcask } from "@titan/bitcask";
+import { BitcaskLevel } from "@titan/bitcask/level";
+import { ClassicLevel } from "classic-level";
+import { open } from "lmdb";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+
+const guide = readFileSync(join(import.meta.dirname, "../../docs/guide/coming-from.md"), "utf8");
+const programs = Array.from(guide.matchAll(/```js\n(.*?)```/gs), ([, code = ""]) => code);
+let cwd: string;
+
+beforeEach(() => {
+  cwd = mkdtempSync(join(tmpdir(), "titan-coming-from-"));
+  symlinkSync(join(import.meta.dirname, "../node_modules"), join(cwd, "node_modules"), "junction");
+  return () => rmSync(cwd, { recursive: true });
+});
+
+/** Opens the old directory by mistake, twice, and then follows the warning. */
+async function migrate(directory: string, kind: string): Promise<void> {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  for (const _ of [1, 2]) await (await Bitcask.open(join(cwd, directory))).close();
+  const message = new RegExp(`${kind}.* not read.*coming-from\\.md#copy-the-data`);
+  expect(warn.mock.calls).toEqual([[expect.stringMatching(message), "TitanDirectoryWarning"]]);
+  const program = programs.find((code) => code.includes(`"./${directory}"`)) ?? "";
+  execFileSync(process.execPath, ["--input-type=module", "-e", program], { cwd });
+}
+
+test("LevelDB", async () => {
+  const bytes = { keyEncoding: "buffer", valueEncoding: "buffer" };
+  const source = new ClassicLevel<Buffer, Buffer>(join(cwd, "leveldb"), bytes);
+  const keys = Array.from({ length: 256 }, (_, at) => Buffer.alloc(at, at));
+  await source.batch(keys.map((key) => ({ type: "put", key, value: key })));
+  await source.sublevel("users").put("ada", "Lovelace");
+  const entries = await source.iterator().all();
+  await source.close();
+  await migrate("leveldb", "LevelDB");
+  await using copy = new BitcaskLevel(join(cwd, "from-leveldb"), bytes);
+  expect(await copy.iterator().all()).toEqual(entries);
+  expect(await copy.sublevel("users").get("ada")).toBe("Lovelace");
+});
+
+test("LMDB", async () => {
+  const source = open(join(cwd, "lmdb"), {});
+  await Promise.all([source.put("ada", { born: 1815 }), source.put("count", 2)]);
+  await source.close();
+  await migrate("lmdb", "LMDB");
+  await using copy = await Bitcask.open(join(cwd, "from-lmdb"), { values: "json" });
+  expect(await copy.getMany(["ada", "count"])).toEqual([{ born: 1815 }, 2]);
+});
