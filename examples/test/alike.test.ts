@@ -99,6 +99,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
       for await (const row of rows) found.push(row);
       expect(found.join(" ")).toBe(expected);
     }
+    expect(await db.count(range)).toBe(expected.split(" ").filter(Boolean).length);
   });
 
   test("a bound that is undefined, or empty, does not delete everything", async () => {

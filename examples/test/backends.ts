@@ -1,5 +1,5 @@
 /** The embedded store, the test server and a real node behind one interface. */
-import { Bitcask, type KeyValueStore, type ValuesOption } from "@titan/bitcask";
+import { Bitcask, type TitanStore, type ValuesOption } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { TitanClient } from "@titan/client";
 import { TitanClient as FetchClient } from "@titan/client/fetch";
@@ -7,7 +7,7 @@ import { createTestServer } from "@titan/client/testing";
 import { TestCluster } from "@titan/node/testing";
 import { startShared } from "./shared-backend.js";
 
-export type Db = KeyValueStore<unknown>;
+export type Db = TitanStore<unknown>;
 export type { ValuesOption };
 export type ViewOf = (values: ValuesOption) => Db;
 

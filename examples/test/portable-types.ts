@@ -2,9 +2,14 @@
  * Compiled, never run. Each package's built declarations have their own copy of `KeyValueStore`, as
  * separate installations do, and every backend must fit every copy.
  */
-import { Bitcask, type KeyValueStore as OfStore, REMOVE } from "@titan/bitcask";
+import { Bitcask, type KeyValueStore as OfStore, REMOVE, type TitanStore } from "@titan/bitcask";
 import { openShared } from "@titan/bitcask/shared";
-import { type KeyValueStore, type StoredEntry, TitanClient } from "@titan/client";
+import {
+  type KeyValueStore,
+  type TitanStore as OfClient,
+  type StoredEntry,
+  TitanClient,
+} from "@titan/client";
 import { TitanClient as FetchClient, type KeyValueStore as OfFetch } from "@titan/client/fetch";
 import { createTestServer } from "@titan/client/testing";
 import { titanDriver } from "@titan/client/unstorage";
@@ -60,4 +65,41 @@ export async function portable(db: KeyValueStore<User>): Promise<void> {
   await db.delete("ada", { sync: "always" });
   // @ts-expect-error: only clusters have revisions
   await db.cas("ada", { expected: { revision: 1 }, remove: true });
+}
+
+[store, shared, client, web, fake] satisfies (TitanStore<User> & OfClient<User>)[];
+
+export function countAll(db: TitanStore<User>): Promise<number> {
+  db satisfies EveryCopy<User> & OfClient<User>;
+  return db.view(bytes).count({ prefix: "users/", limit: 10 });
+}
+
+type Released = KeyValueStore<User>;
+
+/** It has exactly the members that the interface had in release 0.3.0. */
+export declare class OwnStore implements KeyValueStore<User>, OfStore<User>, OfFetch<User> {
+  get: Released["get"];
+  getEntry: Released["getEntry"];
+  getMany: Released["getMany"];
+  has: Released["has"];
+  put: Released["put"];
+  putMany: Released["putMany"];
+  delete: Released["delete"];
+  batch: Released["batch"];
+  cas: Released["cas"];
+  txn: Released["txn"];
+  transaction: Released["transaction"];
+  update: Released["update"];
+  increment: Released["increment"];
+  expire: Released["expire"];
+  persist: Released["persist"];
+  take: Released["take"];
+  deleteRange: Released["deleteRange"];
+  entries: Released["entries"];
+  keys: Released["keys"];
+  values: Released["values"];
+  watch: Released["watch"];
+  close: Released["close"];
+  view: Released["view"];
+  [Symbol.asyncDispose](): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** Seeded random calls of `KeyValueStore`, some of them with one wrong argument. */
+/** Seeded random calls of `TitanStore`, some of them with one wrong argument. */
 import { createHash } from "node:crypto";
 import { type ActiveTransaction, encodeKey, keyPrefix, REMOVE } from "@titan/client";
 import type { Db } from "./backends.js";
@@ -133,6 +133,7 @@ export function randomCall(seed: string): Call {
     entries: { method: "entries", args: [{ ...range(), ...scanning }] },
     keys: { method: "keys", args: [{ ...range(), ...scanning }] },
     values: { method: "values", args: [{ ...range(), ...scanning }] },
+    count: { method: "count", args: [{ ...range(), ...call, consistent: maybe(false) }] },
     watch: {
       method: "watch",
       args: [{ ...pick([bounds(), { key: key() }]), ...reading, initial: true, keysOnly: false }],

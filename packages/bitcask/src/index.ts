@@ -20,6 +20,7 @@ export {
   type Remove,
   type StandardSchema,
   stringValues,
+  type TitanStore,
   type Transaction,
   type TransactionCallback,
   type TransactionEntry,

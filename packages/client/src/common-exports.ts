@@ -11,6 +11,7 @@ export type {
   Remove,
   StandardSchema,
   StoredEntry,
+  TitanStore,
   Transaction,
   TransactionCallback,
   TransactionEntry,

@@ -3,6 +3,7 @@ export { continuingScan } from "./api/continuing-scan.js";
 export { classifyError, type ErrorKind } from "./api/errors.js";
 export type { KeyValueStore } from "./api/key-value-store.js";
 export type * from "./api/requests.js";
+export type { TitanStore } from "./api/titan-store.js";
 export type * from "./api/watch.js";
 export {
   boundToBytes,

@@ -21,6 +21,8 @@ export interface MergedPage {
   /** Empty when the range holds no further key. */
   readonly cursor: Uint8Array;
   readonly entries: readonly MergedEntry[];
+  /** Replaces the entries if the shards have counted them. */
+  readonly count?: number;
 }
 
 const NOTHING = new Uint8Array(0);

@@ -193,6 +193,16 @@ const SIZED_PAGE = sized(PAGE, (page) => {
 });
 export const SCAN = peerCall(3, "scan", "monitored", SCAN_CALL, SIZED_PAGE);
 
+/** What a count needs of a page. `last` is its last key, or empty if it has none. */
+const SHARD_COUNT = struct({
+  shardRevision: REVISION,
+  isMore: flag,
+  keys: varint,
+  last: sizedBytes,
+});
+export type ShardCount = ValueOf<typeof SHARD_COUNT>;
+export const COUNT = peerCall(25, "count", "monitored", SCAN_CALL, SHARD_COUNT);
+
 export interface ChangesCall {
   readonly shard: number;
   readonly from: number | "now";

@@ -6,17 +6,19 @@
 
 import type { KvLimits } from "../model/kv/limits.js";
 import type { ScanRequest } from "../model/kv/requests.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
 import type { ShardLayout } from "../model/map/shard-layout.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { endOf } from "../model/waiting.js";
 import { isWrongShard } from "../shard/replica-errors.js";
 import type { PageSize, ShardRange } from "../shard/shard-replica.js";
 import type { FirstAttempt, RoutingDeps } from "./attempts.js";
+import { type CountShard, countStep } from "./count-step.js";
 import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
 import { checkAtLeast, freshnessOf } from "./read-levels.js";
 import type { ReadLevel } from "./replication.js";
 import { GroupDeclined, type ScanGroup, ScanGroups } from "./scan-groups.js";
-import { behind, toShardRange } from "./scan-range.js";
+import { behind, encodeCursor, toShardRange } from "./scan-range.js";
 import type { ShardRequests } from "./shard-requests.js";
 import { type ShardTable, shardsOfRange } from "./shard-table.js";
 
@@ -26,6 +28,8 @@ const MIN_PAGE_BYTES = 2 * 1024;
 /** Keys spread evenly over shards, so a little more than a share avoids most second calls. */
 const SPARE = { factor: 1.5, keys: 8 };
 const PAGES_PER_FETCH = 4;
+/** A step of a count covers about as many keys as this many pages. */
+const PAGES_PER_COUNT = 16;
 const FIRST_KEY = { maxKeys: 1, maxBytes: MIN_PAGE_BYTES, keysOnly: true };
 
 export interface RaftScansDeps extends Pick<RoutingDeps, "view" | "clock" | "access"> {
@@ -64,7 +68,53 @@ export class RaftScans {
     const { limit, keysOnly, pageSize } = request;
     const pageKeys = pageSize > 0 ? Math.min(pageSize, scanPageKeys) : scanPageKeys;
     const rest = toShardRange(request);
-    return this.#pages(request, { level, keysOnly, pageKeys, pageBytes, scope, limit, rest });
+    const start = { level, keysOnly, pageKeys, pageBytes, scope, limit, rest };
+    // Only a merge finds the key at which a limit is reached.
+    const shardsCount = request.countOnly === true && limit === 0 && rest?.reverse === false;
+    return shardsCount && featureLevelOf(this.#deps.view.map) >= FEATURE_LEVELS.counts
+      ? this.#counts(request, start)
+      : this.#pages(request, start);
+  }
+
+  async *#counts(
+    request: ScanRequest,
+    start: Omit<Scan, "layout" | "shards">,
+  ): AsyncGenerator<MergedPage, void, undefined> {
+    let { rest } = start;
+    let densest: number | undefined;
+    while (rest !== undefined) {
+      const { layout } = this.#deps.table;
+      const shards = shardsOfRange(layout, request);
+      const first = shards.find((shard) => shard === densest) ?? shards[0] ?? 0;
+      const counter = this.#shardCounter({ ...start, layout, shards });
+      try {
+        const { count, end } = await countStep(rest, shards, first, counter);
+        yield { entries: [], count, cursor: end ? encodeCursor(end.key, false) : Buffer.alloc(0) };
+        rest = end && behind(rest, end.key);
+        densest = end?.shard;
+      } catch (error) {
+        if (!isWrongShard(error)) throw error;
+      }
+      // Local shards may answer without ever giving other work a turn.
+      if (rest !== undefined) await new Promise((resolve) => setImmediate(resolve));
+    }
+  }
+
+  #shardCounter({ shards, level, layout, pageKeys, scope }: Scan): CountShard {
+    const { timeoutMs, signal, trace } = scope;
+    const keys = Math.ceil((PAGES_PER_COUNT * pageKeys) / shards.length);
+    const bytes = Math.max(MIN_PAGE_BYTES, Math.ceil(this.#scanBytes / 2 / shards.length));
+    return async (shard, range, shares) => {
+      const page = { maxKeys: shares * keys, maxBytes: shares * bytes, keysOnly: true };
+      const call = { shard, range, page, freshness: freshnessOf(level, shard, layout) };
+      const counted = await this.#deps.requests.count(call, { timeoutMs, signal, trace });
+      checkAtLeast(level, shard, counted.shardRevision);
+      return counted;
+    };
+  }
+
+  get #scanBytes(): number {
+    return Math.min(SCAN_BYTES, this.#limits.scanBytes ?? SCAN_BYTES);
   }
 
   async *#pages(
@@ -151,7 +201,7 @@ export class RaftScans {
     const wanted = isOnePage ? limit : pageKeys;
     // One key more shows whether any is left, but must not begin the next page of a single shard.
     const most = shards.length === 1 && !isOnePage ? wanted : wanted + 1;
-    const bytes = Math.min(SCAN_BYTES, this.#limits.scanBytes ?? SCAN_BYTES) * part;
+    const bytes = this.#scanBytes * part;
     return {
       maxKeys: Math.min(most, Math.ceil(wanted * part * SPARE.factor) + SPARE.keys),
       maxBytes: Math.max(MIN_PAGE_BYTES, Math.ceil(Math.min(pageBytes, bytes))),

@@ -17,6 +17,7 @@ import { GroupReader } from "./group-reader.js";
 import {
   CHANGES,
   type ChangesCall,
+  COUNT,
   INSPECT,
   type PlannedPart,
   PROPOSE,
@@ -24,6 +25,7 @@ import {
   type ReadCall,
   SCAN,
   type ScanCall,
+  type ShardCount,
   VALIDATE,
 } from "./peer-bodies.js";
 import type { ClusterView } from "./shard-routes.js";
@@ -91,6 +93,12 @@ export class ShardAccess {
     return fetched;
   }
 
+  /** A peer needs feature level 9. */
+  async count(node: number, call: ScanCall, scope: RequestScope): Promise<ShardCount> {
+    if (node === this.#view.nodeNumber) return countHere(this.#view, call, scope);
+    return await this.#view.peers.call(node, COUNT, call, scope);
+  }
+
   /** A peer needs feature level 7. */
   scanGroup(
     node: number,
@@ -131,6 +139,17 @@ export class ShardAccess {
       return replicaOf(this.#view, shard).changes(from, waitMs, scope, range);
     return await this.#view.peers.call(node, CHANGES, call, scope);
   }
+}
+
+/** It counts a page of a scan, so that both treat locks, expiries and splits alike. */
+async function countHere(
+  view: Pick<ClusterView, "replica">,
+  { shard, range, page, freshness }: ScanCall,
+  scope: RequestScope,
+): Promise<ShardCount> {
+  const size = { ...page, boundsReads: true };
+  const { entries, ...rest } = await replicaOf(view, shard).scan(range, size, freshness, scope);
+  return { ...rest, keys: entries.length, last: entries.at(-1)?.key ?? new Uint8Array(0) };
 }
 
 function partCall(part: PlannedPart, revision: number) {
@@ -197,6 +216,7 @@ export function servePeers(
   peers.serve(SCAN, ({ shard, range, page, freshness }, scope) =>
     replicaOf(view, shard).scan(range, page, freshness, scope),
   );
+  peers.serve(COUNT, (call, scope) => countHere(view, call, scope));
   const groups = new GroupReader(view);
   peers.serve(SCAN_GROUP, (call, { timeoutMs, trace, reservation }) =>
     groups.read(call, { timeoutMs, trace }, reservation?.budget),

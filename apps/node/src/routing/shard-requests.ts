@@ -22,7 +22,7 @@ import {
   withUnknownOutcome,
 } from "./attempts.js";
 import { MAX_SHARED_GETS } from "./get-batcher.js";
-import type { PlannedPart, ReadCall, ScanCall } from "./peer-bodies.js";
+import type { PlannedPart, ReadCall, ScanCall, ShardCount } from "./peer-bodies.js";
 import { replanning } from "./replan.js";
 import type { Located, SingleKeyWrite, Written } from "./replication.js";
 
@@ -147,6 +147,11 @@ export class ShardRequests {
   scan(call: ScanCall, scope: RequestScope, first?: FirstAttempt): Promise<ShardPage> {
     const attempt = (node: number, left: RequestScope) => this.#deps.access.scan(node, call, left);
     return this.#atAnyReplica(call, scope, attempt, 1, first);
+  }
+
+  count(call: ScanCall, scope: RequestScope): Promise<ShardCount> {
+    const { access } = this.#deps;
+    return this.#atAnyReplica(call, scope, (node, left) => access.count(node, call, left));
   }
 
   inspect(part: PlannedPart, scope: RequestScope): Promise<Vote> {

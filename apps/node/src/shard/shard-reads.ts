@@ -99,6 +99,7 @@ export async function readPage(
         const key = fromStoreKey(storeKey);
         entries.push({ key, value: page.keysOnly ? NOTHING : value, revision, expiresAtMs });
         bytes += key.length + (page.keysOnly ? 0 : value.length) + ENTRY_OVERHEAD_BYTES;
+        if (page.boundsReads === true) bytes += value.length / 16;
       }
       // Looking for a further key would read another value, probably as large.
       if (stored.length >= LARGE_BYTES && bytes >= page.maxBytes && entries.length > 0) {

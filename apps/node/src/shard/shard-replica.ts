@@ -45,6 +45,8 @@ export interface PageSize {
   readonly maxKeys: number;
   readonly maxBytes: number;
   readonly keysOnly: boolean;
+  /** With `keysOnly`, the page also ends once it has read values of 16 times `maxBytes`. */
+  readonly boundsReads?: boolean | undefined;
   /** Leaves out the keys that a take holds. Needs feature level 2. */
   readonly freeOnly?: boolean | undefined;
   /** With `freeOnly`, ends at an overdue lock instead of waiting. Needs feature level 7. */

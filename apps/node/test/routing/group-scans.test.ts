@@ -185,3 +185,32 @@ test("a revision that a shard has not reached fails the scan", async () => {
   const level = { ...LINEARIZABLE, atLeast: new Map([[3, 1_000_000]]) };
   await expect(settled(pages({}, { level }))).rejects.toMatchObject({ code: "TOO_STALE" });
 });
+
+const COUNT = { keysOnly: true, countOnly: true, pageSize: 1 };
+const totalOf = (pages: readonly MergedPage[]): number =>
+  pages.reduce((sum, { count, entries }) => sum + (count ?? entries.length), 0);
+
+test.each([4, 1, 0])("with %i shards here, each counts its own keys", async (here) => {
+  const { pages, calls } = await open(here, 9);
+  const steps = await settled(pages(COUNT));
+  expect([totalOf(steps), rowsOf(steps)]).toEqual([60, []]);
+  expect([...new Set(calls)]).toEqual(here === 4 ? [] : ["count"]);
+  // A node that does not count continues at the same cursor.
+  const rest = await settled(pages({ cursor: steps[0]!.cursor }));
+  expect(steps.length).toBeGreaterThan(1);
+  expect(rowsOf(rest)).toEqual(KEYS.slice(steps[0]!.count));
+});
+
+test("below feature level 9, peers send their keys for a count", async () => {
+  const { pages, calls } = await open(1, 8);
+  expect(totalOf(await settled(pages({ ...COUNT, pageSize: 0 })))).toBe(60);
+  expect(calls).toEqual(["scanGroup"]);
+});
+
+test("large values make the steps of a count shorter", async () => {
+  const { pages, worldOf } = await open(4, 9);
+  const tagged = Array.from({ length: 40 }, (_, at) => `{t}${at}`);
+  for (const key of tagged) await worldOf(key).put(key, "v".repeat(500_000));
+  const steps = await settled(pages({ ...COUNT, pageSize: 0 }));
+  expect([totalOf(steps), steps.length > 1]).toEqual([100, true]);
+});

@@ -164,6 +164,25 @@ describe("a scan", () => {
   );
 });
 
+describe("a count", () => {
+  it("includes each key once while shards split", async () => {
+    const rig = await RoutingRig.start();
+    await fill(rig, 90);
+    const request = { ...SCAN, keysOnly: true, countOnly: true, pageSize: 1 };
+    const counts = [rig.router, rig.remote()].map((router) =>
+      router.scan(request, LINEARIZABLE, rig.call().limits),
+    );
+    const firsts = await Promise.all(counts.map(async (steps) => (await steps.next()).value!));
+    await rig.split(0, 1);
+    for (const [at, steps] of counts.entries()) {
+      let total = firsts[at]!.count!;
+      expect(total).toBeLessThan(90);
+      for await (const { count } of steps) total += count!;
+      expect(total).toBe(90);
+    }
+  });
+});
+
 describe("a repeated write id", () => {
   it("gets the first answer from the child", async () => {
     const rig = await RoutingRig.start();

@@ -303,6 +303,11 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     return this.#readable().scans.values(options);
   }
 
+  /** The number of keys in a range as of the call, up to `limit`. Reads no values. */
+  async count(options?: ScanOptions): Promise<number> {
+    return this.#readable().scans.count(options);
+  }
+
   /** As {@link Bitcask.entries}, blocking for each read: several times faster per row. */
   entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
     return this.#readable().scans.entriesSync(options);

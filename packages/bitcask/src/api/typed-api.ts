@@ -13,7 +13,7 @@ import { StoreApi } from "./store-api.js";
 /** The plain calls of a store of bytes. They bypass `ByteBackend`, which costs objects per call. */
 export type ByteStore = Pick<Bitcask, "put" | "delete" | "batch" | "sync" | "merge" | "close">;
 
-type ReadName = "get" | "getMany" | "has" | "entries" | "keys" | "values";
+type ReadName = "get" | "getMany" | "has" | "entries" | "keys" | "values" | "count";
 /** Reads are decoded by their backend, since an embedded store decodes straight from its cache. */
 type Reads<V, K extends Key, Read extends CallOptions, Scan extends CallOptions> = Pick<
   TypedApi<V, K, never, Read, Scan>,
@@ -79,6 +79,14 @@ export abstract class TypedApi<
   /** As `entries`, values only. */
   values(options?: Scan): AsyncIterableIterator<V> {
     return this.#reads.values(options);
+  }
+
+  /**
+   * The number of keys in a range at one moment, up to `limit`. Reads no values.
+   * @example const waiting = await db.count({ prefix: "jobs/" });
+   */
+  count(options?: Omit<Scan, "onError">): Promise<number> {
+    return this.#reads.count(options);
   }
 
   /** Stores `value` under `key`; see {@link Bitcask.put}. */

@@ -1,10 +1,10 @@
 import {
   type CallOptions,
   isThenable,
-  type KeyValueStore,
   type RawEntry,
   SKIPPED,
   skippingErrors,
+  type TitanStore,
 } from "@titan/kv-common";
 import { lenientOptions, toArray } from "../engine/call-arguments.js";
 import { callAborted } from "../engine/call-deadline.js";
@@ -34,7 +34,7 @@ const NO_VALUE = new Uint8Array(0);
  */
 export class TypedBitcask<V = string, K extends Key = string, W = V>
   extends TypedApi<V, K, W, ReadOptions & DecodeOptions, ScanOptions & DecodeOptions>
-  implements KeyValueStore<V, K, W>
+  implements TitanStore<V, K, W>
 {
   /**
    * The underlying store of bytes, for example for the Keyv adapter. Closing it closes the store.
@@ -257,6 +257,10 @@ class TypedReads<V, K extends Key> {
 
   values(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<V> {
     return this.#scan(options, true, this.#toValue);
+  }
+
+  count(options?: ScanOptions): Promise<number> {
+    return this.#source.count(options);
   }
 
   #decode(found: Uint8Array | string | undefined, key: Key): V | undefined {

@@ -1,4 +1,10 @@
-export { type CallOptions, classifyError, type KeyValueStore, REMOVE } from "@titan/kv-common";
+export {
+  type CallOptions,
+  classifyError,
+  type KeyValueStore,
+  REMOVE,
+  type TitanStore,
+} from "@titan/kv-common";
 export { BitcaskError, type BitcaskErrorCode, isBitcaskError } from "../model/errors.js";
 export type { SharedReadOptions, SharedScanOptions, SharedSnapshot } from "./api/reads.js";
 export type { SharedBitcask } from "./api/shared-bitcask.js";

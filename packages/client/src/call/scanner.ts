@@ -50,10 +50,14 @@ export class Scanner {
     });
   }
 
-  /** Yields the pages of `request`, none of them empty. */
+  /**
+   * Yields the pages of `request`, none of them empty.
+   * @param onCounted receives the number of keys that a node has counted instead of sending them
+   */
   async *pages(
     request: ScanRequest,
     options: CallOptions,
+    onCounted: (keys: number) => void = nothing,
   ): AsyncGenerator<ScanResponse["entries"], void> {
     const caller = this.#caller;
     const admission = this.#admission;
@@ -68,7 +72,7 @@ export class Scanner {
     try {
       if (ticket.state === "queued") await this.#wait(ticket, scope, options);
       yield* tracedStream(caller.options.interceptors, "scan", request, (traced) =>
-        new ScanRun(caller, scope, traced).pages(onPage),
+        new ScanRun(caller, scope, traced).pages(onPage, onCounted),
       );
     } catch (error) {
       failure = error;
@@ -133,7 +137,10 @@ class ScanRun {
     this.#wanted = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   }
 
-  async *pages(onPage: (isLast: boolean) => void): AsyncGenerator<ScanResponse["entries"], void> {
+  async *pages(
+    onPage: (isLast: boolean) => void,
+    onCounted: (keys: number) => void,
+  ): AsyncGenerator<ScanResponse["entries"], void> {
     try {
       for (;;) {
         // A silent server is left after half of the time, so that another has the other half.
@@ -142,7 +149,9 @@ class ScanRun {
         this.#scope.disarm();
         const isWhole = page.entries.length <= this.#wanted;
         const entries = isWhole ? page.entries : page.entries.slice(0, this.#wanted);
-        this.#wanted -= entries.length;
+        const counted = Math.min(page.count ?? 0, this.#wanted - entries.length);
+        this.#wanted -= entries.length + counted;
+        onCounted(counted);
         const isLast = this.#wanted === 0 || page.cursor.length === 0;
         if (isLast) this.#readToEnd();
         onPage(isLast);

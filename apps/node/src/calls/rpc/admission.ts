@@ -131,8 +131,8 @@ export class Admission {
   /** A page and the stream that continues it count as one call toward the rates. */
   expectRest(client: string, request: unknown, page: unknown): void {
     const { limit } = request as ScanRequest;
-    const { cursor, entries } = (page ?? {}) as Partial<ScanResponse>;
-    if (cursor?.length === 0 || entries?.length === limit) return;
+    const { cursor, entries, count } = (page ?? {}) as Partial<ScanResponse>;
+    if (cursor?.length === 0 || (count ?? entries?.length) === limit) return;
     if (this.#begunScans.push(scanName(client, request)) > MAX_BEGUN_SCANS)
       this.#begunScans.shift();
   }

@@ -32,21 +32,25 @@ export async function firstPage(
 }
 
 function pagesOf({ router }: Shards, request: ScanRequest, scope: RequestScope) {
-  const keyspace = router.keyspace(request.keyspace);
-  const level = toKeyspaceLevel(request, keyspace, router);
-  const { reverse, limit, keysOnly, cursor, pageSize } = request;
+  const found = router.keyspace(request.keyspace);
+  const level = toKeyspaceLevel(request, found, router);
+  const { reverse, limit, countOnly, cursor, pageSize } = request;
+  const keysOnly = request.keysOnly || countOnly === true;
   if (keysOnly && request.quorum?.siblings) {
     throw invalidField("quorum.siblings", "cannot be combined with keys_only");
   }
   const { prefix, start, end } = toBounds(request.range);
+  const keyspace = found.number;
   return router.scan(
-    { keyspace: keyspace.number, prefix, start, end, reverse, limit, keysOnly, cursor, pageSize },
+    { keyspace, prefix, start, end, reverse, limit, keysOnly, countOnly, cursor, pageSize },
     level,
     scope,
   );
 }
 
 function toResponse({ clusterClock }: Shards, request: ScanRequest, page: MergedPage) {
+  if (request.countOnly === true)
+    return { entries: [], cursor: page.cursor, count: page.count ?? page.entries.length };
   const nowMs = clusterClock.nowMs();
   const entries = page.entries.map((entry): ScanResponse["entries"][number] => {
     // Most rows are encoded as the store gave them.

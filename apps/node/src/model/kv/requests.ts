@@ -98,6 +98,8 @@ export interface ScanRequest extends KeyBounds {
   /** Keys to stop after. */
   readonly limit: number;
   readonly keysOnly: boolean;
+  /** With `keysOnly`, allows pages that have a `count` instead of entries. */
+  readonly countOnly?: boolean | undefined;
   /** It comes from an earlier page of the same range and direction. */
   readonly cursor: Uint8Array;
   /** Keys per page at most. */

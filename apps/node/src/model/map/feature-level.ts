@@ -78,6 +78,8 @@ export const FEATURE_LEVELS = {
   knownComparisons: 9,
   /** The map records why a continuous backup saves nothing, and that its target was replaced. */
   backupProblems: 9,
+  /** Peers count the keys of a range without sending them. */
+  counts: 9,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

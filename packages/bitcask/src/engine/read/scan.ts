@@ -86,6 +86,10 @@ export class Scans {
     return new AsyncScan(this.#walk(options, false), ({ key }) => key);
   }
 
+  async count(options?: ScanOptions): Promise<number> {
+    return this.#walk(options, false).count();
+  }
+
   /** Entries with their sequence numbers, and their expiries in the store's time. */
   records(options: ScanOptions, hasValues: boolean): AsyncIterableIterator<ScannedRecord> {
     return new AsyncScan<Walk, ScannedRecord>(this.#walk(options, hasValues), async (row) => {
@@ -200,6 +204,18 @@ class Walk {
       }
     }
     return END;
+  }
+
+  /** Passes all rows without copying their keys, and lets the event loop turn meanwhile. */
+  async count(): Promise<number> {
+    try {
+      for (let count = 0; ; count += 1, this.#remaining -= 1) {
+        for (let wait = this.pause(); wait; wait = this.pause()) await this.limit(wait);
+        if (this.#cursorIfUnfinished()?.next() !== true) return count;
+      }
+    } finally {
+      this.end();
+    }
   }
 
   /** Approaches the next row of a disk index. @returns a promise for a read, or a turn that is due */

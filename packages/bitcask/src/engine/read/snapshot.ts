@@ -120,6 +120,11 @@ export class Snapshot {
     return this.#scans.values(options);
   }
 
+  /** As {@link Bitcask.count}. */
+  count(options?: ScanOptions): Promise<number> {
+    return this.#scans.count(options);
+  }
+
   /** As {@link Bitcask.entriesSync}. */
   entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
     return this.#scans.entriesSync(options);

@@ -41,8 +41,16 @@ interface Calls {
   /** @returns its position, except from an owner of release 0.2.0 */
   snapshot(id: number, isScan: boolean): number | undefined;
   /** With `since`, it fails unless the range is as it was at that position. */
-  scan(id: number, range: ScanOptions, values: boolean, snapshotId?: number, since?: number): Page;
-  nextRows(id: number): Page;
+  scan(
+    id: number,
+    range: ScanOptions,
+    values: boolean,
+    snapshotId?: number,
+    since?: number,
+    countOnly?: boolean,
+  ): Page;
+  /** Owners up to 0.3.0 ignore `countOnly`, also in `scan`, and send all rows. */
+  nextRows(id: number, countOnly?: boolean): Page;
   /** `markedBy` is the id of the owner that sent the mark. Release 0.2.0 ignores it. */
   watch(
     id: number,

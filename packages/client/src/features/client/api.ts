@@ -45,6 +45,7 @@ import type { Election } from "../locks/election.js";
 import type { Lease, LeaseOptions } from "../locks/lease.js";
 import type { Lock, LockOptions } from "../locks/lock.js";
 import type {
+  CountOptions,
   DeleteRangeOptions,
   RangeOptions,
   ScanOptions,
@@ -69,7 +70,7 @@ export interface ViewOptions<Keys extends KeysOption = KeysOption> {
 /**
  * A connection to a Titan node or cluster. It connects when first used, reconnects by itself, and
  * may be shared by the whole process. Concurrent calls may be applied in any order.
- * It is a `KeyValueStore` with revisions, and with more options and methods.
+ * It is a `TitanStore` with revisions, and with more options and methods.
  *
  * Every call settles within its deadline. A wrong argument rejects with `TypeError` or `RangeError`
  * before anything is sent, and every other failure with {@link ClientError}. Reads are linearizable
@@ -245,6 +246,13 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * @example for await (const job of client.values({ prefix: "jobs/" })) console.log(job);
    */
   values(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<V>;
+
+  /**
+   * The number of keys in a range, up to `limit`. The nodes count in steps, each with the deadline
+   * of a page, so writes during the count may or may not be included.
+   * @example const waiting = await client.count({ prefix: "jobs/" });
+   */
+  count(options?: CountOptions): Promise<number>;
 
   /**
    * As {@link TitanClient.entries}, but can be iterated more than once, each time afresh.

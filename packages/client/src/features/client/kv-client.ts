@@ -41,6 +41,8 @@ import {
 import { ClientSnapshot } from "../operations/client-snapshot.js";
 import { cas, txn } from "../operations/conditional-writes.js";
 import {
+  type CountOptions,
+  count,
   type DeleteRangeOptions,
   deleteRange,
   type RangeOptions,
@@ -288,6 +290,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   deleteRange(options: DeleteRangeOptions): Promise<number> {
     return deleteRange(this.shared, options);
+  }
+
+  count(options?: CountOptions): Promise<number> {
+    return count(this.shared, options);
   }
 
   entries(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<api.Entry<V, K>> {

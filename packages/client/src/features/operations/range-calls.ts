@@ -42,11 +42,12 @@ export interface TakeOptions extends kv.TakeOptions<ClientError> {}
 /** At least one bound is needed. The deadline holds for each step of the deletion. */
 export interface DeleteRangeOptions extends kv.DeleteRangeOptions, QuorumOptions {}
 
-const RANGE_OPTIONS: OptionNames<WithQuorum<RangeOptions>> = {
+export type CountOptions = WithQuorum<Omit<RangeOptions, "onError">>;
+
+const COUNT_OPTIONS: OptionNames<CountOptions> = {
   ...BOUNDS,
   reverse: true,
   limit: true,
-  onError: true,
   pageSize: true,
   consistent: true,
   consistency: true,
@@ -54,6 +55,7 @@ const RANGE_OPTIONS: OptionNames<WithQuorum<RangeOptions>> = {
   r: true,
   ...CALL_OPTIONS,
 };
+const RANGE_OPTIONS: OptionNames<WithQuorum<RangeOptions>> = { ...COUNT_OPTIONS, onError: true };
 export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
   ...RANGE_OPTIONS,
   start: true,
@@ -95,16 +97,15 @@ export function scanRange<Row>(
   return new PageRows(pagesOf(view, options, toRow, quorum));
 }
 
-async function* pagesOf<Row>(
+function toRequest(
   view: RangeSource,
   options: WithQuorum<ScanOptions>,
-  toRow: (found: KeyValue) => Row,
   quorum?: ScanRequest["quorum"],
-): AsyncGenerator<Page<KeyValue, Row>, void> {
+): ScanRequest {
   const { reverse = false, limit, keysOnly = false, pageSize } = options;
   if (![undefined, null, false].includes(options.consistent))
     throw new TypeError("consistent can only be false; to read one instant, scan a snapshot()");
-  const request = {
+  return {
     range: toKeyRange(options),
     keyspace: view.keyspace,
     reverse: toFlag(reverse, "reverse"),
@@ -115,6 +116,15 @@ async function* pagesOf<Row>(
     read: freshness(options, view.keyspace),
     quorum: quorum ?? readQuorum(options),
   };
+}
+
+async function* pagesOf<Row>(
+  view: RangeSource,
+  options: WithQuorum<ScanOptions>,
+  toRow: (found: KeyValue) => Row,
+  quorum?: ScanRequest["quorum"],
+): AsyncGenerator<Page<KeyValue, Row>, void> {
+  const request = toRequest(view, options, quorum);
   const convert = skippingErrors(toRow, options.onError);
   const decode: typeof convert = (item) => {
     if (options.signal?.aborted) view.caller.checkCallable(options);
@@ -124,7 +134,6 @@ async function* pagesOf<Row>(
   for await (const items of view.scanner.pages(request, options)) yield { items, decode };
 }
 
-/** Scans with the limits that the embedded store takes, which include 0 and `Infinity`. */
 export function readRange<Row>(
   view: RangeSource,
   call: "entries" | "keys" | "values",
@@ -133,10 +142,29 @@ export function readRange<Row>(
   quorum?: ScanRequest["quorum"],
 ): AsyncIterableIterator<Row> {
   checkOptions(options, RANGE_OPTIONS, `${call}()`);
-  const all = { ...options, keysOnly: call === "keys" };
-  if (all.limit === 0) return scanRange(view, { ...all, limit: undefined, lt: "" }, toRow);
-  const limit = all.limit === Number.POSITIVE_INFINITY ? undefined : all.limit;
-  return scanRange(view, { ...all, limit }, toRow, quorum);
+  return scanRange(view, toScanOptions(options, call === "keys"), toRow, quorum);
+}
+
+/** Converts the limits that the embedded store takes, which include 0 and `Infinity`. */
+function toScanOptions(
+  options: WithQuorum<RangeOptions> | undefined,
+  keysOnly: boolean,
+): WithQuorum<ScanOptions> {
+  const all = { ...options, keysOnly };
+  if (all.limit === 0) return { ...all, limit: undefined, lt: "" };
+  return all.limit === Number.POSITIVE_INFINITY ? { ...all, limit: undefined } : all;
+}
+
+/** A node up to release 0.3.0 sends the keys instead of their number. */
+export async function count(view: RangeSource, given?: CountOptions): Promise<number> {
+  checkOptions(given, COUNT_OPTIONS, "count()");
+  const options = toScanOptions(given, true);
+  const request = { ...toRequest(view, options), reverse: false, countOnly: true };
+  let total = 0;
+  const add = (keys: number): void => void (total += keys);
+  if (request.range === undefined) view.caller.checkCallable(options);
+  else for await (const { length } of view.scanner.pages(request, options, add)) add(length);
+  return total;
 }
 
 export async function take<V, K extends Key>(

@@ -30,6 +30,17 @@ export const QUORUM: readonly Behaviour[] = [
     gives: [{ w: 1, sloppy: true, savedRules: false }, 1],
   },
   {
+    title: "a count leaves out deleted keys, and includes a key with siblings once",
+    async run(rig) {
+      const { plain, causal } = await open(rig);
+      await plain.putMany(["a", "b", "c"].map((key) => ({ key, value: "1" })));
+      await plain.delete("b");
+      await causal.put("a", "2", { context: "" });
+      return [await plain.count(), await plain.count({ pageSize: 1 })];
+    },
+    gives: [2, 2],
+  },
+  {
     title: "ordinary calls work, and leave no siblings",
     async run(rig) {
       const { plain } = await open(rig);

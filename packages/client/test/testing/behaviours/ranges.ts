@@ -27,6 +27,22 @@ export const RANGES: readonly Behaviour[] = [
     gives: [NAMES, true],
   },
   {
+    title: "a count gives the number of keys, also in several steps",
+    async run({ client, prefix }) {
+      await client.putMany(
+        Array.from({ length: 50 }, (_, at) => [`${prefix}${10 + at}`, "v"] as const),
+      );
+      return [
+        await client.count({ prefix }),
+        await client.count({ prefix, pageSize: 1 }),
+        await client.count({ prefix, gt: `${prefix}19`, lte: `${prefix}45`, pageSize: 1 }),
+        await client.count({ prefix, limit: 7, pageSize: 3, reverse: true }),
+        await client.count({ prefix: `${prefix}nothing` }),
+      ];
+    },
+    gives: [50, 50, 26, 7, 0],
+  },
+  {
     title: "bounds, prefix, direction and limit say which",
     async run(rig) {
       await putNames(rig);

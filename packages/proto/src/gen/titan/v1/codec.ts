@@ -5728,6 +5728,7 @@ function writeScanRequest($w: WireWriter, $m: kv.DeepPartial<kv.ScanRequest>): v
   if ($m.pageSize != null && !($m.pageSize === 0)) $w.uint32(56, $m.pageSize);
   if ($m.read != null) { $w.open(66); writeReadOptions($w, $m.read); $w.close(); }
   if ($m.quorum != null) { $w.open(74); writeQuorumOptions($w, $m.quorum); $w.close(); }
+  if ($m.countOnly != null) { $w.bool(80, $m.countOnly); }
 }
 
 function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
@@ -5740,6 +5741,7 @@ function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
   let pageSize: kv.ScanRequest["pageSize"] = 0;
   let read: kv.ScanRequest["read"] = undefined;
   let quorum: kv.ScanRequest["quorum"] = undefined;
+  let countOnly: kv.ScanRequest["countOnly"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5770,12 +5772,15 @@ function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
       case 74:
         quorum = readQuorumOptions($r, $r.nestedEnd());
         break;
+      case 80:
+        countOnly = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { range, keyspace, reverse, limit, keysOnly, cursor, pageSize, read, quorum };
+  return { range, keyspace, reverse, limit, keysOnly, cursor, pageSize, read, quorum, countOnly };
 }
 
 function completeScanRequest($m: kv.DeepPartial<kv.ScanRequest>): kv.ScanRequest {
@@ -5789,6 +5794,7 @@ function completeScanRequest($m: kv.DeepPartial<kv.ScanRequest>): kv.ScanRequest
     pageSize: $m.pageSize ?? 0,
     read: $m.read == null ? undefined : completeReadOptions($m.read),
     quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
+    countOnly: $m.countOnly ?? undefined,
   };
 }
 
@@ -5805,11 +5811,13 @@ function writeScanResponse($w: WireWriter, $m: kv.DeepPartial<kv.ScanResponse>):
     for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+  if ($m.count != null) { $w.uint64(24, $m.count); }
 }
 
 function readScanResponse($r: WireReader, $end: number): kv.ScanResponse {
   let entries: kv.ScanResponse["entries"] = [];
   let cursor: kv.ScanResponse["cursor"] = EMPTY_BYTES;
+  let count: kv.ScanResponse["count"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5819,18 +5827,22 @@ function readScanResponse($r: WireReader, $end: number): kv.ScanResponse {
       case 18:
         cursor = $r.bytes();
         break;
+      case 24:
+        count = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { entries, cursor };
+  return { entries, cursor, count };
 }
 
 function completeScanResponse($m: kv.DeepPartial<kv.ScanResponse>): kv.ScanResponse {
   return {
     entries: $m.entries?.map(completeKeyValue) ?? [],
     cursor: $m.cursor ?? EMPTY_BYTES,
+    count: $m.count ?? undefined,
   };
 }
 

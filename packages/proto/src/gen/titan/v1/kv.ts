@@ -579,7 +579,14 @@ export interface ScanRequest {
     | ReadOptions
     | undefined;
   /** Only for quorum keyspaces. */
-  quorum?: QuorumOptions | undefined;
+  quorum?:
+    | QuorumOptions
+    | undefined;
+  /**
+   * Asks for `count` instead of entries. Such a page may cover more keys than `page_size`. Nodes older
+   * than 0.4.0 ignore this, so also set `keys_only`, and add the number of entries to each count.
+   */
+  countOnly?: boolean | undefined;
 }
 
 /** One page of a scan. */
@@ -591,6 +598,8 @@ export interface ScanResponse {
    * limit has a cursor when keys remain.
    */
   cursor: Uint8Array;
+  /** With `count_only`: the number of keys that this page covers. */
+  count?: number | undefined;
 }
 
 /** Asks for changes. */

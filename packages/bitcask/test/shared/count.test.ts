@@ -1,0 +1,53 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { Handle } from "../../src/shared/api/handle.js";
+import type { Page } from "../../src/shared/wire/protocol.js";
+import { openPair, range } from "./rig.js";
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** @param isOld drops the argument that an owner of release 0.3.0 ignores */
+async function open(isOld = false) {
+  const pair = await openPair();
+  await pair.owner.putMany(range(400).map((at) => [`k${1000 + at}`, "v"] as const));
+  const seen = { rows: 0, afterPage: (): unknown => undefined };
+  const call = Reflect.get(Handle.prototype, "call");
+  vi.spyOn(Handle.prototype, "call").mockImplementation(async function (
+    this: Handle,
+    name,
+    args,
+    control,
+  ) {
+    if (name !== "scan" && name !== "nextRows")
+      return call.call(this, name, args as never, control);
+    const page = await call.call(this, name, (isOld ? args.slice(0, -1) : args) as never, control);
+    seen.rows += (page as Page)[0].length;
+    await seen.afterPage();
+    return page;
+  });
+  return { ...pair, seen };
+}
+
+test.each([
+  ["counts", false, 3],
+  ["of release 0.3.0 sends the keys", true, 400],
+])("the owner %s", async (_, isOld, rows) => {
+  const { owner, follower, seen } = await open(isOld);
+  expect([await follower.count(), seen.rows]).toEqual([400, rows]);
+  expect(await follower.count({ gte: "k1100", limit: 290, reverse: true })).toBe(290);
+  using snapshot = follower.snapshot();
+  await follower.delete("k1000");
+  expect([await snapshot.count(), await owner.count()]).toEqual([400, 399]);
+});
+
+test.each([
+  ["begins again", undefined, 398],
+  ["that need not be consistent continues", false, 399],
+] as const)("under the next owner, a count %s", async (_, consistent, expected) => {
+  const { owner, follower, seen } = await open();
+  seen.afterPage = async () => {
+    seen.afterPage = () => undefined;
+    await Promise.all([owner.delete("k1000"), owner.delete("k1399")]);
+    await owner.close();
+  };
+  expect(await follower.count({ consistent })).toBe(expected);
+});
