@@ -1,12 +1,12 @@
 /**
- * Installs Titan into empty folders, from a clone, tarballs and a git URL, with npm, pnpm and Yarn. In
- * each it starts the server and runs the first program of each library's README, as an ES module
- * and as CommonJS. Needs a build, and the registry for third-party dependencies. The git URL is
- * this checkout's last commit.
+ * Installs Titan into empty folders, as the README says and from tarballs and a git URL, with npm, pnpm
+ * and Yarn. In each it starts the server and runs the first program of each library's README, as an ES
+ * module and as CommonJS. Needs a build, and the registry for third-party dependencies. Clones and the
+ * git URL have this checkout's last commit.
  *
- *   node scripts/install-check.mjs [npm-clone] [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
+ *   node scripts/install-check.mjs [readme] [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
  */
-import { strictEqual } from "node:assert";
+import { deepStrictEqual, doesNotMatch, ok, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -14,15 +14,16 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
-  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join, resolve as resolvePath } from "node:path";
+import { basename, delimiter, join, resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
-import { installCommands, pack } from "./published.mjs";
+import { pack } from "./published.mjs";
 import { execute, pnpmScript, ROOT, TSC } from "./toolchain.mjs";
 
 const START_TIMEOUT_MS = 240_000;
@@ -44,8 +45,12 @@ const ENV = {
 };
 
 function run(cwd, command, ...args) {
+  return runWith({}, cwd, command, ...args);
+}
+
+function runWith(variables, cwd, command, ...args) {
   try {
-    const env = { ...process.env, ...ENV };
+    const env = { ...process.env, ...ENV, ...variables };
     const timeout = COMMAND_TIMEOUT_MS;
     return execute(command, args, { cwd, env, timeout, encoding: "utf8" }).trim();
   } catch (error) {
@@ -163,13 +168,67 @@ function overridesFor(tarballs) {
   );
 }
 
+/** The PATH with Node.js 20 first. Only outside CI may another version take its place. */
+function pathWithNode20() {
+  const folders = process.env.PATH.split(delimiter);
+  const found = folders.find((folder) => {
+    const node = join(folder, "node");
+    return existsSync(node) && run(ROOT, node, "--version").startsWith("v20.");
+  });
+  if (found !== undefined) return [found, ...folders].join(delimiter);
+  ok(!process.env.TITAN_REQUIRE_NODE_20, "Node.js 20 is not on the PATH");
+  console.log(`Node.js 20 is not on the PATH, so the README is followed with ${process.version}.`);
+  return process.env.PATH;
+}
+
+/** The README's first program, its file name, the commands that follow it and what the last prints. */
+function readmeSteps(clone) {
+  const steps =
+    /`(?<file>[\w-]+\.mjs)`[^`]*```js\n(?<program>.*?)```[^`]*```sh\n(?<commands>.*?)\n```\s*```text\n(?<output>.*?)\n```/s.exec(
+      readFileSync(join(clone, "README.md"), "utf8"),
+    );
+  if (steps === null) throw new Error("the README has no program with commands and output");
+  return { ...steps.groups, commands: steps.groups.commands.split("\n") };
+}
+
+/** Follows the README beside a fresh clone, upgrades, and then reinstalls without the clone. */
+function followReadme(folder) {
+  const [clone, project, logs, moved] = ["with spaces/titan", "with spaces/app", "logs", "app"].map(
+    (path) => join(folder, path),
+  );
+  const variables = {
+    PATH: pathWithNode20(),
+    npm_config_logs_dir: logs,
+    npm_config_logs_max: "99",
+  };
+  const type = (cwd, line) => runWith(variables, cwd, "sh", "-c", line);
+  run(folder, "git", "clone", "--quiet", ROOT, clone);
+  const { file, program, commands, output } = readmeSteps(clone);
+  mkdirSync(project);
+  writeFileSync(join(project, file), program);
+  strictEqual(commands.map((line) => type(project, line)).at(-1), output);
+  const { packages } = JSON.parse(readFileSync(join(project, "package-lock.json"), "utf8"));
+  deepStrictEqual(Object.keys(packages), ["", "node_modules/@titan/bitcask"]);
+
+  // A package changes and keeps its version, as after `git pull`. This file is no input of the build.
+  const added = "@titan/bitcask/dist/upgraded.js";
+  writeFileSync(join(clone, added.replace("@titan", "packages")), "");
+  type(project, "node ../titan/scripts/add.mjs collections node cli");
+  ok(existsSync(join(project, "node_modules", added)), "the store was not upgraded");
+  const tarballs = readdirSync(join(project, "vendor/titan"));
+  strictEqual(tarballs.filter((name) => name.includes("bitcask")).length, 1);
+
+  for (const gone of [clone, join(project, "node_modules")]) rmSync(gone, { recursive: true });
+  renameSync(project, moved);
+  type(moved, "npm ci");
+  strictEqual(type(moved, commands.at(-1)), output);
+  for (const log of readdirSync(logs))
+    doesNotMatch(readFileSync(join(logs, log), "utf8"), /https?:\/\/\S*@titan\b/);
+  return use(moved, { libraries: LIBRARIES, cli: "titan" });
+}
+
 const WAYS = {
-  "npm-clone"(folder) {
-    symlinkSync(ROOT, join(folder, "..", "titan"), "junction");
-    for (const line of installCommands()) run(folder, ...line.split(" "));
-    npmInstall(folder, "--ignore-scripts", "../titan/apps/node", "../titan/apps/cli");
-    return use(folder, { libraries: LIBRARIES, cli: "titan" });
-  },
+  readme: followReadme,
   "npm-tarballs"(folder, tarballs) {
     npmInstall(folder, ...tarballs);
     run(folder, "npx", "--offline", "--yes=false", "@titan/node", "--version");

@@ -5,7 +5,8 @@ import { basename, join } from "node:path";
 import { pnpmScript, ROOT } from "./toolchain.mjs";
 
 export function readManifest(folder) {
-  return JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  // Trimming removes the byte order mark that some Windows editors write.
+  return JSON.parse(readFileSync(join(folder, "package.json"), "utf8").trimStart());
 }
 
 /** The manifest of each published package by its name. */
@@ -52,15 +53,4 @@ export function manifestFor(tarballs) {
   );
   const overrides = Object.fromEntries(Object.keys(dependencies).map((name) => [name, `$${name}`]));
   return `${JSON.stringify({ private: true, dependencies, overrides }, undefined, 2)}\n`;
-}
-
-/** The lines with which a page installs the libraries from `../titan`, once that clone is built. */
-export function installCommands(page = "README.md") {
-  const blocks = readFileSync(join(ROOT, page), "utf8").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
-  const block = blocks.find((text) => text.includes("../titan/"));
-  if (block === undefined) throw new Error(`${page} does not install from ../titan`);
-  return block
-    .trim()
-    .split("\n")
-    .filter((line) => !line.endsWith(" run build"));
 }

@@ -4,8 +4,9 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Snippet, snippetsOf } from "./readme-snippets.js";
 import { ROOT, Workshop } from "./readme-workshop.js";
 
-/** Lines that only make sense outside a test run; `scripts/first-steps.mjs` runs them in CI. */
-const RUN_ELSEWHERE = /^(npm (start|test|install|--prefix)\b|git clone\b|cd \w|titan-node\b)/;
+/** Lines that only make sense outside a test run; CI runs them in first-steps.mjs and install-check.mjs. */
+const RUN_ELSEWHERE =
+  /^(npm (start|test|init|install)\b|node (\S+\/add|hello)\.mjs\b|git clone\b|cd \w|titan-node\b)/;
 
 const readmes = ["README.md", "CONTRIBUTING.md"].concat(
   ["packages", "apps"].flatMap((folder) =>

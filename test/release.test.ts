@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { findStaleFiles, PLACEHOLDER, readProject, readReleases } from "../scripts/project.mjs";
-import { installCommands, PUBLISHED } from "../scripts/published.mjs";
+import { PUBLISHED } from "../scripts/published.mjs";
 import { releaseProblems } from "../scripts/release-checks.mjs";
 import { ROOT } from "../scripts/toolchain.mjs";
 import { canBuildRelease } from "./released/build-release.mjs";
@@ -94,10 +94,6 @@ test("published packages name one version of each dependency, in a form that npm
       expect(range, `${name} in ${user}`).toBe(ranges.get(name));
     }
   }
-});
-
-test("the manual has the README's install command", () => {
-  expect(installCommands("docs/install.md")).toEqual(installCommands());
 });
 
 test("a new repository and version reach every copy, and nothing else", () => {

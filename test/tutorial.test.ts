@@ -1,4 +1,4 @@
-/** Runs the tutorial in one shell. Only the ports differ, and the existing build is used. */
+/** Runs the tutorial in one shell. Only the ports differ. Needs the registry. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -19,18 +19,13 @@ test("the tutorial's commands succeed and print what it shows", async () => {
   const script = blocks
     .map(({ code }) => code)
     .join(`echo ${SEPARATOR}`)
-    .replace("npm run build\n", "")
     .replaceAll(/127\.0\.0\.1:742(\d)/g, (_, digit) => addresses[Number(digit)] ?? "");
   const directory = mkdtempSync(join(tmpdir(), "titan-tutorial-"));
   const stopNodes = "trap 'kill -9 $(jobs -pr) 2>/dev/null || :' EXIT";
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("TITAN_"));
   const shell = spawn("bash", ["-euo", "pipefail", "-c", `${stopNodes}\n${script}`], {
     cwd: ROOT,
-    env: {
-      PATH: process.env["PATH"],
-      HOME: directory,
-      TMPDIR: directory,
-      npm_config_offline: "true",
-    },
+    env: { ...Object.fromEntries(inherited), TMPDIR: directory, npm_config_prefer_offline: "true" },
     stdio: ["ignore", "pipe", "pipe"],
   });
   onTestFinished(() => {

@@ -1,13 +1,12 @@
 /** The projects in examples/frameworks, installed and used as their users would. Needs a build and the registry. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cp, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { installCommands } from "../../scripts/published.mjs";
 import { ROOT } from "../../scripts/toolchain.mjs";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples/frameworks");
@@ -15,7 +14,6 @@ let scratch: string;
 
 beforeAll(async () => {
   scratch = await mkdtemp(join(tmpdir(), "titan-frameworks-"));
-  await symlink(ROOT, join(scratch, "titan"));
 });
 afterAll(() => rm(scratch, { recursive: true, force: true, maxRetries: 3 }));
 
@@ -52,9 +50,7 @@ async function install(name: string) {
   const run = (command: string, ...args: string[]) =>
     promisify(execFile)(command, args, { cwd, env });
   await cp(join(EXAMPLES, name), cwd, { recursive: true });
-  for (const line of installCommands()) await run("sh", "-c", line);
-  // A later install must not turn the copies into links.
-  await run("npm", "install");
+  await run("node", join(ROOT, "scripts/add.mjs"), "bitcask");
   const ask = async (path: string, method = "GET") => {
     const response = await fetch(`http://127.0.0.1:${port}${path}`, {
       method,

@@ -95,7 +95,7 @@ function installedProject() {
   return folder;
 }
 
-/** As docs/install.md links a clone's packages. */
+/** As `npm install` links a clone's packages. */
 function linkedProject() {
   const folder = project("linked");
   mkdirSync(join(folder, "node_modules/@titan"), { recursive: true });
