@@ -25,14 +25,13 @@ const missing = new Set();
  */
 export function canBuildRelease(commit) {
   if (isBuilt(commit)) return true;
-  if (missing.has(commit)) return false;
   const lookup = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT });
   if (lookup.status === 0) return true;
   const reason =
     `release ${commit} is built from its commit, which this checkout lacks; ` +
     "use a full clone, or run `git fetch --unshallow`";
   if (process.env.CI) throw new Error(reason);
-  process.stderr.write(`Skipping tests: ${reason}\n`);
+  if (!missing.has(commit)) process.stderr.write(`Skipping tests: ${reason}\n`);
   missing.add(commit);
   return false;
 }
