@@ -4,7 +4,7 @@ import { setImmediate as idle } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { LatestState } from "../../src/api/atomic/latest-state.js";
 import { ExpirySweep } from "../../src/engine/merge/expiry-sweep.js";
-import { VersionHistory } from "../../src/index/memory/version-history.js";
+import { OldVersions } from "../../src/index/memory/old-versions.js";
 import type { Bitcask } from "../../src/index.js";
 import { SeededRandom } from "../../src/testing/index.js";
 import { Bench, text } from "./bench-store.js";
@@ -19,7 +19,7 @@ const jobs = (count: number, prefix = "job:") =>
 
 /** How many records of the index `work` looks at. */
 async function recordsRead(work: () => unknown): Promise<number> {
-  using reads = vi.spyOn(VersionHistory.prototype, "visibleAt");
+  using reads = vi.spyOn(OldVersions.prototype, "visibleAt");
   await work();
   return reads.mock.calls.length;
 }

@@ -72,7 +72,7 @@ async function readRows(
 ): Promise<void> {
   const { bytes: maxBytes = Infinity, hiddenKeys: maxHiddenKeys = Infinity } = extent;
   const location = createLocation();
-  const history = new ScanProgress();
+  const progress = new ScanProgress();
   try {
     for (let rows = 0, bytes = 0; rows < extent.rows && bytes < maxBytes; ) {
       await cursor.prefetch?.();
@@ -84,7 +84,7 @@ async function readRows(
       cursor.location(location);
       // If a merge has removed the file meanwhile, this throws, and the step reads the rest.
       const file = files.get(location.fileId);
-      bytes += (await reader.readSoon(cursor.key(), location, file, history)).length;
+      bytes += (await reader.readSoon(cursor.key(), location, file, progress)).length;
     }
   } finally {
     cursor.close();

@@ -390,9 +390,9 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       onPrefetch: keysOnly ? undefined : reader.prefetchValues,
     });
     const location = createLocation();
-    const history = new ScanProgress();
+    const progress = new ScanProgress();
     // Only the first page is cached as a listing.
-    if (limit > FIRST_PAGE_ROWS) history.rows = Number.POSITIVE_INFINITY;
+    if (limit > FIRST_PAGE_ROWS) progress.rows = Number.POSITIVE_INFINITY;
     try {
       while (cursor.next()) {
         const key = cursor.key();
@@ -405,7 +405,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
         const read = (): Uint8Array =>
           keysOnly
             ? NO_BYTES
-            : reader.readSync(key, location, (view?.files ?? files).get(location.fileId), history);
+            : reader.readSync(key, location, (view?.files ?? files).get(location.fileId), progress);
         const row =
           text === undefined
             ? this.#toRead(key, undefined, { key, expiresAt, identity, read })

@@ -151,7 +151,7 @@ class Walk {
   #steps = 0;
   /** Concurrent calls all wait for this, so their rows stay in order. */
   #pause: Promise<void> | undefined;
-  readonly #history = new ScanProgress();
+  readonly #progress = new ScanProgress();
   readonly isOnDisk: boolean;
   readonly location = createLocation();
   key: Uint8Array = NO_KEY;
@@ -176,11 +176,11 @@ class Walk {
   }
 
   readSync(): Uint8Array {
-    return this.#store.reader.readSync(this.key, this.location, this.#file, this.#history);
+    return this.#store.reader.readSync(this.key, this.location, this.#file, this.#progress);
   }
 
   readSoon(): Uint8Array | Promise<Uint8Array> {
-    return this.#store.reader.readSoon(this.key, this.location, this.#file, this.#history);
+    return this.#store.reader.readSoon(this.key, this.location, this.#file, this.#progress);
   }
 
   cachedText(): string | undefined {
@@ -254,7 +254,7 @@ class Walk {
     cursor.location(this.location);
     this.key = cursor.key();
     this.#remaining -= 1;
-    this.#history.rows += 1;
+    this.#progress.rows += 1;
     return true;
   }
 

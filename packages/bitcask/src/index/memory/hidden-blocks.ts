@@ -38,7 +38,7 @@ export class HiddenBlocks {
     const isCurrent = known?.leafVersion === leaf.version && known.end === end;
     const applies = isCurrent && known.minSequence <= sequence && sequence <= known.maxSequence;
     if (applies && known.expiresAt <= nowMs) return known;
-    const { records, history } = this.#tables;
+    const { records, versions } = this.#tables;
     const { ids, version: leafVersion } = leaf;
     let maxSequence = Number.POSITIVE_INFINITY;
     let expiresAt = 0;
@@ -46,7 +46,7 @@ export class HiddenBlocks {
       const id = ids[at] as number;
       if (records.hasState(id, DEAD)) continue;
       if (records.sequenceOf(id) > sequence) maxSequence = sequence;
-      const visible = history.visibleAt(id, sequence);
+      const visible = versions.visibleAt(id, sequence);
       if (visible === 0) continue;
       const expiry = records.expiryOf(visible);
       if (expiry === 0 || expiry > nowMs) return undefined;

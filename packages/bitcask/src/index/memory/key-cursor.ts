@@ -98,7 +98,7 @@ export class KeyCursor implements IndexCursor {
 
   location(out: Location): void {
     const newest = this.#currentRecord();
-    const id = this.#tables.history.visibleAt(newest, this.#snapshot.sequence);
+    const id = this.#tables.versions.visibleAt(newest, this.#snapshot.sequence);
     this.#tables.records.readLocation(id, out);
     out.isNewest = id === newest;
   }
@@ -113,9 +113,9 @@ export class KeyCursor implements IndexCursor {
 
   /** Whether a record is deleted, expired or newer than the snapshot. */
   #isHidden(id: number, skipped: number): boolean {
-    const { records, history } = this.#tables;
-    const version = records.hasState(id, DEAD) ? 0 : history.visibleAt(id, this.#snapshot.sequence);
-    const expiresAt = version === 0 ? -1 : records.expiryOf(version);
+    const { records, versions } = this.#tables;
+    const found = records.hasState(id, DEAD) ? 0 : versions.visibleAt(id, this.#snapshot.sequence);
+    const expiresAt = found === 0 ? -1 : records.expiryOf(found);
     if (expiresAt === 0 || expiresAt > this.#nowMs) return false;
     if (skipped === 0) {
       this.#nowMs = this.#time?.now() ?? 0;

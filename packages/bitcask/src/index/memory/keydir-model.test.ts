@@ -209,7 +209,7 @@ class Run {
     else if (dice < 90) this.forget();
     else if (dice < 93) this.openView();
     else if (dice < 96) this.closeView();
-    else if (dice < 97) this.keydir.tables.history.trim(this.random.nextInt(20));
+    else if (dice < 97) this.keydir.tables.versions.trim(this.random.nextInt(20));
     else if (dice < 98) this.shrink();
     else if (this.random.nextInt(7) === 0) this.scan();
     assert.equal(this.keydir.size, this.model.size);
@@ -233,7 +233,7 @@ describe("the keydir behaves like a sorted map with copies for snapshots", () =>
     const run = new Run(seed, { ordered: true, spread: 500 });
     for (let step = 0; step < 10_000; step++) run.step();
     while (run.views.length > 0) run.closeView();
-    while (run.keydir.tables.history.trim(100));
+    while (run.keydir.tables.versions.trim(100));
     expect(run.keydir.stats().keptVersions).toBe(0);
     expect(run.keydir.size).toBe(run.model.size);
     run.scan();

@@ -7,8 +7,8 @@ import type { TableReader, TableWriter } from "../tables/table-image.js";
 import { HiddenBlocks } from "./hidden-blocks.js";
 import { KeyOrder } from "./key-order.js";
 import type { ResolvedKeydirOptions } from "./keydir-options.js";
+import { OldVersions } from "./old-versions.js";
 import { RecordTable } from "./record-table.js";
-import { VersionHistory } from "./version-history.js";
 
 const SWEPT_PER_STEP = 16_384;
 
@@ -23,7 +23,7 @@ export class KeydirTables {
   hash: HashIndex;
   readonly order: KeyOrder | undefined;
   readonly snapshots: SnapshotRegistry;
-  readonly history: VersionHistory;
+  readonly versions: OldVersions;
   readonly hidden: HiddenBlocks = new HiddenBlocks(this);
   /** Holds the key of the call in progress. */
   readonly probe: KeyProbe;
@@ -38,7 +38,7 @@ export class KeydirTables {
     this.hash = new HashIndex(this.records, this.budget);
     this.order = options.ordered ? new KeyOrder(this.records, this.budget) : undefined;
     this.snapshots = new SnapshotRegistry(options.maxSnapshots);
-    this.history = new VersionHistory(this, () => options.maxVersions(this.hash.size), forget);
+    this.versions = new OldVersions(this, () => options.maxVersions(this.hash.size), forget);
   }
 
   save(image: TableWriter): void {
@@ -79,12 +79,12 @@ export class KeydirTables {
   shrink(isThorough = false): boolean {
     const { records, order } = this;
     if ((!isThorough && this.snapshots.size > 0) || this.#isHeld) return false;
-    this.history.trim(Infinity);
+    this.versions.trim(Infinity);
     order?.sweepAll();
     const numbers = records.shrink();
     this.hash.replaceFrom(records.end, numbers);
     order?.replaceFrom(records.end, numbers);
-    this.history.replaceFrom(records.end, numbers);
+    this.versions.replaceFrom(records.end, numbers);
     this.hidden.clear();
     if (!isThorough && !this.hash.isSparse) return true;
     const steps = this.hash.compacted();
@@ -100,7 +100,7 @@ export class KeydirTables {
    */
   *prepare(): Generator<void> {
     yield* this.readRest();
-    yield* this.history.giveUpAll();
+    yield* this.versions.giveUpAll();
     if (this.hash.isSparse) this.hash = yield* this.hash.compacted();
     const { records, hash, order } = this;
     if (order === undefined) return;

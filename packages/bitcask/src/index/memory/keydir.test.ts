@@ -205,7 +205,7 @@ describe("limits", () => {
     expect(keydir.get("a", createLocation(), snapshot)).toBe(true);
     snapshot.release();
     expect(codeOf(() => keydir.get("a", createLocation(), snapshot))).toBe("BITCASK_SNAPSHOT_GONE");
-    expect(keydir.tables.history.trim(10)).toBe(false);
+    expect(keydir.tables.versions.trim(10)).toBe(false);
     expect(keydir.has("a")).toBe(false);
   });
 });

@@ -4,7 +4,7 @@
  * ```
  * key ──hash──▶ HashIndex ──record number──▶ RecordTable   location, key (long ends: SuffixArena)
  *               KeyOrder  ──record numbers─▶               leaves of 8192, sorted when scanned
- *               VersionHistory ────────────▶               old versions that snapshots see
+ *               OldVersions ───────────────▶               old versions that snapshots see
  * ```
  * Everything is synchronous, and only tables restored from an image do I/O. Point reads are one
  * hash lookup and allocate nothing. No call does work in proportion to the number of keys, except
@@ -39,6 +39,7 @@ import type { KeyOrder } from "./key-order.js";
 import { KeydirLoader } from "./keydir-loader.js";
 import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
 import { KeydirTables } from "./keydir-tables.js";
+import type { OldVersions } from "./old-versions.js";
 import { Prefetcher } from "./record-batch.js";
 import {
   BYTES_PER_KEY,
@@ -49,7 +50,6 @@ import {
   TOMBSTONE,
 } from "./record-table.js";
 import { suffixBytes } from "./suffix-arena.js";
-import type { VersionHistory } from "./version-history.js";
 
 /** At the memory limit, dead records are swept once they exceed this share of the live ones. */
 const MAX_DEAD_SHARE = 1 / 32;
@@ -74,7 +74,7 @@ export class Keydir implements MemoryIndex {
   #hash: HashIndex;
   readonly #order: KeyOrder | undefined;
   readonly #snapshots: SnapshotRegistry;
-  readonly #history: VersionHistory;
+  readonly #versions: OldVersions;
   readonly probe: KeyProbe;
   /** For keys that the keydir itself looks up while a caller's key is in `probe`. */
   readonly #ownProbe: KeyProbe;
@@ -86,12 +86,12 @@ export class Keydir implements MemoryIndex {
     save: (writer) => this.save(writer),
     restore: (reader) => this.restore(reader),
     savedBytes: () => this.#records.savedBytes,
-    freeVersions: () => this.#history.trim(),
+    freeVersions: () => this.#versions.trim(),
     sweep: () => this.tables.sweep(),
     shrink: () => this.#shrink(true),
     freeze: (writer, maxCopiedBytes) => {
       this.save(writer);
-      writer.number(this.#records.deadBytes, this.#tombstones, this.#history.oldestVersion);
+      writer.number(this.#records.deadBytes, this.#tombstones, this.#versions.oldestVersion);
       this.#budget.frozen = new FrozenTables(writer.blocks, maxCopiedBytes);
       return this.#budget.frozen;
     },
@@ -135,7 +135,7 @@ export class Keydir implements MemoryIndex {
     this.#hash = tables.hash;
     this.#order = tables.order;
     this.#snapshots = tables.snapshots;
-    this.#history = tables.history;
+    this.#versions = tables.versions;
     this.prefetcher = new Prefetcher(tables);
     this.expiries = new KeyExpiries(tables, {
       probe: this.#ownProbe,
@@ -156,12 +156,12 @@ export class Keydir implements MemoryIndex {
 
   get usedBytes(): number {
     // Writes free old versions, but a caller that finds the memory full makes no more of them.
-    this.#history.trim(TRIM_PER_READING);
+    this.#versions.trim(TRIM_PER_READING);
     return this.#records.usedBytes;
   }
 
   get retainedBytes(): number {
-    const records = this.#history.versionCount + this.#tombstones;
+    const records = this.#versions.versionCount + this.#tombstones;
     return records * BYTES_PER_KEY + this.#tombstoneSuffixBytes;
   }
 
@@ -178,7 +178,7 @@ export class Keydir implements MemoryIndex {
     if (snapshot !== undefined && !snapshot.isOpen) throw snapshotGone();
     const newest = this.#hash.find(this.probe);
     if (newest === 0) return false;
-    const id = this.#history.visibleAt(newest, snapshot?.sequence ?? Number.POSITIVE_INFINITY);
+    const id = this.#versions.visibleAt(newest, snapshot?.sequence ?? Number.POSITIVE_INFINITY);
     if (id === 0) return false;
     this.#records.readLocation(id, out);
     out.isNewest = id === newest;
@@ -260,7 +260,7 @@ export class Keydir implements MemoryIndex {
     this.probe.load(key);
     const head = this.#hash.find(this.probe);
     if (head === 0) return false;
-    const id = this.#history.versionAt(head, from.fileId, from.position);
+    const id = this.#versions.versionAt(head, from.fileId, from.position);
     if (id === 0) return false;
     this.#records.moveTo(id, to.fileId, to.position, to.size);
     return true;
@@ -321,12 +321,12 @@ export class Keydir implements MemoryIndex {
       keys: this.size,
       bytes: this.allocatedBytes,
       openSnapshots: this.#snapshots.size,
-      keptVersions: this.#history.versionCount,
+      keptVersions: this.#versions.versionCount,
     };
   }
 
   *#dropVersions(oldestVersion: number): Generator<void> {
-    yield* this.#history.dropRestored(oldestVersion);
+    yield* this.#versions.dropRestored(oldestVersion);
     this.#finishOpening();
   }
 
@@ -366,7 +366,7 @@ export class Keydir implements MemoryIndex {
     const fits = (): boolean =>
       records.usedBytes + bytes <=
       Math.max(this.#peakBytes, keys <= records.vacantCount ? this.#budget.maxBytes : 0);
-    while (!fits() && this.#history.trim(TRIM_PER_WRITE));
+    while (!fits() && this.#versions.trim(TRIM_PER_WRITE));
     return fits();
   }
 
@@ -429,9 +429,9 @@ export class Keydir implements MemoryIndex {
   }
 
   #keepIfSeen(id: number): void {
-    if (!this.#history.mustKeep(id)) return;
+    if (!this.#versions.mustKeep(id)) return;
     this.#records.reserve(1, 0);
-    this.#history.keep(id);
+    this.#versions.keep(id);
   }
 
   /** Takes the record that `hash.find(probe)` just returned out of the tables. */
@@ -449,10 +449,10 @@ export class Keydir implements MemoryIndex {
 
   /** Must come before the lookup of a write, because it may take tombstones out of the tables. */
   #trimSome(): void {
-    if (this.#history.versionCount === 0) return;
-    this.#history.trim(TRIM_PER_WRITE);
-    this.#history.prune();
-    this.#history.makeRoom();
+    if (this.#versions.versionCount === 0) return;
+    this.#versions.trim(TRIM_PER_WRITE);
+    this.#versions.prune();
+    this.#versions.makeRoom();
   }
 
   #checkSequence(sequence: number): void {

@@ -16,7 +16,7 @@
  * Expiry times lie in a sparse column. Record 0 is never handed out: 0 means "none".
  *
  * Invariant: a record is exactly one of free (on the free list through word 0), the head of a live
- * key, a kept old version (`VersionHistory`), or dead (left the hash, still named by the order).
+ * key, a kept old version (`OldVersions`), or dead (left the hash, still named by the order).
  */
 
 import type { KeyProbe } from "../keys/key-probe.js";
@@ -38,7 +38,7 @@ export const HAS_EXPIRY = 1 << 22;
 export const TOMBSTONE = 1 << 23;
 /** The record has left the hash index, but the order still lists its number. */
 export const DEAD = 1 << 24;
-/** `VersionHistory` keeps older versions of this key. */
+/** `OldVersions` keeps older versions of this key. */
 export const HAS_HISTORY = 1 << 25;
 const FLAGS_SHIFT = 26;
 const SEQUENCE_HIGH_MASK = (1 << 21) - 1;
@@ -167,7 +167,7 @@ export class RecordTable {
         : this.#suffixes.store(id, words, suffixWords(probe.length));
   }
 
-  /** Overwrites the location, clears the tombstone, keeps key and history. */
+  /** Overwrites the location, clears the tombstone, keeps key and old versions. */
   writeLocation(id: number, location: Location): void {
     const chunk = this.#chunks.writable(id);
     const base = this.baseOf(id);
@@ -188,7 +188,7 @@ export class RecordTable {
     chunk[base + 5] = location.size;
   }
 
-  /** Turns the record into a deletion with this sequence number; keeps key and history. */
+  /** Turns the record into a deletion with this sequence number; keeps key and old versions. */
   writeTombstone(id: number, sequence: number): void {
     const chunk = this.#chunks.writable(id);
     const base = this.baseOf(id);

@@ -41,7 +41,7 @@ interface Pass {
   previous: number;
 }
 
-export class VersionHistory {
+export class OldVersions {
   readonly #newestOf: SparseColumn;
   readonly #records: RecordTable;
   readonly #snapshots: SnapshotRegistry;
