@@ -51,7 +51,7 @@ export type {
   BasicFileSystem,
   Clock,
   DirectoryGuard,
-  DirectoryHold,
+  DirectoryRef,
   FileHandle,
   FileStat,
   FileSystem,

@@ -92,7 +92,7 @@ export interface FileHandle extends BasicFileHandle {
 }
 
 /** A directory that is held open. */
-export interface DirectoryHold {
+export interface DirectoryRef {
   /** A path that leads to the directory while it is held, even after a rename. */
   readonly systemPath: string;
   /** Set where `systemPath` cannot follow a rename. */
@@ -143,7 +143,7 @@ export interface BasicFileSystem {
    * Holds a directory open, so that it is still found after a move. If this is missing or returns
    * `undefined`, a directory must stay where it is while it is used.
    */
-  holdDirectory?(directory: string): DirectoryHold | undefined;
+  holdDirectory?(directory: string): DirectoryRef | undefined;
 }
 
 /** A {@link BasicFileSystem} with what the store needs in addition. */

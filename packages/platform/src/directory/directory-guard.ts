@@ -64,7 +64,7 @@ export async function guardDirectory(
 ): Promise<DirectoryGuard | "taken" | undefined> {
   const place = placeOf(directory);
   if (place === undefined) return undefined;
-  const release = await hold(directory, place);
+  const release = await lock(directory, place);
   if (release === undefined || release === "taken") return release;
   const guard = new MachineGuard(directory, place, processes, release);
   const isInContainer = place.namespace !== "" && place.namespace !== INITIAL_NAMESPACE;
@@ -202,21 +202,21 @@ function placeOf(directory: string): Place | undefined {
 
 type Held = (() => void) | "taken" | undefined;
 
-async function hold(directory: string, place: Place): Promise<Held> {
+async function lock(directory: string, place: Place): Promise<Held> {
   const name = `titan-directory-${place.directory}`;
   const { O_RDONLY, O_NONBLOCK } = fs.constants;
   if (process.platform === "darwin")
-    return holdOpen(directory, O_RDONLY | O_NONBLOCK | OPEN_LOCKED, "EAGAIN");
-  if (process.platform === "linux") return holdName(`\0${name.padEnd(ABSTRACT_NAME_BYTES, "-")}`);
-  return process.platform === "win32" ? holdOnWindows(directory, name) : undefined;
+    return lockFile(directory, O_RDONLY | O_NONBLOCK | OPEN_LOCKED, "EAGAIN");
+  if (process.platform === "linux") return lockName(`\0${name.padEnd(ABSTRACT_NAME_BYTES, "-")}`);
+  return process.platform === "win32" ? lockOnWindows(directory, name) : undefined;
 }
 
 /** The pipe alone is not enough: Wine lets two processes have one, and each container has its own. */
-async function holdOnWindows(directory: string, name: string): Promise<Held> {
+async function lockOnWindows(directory: string, name: string): Promise<Held> {
   const flags = fs.constants.O_RDWR | fs.constants.O_CREAT | OPEN_UNSHARED_TEMPORARY;
-  const file = holdOpen(join(directory, UNSHARED_FILE), flags, "EBUSY");
+  const file = lockFile(join(directory, UNSHARED_FILE), flags, "EBUSY");
   if (file === "taken") return file;
-  const pipe = await holdName(`\\\\.\\pipe\\${name}`);
+  const pipe = await lockName(`\\\\.\\pipe\\${name}`);
   if (typeof pipe !== "function") {
     file?.();
     return pipe;
@@ -227,13 +227,13 @@ async function holdOnWindows(directory: string, name: string): Promise<Held> {
   };
 }
 
-async function holdName(path: string): Promise<Held> {
+async function lockName(path: string): Promise<Held> {
   const server = await listen(path);
   if (typeof server !== "string") return server;
   return server === "EADDRINUSE" ? "taken" : undefined;
 }
 
-function holdOpen(path: string, flags: number, codeIfTaken: string): Held {
+function lockFile(path: string, flags: number, codeIfTaken: string): Held {
   try {
     let descriptor: number | undefined = fs.openSync(path, flags);
     return () => {

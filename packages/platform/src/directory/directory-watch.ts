@@ -6,10 +6,10 @@
 import { readFileSync } from "node:fs";
 import { basename, dirname, sep } from "node:path";
 import { isError } from "../any-realm.js";
-import type { BasicFileHandle, DirectoryHold } from "../ports.js";
+import type { BasicFileHandle, DirectoryRef } from "../ports.js";
 import type { CheckDepth } from "./check-pace.js";
 import { DirectoryLock } from "./directory-lock.js";
-import { stampOf, statusOf, unlessRefused } from "./disk-hold.js";
+import { stampOf, statusOf, unlessRefused } from "./directory-ref.js";
 import { RequiredNames, TRUST_MS } from "./required-names.js";
 import { RequiredSizes } from "./required-sizes.js";
 import { type FileWatcher, WatchedFile } from "./watched-file.js";
@@ -47,7 +47,7 @@ interface Manifest {
 }
 
 export class DirectoryWatch implements FileWatcher {
-  readonly #hold: DirectoryHold;
+  readonly #ref: DirectoryRef;
   readonly #path: string;
   readonly #files = new Set<WatchedFile>();
   readonly #required: RequiredNames[] = [];
@@ -63,26 +63,26 @@ export class DirectoryWatch implements FileWatcher {
   #changeCount = 0;
 
   /** @param path the directory's path when it was opened, which messages show */
-  constructor(hold: DirectoryHold, path: string) {
-    this.#hold = hold;
+  constructor(ref: DirectoryRef, path: string) {
+    this.#ref = ref;
     this.#path = path;
   }
 
   identify(identity: IdentityFile): void {
     this.#identity = identity;
-    const path = this.#hold.systemPath + sep + identity.name;
+    const path = this.#ref.systemPath + sep + identity.name;
     if (identity.isManifest) this.#manifest = { path, bytes: contentOf(path) };
   }
 
   /** Paths, here and below, are the operating system's. */
   requireNames(directory: string, pattern: RegExp): void {
-    if (this.#hold.stamp !== undefined) this.#required.push(new RequiredNames(directory, pattern));
+    if (this.#ref.stamp !== undefined) this.#required.push(new RequiredNames(directory, pattern));
   }
 
   requireFiles(pattern: RegExp): void {
-    if (this.#hold.stamp === undefined) return;
-    this.requireNames(this.#hold.systemPath, pattern);
-    this.#sizes = new RequiredSizes(this.#hold.systemPath, pattern, this.#files);
+    if (this.#ref.stamp === undefined) return;
+    this.requireNames(this.#ref.systemPath, pattern);
+    this.#sizes = new RequiredSizes(this.#ref.systemPath, pattern, this.#files);
   }
 
   /** Called for the writes in a directory that is held inside this one. */
@@ -144,14 +144,14 @@ export class DirectoryWatch implements FileWatcher {
     this.#checkDirectory(depth);
     const mayHaveChanged = file.checkedChange !== this.#changeCount;
     file.checkedChange = this.#changeCount;
-    this.#checkFile(file, depth, mayHaveChanged || dirname(file.path) !== this.#hold.systemPath);
+    this.#checkFile(file, depth, mayHaveChanged || dirname(file.path) !== this.#ref.systemPath);
     this.#checkSizes(file);
   }
 
   /** The error for a directory that is gone. */
   gone(): Error {
-    const what = this.#hold.isGoneIfMoved === true ? "moved or deleted" : "deleted";
-    return this.#changed(this.#hold.systemPath, what);
+    const what = this.#ref.isGoneIfMoved === true ? "moved or deleted" : "deleted";
+    return this.#changed(this.#ref.systemPath, what);
   }
 
   #checkFile(file: WatchedFile, depth: CheckDepth, withName: boolean): void {
@@ -165,7 +165,7 @@ export class DirectoryWatch implements FileWatcher {
   }
 
   #checkDirectory(depth: CheckDepth): void {
-    const stamp = unlessRefused(() => this.#hold.stamp?.(this.#path));
+    const stamp = unlessRefused(() => this.#ref.stamp?.(this.#path));
     const nowMs = performance.now();
     if (stamp === undefined || stamp !== this.#stamp) this.#changedAtMs = nowMs;
     this.#stamp = stamp;
@@ -182,13 +182,13 @@ export class DirectoryWatch implements FileWatcher {
       if (change !== undefined) throw this.#changed(manifest.path, change);
     }
     this.#checkRequired(nowMs, stamp);
-    this.#hold.checkOuter?.();
+    this.#ref.checkOuter?.();
   }
 
   /** @param stamp that of the held directory, if it was just read */
   #checkRequired(nowMs: number, stamp: bigint | undefined): void {
     for (const names of this.#required) {
-      const known = names.path === this.#hold.systemPath ? stamp : undefined;
+      const known = names.path === this.#ref.systemPath ? stamp : undefined;
       const missing = names.findMissing(nowMs, known);
       if (missing !== undefined) throw this.#changed(missing, "removed or renamed");
     }
@@ -196,14 +196,14 @@ export class DirectoryWatch implements FileWatcher {
 
   /** A directory may move. But if a copy takes its path, the next opening there misses later writes. */
   #checkMoved(): void {
-    if (this.#hold.isGone()) throw this.gone();
-    if (this.#identity === undefined || this.#hold.stamp === undefined) return;
+    if (this.#ref.isGone()) throw this.gone();
+    if (this.#identity === undefined || this.#ref.stamp === undefined) return;
     const { name, id } = this.#identity;
     const isCopy = contentOf(this.#path + sep + name)?.includes(id);
     if (isCopy === undefined || (!isCopy && this.#hasWarned)) return;
     // The directory itself may be back, or the first attempt to look at it may have failed.
-    if (unlessRefused(() => this.#hold.stamp?.(this.#path) === undefined) !== true) return;
-    if (isCopy) throw this.#changed(this.#hold.systemPath, "replaced by a copy");
+    if (unlessRefused(() => this.#ref.stamp?.(this.#path) === undefined) !== true) return;
+    if (isCopy) throw this.#changed(this.#ref.systemPath, "replaced by a copy");
     this.#hasWarned = true;
     process.emitWarning(
       `${this.#path} was moved while it was open, and other data has taken its place. Writes still go to ` +
@@ -213,7 +213,7 @@ export class DirectoryWatch implements FileWatcher {
   }
 
   #changed(systemPath: string, what: string): Error {
-    const path = this.#path + systemPath.slice(this.#hold.systemPath.length);
+    const path = this.#path + systemPath.slice(this.#ref.systemPath.length);
     return new DisplacedFile(`${path} was ${what} while it was open`);
   }
 }

@@ -4,9 +4,9 @@
  */
 
 import { posixCode } from "../any-realm.js";
-import type { BasicFileHandle, BasicFileSystem, DirectoryHold } from "../ports.js";
+import type { BasicFileHandle, BasicFileSystem, DirectoryRef } from "../ports.js";
+import { unlessRefused } from "./directory-ref.js";
 import { DirectoryWatch, type IdentityFile, isWithin } from "./directory-watch.js";
-import { unlessRefused } from "./disk-hold.js";
 
 /** These methods only compute paths, so their arguments are not redirected. */
 const PURE = new Set<PropertyKey>(["join", "resolve"]);
@@ -21,7 +21,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   /** The path by which the operating system finds the directory, whatever it is called. */
   readonly systemPath: string;
   readonly fileSystem: Files;
-  readonly #hold: DirectoryHold | undefined;
+  readonly #ref: DirectoryRef | undefined;
   readonly #watch: DirectoryWatch | undefined;
   /** Release waits for calls under way: a closed descriptor's number may be used again. */
   #callCount = 0;
@@ -30,9 +30,9 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   /** @param path absolute, as `resolve` of the file system makes it */
   constructor(fileSystem: Files, path: string) {
     this.path = path;
-    this.#hold = fileSystem.holdDirectory?.(path);
-    this.systemPath = this.#hold?.systemPath ?? path;
-    this.#watch = this.#hold && new DirectoryWatch(this.#hold, path);
+    this.#ref = fileSystem.holdDirectory?.(path);
+    this.systemPath = this.#ref?.systemPath ?? path;
+    this.#watch = this.#ref && new DirectoryWatch(this.#ref, path);
     this.fileSystem = this.#watch ? this.#redirected(fileSystem, this.#watch) : fileSystem;
   }
 
@@ -57,7 +57,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   /** To be called when no file of the directory is used any more. */
   release(): void {
     this.#isReleased = true;
-    if (this.#callCount === 0) this.#hold?.release();
+    if (this.#callCount === 0) this.#ref?.release();
   }
 
   /** A proxy covers every method, optional ones too, since all take paths as strings. */
@@ -76,7 +76,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
           if (name === "rename" || name === "unlink" || name === "removeDirectory")
             return this.#call(() => watch.move(path, second, run));
           if (name === "holdDirectory")
-            return this.#call(run, (hold) => keptAt(path, hold, this.#checkForInner));
+            return this.#call(run, (ref) => keptAt(path, ref, this.#checkForInner));
           if (second !== "read-write" && second !== "create-exclusive") return this.#call(run);
           return this.#call(run, (file) => {
             watch.add(file as BasicFileHandle, path);
@@ -116,7 +116,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
 
   #end(): void {
     this.#callCount -= 1;
-    if (this.#isReleased && this.#callCount === 0) this.#hold?.release();
+    if (this.#isReleased && this.#callCount === 0) this.#ref?.release();
   }
 
   readonly #checkForInner = (): void => {
@@ -131,9 +131,9 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     this.#isInside(argument) ? this.systemPath + argument.slice(this.path.length) : argument;
 
   #named(error: unknown): unknown {
-    if (posixCode(error) === "ENOENT" && this.#hold?.isGone() === true) return this.#watch?.gone();
+    if (posixCode(error) === "ENOENT" && this.#ref?.isGone() === true) return this.#watch?.gone();
     const { message } = error as { message?: unknown };
-    if (typeof message !== "string" || this.#hold === undefined) return error;
+    if (typeof message !== "string" || this.#ref === undefined) return error;
     // The next character is matched too, because descriptor 1 is a prefix of descriptor 12.
     const named = ["/", "'"].reduce(
       (text, end) => text.replaceAll(this.systemPath + end, this.path + end),
@@ -150,16 +150,16 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
 }
 
 /** A directory inside a held one is only found again at its path, so it must not move. */
-function keptAt(path: string, result: unknown, checkOuter: () => void): DirectoryHold | undefined {
-  const hold = result as DirectoryHold | undefined;
-  const stamp = hold?.stamp?.bind(hold);
-  if (hold === undefined || stamp === undefined) return hold;
+function keptAt(path: string, result: unknown, checkOuter: () => void): DirectoryRef | undefined {
+  const ref = result as DirectoryRef | undefined;
+  const stamp = ref?.stamp?.bind(ref);
+  if (ref === undefined || stamp === undefined) return ref;
   return {
-    systemPath: hold.systemPath,
+    systemPath: ref.systemPath,
     isGoneIfMoved: true,
     stamp,
     checkOuter,
     isGone: () => unlessRefused(() => stamp(path) === undefined) ?? false,
-    release: () => hold.release(),
+    release: () => ref.release(),
   };
 }

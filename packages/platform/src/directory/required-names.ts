@@ -2,7 +2,7 @@
 
 import { readdirSync } from "node:fs";
 import { sep } from "node:path";
-import { stampOf, statusOf, unlessRefused } from "./disk-hold.js";
+import { stampOf, statusOf, unlessRefused } from "./directory-ref.js";
 
 /**
  * Timestamps are coarse, and some file systems cache them. So an unchanged one is trusted only

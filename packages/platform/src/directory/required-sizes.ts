@@ -2,7 +2,7 @@
 
 import { readdirSync } from "node:fs";
 import { basename, dirname, sep } from "node:path";
-import { statusOf, unlessRefused } from "./disk-hold.js";
+import { statusOf, unlessRefused } from "./directory-ref.js";
 import type { WatchedFile } from "./watched-file.js";
 
 /** Writes look at a few files in turn, and only this often. */

@@ -5,7 +5,7 @@
 
 import type { BasicFileHandle, FileHandle } from "../ports.js";
 import { type CheckDepth, CheckPace } from "./check-pace.js";
-import { statusOf, unlessRefused } from "./disk-hold.js";
+import { statusOf, unlessRefused } from "./directory-ref.js";
 import { WrittenBytes } from "./written-bytes.js";
 
 export interface FileWatcher {

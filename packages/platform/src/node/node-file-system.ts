@@ -8,8 +8,8 @@ import { readSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { posixCode } from "../any-realm.js";
-import { holdOnDisk, statusOf } from "../directory/disk-hold.js";
-import type { DirectoryHold, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
+import { refOnDisk, statusOf } from "../directory/directory-ref.js";
+import type { DirectoryRef, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
 import { availableBytes, isHeldOpen, isUnableToSync } from "../system/disk-limits.js";
 import { pause } from "../system/timers.js";
 
@@ -90,8 +90,8 @@ export class NodeFileSystem implements FileSystem {
     return resolve(path);
   }
 
-  holdDirectory(directory: string): DirectoryHold | undefined {
-    return holdOnDisk(directory);
+  holdDirectory(directory: string): DirectoryRef | undefined {
+    return refOnDisk(directory);
   }
 
   async open(path: string, mode: OpenMode): Promise<FileHandle> {

@@ -1,7 +1,7 @@
 /** The ports of a real machine. */
 
 import {
-  type DirectoryHold,
+  type DirectoryRef,
   NodeProcessTable,
   NodeFileSystem as SharedNodeFileSystem,
   SystemClock,
@@ -12,7 +12,7 @@ import type { FileSystem, ProcessIdentity, WalPorts } from "./ports.js";
 /** This machine's disk. The type shows only the log's port, so a subclass need not offer more. */
 export interface NodeFileSystem extends FileSystem {
   resolve(path: string): string;
-  holdDirectory(directory: string): DirectoryHold | undefined;
+  holdDirectory(directory: string): DirectoryRef | undefined;
 }
 export const NodeFileSystem: new () => NodeFileSystem = SharedNodeFileSystem;
 

@@ -103,7 +103,7 @@ export class WaitingCalls {
   }
 
   /** Keeps the last call from being admitted. @returns what ends that */
-  holdLast(): () => void {
+  blockLast(): () => void {
     const call = this.#calls.at(-1) as WaitingCall;
     this.#held.add(call);
     this.#wasHeld = true;

@@ -167,7 +167,7 @@ export class WriteQueue {
     if (this.#waiting.isFullFor(bytes)) this.hurry();
     if (reads === undefined && !this.#waiting.mustWait(scope) && this.#fits(bytes)) return step();
     const answer = this.#waiting.addStep(bytes, step, scope) as Promise<Awaited<T>>;
-    void reads?.then(this.#waiting.holdLast()).then(() => this.resume());
+    void reads?.then(this.#waiting.blockLast()).then(() => this.resume());
     return answer;
   }
 

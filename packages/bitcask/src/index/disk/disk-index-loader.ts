@@ -51,7 +51,7 @@ export async function loadDiskIndex(
     keydir = new DiskIndex(target.options, runFiles, indexState, manifest, target.files);
     target.files.closeWithFiles(keydir);
     await runFiles.check(indexState.layout);
-    if (target.options.readOnly) keydir.tree.current.holdOpen();
+    if (target.options.readOnly) keydir.tree.current.keepOpen();
     return await replay(target, keydir, indexState);
   } catch (error) {
     if (target.options.readOnly || !isBitcaskError(error)) throw error;

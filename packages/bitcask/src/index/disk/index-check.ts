@@ -89,7 +89,7 @@ export class IndexCheck {
     const files = await RunFiles.open({ ...context, ...limits, keys, storeId }, indexState.layout);
     const check = new IndexCheck(context, indexState, files);
     try {
-      await check.#unlessDamaged(async () => check.#runs.holdOpen());
+      await check.#unlessDamaged(async () => check.#runs.keepOpen());
     } catch (error) {
       await check.close();
       throw error;

@@ -106,7 +106,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
   readonly #deps: LeaseDeps<V>;
   readonly #held = new Map<string, LeasedKey>();
   readonly #over = new AbortController();
-  readonly #hold: LeaseTimer;
+  readonly #validity: LeaseTimer;
   #revoking: Promise<void> | undefined;
 
   constructor(
@@ -116,7 +116,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     this.#deps = deps;
     // Every renewal that is in flight listens to this signal.
     setMaxListeners(0, this.#over.signal);
-    this.#hold = new LeaseTimer(deps.clock, {
+    this.#validity = new LeaseTimer(deps.clock, {
       onDoubt: () => {
         for (const leased of this.#held.values()) this.#renewIn(leased, 0);
       },
@@ -252,14 +252,14 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
 
   /** Sets the timer that ends the lease when the first of its keys expires. */
   #armEnd(): void {
-    this.#hold.stop();
+    this.#validity.stop();
     if (this.#over.signal.aborted) return;
     let first: Moment | undefined;
     for (const { asked } of this.#held.values()) {
       if (asked === undefined) continue;
       if (first === undefined || asked.monotonicMs < first.monotonicMs) first = asked;
     }
-    if (first !== undefined) this.#hold.trust(first, this.ttlMs * TRUSTED_SHARE);
+    if (first !== undefined) this.#validity.trust(first, this.ttlMs * TRUSTED_SHARE);
   }
 
   #renewIn(leased: LeasedKey, delayMs: number): void {
@@ -351,7 +351,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
   #end(why: string): void {
     if (this.#over.signal.aborted) return;
     for (const { cancelRenewal } of this.#held.values()) cancelRenewal();
-    this.#hold.stop();
+    this.#validity.stop();
     this.#deps.holdings.delete(this);
     outsideTransactions(() => this.#over.abort(new Error(why)));
   }

@@ -209,7 +209,7 @@ export class HeldLock implements Lock, HeldLease {
   readonly #deps: LockDeps;
   readonly token: number;
   readonly #lost = new AbortController();
-  readonly #hold: LeaseTimer;
+  readonly #validity: LeaseTimer;
   #cancelRenewal: () => void = nothing;
   #onRenewal: () => void = nothing;
   #releasing: Promise<void> | undefined;
@@ -218,7 +218,7 @@ export class HeldLock implements Lock, HeldLease {
     this.#claim = claim;
     this.#deps = deps;
     this.token = token;
-    this.#hold = new LeaseTimer(deps.clock, {
+    this.#validity = new LeaseTimer(deps.clock, {
       onDoubt: () => void this.#renew(),
       onEnd: () => this.#lose("it could not be renewed in time"),
     });
@@ -237,7 +237,7 @@ export class HeldLock implements Lock, HeldLease {
   /** See `LeaseTerm` in the CLI. */
   [LEASE_TERM](): { leftMs(share: number): number; onRenewal(listener: () => void): void } {
     return {
-      leftMs: (share) => this.#hold.leftMs(share / TRUSTED_SHARE),
+      leftMs: (share) => this.#validity.leftMs(share / TRUSTED_SHARE),
       onRenewal: (listener) => {
         this.#onRenewal = listener;
       },
@@ -266,8 +266,8 @@ export class HeldLock implements Lock, HeldLease {
   }
 
   #trust(asked: Moment, leaseMs: number): void {
-    this.#hold.trust(asked, leaseMs * TRUSTED_SHARE);
-    this.#renewIn(Math.min(this.#claim.ttlMs, this.#hold.leftMs()) / RENEWALS);
+    this.#validity.trust(asked, leaseMs * TRUSTED_SHARE);
+    this.#renewIn(Math.min(this.#claim.ttlMs, this.#validity.leftMs()) / RENEWALS);
     this.#onRenewal();
   }
 
@@ -282,7 +282,7 @@ export class HeldLock implements Lock, HeldLease {
     const { key, owner, ttlMs } = this.#claim;
     const asked = momentOf(clock);
     // A short timeout leaves time to ask another node if this one does not answer.
-    const timeoutMs = wholeMs(Math.min(this.#hold.leftMs(), ttlMs / RENEWALS));
+    const timeoutMs = wholeMs(Math.min(this.#validity.leftMs(), ttlMs / RENEWALS));
     try {
       const update = { expected: { value: owner }, value: owner, ttlMs };
       const { applied } = await calls.cas(key, update, { timeoutMs, signal: this.signal });
@@ -300,7 +300,7 @@ export class HeldLock implements Lock, HeldLease {
   #lose(why: string): void {
     if (this.#lost.signal.aborted) return;
     this.#cancelRenewal();
-    this.#hold.stop();
+    this.#validity.stop();
     this.#deps.holdings.delete(this);
     outsideTransactions(() => this.#lost.abort(new Error(`the lock is no longer held: ${why}`)));
   }

@@ -178,7 +178,7 @@ export class RunFiles {
   }
 
   /** Keeps a file readable even if another process removes it, regardless of `maxOpenFiles`. */
-  holdOpen(id: number): void {
+  keepOpen(id: number): void {
     this.#descriptorOf(id).pins++;
   }
 

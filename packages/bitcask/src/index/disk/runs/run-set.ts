@@ -155,8 +155,8 @@ export class RunSet {
   }
 
   /** Keeps the files readable even if another process removes them. */
-  holdOpen(): void {
-    for (const run of this.runs) this.#files.holdOpen(run.info.id);
+  keepOpen(): void {
+    for (const run of this.runs) this.#files.keepOpen(run.info.id);
   }
 
   /** Checks every block. @throws BitcaskError */

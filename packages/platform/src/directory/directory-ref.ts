@@ -2,7 +2,7 @@
 
 import * as fs from "node:fs";
 import { posixCode } from "../any-realm.js";
-import type { DirectoryHold } from "../ports.js";
+import type { DirectoryRef } from "../ports.js";
 
 /** The status of what `path` leads to, or `undefined` if it leads nowhere. */
 export function statusOf(path: string): fs.BigIntStats | undefined {
@@ -19,8 +19,8 @@ export function stampOf({ ino, size, mtimeNs, ctimeNs }: fs.BigIntStats): bigint
   return ino + size + mtimeNs + ctimeNs;
 }
 
-export function holdOnDisk(directory: string): DirectoryHold {
-  if (process.platform === "win32") return holdByPath(directory);
+export function refOnDisk(directory: string): DirectoryRef {
+  if (process.platform === "win32") return refByPath(directory);
   const descriptor = fs.openSync(directory, "r");
   const held = fs.fstatSync(descriptor, { bigint: true });
   const stampAt = (path: string): bigint | undefined => {
@@ -30,7 +30,7 @@ export function holdOnDisk(directory: string): DirectoryHold {
   const systemPath = pathOf(descriptor, held);
   if (systemPath === undefined || stampAt(systemPath) === undefined) {
     fs.closeSync(descriptor);
-    return holdByPath(directory);
+    return refByPath(directory);
   }
   const isGoneIfMoved = !mayOpen(systemPath);
   const path = isGoneIfMoved ? fs.realpathSync(directory) : systemPath;
@@ -54,7 +54,7 @@ export function holdOnDisk(directory: string): DirectoryHold {
 }
 
 /** For systems on which no path follows a directory that is moved. */
-function holdByPath(directory: string): DirectoryHold {
+function refByPath(directory: string): DirectoryRef {
   const stamp = (path: string): bigint | undefined => {
     const found = statusOf(path);
     return found && stampOf(found);
