@@ -19,7 +19,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, posix } from "node:path";
-import { PUBLISHED, readManifest, withDependencies } from "./published.mjs";
+import { PUBLISHED, readManifest, withDependencies } from "./release/published.mjs";
 import { ensureInstalled, execute, ROOT, turbo } from "./toolchain.mjs";
 
 const VENDOR = "vendor/titan";

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { readManifest } from "./published.mjs";
+import { readManifest } from "./release/published.mjs";
 import { ROOT } from "./toolchain.mjs";
 
 export const PLACEHOLDER = "titan-kv/titan";

@@ -17,7 +17,7 @@ onStopRequest(
 
 await ensureInstalled();
 // In its own process, so that the bundler's memory is free while the cluster runs.
-const built = await runNode(["scripts/light-build.mjs"]);
+const built = await runNode(["scripts/build/light-build.mjs"]);
 if (built !== 0) process.exit(built);
 
 // An empty variable turns the console or the HTTP API off.

@@ -17,7 +17,7 @@ import { setPriority, tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { FailedOutput } from "./failed-output.mjs";
+import { FailedOutput } from "./check/failed-output.mjs";
 
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The native compiler's command, a file for Node. */

@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { Application, Converter, ReflectionKind, TSConfigReader } from "typedoc";
 import { MarkdownPageEvent } from "typedoc-plugin-markdown";
-import { PUBLISHED } from "../scripts/published.mjs";
+import { PUBLISHED } from "../scripts/release/published.mjs";
 import { ROOT } from "../scripts/toolchain.mjs";
 import { PAGES } from "./pages.mjs";
 

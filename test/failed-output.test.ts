@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FailedOutput } from "../scripts/failed-output.mjs";
+import { FailedOutput } from "../scripts/check/failed-output.mjs";
 
 function linesAfter(printed: string[]): string[] {
   const output = new FailedOutput();

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Snippet, snippetsOf } from "./readme-snippets.js";
-import { ROOT, Workshop } from "./readme-workshop.js";
+import { type Snippet, snippetsOf } from "./support/readme-snippets.js";
+import { ROOT, Workshop } from "./support/readme-workshop.js";
 
 /** Lines that only make sense outside a test run; CI runs them in first-steps.mjs and install-check.mjs. */
 const RUN_ELSEWHERE =

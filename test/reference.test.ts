@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { chartPage, chartSchema } from "./chart-values.js";
-import { formatsPage } from "./format-versions.js";
-import { cliPage, errorsPage, metricsPage, settingsPage } from "./reference-pages.js";
+import { chartPage, chartSchema } from "./support/chart-values.js";
+import { formatsPage } from "./support/format-versions.js";
+import { cliPage, errorsPage, metricsPage, settingsPage } from "./support/reference-pages.js";
 
 test.each([
   ["chart", chartPage, "| `storage.size` |"],

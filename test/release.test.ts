@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { findStaleFiles, PLACEHOLDER, readProject, readReleases } from "../scripts/project.mjs";
-import { PUBLISHED } from "../scripts/published.mjs";
-import { releaseProblems } from "../scripts/release-checks.mjs";
+import { PUBLISHED } from "../scripts/release/published.mjs";
+import { releaseProblems } from "../scripts/release/release-checks.mjs";
 import { ROOT } from "../scripts/toolchain.mjs";
 import { canBuildRelease } from "./released/build-release.mjs";
 import { EXCLUSIONS } from "./released/exclusions.mjs";
@@ -43,7 +43,7 @@ test("all files have the project's names and version; `npm run metadata` updates
     expect(published).toMatchObject({
       version,
       repository: { url: `git+${url}.git` },
-      scripts: { prepublishOnly: "node ../../scripts/publish.mjs --check" },
+      scripts: { prepublishOnly: "node ../../scripts/release/publish.mjs --check" },
     });
   }
 });

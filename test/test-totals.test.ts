@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TestTotals } from "../scripts/test-totals.mjs";
+import { TestTotals } from "../scripts/check/test-totals.mjs";
 
 test("each suite prints one line, and the summary adds them up", () => {
   const totals = new TestTotals();

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { freeAddresses } from "../packages/platform/src/system/free-addresses.js";
-import { snippetsOf } from "./readme-snippets.js";
-import { ROOT } from "./readme-workshop.js";
+import { snippetsOf } from "./support/readme-snippets.js";
+import { ROOT } from "./support/readme-workshop.js";
 
 const PAGE = "docs/start.md";
 const SEPARATOR = "end-of-block\n";

@@ -24,9 +24,9 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 24
-      - run: node scripts/publish.mjs --check
+      - run: node scripts/release/publish.mjs --check
       - id: project
-        run: node scripts/metadata.mjs >> "$GITHUB_OUTPUT"
+        run: node scripts/release/metadata.mjs >> "$GITHUB_OUTPUT"
 
   test:
     needs: check
@@ -49,7 +49,7 @@ jobs:
         with:
           node-version: 24
       - run: npm run task -- build '//#pack-check'
-      - run: node scripts/publish.mjs
+      - run: node scripts/release/publish.mjs
 
   image:
     needs: [check, npm]
@@ -128,7 +128,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 24
-      - run: node scripts/release-notes.mjs > notes.md
+      - run: node scripts/release/release-notes.mjs > notes.md
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file notes.md --prerelease="$PRERELEASE"
         env:
           GH_TOKEN: ${{ github.token }}

@@ -1,7 +1,7 @@
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { defineConfig, type Options } from "tsup";
-import { defineModuleUrl, programBundle } from "../../scripts/program-bundle.js";
+import { defineModuleUrl, programBundle } from "../../scripts/build/program-bundle.js";
 import manifest from "./package.json" with { type: "json" };
 
 /**

@@ -1,9 +1,9 @@
 import { rmSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { defineConfig } from "tsup";
-import { compact, sharedCommonJs } from "../../scripts/compact-output.js";
-import { NICE_GRPC, niceGrpcBundle } from "../../scripts/dependency-bundle.js";
-import { defineModuleUrl, programBundle } from "../../scripts/program-bundle.js";
+import { compact, sharedCommonJs } from "../../scripts/build/compact-output.js";
+import { NICE_GRPC, niceGrpcBundle } from "../../scripts/build/dependency-bundle.js";
+import { defineModuleUrl, programBundle } from "../../scripts/build/program-bundle.js";
 import { logSites } from "./log-sites.config.js";
 
 const EXTERNAL = ["@opentelemetry/api", "@titan/client", "prom-client"];

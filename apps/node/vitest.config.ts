@@ -1,4 +1,4 @@
-import { preset } from "../../scripts/vitest-preset.js";
+import { preset } from "../../scripts/check/vitest-preset.js";
 
 export default preset({
   long: [

@@ -13,9 +13,9 @@ COPY . .
 RUN pnpm="npx --yes $(node -p 'require("./package.json").packageManager')" \
   && $pnpm install --frozen-lockfile \
   && $pnpm exec turbo run build --filter=@titan/node --filter=@titan/cli \
-  && node scripts/image-files.mjs /out
+  && node scripts/build/image-files.mjs /out
 
-# `--build-context files=DIR` replaces this stage with the output of scripts/image-files.mjs.
+# `--build-context files=DIR` replaces this stage with the output of scripts/build/image-files.mjs.
 FROM scratch AS files
 COPY --from=build /out /
 

@@ -1,3 +1,3 @@
-import { preset } from "../../scripts/vitest-preset.js";
+import { preset } from "../../scripts/check/vitest-preset.js";
 
 export default preset({ isolated: ["test/storage/no-hard-links.test.ts"] });

@@ -1,5 +1,5 @@
 import { defineConfig } from "tsup";
-import { compact } from "../../scripts/compact-output.js";
+import { compact } from "../../scripts/build/compact-output.js";
 import { builtIns } from "./built-ins.config.js";
 
 const entry = ["", "level/", "keyv/", "shared/", "testing/"].map((name) => `src/${name}index.ts`);

@@ -1,6 +1,10 @@
 import { defineConfig, type Options } from "tsup";
-import { sharedCommonJs } from "../../scripts/compact-output.js";
-import { dependencyBundle, NICE_GRPC, niceGrpcBundle } from "../../scripts/dependency-bundle.js";
+import { sharedCommonJs } from "../../scripts/build/compact-output.js";
+import {
+  dependencyBundle,
+  NICE_GRPC,
+  niceGrpcBundle,
+} from "../../scripts/build/dependency-bundle.js";
 import { portableBundle } from "./scripts/portable-bundle.js";
 
 const forNode: Options = {

@@ -1,5 +1,5 @@
 import { defineConfig } from "tsup";
-import { sharedCommonJs } from "../../scripts/compact-output.js";
+import { sharedCommonJs } from "../../scripts/build/compact-output.js";
 
 const SHIM = "./scripts/bundle-shim.mjs";
 

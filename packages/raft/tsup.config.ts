@@ -1,5 +1,5 @@
 import { defineConfig } from "tsup";
-import { compact } from "../../scripts/compact-output.js";
+import { compact } from "../../scripts/build/compact-output.js";
 
 const entry = [
   "src/index.ts",

@@ -52,7 +52,7 @@ export function buildImage(): Image & { readonly addedBytes: number } {
   run("cp", "-al", `${base}/.`, buildah("mount", scratch));
   buildah("commit", "--rm", "--format=docker", scratch, "localhost/base");
   const files = join(SANDBOX, "files");
-  run(process.execPath, join(ROOT, "scripts/image-files.mjs"), files);
+  run(process.execPath, join(ROOT, "scripts/build/image-files.mjs"), files);
   buildah(
     ..."build --isolation=chroot --pull-never --format=docker --tag=localhost/titan".split(" "),
     "--build-arg=BASE=localhost/base",

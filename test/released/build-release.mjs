@@ -75,7 +75,7 @@ function extract(commit, folder) {
 }
 
 /** Runs the release's own build of each package, except for the declarations, which no test needs. */
-function build(folder) {
+function build(folder, files) {
   const pnpm = (...args) => {
     const run = spawnSync(process.execPath, [pnpmScript(), ...args], { ...OUTPUT, cwd: folder });
     if (run.status === 0) return;
@@ -84,7 +84,7 @@ function build(folder) {
   if (existsSync(join(ROOT, ".npmrc"))) copyFileSync(join(ROOT, ".npmrc"), join(folder, ".npmrc"));
   const packages = ["--filter=./packages/*", "--filter=@titan/node..."];
   pnpm("install", "--frozen-lockfile", "--prefer-offline", "--ignore-scripts", ...packages);
-  writeFileSync(join(folder, "scripts", "declarations.mjs"), "");
+  writeFileSync(join(folder, /^scripts\/.*declarations\.mjs$/m.exec(files)[0]), "");
   pnpm(...packages, "run", "build");
 }
 
@@ -102,7 +102,7 @@ export function buildRelease(commit) {
         rmSync(folder, { recursive: true, force: true });
         mkdirSync(folder);
         const files = extract(commit, folder);
-        build(folder);
+        build(folder, files);
         writeFileSync(join(folder, FILE_LIST), files);
       }
     } finally {

@@ -121,7 +121,7 @@ for (const test of tracked.filter((path) => isTest(path) && folderOf(path))) {
 
 const needed = new Set(Object.values(tests).flat());
 const isPacked = (path) => {
-  if (needed.has(path) || ["tsconfig.base.json", "scripts/vitest-preset.ts"].includes(path))
+  if (needed.has(path) || /^(tsconfig\.base\.json|scripts\/.*vitest-preset\.ts)$/.test(path))
     return true;
   if (isTest(path) || NOT_API.test(path)) return false;
   // Tests run the programs in the recipes.

@@ -3,8 +3,8 @@
  * writes a report into each one's coverage folder. Code that runs in child processes
  * is not counted.
  */
-import { PUBLISHED } from "./published.mjs";
-import { pnpm } from "./toolchain.mjs";
+import { PUBLISHED } from "../release/published.mjs";
+import { pnpm } from "../toolchain.mjs";
 
 const names =
   process.argv.length > 2 ? process.argv.slice(2) : [...PUBLISHED.keys(), "@titan/backup"];

@@ -9,7 +9,7 @@ import { gunzipSync } from "node:zlib";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
-import { pack } from "./published.mjs";
+import { pack } from "../release/published.mjs";
 
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {

@@ -14,9 +14,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { freeAddresses } from "../packages/platform/src/system/free-addresses.js";
+import { freeAddresses } from "../../packages/platform/src/system/free-addresses.js";
 
-export const ROOT = dirname(import.meta.dirname);
+export const ROOT = join(import.meta.dirname, "..", "..");
 
 /** The address that READMEs use; replaced by the node's real one. */
 const DOCUMENTED_ENDPOINT = /\b(127\.0\.0\.1|localhost):7420\b/g;

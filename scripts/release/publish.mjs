@@ -10,9 +10,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { execute, ROOT } from "../toolchain.mjs";
 import { PUBLISHED, pack, withDependencies } from "./published.mjs";
 import { releaseProblems } from "./release-checks.mjs";
-import { execute, ROOT } from "./toolchain.mjs";
 
 const { values } = parseArgs({
   options: {

@@ -7,8 +7,14 @@
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
-import { manifestFor, PUBLISHED, pack, readManifest, withDependencies } from "./published.mjs";
-import { execute, pnpm, ROOT, turbo } from "./toolchain.mjs";
+import {
+  manifestFor,
+  PUBLISHED,
+  pack,
+  readManifest,
+  withDependencies,
+} from "../release/published.mjs";
+import { execute, pnpm, ROOT, turbo } from "../toolchain.mjs";
 
 /** Where the clone is, by lifecycle script: npm runs `prepare` in it, and pnpm runs `prepack`. */
 const CLONES = {

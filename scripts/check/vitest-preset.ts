@@ -13,7 +13,7 @@ interface PresetOptions extends TestUserConfig {
 }
 
 /** Keeps the spools of followers out of the user's home directory. */
-const XDG_STATE_HOME = join(import.meta.dirname, "../node_modules/.cache/test-state");
+const XDG_STATE_HOME = join(import.meta.dirname, "../../node_modules/.cache/test-state");
 export const ENV = { AWS_EC2_METADATA_DISABLED: "true", XDG_STATE_HOME };
 
 const ALL = ["src/**/*.test.ts", "test/**/*.test.ts"];

@@ -7,7 +7,7 @@ interface Schema {
   properties?: Record<string, Schema>;
 }
 
-const VALUES = new URL("../deploy/helm/titan/values.yaml", import.meta.url);
+const VALUES = new URL("../../deploy/helm/titan/values.yaml", import.meta.url);
 const ENTRY = /^(?: *# (.*)\n)?(?: *# @schema (.*)\n)?( *)(\w+):(.*)$/gm;
 
 function readValues() {

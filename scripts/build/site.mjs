@@ -3,7 +3,7 @@
  * With `--serve`, it then serves the result on loopback.
  */
 import { parseArgs } from "node:util";
-import { pnpm } from "./toolchain.mjs";
+import { pnpm } from "../toolchain.mjs";
 
 const { values } = parseArgs({ options: { serve: { type: "boolean" } } });
 const steps = [

@@ -4,9 +4,9 @@
  * `--deployment` adds the tests that need root and the programs of `.ci/install`.
  */
 import { availableParallelism, constants, getPriority } from "node:os";
-import { buildRelease, canBuildRelease } from "../test/released/build-release.mjs";
-import { readReleases } from "./project.mjs";
-import { ensureInstalled, turboChecks } from "./toolchain.mjs";
+import { buildRelease, canBuildRelease } from "../../test/released/build-release.mjs";
+import { readReleases } from "../project.mjs";
+import { ensureInstalled, turboChecks } from "../toolchain.mjs";
 
 const options = process.argv.slice(2).filter((option) => option !== "--deployment");
 

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { pnpmScript, ROOT } from "./toolchain.mjs";
+import { pnpmScript, ROOT } from "../toolchain.mjs";
 
 export function readManifest(folder) {
   // Trimming removes the byte order mark that some Windows editors write.

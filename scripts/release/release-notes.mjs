@@ -1,8 +1,8 @@
 /** Prints the changelog entries of the current version, by package. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { ROOT } from "../toolchain.mjs";
 import { PUBLISHED } from "./published.mjs";
-import { ROOT } from "./toolchain.mjs";
 
 for (const { name, version, repository } of PUBLISHED.values()) {
   const changelog = readFileSync(join(ROOT, repository.directory, "CHANGELOG.md"), "utf8");

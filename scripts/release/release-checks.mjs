@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { findStaleFiles, PLACEHOLDER, readProject } from "./project.mjs";
+import { findStaleFiles, PLACEHOLDER, readProject } from "../project.mjs";
 
 function pendingChangesets(root) {
   // In prerelease mode, changesets keeps the files that it has applied.

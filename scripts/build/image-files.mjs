@@ -1,5 +1,5 @@
 /**
- * `node scripts/image-files.mjs DIR` collects the files of the container image from a built
+ * `node scripts/build/image-files.mjs DIR` collects the files of the container image from a built
  * checkout: the server, the CLI, the trace exporters and their dependencies. Unlike `pnpm deploy`,
  * it needs no registry and stores a package that both programs use once.
  */
@@ -13,7 +13,7 @@ import {
   realpathSync,
 } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
-import { ROOT } from "./toolchain.mjs";
+import { ROOT } from "../toolchain.mjs";
 
 const SERVER = join(ROOT, "apps/node");
 const UNUSED = /^(node_modules|tests?|docs|benchmarks?|build\/(esm|esnext))$|\.(map|md|[cm]?ts)$/;
@@ -22,7 +22,7 @@ const OWN = /^($|bin|dist|package\.json)/;
 
 const [given] = process.argv.slice(2);
 if (given === undefined || (existsSync(given) && readdirSync(given).length > 0)) {
-  console.error("Usage: node scripts/image-files.mjs EMPTY_DIRECTORY");
+  console.error("Usage: node scripts/build/image-files.mjs EMPTY_DIRECTORY");
   process.exit(2);
 }
 // `npm start` builds no declarations, and leaves out other files of the image.

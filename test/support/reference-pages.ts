@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-const ROOT = join(import.meta.dirname, "..");
+const ROOT = join(import.meta.dirname, "..", "..");
 const NOTICE = "<!-- Generated from the source by `npm run docs`. Do not edit. -->";
 const ERROR_CODES = /^(?:export )?(?:type (\w+Error)Code|const CLIENT_ERROR_CODES) =.*?;$/gms;
 

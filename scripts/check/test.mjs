@@ -3,8 +3,8 @@
  * that fail. `--verbose` prints all output; other arguments go to turbo.
  */
 import { availableParallelism } from "node:os";
+import { ensureInstalled, turboChecks } from "../toolchain.mjs";
 import { TestTotals } from "./test-totals.mjs";
-import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
 // One task more than there are cores fills the gaps in which tests wait.
 const concurrency = `--concurrency=${availableParallelism() + 1}`;

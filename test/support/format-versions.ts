@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-const ROOT = join(import.meta.dirname, "..");
+const ROOT = join(import.meta.dirname, "..", "..");
 const NODE = "apps/node/src";
 const RAFT = "packages/raft/src";
 const STORE = "packages/bitcask/src";

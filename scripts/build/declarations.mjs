@@ -8,7 +8,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { build } from "tsup";
-import { ROOT, TSC } from "./toolchain.mjs";
+import { ROOT, TSC } from "../toolchain.mjs";
 
 // Not below node_modules: what is there, tsup takes for somebody else's and does not join.
 const PER_FILE = ".declarations";

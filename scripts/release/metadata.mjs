@@ -4,8 +4,8 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { findStaleFiles, readProject } from "./project.mjs";
-import { ROOT } from "./toolchain.mjs";
+import { findStaleFiles, readProject } from "../project.mjs";
+import { ROOT } from "../toolchain.mjs";
 
 for (const [file, text] of findStaleFiles()) {
   writeFileSync(join(ROOT, file), text);

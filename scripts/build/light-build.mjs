@@ -10,8 +10,8 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { PUBLISHED } from "./published.mjs";
-import { plannedTasks, ROOT, turbo } from "./toolchain.mjs";
+import { PUBLISHED } from "../release/published.mjs";
+import { plannedTasks, ROOT, turbo } from "../toolchain.mjs";
 
 const CONSOLE = "@titan/console";
 const STAMP = ".turbo/light-build";

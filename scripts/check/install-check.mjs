@@ -4,7 +4,7 @@
  * module and as CommonJS. Needs a build, and the registry for third-party dependencies. Clones and the
  * git URL have this checkout's last commit.
  *
- *   node scripts/install-check.mjs [readme] [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
+ *   node scripts/check/install-check.mjs [readme] [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
  */
 import { deepStrictEqual, doesNotMatch, ok, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
@@ -23,8 +23,8 @@ import {
 import { tmpdir } from "node:os";
 import { basename, delimiter, join, resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
-import { pack } from "./published.mjs";
-import { execute, pnpmScript, ROOT, TSC } from "./toolchain.mjs";
+import { pack } from "../release/published.mjs";
+import { execute, pnpmScript, ROOT, TSC } from "../toolchain.mjs";
 
 const START_TIMEOUT_MS = 240_000;
 const STOP_TIMEOUT_MS = 20_000;
@@ -274,7 +274,7 @@ const WAYS = {
   },
   async jest(folder, tarballs) {
     npmInstall(folder, ...(existsSync(join(folder, "node_modules")) ? [] : tarballs), ...JEST);
-    copyFileSync(join(ROOT, "scripts/in-jest.cjs"), join(folder, "titan.test.js"));
+    copyFileSync(join(ROOT, "scripts/check/in-jest.cjs"), join(folder, "titan.test.js"));
     const { server, address } = await startNode(folder, serverIn(folder));
     try {
       const jest = ["node_modules/jest/bin/jest.js", "--globals", JSON.stringify({ address })];

@@ -2,15 +2,15 @@
  * Sets the version of the published packages. Between releases they have the next minor version, so
  * that no build reports the version of an earlier release.
  *
- *   node scripts/version.mjs          applies the changesets, for a release
- *   node scripts/version.mjs --next   begins the version after the last release
+ *   node scripts/release/version.mjs          applies the changesets, for a release
+ *   node scripts/release/version.mjs --next   begins the version after the last release
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { readProject, readReleases } from "./project.mjs";
+import { readProject, readReleases } from "../project.mjs";
+import { pnpm, ROOT } from "../toolchain.mjs";
 import { PUBLISHED } from "./published.mjs";
-import { pnpm, ROOT } from "./toolchain.mjs";
 
 function setVersion(version) {
   for (const manifest of PUBLISHED.values()) {
