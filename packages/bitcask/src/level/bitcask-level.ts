@@ -24,8 +24,8 @@ import {
   type BitcaskLevelBatchOperation,
   type BitcaskLevelBatchOptions,
   type BitcaskLevelDelOptions,
-  type BitcaskLevelOptions,
   type BitcaskLevelPutOptions,
+  type ClassicOptions,
   type LevelRange,
   toPutOptions,
   toScanOptions,
@@ -101,7 +101,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
    * @param location the store's directory
    * @throws TypeError when `location` is not a non-empty string
    */
-  constructor(location: string, options?: BitcaskLevelOptions<KDefault, VDefault>) {
+  constructor(location: string, options?: ClassicOptions<KDefault, VDefault>) {
     if (typeof location !== "string" || location === "") {
       throw new TypeError("location must be a non-empty string");
     }
@@ -182,6 +182,14 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
       if (options["errorIfExists"] === true) await assertMissing(open, directory, this.#options);
       this.#store = await open(directory, this.#options);
     } catch (error) {
+      if (
+        options["multithreading"] === true &&
+        isBitcaskError(error) &&
+        error.code === "BITCASK_LOCKED"
+      ) {
+        const message = `${error.message}. Instead of multithreading, pass { shared: true }`;
+        throw new BitcaskLevelError({ code: "LEVEL_LOCKED", message, cause: error });
+      }
       if (!isBitcaskError(error) || error.code !== "BITCASK_NOT_FOUND") throw toLevelError(error);
       const message = `the database does not exist: ${this.#location}`;
       throw new BitcaskLevelError({ code: "LEVEL_DATABASE_MISSING", message, cause: error });

@@ -1,4 +1,5 @@
 /** Level's iterators over entries, keys and values. Each reads a snapshot of the store. */
+import { isThenable } from "@titan/kv-common";
 import {
   AbstractIterator,
   AbstractKeyIterator,
@@ -6,12 +7,14 @@ import {
   AbstractValueIterator,
 } from "abstract-level";
 import type { Bitcask } from "../api/bitcask.js";
-import { markAsScan, type Snapshot } from "../engine/read/snapshot.js";
+import type { EncodedRow as Row, RowSource } from "../engine/read/scan.js";
+import { END } from "../engine/read/scan-iterators.js";
+import { accessToSnapshot, markAsScan, Snapshot } from "../engine/read/snapshot.js";
 import type { ScanOptions } from "../model/options.js";
 import type { SharedSnapshot } from "../shared/api/reads.js";
 import type { SharedBytes } from "../shared/api/signatures.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
-import { type LevelRange, toScanOptions } from "./level-options.js";
+import { type LevelRange, toIteratorRange } from "./level-options.js";
 import {
   fromStoredKey,
   inFormat,
@@ -32,12 +35,7 @@ export interface IteratorRequest extends LevelRange, SnapshotRequest {
   readonly signal?: AbortSignal | undefined;
   readonly limit: number;
   readonly consistent?: unknown;
-}
-
-/** A stored key, and its value unless the scan is of keys only. */
-interface Row {
-  readonly key: Uint8Array;
-  readonly value?: Uint8Array;
+  readonly highWaterMarkBytes?: unknown;
 }
 
 /** A range of a snapshot that can be walked, and sought in both directions. */
@@ -46,14 +44,14 @@ export class SnapshotScan {
   readonly #range: ScanOptions;
   readonly #snapshot: AnySnapshot;
   readonly #hasValues: boolean;
-  #rows: AsyncIterableIterator<Row>;
+  #rows: RowSource;
   #isOutside = false;
   #remaining: number;
 
   constructor(store: LevelStore, request: IteratorRequest, hasValues: boolean) {
     const { limit, snapshot } = request;
     this.request = request;
-    this.#range = { ...toScanOptions(request), consistent: request.consistent !== false };
+    this.#range = { ...toIteratorRange(request), consistent: request.consistent !== false };
     this.#snapshot =
       snapshot?.source ??
       ("isRaw" in store ? store.snapshotForScan() : markAsScan(store.snapshot()));
@@ -71,37 +69,60 @@ export class SnapshotScan {
     const start = this.#range.reverse
       ? { lt: undefined, lte: target }
       : { gt: undefined, gte: target };
-    this.#endWalk();
+    this.#rows.end();
     this.#rows = this.#walk({ ...this.#range, ...start });
   }
 
-  /** @returns `undefined` at the end of the range */
-  async next(): Promise<Row | undefined> {
-    if (this.#isOutside) return undefined;
-    const result = await this.#rows.next();
-    if (result.done === true) return undefined;
-    // A caller that asks for one row takes one step, and often never closes the iterator.
-    if (--this.#remaining <= 0) this.close();
-    return result.value;
+  /** The next row, as a promise only if it has to be waited for. @throws BitcaskLevelError */
+  next(): Row | typeof END | Promise<Row | typeof END> {
+    const row = this.#isOutside ? END : this.#rows.take();
+    return isThenable(row) || this.request.signal ? this.#awaited(row) : this.#counted(row);
   }
 
   close(): void {
     this.#isOutside = true;
-    this.#endWalk();
+    this.#rows.end();
     if (!this.request.snapshot) this.#snapshot.release();
   }
 
-  #endWalk(): void {
-    this.#rows.return?.().catch(() => undefined);
+  async #awaited(next: ReturnType<RowSource["take"]>): Promise<Row | typeof END> {
+    let row: Row | typeof END;
+    try {
+      row = this.#counted(await next);
+    } catch (error) {
+      throw toLevelError(error);
+    }
+    const { signal } = this.request;
+    if (signal?.aborted !== true) return row;
+    const message = "the read was aborted";
+    throw new BitcaskLevelError({ code: "LEVEL_ABORTED", message, cause: signal.reason });
   }
 
-  #walk(range: ScanOptions): AsyncIterableIterator<Row> {
-    return this.#hasValues ? this.#snapshot.entries(range) : keysOnly(this.#snapshot.keys(range));
+  #counted(row: Row | typeof END): Row | typeof END {
+    // A caller that asks for one row takes one step, and often never closes the iterator.
+    if (row !== END && --this.#remaining <= 0) this.close();
+    return row;
+  }
+
+  #walk(range: ScanOptions): RowSource {
+    const snapshot = this.#snapshot;
+    if (snapshot instanceof Snapshot) {
+      const form = this.request.valueEncoding === "utf8" ? "text" : "bytes";
+      return accessToSnapshot(snapshot)
+        .scans()
+        .rows(range, this.#hasValues ? form : "keys");
+    }
+    // A shared store fetches its rows in pages.
+    const rows = this.#hasValues ? snapshot.entries(range) : keysOnly(snapshot.keys(range));
+    return {
+      take: () => rows.next().then((result) => (result.done === true ? END : result.value)),
+      end: () => void rows.return?.().catch(() => undefined),
+    };
   }
 }
 
 async function* keysOnly(keys: AsyncIterable<Uint8Array>): AsyncIterableIterator<Row> {
-  for await (const key of keys) yield { key };
+  for await (const key of keys) yield { key, value: "" };
 }
 
 function isInRange(key: Uint8Array, { gt, gte, lt, lte }: ScanOptions): boolean {
@@ -127,27 +148,29 @@ function overScan(
       this.#scan = scan;
     }
 
-    async _next(): Promise<unknown> {
-      let row: Row | undefined;
-      try {
-        row = await this.#scan.next();
-      } catch (error) {
-        throw toLevelError(error);
-      }
-      const { request } = this.#scan;
-      if (request.signal?.aborted !== true) return row && toItem(row, request);
-      const message = "the read was aborted";
-      throw new BitcaskLevelError({ code: "LEVEL_ABORTED", message, cause: request.signal.reason });
+    /** abstract-level awaits the result, so it need not be a promise. */
+    _next(): unknown {
+      const row = this.#scan.next();
+      return isThenable(row) ? row.then((read) => this.#itemOf(read)) : this.#itemOf(row);
     }
 
+    /** As in classic-level, a batch ends with the row that exceeds `highWaterMarkBytes`. */
     async _nextv(size: number): Promise<unknown[]> {
+      const { highWaterMarkBytes: mark } = this.#scan.request;
+      let room = typeof mark === "number" && mark >= 0 ? mark : Infinity;
       const items: unknown[] = [];
-      while (items.length < size) {
-        const item = await this._next();
-        if (item === undefined) break;
-        items.push(item);
+      while (items.length < size && room >= 0) {
+        const next = this.#scan.next();
+        const row = isThenable(next) ? await next : next;
+        if (row === END) break;
+        items.push(this.#itemOf(row));
+        if (room < Infinity) room -= row.key.length + Buffer.byteLength(row.value);
       }
       return items;
+    }
+
+    #itemOf(row: Row | typeof END): unknown {
+      return row === END ? undefined : toItem(row, this.#scan.request);
     }
 
     _seek(target: LevelKey): void {
@@ -165,8 +188,7 @@ function keyOf({ key }: Row, { keyEncoding }: IteratorRequest): string | Uint8Ar
 }
 
 function valueOf({ value }: Row, { valueEncoding }: IteratorRequest): string | Uint8Array {
-  if (value === undefined) throw new Error("assertion: the scan returned no value");
-  return inFormat(value, valueEncoding);
+  return typeof value === "string" ? value : inFormat(value, valueEncoding);
 }
 
 export const EntryIterator = overScan(AbstractIterator, (row, request) => [

@@ -1,5 +1,5 @@
 /** The options that the Level adapter adds to those of abstract-level. */
-import { misnamedOptionCheck, unknownOption } from "@titan/platform";
+import { misnamedOptionCheck, reasonOf, unknownOption } from "@titan/platform";
 import type {
   AbstractBatchDelOperation,
   AbstractBatchOptions,
@@ -8,6 +8,7 @@ import type {
   AbstractDelOptions,
   AbstractPutOptions,
 } from "abstract-level";
+import { deflateCodec } from "../model/compression/codec.js";
 import {
   type BitcaskOptions,
   type PutOptions,
@@ -24,6 +25,22 @@ export interface BitcaskLevelOptions<K, V>
   /** Lets other processes use the database too; see `openShared`. There is then no `getSync`. @default false */
   readonly shared?: boolean | undefined;
 }
+
+/** The constructor also takes classic-level's options. Those that tune only LevelDB have no effect. */
+export interface ClassicOptions<K, V>
+  extends Omit<BitcaskLevelOptions<K, V>, "compression" | "sync">,
+    Partial<Record<LevelDbSetting, number | undefined>> {
+  /** `true` compresses with `deflateCodec()`. @default false */
+  readonly compression?: BitcaskOptions["compression"] | boolean;
+  /** `true` is `"always"`, and `false` is `"never"`. @default "always" */
+  readonly sync?: SyncMode | boolean | undefined;
+  /** Another name for `valueCacheBytes`. */
+  readonly cacheSize?: number | undefined;
+  /** Has no effect: threads share a database through `shared`. */
+  readonly multithreading?: boolean | undefined;
+}
+
+type LevelDbSetting = "writeBufferSize" | "blockSize" | "blockRestartInterval" | "maxFileSize";
 
 interface Durability {
   /** true: as `"always"`, acknowledged once on stable storage. false: as `"never"`, like LevelDB's
@@ -54,8 +71,9 @@ export interface BitcaskLevelBatchOptions<K, V>
 
 /** The store's mode for Level's `sync`. @throws TypeError when it is no boolean */
 export function toSyncMode(sync: unknown): SyncMode | undefined {
-  if (sync === undefined) return undefined;
-  if (typeof sync !== "boolean") throw new TypeError("sync must be a boolean");
+  if (sync === undefined || sync === null) return undefined;
+  if (typeof sync !== "boolean" && sync !== 0 && sync !== 1)
+    throw new TypeError("sync must be a boolean");
   return sync ? "always" : "never";
 }
 
@@ -69,11 +87,32 @@ export function toPutOptions(options: { sync?: unknown; ttlMs?: unknown }): PutO
   return { sync: toSyncMode(options.sync), ttlMs: options.ttlMs as number | undefined };
 }
 
-/** @throws TypeError */
-export const assertNoOtherExpiry: (options: object) => void = misnamedOptionCheck(
-  { ttlMs: true },
-  "put()",
-);
+const checkExpiryNames = misnamedOptionCheck({ ttlMs: true }, "put()");
+const warnOfTtl = warningOnce(checkExpiryNames);
+
+/** Plugins such as level-ttl implement `ttl` themselves and pass it on. @throws TypeError */
+export function assertNoOtherExpiry(options: object): void {
+  if (!("ttl" in options)) return checkExpiryNames(options);
+  const { ttl, ...others } = options;
+  checkExpiryNames(others);
+  warnOfTtl({ ttl: ttl ?? undefined });
+}
+
+/** Turns the first failure of a check into a warning, and ignores the later ones. */
+function warningOnce<T>(check: (options: T) => void): (options: T) => void {
+  let hasWarned = false;
+  return (options) => {
+    try {
+      if (!hasWarned) check(options);
+    } catch (error) {
+      hasWarned = true;
+      process.emitWarning(
+        `BitcaskLevel ignores an option: ${reasonOf(error)}`,
+        "TitanOptionWarning",
+      );
+    }
+  };
+}
 
 /** abstract-level has its own `createIfMissing`, and cannot do without the order. */
 const { createIfMissing: _, ordered: __, ...PASSED_ON } = STORE_OPTIONS;
@@ -88,10 +127,23 @@ const assertNoneMisnamed = misnamedOptionCheck(PASSED_ON, "a database");
 export function toStoreOptions(options: Readonly<Record<string, unknown>>): BitcaskOptions {
   assertNoneMisnamed(options);
   // Hooks may have an option `index` of their own.
-  const known = Object.entries(options).filter(
+  const known = Object.entries({ ...options, ...fromClassicOptions(options) }).filter(
     ([name, value]) => name in PASSED_ON && (name !== "index" || typeof value === "string"),
   );
   return { ...Object.fromEntries(known), createIfMissing: options["createIfMissing"] !== false };
+}
+
+/** LevelDB clamps or ignores a size that is out of range, so those are no errors here. */
+function fromClassicOptions(options: Readonly<Record<string, unknown>>): object {
+  const { compression, sync, cacheSize, valueCacheBytes, maxOpenFiles } = options;
+  const clamp = (size: unknown, least: number, most: number): number | undefined =>
+    typeof size === "number" && size >= least ? Math.floor(Math.min(size, most)) : undefined;
+  return {
+    compression: compression === true ? { codec: deflateCodec() } : compression || undefined,
+    sync: typeof sync === "string" ? sync : toSyncMode(sync),
+    valueCacheBytes: valueCacheBytes ?? clamp(cacheSize, 0, 2 ** 32),
+    maxOpenFiles: clamp(maxOpenFiles, 1, 1_000_000),
+  };
 }
 
 /**
@@ -102,14 +154,31 @@ export type LevelRange = Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "revers
 const BOUNDS = { gt: true, gte: true, lt: true, lte: true };
 const assertNoOtherBounds = misnamedOptionCheck(BOUNDS, "a range");
 
+function checkBounds(range: LevelRange): void {
+  assertNoOtherBounds(range);
+  if ("prefix" in range && range.prefix !== undefined)
+    throw unknownOption("prefix", BOUNDS, "a range");
+}
+
+const warnOfBounds = warningOnce(checkBounds);
+
 /**
  * The same range in stored keys, as the store's scans take it.
  * @throws TypeError for bounds by other names: without them the range would be the whole store
  */
 export function toScanOptions(range: LevelRange): ScanOptions {
-  assertNoOtherBounds(range);
-  if ("prefix" in range && range.prefix !== undefined)
-    throw unknownOption("prefix", BOUNDS, "a range");
+  checkBounds(range);
+  return toStoredRange(range);
+}
+
+/** A wrapper may derive bounds from options of its own, such as `prefix`, and pass on both. */
+export function toIteratorRange(range: LevelRange): ScanOptions {
+  if ((range.gt ?? range.gte ?? range.lt ?? range.lte) === undefined) checkBounds(range);
+  else warnOfBounds(range);
+  return toStoredRange(range);
+}
+
+function toStoredRange(range: LevelRange): ScanOptions {
   const { gt, gte, lt, lte, reverse = false } = range;
   return {
     gte: gte === undefined ? undefined : toStoredKey(gte),

@@ -9,6 +9,7 @@
  * A bijection between all keys and the keys that are not empty, which keeps their order; bounds of
  * ranges map by the same rule.
  */
+import { TextDecoder } from "node:util";
 import { asBuffer, bytesOf } from "../model/bytes.js";
 
 /** A key in one of the formats that the database takes from its encodings. */
@@ -33,9 +34,12 @@ function isAllZero(key: LevelKey): boolean {
 /** The formats that the database stores and returns directly, without converting them. */
 export type LevelFormat = "utf8" | "buffer" | "view";
 
+/** Faster than a `Buffer` view, which moves the bytes of a short array off the heap. */
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
 /** Converts bytes to the format that an encoding asked for. The result may share their memory. */
 export function inFormat(bytes: Uint8Array, format: LevelFormat): string | Uint8Array {
-  if (format === "utf8") return asBuffer(bytes).toString("utf8");
+  if (format === "utf8") return decoder.decode(bytes);
   if (format === "buffer") return asBuffer(bytes);
   return Buffer.isBuffer(bytes) ? bytesOf(bytes) : bytes;
 }

@@ -19,7 +19,7 @@ interface Steps {
 }
 
 /** The next row, as a promise only if it has to be waited for. An error ends the walk. */
-function takeRow<W extends Steps, T>(
+export function takeRow<W extends Steps, T>(
   walk: W,
   toResult: ToResult<W, T>,
 ): T | typeof END | Promise<T | typeof END> {

@@ -21,7 +21,7 @@ import { callAborted, hasLimits, limitWait } from "../call-deadline.js";
 import type { StoreParts } from "../store-parts.js";
 import { ScanProgress } from "./read-ahead.js";
 import { isLostValue, type RecordReader } from "./record-reader.js";
-import { AsyncScan, DecodedScan, END, SyncScan } from "./scan-iterators.js";
+import { AsyncScan, DecodedScan, END, SyncScan, takeRow } from "./scan-iterators.js";
 import type { ScanViews } from "./scan-views.js";
 
 const NO_KEY = new Uint8Array(0);
@@ -41,6 +41,12 @@ export interface EncodedRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array | string;
   readonly expiresAtMs?: number | undefined;
+}
+
+/** Rows without a promise for each. `take` returns one only when it has to wait. */
+export interface RowSource {
+  take(): EncodedRow | typeof END | Promise<EncodedRow | typeof END>;
+  end(): void;
 }
 
 export interface ScannedStore extends Pick<StoreParts, "keydir" | "files" | "time"> {
@@ -80,6 +86,12 @@ export class Scans {
   ): AsyncIterableIterator<T> {
     const walk = this.#walk(options, form !== "keys");
     return new DecodedScan<Walk, EncodedRow, T>(walk, ROW_FORMS[form], decode);
+  }
+
+  rows(options: ScanOptions, form: keyof typeof ROW_FORMS): RowSource {
+    const walk = this.#walk(options, form !== "keys");
+    const toRow = ROW_FORMS[form];
+    return { take: () => takeRow<Walk, EncodedRow>(walk, toRow), end: () => void walk.end() };
   }
 
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {

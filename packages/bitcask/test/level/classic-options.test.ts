@@ -1,0 +1,100 @@
+/** What libraries that were written for classic-level pass and expect. */
+import { expect, test, vi } from "vitest";
+import { Bitcask } from "../../src/index.js";
+import { LevelBench } from "./memory-level.js";
+
+const level = (options: object = {}) => new LevelBench().create(options);
+
+test.each<[object, object]>([
+  [{ compression: true }, { compression: { codec: { name: "deflate" } } }],
+  [{ compression: false }, { compression: undefined }],
+  [{ compression: null, sync: null, cacheSize: null }, { valueCacheBytes: undefined }],
+  [{ cacheSize: 1e6 + 0.5 }, { valueCacheBytes: 1e6 }],
+  [{ cacheSize: Infinity }, { valueCacheBytes: 2 ** 32 }],
+  [{ cacheSize: 1e6, valueCacheBytes: 0 }, { valueCacheBytes: 0 }],
+  [{ maxOpenFiles: 1000 }, { maxOpenFiles: 1000 }],
+  [{ maxOpenFiles: -1 }, { maxOpenFiles: undefined }],
+  [{ maxOpenFiles: Infinity }, { maxOpenFiles: 1_000_000 }],
+  [{ sync: false }, { sync: "never" }],
+  [{ sync: true }, { sync: "always" }],
+  [{ writeBufferSize: 1, blockSize: 1, blockRestartInterval: 1, maxFileSize: 1 }, {}],
+  [{ multithreading: true, prefix: "level-js-", version: 1, db: {} }, {}],
+])("%o opens the store with %o", async (options, expected) => {
+  using open = vi.spyOn(Bitcask, "open");
+  await using db = level(options);
+  await db.put("k", "v".repeat(1000));
+  await db.close();
+  await db.open(options);
+  expect(db.getSync("k")).toBe("v".repeat(1000));
+  expect(open.mock.calls.map(([, given]) => given)).toMatchObject([expected, expected]);
+});
+
+test("a second opener with multithreading is told what to pass instead", async () => {
+  const bench = new LevelBench();
+  await using db = bench.create();
+  await db.open();
+  await expect(bench.create({ multithreading: true } as object).open()).rejects.toMatchObject({
+    cause: { code: "LEVEL_LOCKED", message: expect.stringContaining("{ shared: true }") },
+  });
+});
+
+test.each([null, 0, 1, true])("every call takes foreign options and sync: %s", async (sync) => {
+  await using db = level({ sync: "never" });
+  const options: object = { sync, fillCache: false, highWaterMarkBytes: 1, keyAsBuffer: false };
+  await db.open();
+  const before = db.stats().writes.syncs;
+  await db.put("a", "1", options);
+  expect(db.stats().writes.syncs > before).toBe(Boolean(sync));
+  await db.batch([{ type: "put", key: "b", value: "2", ...options }], options);
+  await db.batch().put("c", "3", options).write(options);
+  await db.del("a", options);
+  expect([await db.get("b", options), await db.has("a", options)]).toEqual(["2", false]);
+  expect(await db.values(options).all()).toEqual(await db.getMany(["b", "c"], options));
+  await db.clear(options);
+  expect(await db.keys().all()).toEqual([]);
+});
+
+test("what a wrapper has handled and passes on causes one warning", async () => {
+  using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  await using db = level();
+  const range = { prefix: "a", gte: "a", lt: "b" };
+  for (const key of ["a", "b"]) {
+    await db.put(key, "1", { ttl: 5 } as object);
+    expect(await db.keys(range).all()).toEqual(["a"]);
+  }
+  expect(warn.mock.calls.map(([message]) => message)).toEqual([
+    expect.stringContaining("use ttlMs"),
+    expect.stringContaining('"prefix"'),
+  ]);
+  await expect(db.clear(range)).rejects.toThrow('"prefix"');
+  await expect(db.put("c", "1", { ttl: 5, EX: 5 } as object)).rejects.toThrow('"EX"');
+});
+
+test.each([10, 100_000])("highWaterMarkBytes ends batches of values of %i bytes", async (size) => {
+  await using db = level();
+  const keys = Array.from("abcdefgh");
+  await db.batch(keys.map((key) => ({ type: "put", key, value: "é".repeat(size / 2) })));
+  const options = { highWaterMarkBytes: 2 * (size + 1), limit: 7 };
+  // The second round finds small values in the cache.
+  for (let round = 0; round < 2; round++) {
+    const iterator = db.iterator(options);
+    const batch = async (count: number) => (await iterator.nextv(count)).map(([key]) => key);
+    expect([await batch(9), await batch(1)]).toEqual([["a", "b", "c"], ["d"]]);
+    iterator.seek("b");
+    expect([await batch(9), await batch(9)]).toEqual([["b", "c", "d"], []]);
+    expect(await db.keys(options).all()).toEqual(keys.slice(0, 7));
+    await db.getMany(keys);
+  }
+  expect(await db.values().nextv(9)).toHaveLength(8);
+});
+
+test("text keeps a byte order mark and replaces invalid bytes, cached or not", async () => {
+  await using db = level();
+  const samples = ["efbbbf61", "f09f98", "ff61c3"].map((hex) => Buffer.from(hex, "hex"));
+  const binary = { keyEncoding: "buffer", valueEncoding: "buffer" };
+  for (const bytes of samples) await db.put(bytes, bytes, binary);
+  for (let round = 0; round < 2; round++) {
+    expect(await db.iterator().all()).toEqual(samples.map((one) => [String(one), String(one)]));
+    expect(await db.getMany(samples, binary)).toEqual(samples);
+  }
+});
