@@ -2,7 +2,9 @@ import { defineConfig } from "tsup";
 import { compact } from "../../scripts/build/compact-output.js";
 import { builtIns } from "./built-ins.config.js";
 
-const entry = ["", "level/", "keyv/", "shared/", "testing/"].map((name) => `src/${name}index.ts`);
+const entry = ["", "level/", "keyv/", "unstorage/", "shared/", "testing/"].map(
+  (name) => `src/${name}index.ts`,
+);
 
 /** Jest has no `import()` in CommonJS, so the chunks that are loaded on demand are required. */
 function withoutImport(code: string): string {

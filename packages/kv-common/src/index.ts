@@ -51,6 +51,7 @@ export {
   type TxnStepResult,
   toCondition,
 } from "./kv-messages.js";
+export { mapList } from "./map-list.js";
 export { mergeUpdate, type Update } from "./merge-update.js";
 export { listEntries } from "./put-entries.js";
 export {

@@ -1,26 +1,17 @@
-/** A driver for unstorage 1. It fits the `Driver` interface by shape, without importing it. */
-import { isAnyArrayBuffer } from "node:util/types";
-import type { Key, KeyValueStore } from "@titan/kv-common";
-import { classifyError, continuingScan, utf8ToBytes } from "@titan/kv-common";
-import { guardListener, isError, unknownOption } from "@titan/platform";
+/** The unstorage driver for a cluster. */
+import type { KeyValueStore } from "@titan/kv-common";
+import {
+  type AnyStore,
+  type DriverMethods,
+  type DriverOptions,
+  driverMethods,
+  prefixOf,
+  warnOfUnknown,
+} from "@titan/kv-common/unstorage";
 import type { TitanClient as Api } from "../features/client/api.js";
 import { clearRanges } from "../features/client/clear-range.js";
-import type { KeyWatchEvent } from "../features/watch/watch.js";
-import { type ClientOptions, mapList } from "../model/options.js";
+import type { ClientOptions } from "../model/options.js";
 import { TitanClient } from "../titan-client.js";
-
-interface CallSettings {
-  /** Seconds that the value lives; 0 is no expiry, as with unstorage's other drivers. */
-  readonly ttl?: number | undefined;
-}
-
-interface Item<Value> {
-  readonly key: string;
-  readonly value: Value;
-  readonly options?: CallSettings | undefined;
-}
-
-type AnyStore = Pick<KeyValueStore<unknown, Key, never>, "view">;
 
 /** What `openShared` and `Bitcask.open` return, also in releases without `KeyValueStore`. */
 interface OpenStore {
@@ -28,7 +19,7 @@ interface OpenStore {
   readonly view: (options: never) => unknown;
 }
 
-export interface TitanDriverOptions {
+export interface TitanDriverOptions extends DriverOptions {
   /** A client, which the caller closes, or the options for one. @default the default endpoint */
   readonly client?:
     | Pick<Api<never>, "withValues">
@@ -38,36 +29,14 @@ export interface TitanDriverOptions {
    * A store of `@titan/bitcask` or any `KeyValueStore`, instead of a client. The caller closes it.
    */
   readonly store?: OpenStore | undefined;
-  /** A prefix for each key, followed by a colon. @default none */
-  readonly base?: string | undefined;
-  /** Seconds that a value lives unless its call says otherwise. @default it does not expire */
-  readonly ttl?: number | undefined;
 }
 
-export interface TitanDriver {
+export interface TitanDriver extends DriverMethods {
   readonly name: "titan";
   readonly options: TitanDriverOptions;
   readonly flags: { readonly ttl: true };
   /** Returns the client, for what unstorage lacks, such as compare-and-set and counters. */
   getInstance(): Api;
-  hasItem(key: string): Promise<boolean>;
-  getItem(key: string): Promise<string | null>;
-  getItems(
-    items: readonly { readonly key: string }[],
-  ): Promise<{ key: string; value: string | null }[]>;
-  getItemRaw(key: string): Promise<Uint8Array | null>;
-  setItem(key: string, value: string, settings?: CallSettings): Promise<void>;
-  setItems(items: readonly Item<string>[], settings?: CallSettings): Promise<void>;
-  setItemRaw(key: string, value: Uint8Array | string, settings?: CallSettings): Promise<void>;
-  removeItem(key: string): Promise<void>;
-  /** The result's `ttl` is the seconds left to live. */
-  getMeta(key: string): Promise<{ readonly ttl?: number } | null>;
-  getKeys(base?: string): Promise<string[]>;
-  clear(base?: string): Promise<void>;
-  /** Stops the watches, and closes the client when it is the driver's own. */
-  dispose(): Promise<void>;
-  /** Runs until it is stopped or the client closes. A lasting failure is a process warning. */
-  watch(callback: WatchCallback): Promise<() => void>;
 }
 
 type OptionsWith<Store> = Omit<TitanDriverOptions, "store"> & { readonly store: Store };
@@ -79,10 +48,7 @@ interface PortableDriver extends Omit<TitanDriver, "options" | "getInstance"> {
   getInstance(): KeyValueStore<string>;
 }
 
-type WatchCallback = (event: "update" | "remove", key: string) => unknown;
-
 const OPTIONS = { client: true, store: true, base: true, ttl: true };
-const WARNING = "TitanUnstorageWarning";
 
 /**
  * Makes the driver for `createStorage({ driver: titanDriver({ base: "app" }) })`.
@@ -91,70 +57,24 @@ const WARNING = "TitanUnstorageWarning";
 export function titanDriver(options: OptionsWith<AnyStore & { directory?: never }>): PortableDriver;
 export function titanDriver(options?: TitanDriverOptions): TitanDriver;
 export function titanDriver(options: AnyOptions = {}): PortableDriver {
-  warnOfUnknown(options);
+  warnOfUnknown(options, OPTIONS, "titanDriver()");
   if (options.client !== undefined && options.store !== undefined)
     throw new TypeError("titanDriver() takes a client or a store, not both");
-  const { store, client = store ?? {}, base = "" } = options;
+  const { store, client = store ?? {} } = options;
   const text = textOf(client);
-  const bytes = text.view({ values: "bytes" });
-  const prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
-  const stringKeys = text.view({ keys: "string" });
-  const watches = new Set<AbortController>();
-  const ttlMsOf = (settings: CallSettings | undefined): number | undefined => {
-    const seconds = settings?.ttl ?? options.ttl ?? 0;
-    const ttlMs = seconds * 1_000;
-    return ttlMs === 0 || ttlMs === Number.POSITIVE_INFINITY ? undefined : Math.ceil(ttlMs);
-  };
+  const methods = driverMethods(text, options);
+  const prefix = prefixOf(options);
   return {
+    ...methods,
     name: "titan",
     options,
     flags: { ttl: true },
     getInstance: () => text,
-    hasItem: async (key) => (await bytes.get(prefix + key)) !== undefined,
-    getItem: async (key) => (await text.get(prefix + key)) ?? null,
-    getItemRaw: async (key) => (await bytes.get(prefix + key)) ?? null,
-    async getItems(items) {
-      const keys = mapList(items, "items", ({ key }) => key);
-      const values = await text.getMany(keys.map((key) => prefix + key));
-      return keys.map((key, at) => ({ key, value: values[at] ?? null }));
-    },
-    async setItem(key, value, settings) {
-      await text.put(prefix + key, value, { ttlMs: ttlMsOf(settings) });
-    },
-    async setItems(items, settings) {
-      const latest = new Map(mapList(items, "items", (item) => [item.key, { ...item }] as const));
-      const entries = Array.from(latest.values(), ({ key, value, options: own }) => {
-        return { key: prefix + key, value, ttlMs: ttlMsOf({ ...settings, ...own }) };
-      });
-      await text.putMany(entries);
-    },
-    async setItemRaw(key, value, settings) {
-      await bytes.put(prefix + key, toBytes(value), { ttlMs: ttlMsOf(settings) });
-    },
-    async removeItem(key) {
-      await text.delete(prefix + key);
-    },
-    async getMeta(key) {
-      const entry = await bytes.getEntry(prefix + key);
-      if (entry === undefined) return null;
-      return entry.ttlMs === undefined ? {} : { ttl: Math.ceil(entry.ttlMs / 1_000) };
-    },
-    async getKeys(below = "") {
-      const keys: string[] = [];
-      const stored = continuingScan<string>((gt) =>
-        stringKeys.keys({ prefix: prefix + below, gt }),
-      );
-      for await (const key of stored) keys.push(key.slice(prefix.length));
-      return keys;
-    },
-    async clear(below = "") {
-      await clearRanges(text, [{ prefix: prefix + below }]);
-    },
+    clear: (below = "") => clearRanges(text, [{ prefix: prefix + below }]),
     async dispose() {
-      for (const stop of watches) stop.abort();
+      await methods.dispose();
       if (!("withValues" in client || "view" in client)) await text.close();
     },
-    watch: (callback) => watchKeys(stringKeys, prefix, callback, watches),
   };
 }
 
@@ -166,78 +86,4 @@ function textOf(client: NonNullable<AnyOptions["client" | "store"]>): KeyValueSt
 
 function isStore(candidate: object): candidate is AnyStore {
   return "view" in candidate;
-}
-
-/** Not an error, because hosts pass on settings of their own, as Nitro does with `driver`. */
-function warnOfUnknown(options: AnyOptions): void {
-  for (const [name, value] of Object.entries(options)) {
-    if (name in OPTIONS || name === "driver" || value === undefined) continue;
-    process.emitWarning(unknownOption(name, OPTIONS, "titanDriver()").message, WARNING);
-  }
-}
-
-function toBytes(value: unknown): Uint8Array {
-  if (typeof value === "string") return utf8ToBytes(value);
-  if (isAnyArrayBuffer(value)) return new Uint8Array(value);
-  if (ArrayBuffer.isView(value))
-    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-  throw new TypeError("a raw value must be a string, an ArrayBuffer or a view of one");
-}
-
-/** Resolves once the watch has begun, with a function that stops it. */
-async function watchKeys(
-  client: KeyValueStore<string>,
-  prefix: string,
-  callback: WatchCallback,
-  watches: Set<AbortController>,
-) {
-  const stop = new AbortController();
-  const { signal } = stop;
-  const notify = guardListener("an unstorage watch callback", callback);
-  // A key that is not UTF-8 cannot be one of unstorage's.
-  const onError = (): void => {};
-  const begin = () =>
-    client.watch({
-      prefix,
-      keysOnly: true,
-      signal,
-      onError,
-      giveUpAfterMs: Number.POSITIVE_INFINITY,
-    });
-  const report = (event: KeyWatchEvent): void => {
-    if (event.type === "progress") return;
-    notify(event.type === "put" ? "update" : "remove", event.key.slice(prefix.length));
-  };
-  const first = begin();
-  watches.add(stop);
-  try {
-    for (let isBegun = false; !isBegun; ) {
-      const { value } = await first.next();
-      isBegun = value === undefined || value.type === "progress";
-      if (value !== undefined) report(value);
-    }
-  } catch (error) {
-    watches.delete(stop);
-    throw error;
-  }
-  const follow = async (): Promise<void> => {
-    for (let watch = first; ; watch = begin()) {
-      try {
-        for await (const event of watch) report(event);
-        return;
-      } catch (error) {
-        const { kind } = classifyError(error);
-        if (signal.aborted || kind === "closed") return;
-        // unstorage has no way to report missed changes, so the watch begins again from now.
-        if (kind === "compacted") {
-          process.emitWarning("an unstorage watch fell behind and missed changes", WARNING);
-          continue;
-        }
-        process.emitWarning(isError(error) ? error : String(error));
-        return;
-      }
-    }
-  };
-  void follow().finally(() => watches.delete(stop));
-  return () => stop.abort();
 }
