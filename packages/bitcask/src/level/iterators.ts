@@ -7,7 +7,7 @@ import {
   AbstractValueIterator,
 } from "abstract-level";
 import type { Bitcask } from "../api/bitcask.js";
-import type { EncodedRow as Row, RowSource } from "../engine/read/scan.js";
+import type { Row, RowSource } from "../engine/read/scan.js";
 import { END } from "../engine/read/scan-iterators.js";
 import { accessToSnapshot, markAsScan, Snapshot } from "../engine/read/snapshot.js";
 import type { ScanOptions } from "../model/options.js";
@@ -107,10 +107,7 @@ export class SnapshotScan {
   #walk(range: ScanOptions): RowSource {
     const snapshot = this.#snapshot;
     if (snapshot instanceof Snapshot) {
-      const form = this.request.valueEncoding === "utf8" ? "text" : "bytes";
-      return accessToSnapshot(snapshot)
-        .scans()
-        .rows(range, this.#hasValues ? form : "keys");
+      return accessToSnapshot(snapshot).scans().rows(range, this.#hasValues);
     }
     // A shared store fetches its rows in pages.
     const rows = this.#hasValues ? snapshot.entries(range) : keysOnly(snapshot.keys(range));
@@ -121,8 +118,10 @@ export class SnapshotScan {
   }
 }
 
+const NO_VALUE = new Uint8Array(0);
+
 async function* keysOnly(keys: AsyncIterable<Uint8Array>): AsyncIterableIterator<Row> {
-  for await (const key of keys) yield { key, value: "" };
+  for await (const key of keys) yield { key, value: NO_VALUE };
 }
 
 function isInRange(key: Uint8Array, { gt, gte, lt, lte }: ScanOptions): boolean {
@@ -164,7 +163,7 @@ function overScan(
         const row = isThenable(next) ? await next : next;
         if (row === END) break;
         items.push(this.#itemOf(row));
-        if (room < Infinity) room -= row.key.length + Buffer.byteLength(row.value);
+        room -= row.key.length + row.value.length;
       }
       return items;
     }
@@ -188,7 +187,7 @@ function keyOf({ key }: Row, { keyEncoding }: IteratorRequest): string | Uint8Ar
 }
 
 function valueOf({ value }: Row, { valueEncoding }: IteratorRequest): string | Uint8Array {
-  return typeof value === "string" ? value : inFormat(value, valueEncoding);
+  return inFormat(value, valueEncoding);
 }
 
 export const EntryIterator = overScan(AbstractIterator, (row, request) => [

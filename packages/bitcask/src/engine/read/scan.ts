@@ -43,9 +43,11 @@ export interface EncodedRow {
   readonly expiresAtMs?: number | undefined;
 }
 
+export type Row = Pick<KeyedEntry, "key" | "value">;
+
 /** Rows without a promise for each. `take` returns one only when it has to wait. */
 export interface RowSource {
-  take(): EncodedRow | typeof END | Promise<EncodedRow | typeof END>;
+  take(): Row | typeof END | Promise<Row | typeof END>;
   end(): void;
 }
 
@@ -88,10 +90,10 @@ export class Scans {
     return new DecodedScan<Walk, EncodedRow, T>(walk, ROW_FORMS[form], decode);
   }
 
-  rows(options: ScanOptions, form: keyof typeof ROW_FORMS): RowSource {
-    const walk = this.#walk(options, form !== "keys");
-    const toRow = ROW_FORMS[form];
-    return { take: () => takeRow<Walk, EncodedRow>(walk, toRow), end: () => void walk.end() };
+  rows(options: ScanOptions, hasValues: boolean): RowSource {
+    const walk = this.#walk(options, hasValues);
+    const toRow = hasValues ? toEntry : ROW_FORMS.keys;
+    return { take: () => takeRow<Walk, Row>(walk, toRow), end: () => void walk.end() };
   }
 
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
@@ -137,7 +139,7 @@ function toEntrySync(walk: Walk): KeyedEntry {
 }
 
 const ROW_FORMS = {
-  keys: ({ key }: Walk): EncodedRow => ({ key, value: NO_KEY }),
+  keys: ({ key }: Walk): Row => ({ key, value: NO_KEY }),
   bytes: toEntry,
   text(walk: Walk): EncodedRow | Promise<EncodedRow> {
     const value = walk.cachedText();
