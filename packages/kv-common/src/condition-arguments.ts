@@ -151,7 +151,7 @@ function onValue(
   const isSerialized = codec.decodeText !== undefined;
   if (!isOrdering(operator)) {
     const isSame = (stored: ComparedValue): boolean =>
-      isSerialized && isDeepStrictEqual(decoded(stored, codec), codec.decode(value));
+      isSerialized && isSameData(decoded(stored, codec), codec.decode(value));
     // Under a schema, `refine` alone tells apart values whose bytes differ.
     return {
       ...onBytes,
@@ -164,6 +164,13 @@ function onValue(
     throw new TypeError(`"${operator}" compares numbers, strings or dates only`);
   const refine: Refine = (_bytes, _order, stored) => compareValues(decoded(stored, codec), operand);
   return { ...onBytes, refine };
+}
+
+/** Instances of classes may differ in private fields. A clone reveals them by losing its class. */
+function isSameData(a: unknown, b: unknown): boolean {
+  return (
+    isDeepStrictEqual(a, b) && attempt(() => isDeepStrictEqual(structuredClone(a), a)) === true
+  );
 }
 
 /** Values of different types have no order. Strings have that of their UTF-8 bytes, as in JSON. */

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import { expect, test, vi } from "vitest";
+import { expect, expectTypeOf, test, vi } from "vitest";
+import type { TitanStore } from "./api/titan-store.js";
 import { parseCondition } from "./condition-arguments.js";
 import { ComparedValue, conditionHolds, conditionTest } from "./conditions.js";
 import { checkConditionText, checkOperationText } from "./exact-json.js";
-import { resolveValues } from "./values.js";
+import { resolveValues, type ValueSerializer } from "./values.js";
 
 function compare(stored: string, operand: string, rounds = false): number {
   const value = new ComparedValue({ value: Buffer.from(stored) }, { rounds });
@@ -126,4 +127,37 @@ test.each([
     expect(value.compareJson(Buffer.from(wrap(operand)), true) === 0).toBe(isEqual);
     expect(value.compareJson(Buffer.from(wrap(operand)))).not.toBe(0);
   }
+});
+
+test("serialized values that differ only in private fields are not equal", () => {
+  class Money {
+    readonly #cents: number;
+    constructor(cents: number) {
+      this.#cents = cents;
+    }
+    toJSON(): number {
+      return this.#cents;
+    }
+  }
+  const codec = resolveValues({
+    stringify: (value: unknown) => JSON.stringify(value),
+    parse: (text: string): unknown =>
+      JSON.parse(text, (name, value) => {
+        if (name === "price") return new Money(value);
+        return name === "tags" ? new Set(value) : value;
+      }),
+  });
+  const context = { codec, hasRevisions: false, encode: (value: unknown) => codec.encode(value) };
+  const holds = (stored: unknown, value: unknown): boolean =>
+    parseCondition({ value }, context).every((condition) =>
+      conditionHolds(condition, { value: codec.encode(stored), revision: 1 }),
+    );
+  expect(holds({ price: new Money(1) }, { price: new Money(2) })).toBe(false);
+  expect(holds({ price: new Money(1) }, { price: new Money(1) })).toBe(true);
+  expect(holds({ id: 1, tags: ["a", "b"] }, { tags: ["b", "a"], id: 1 })).toBe(true);
+});
+
+test("a view of a TitanStore can name the type of serialized values", () => {
+  const view = (db: TitanStore<string>, values: ValueSerializer<Date>) => db.view<Date>({ values });
+  expectTypeOf(view).returns.toEqualTypeOf<TitanStore<Date, string, Date>>();
 });

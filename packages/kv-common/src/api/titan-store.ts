@@ -1,4 +1,4 @@
-import type { InputOf, ValueOf, ValuesOption } from "../values.js";
+import type { InputOf, UncheckedValues, ValueOf, ValuesOption } from "../values.js";
 import type { KeyValueStore } from "./key-value-store.js";
 import type { Key, KeyOr, KeysOption, ScanOptions } from "./requests.js";
 
@@ -18,7 +18,10 @@ export interface TitanStore<V, K extends Key = string, W = NoInfer<V>>
     readonly values: O;
     readonly keys?: Keys | undefined;
   }): TitanStore<ValueOf<O>, KeyOr<Keys, K>, InputOf<O>>;
-  view<T>(options: { readonly values: "json"; readonly keys?: undefined }): TitanStore<T, K, T>;
+  view<T>(options: {
+    readonly values: UncheckedValues<T>;
+    readonly keys?: undefined;
+  }): TitanStore<T, K, T>;
   view<Keys extends KeysOption = never>(options?: {
     readonly values?: undefined;
     readonly keys?: Keys | undefined;
