@@ -185,6 +185,34 @@ describe.each([
   });
 });
 
+test.each([openStore, connect])(
+  "update keeps the value behind a fallback that varies: %#",
+  async (open) => {
+    let count = 0;
+    const serial = z.number().catch(() => ++count);
+    const schema = recordOf(
+      z.object({ serial, all: z.array(serial), new: z.number().default(() => ++count) }),
+    );
+    const stored = { id: 1, n: 1, a: { serial: "S-1", all: ["x", -1] } };
+    const db: Data = await open();
+    const targets = [
+      [db.view({ values: "json" }), db.view({ values: schema }), "k"],
+      [
+        await openCollection(db, "c", { key: "id" }),
+        await openCollection(db, "c", { key: "id", schema } as Data),
+        1,
+      ],
+    ];
+    for (const [bare, typed, key] of targets) {
+      await (key === 1 ? bare.put(stored) : bare.put(key, stored));
+      const { a } = await typed.update(key, (old: Data) => ({ ...old, n: 2 }));
+      expect(await bare.get(key)).toEqual({ id: 1, n: 2, a: { ...stored.a, new: a.new } });
+      await typed.update(key, (old: Data) => ({ ...old, a: { ...old.a, serial: -7 } }));
+      expect((await bare.get(key)).a).toEqual({ ...stored.a, serial: -7, new: a.new });
+    }
+  },
+);
+
 test("update does not pass unknown fields to an item that looks the same", async () => {
   const schema = recordOf(z.array(z.object({ sku: z.string() })));
   const dropFirst = (colors: string[]) =>

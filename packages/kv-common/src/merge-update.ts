@@ -10,6 +10,8 @@ export interface Update {
   readonly next: unknown;
   /** The schema's output for a stored value. It may throw, and must not change its argument. */
   readonly read: (stored: unknown) => unknown;
+  /** The JSON text of the function's argument. Another read may give another fallback. */
+  readonly shown?: string | undefined;
   /** If the function returned its own argument: the JSON text that this had before the call. */
   readonly returned?: string | undefined;
   /** For a record of a collection: the paths of its indexed fields, such as `items[].sku`. */
@@ -32,8 +34,8 @@ const TIME = /\d{4}-\d\d-\d\d|\d{10}/;
  * @throws TypeError if that would lose stored data that the function did not see
  */
 export function mergeUpdate(update: Update): unknown {
-  const { stored, next, read, indexed } = update;
-  const seen = read(stored);
+  const { stored, next, read, shown, indexed } = update;
+  const seen: unknown = shown ? JSON.parse(shown) : read(stored);
   const groups = new Map<string, Group>();
   mergeJson([stored, seen, next], [], (effect) => {
     addTo(groups, effect);
@@ -42,13 +44,18 @@ export function mergeUpdate(update: Update): unknown {
   if (groups.size === 0) return next;
   const prober = new Prober(update);
   const expected = read(next);
+  const replaced = [...groups.values()].filter(([{ kind }]) => kind === "replaced");
+  // A fallback such as a random ID differs with each read of the value that it replaces.
+  const varies = (place: string): boolean =>
+    replaced.some(([{ path }]) => isWithin(place, path)) &&
+    differences(read(stored), seen).includes(place);
   const undone = new Set<string>();
   let merged = next;
   const undo = (names: readonly string[]): void => {
     if (names.length === 0) return;
     const chosen = new Set([...undone, ...names]);
     const candidate = mergeJson([stored, seen, next], [], (effect) => chosen.has(nameOf(effect)));
-    if (prober.readsAs(candidate, expected)) {
+    if (prober.readsAs(candidate, expected, varies)) {
       merged = candidate;
       for (const name of names) undone.add(name);
     } else if (names.length > 1 && !prober.isExhausted) {
@@ -88,10 +95,23 @@ function nameOf({ kind, path, lostItem }: Effect): string {
 
 /** Whether a default would change by the next read, or is needed by an index. */
 function mustBeStored({ path, value }: Effect, indexed: readonly string[] = []): boolean {
-  const place = path.map((step) => (typeof step === "string" ? `.${step}` : "[]")).join("");
-  const isBelow = (field: string): boolean =>
-    [".", "["].some((separator) => `.${field}.`.startsWith(place + separator));
-  return indexed.some(isBelow) || TIME.test(JSON.stringify(value));
+  return indexed.some((field) => isWithin(`.${field}`, path)) || TIME.test(JSON.stringify(value));
+}
+
+/** Whether a place, such as `.items[].sku`, is at or below `path` in any item of its arrays. */
+function isWithin(place: string, path: JsonPath): boolean {
+  const start = path.map((step) => (typeof step === "string" ? `.${step}` : "[]")).join("");
+  return [".", "["].some((separator) => `${place}.`.startsWith(start + separator));
+}
+
+/** The places at which two values differ. */
+function differences(a: unknown, b: unknown, place = ""): string[] {
+  if (Array.isArray(a) && Array.isArray(b) && a.length === b.length)
+    return [...new Set(a.flatMap((item, at) => differences(item, b[at], `${place}[]`)))];
+  if (!isRecord(a) || !isRecord(b)) return a === b ? [] : [place];
+  return Object.keys({ ...a, ...b }).flatMap((one) =>
+    differences(a[one], b[one], `${place}.${one}`),
+  );
 }
 
 /** A stored value may go if it affects what is read, since the schema's output then stands for it. */
@@ -135,10 +155,10 @@ class Prober {
     return this.#probes >= MAX_PROBES;
   }
 
-  readsAs(value: unknown, expected: unknown): boolean {
+  readsAs(value: unknown, expected: unknown, mayDiffer = (_place: string) => false): boolean {
     this.#probes += 1;
     try {
-      return isSameJson(this.#update.read(value), expected);
+      return differences(this.#update.read(value), expected).every(mayDiffer);
     } catch {
       return false;
     }

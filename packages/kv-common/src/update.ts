@@ -79,7 +79,7 @@ export function applyChange<V, W>(
       return { next: undefined, result: decode(old) };
     }
     const returned = value === argument ? shown : undefined;
-    const bytes = completeUpdate(coding.codec, old, coding.encode(value as W), returned);
+    const bytes = completeUpdate(coding.codec, old, coding.encode(value as W), returned, shown);
     const next = coding.accept?.(bytes) ?? bytes;
     return { next, result: decode(next) };
   };

@@ -21,6 +21,7 @@ const warnedKinds = new Set<string>();
  * The bytes that an `update` from `old` to `next` stores. What a schema hid from the caller's
  * function, such as the fields and values of a newer program, is kept.
  * @param returned if the function returned its own argument, the JSON text that this had before
+ * @param shown the JSON text of that argument
  * @throws TypeError if the update would round a stored integer or lose such data
  */
 export function completeUpdate(
@@ -28,6 +29,7 @@ export function completeUpdate(
   old: Uint8Array | undefined,
   next: Uint8Array,
   returned?: string,
+  shown?: string,
 ): Uint8Array {
   if (old === undefined || codec.kind === "bytes" || codec.kind === "custom") return next;
   const rewrite = (bytes: Uint8Array): Uint8Array => codec.encode(codec.decode(bytes));
@@ -36,7 +38,10 @@ export function completeUpdate(
   if (seen !== undefined && Buffer.compare(seen, old) !== 0) {
     const read = (value: unknown): unknown => decodeJson(rewrite(encodeJson(value)));
     const update = { stored: decodeJson(old), next: decodeJson(next), read, returned };
-    complete = encodeJson(mergeUpdate(update));
+    // A codec may store a value in another form than its JSON.
+    const isPlain =
+      attempt(() => JSON.stringify(codec.decode(next))) === JSON.stringify(update.next);
+    complete = encodeJson(mergeUpdate({ ...update, shown: isPlain ? shown : undefined }));
   }
   checkIntegers(toLatin1(old), complete);
   return complete;
