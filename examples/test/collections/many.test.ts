@@ -426,16 +426,21 @@ test("a source is read one step ahead, and closed after a failure", async () => 
   expect(await things.by.at.count({ prefix: [-1] })).toBe(600);
 });
 
-test.skipIf(IS_QUICK)("a generator is written in steps beyond its first 32 MiB", async () => {
-  const things = await open(await openStore());
-  function* source() {
-    for (const item of items(40)) yield { ...item, text: "x".repeat(MIB) };
-    throw new Error("the source has failed");
-  }
-  const error = await failureOf(things.putMany(source()));
-  expect(error).toMatchObject({ ...code("PARTLY_WRITTEN"), written: 31 });
-  expect([error.remaining?.length, await things.count()]).toEqual([9, 31]);
-});
+test.skipIf(IS_QUICK)(
+  "only insertMany writes a generator beyond 32 MiB before its end",
+  async () => {
+    const things = await open(await openStore());
+    function* source() {
+      for (const item of items(40)) yield { ...item, text: "x".repeat(MIB) };
+      throw new Error("the source has failed");
+    }
+    await expect(things.putMany(source())).rejects.toThrow(/^the source has failed$/);
+    expect(await things.count()).toBe(0);
+    const error = await failureOf(things.insertMany(source()));
+    expect(error).toMatchObject({ ...code("PARTLY_WRITTEN"), written: 31 });
+    expect([error.remaining?.length, await things.count()]).toEqual([9, 31]);
+  },
+);
 
 test.skipIf(IS_QUICK)("no step holds more than a bounded number of bytes", async () => {
   const db = await openStore();

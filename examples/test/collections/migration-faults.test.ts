@@ -1,8 +1,11 @@
 /** Migrations that fail or cannot be repeated, and older records that do not fit them. */
+import { Bitcask } from "@titan/bitcask";
+import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { type Migration, openCollection } from "@titan/collections";
+import * as v from "valibot";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { BACKENDS } from "../backends.js";
+import { openStore } from "./open-store.js";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 const BARE = { key: "id" } as const;
@@ -14,20 +17,13 @@ const LOGINS = {
 } as const;
 const toCents: Migration = (item) => ({ ...item, price: item.price * 100 });
 
-async function openStore(backend = "store") {
-  const { view, close } = await BACKENDS[backend]!();
-  onTestFinished(async () => void (await close()));
-  const db = view("string");
-  const dump = async (prefix = "c#") => {
-    const rows: unknown[] = [];
-    for await (const { key, value } of db.entries({ prefix })) rows.push([key, value]);
-    return rows;
-  };
-  return { db, dump, old: await openCollection(db, "c", BARE) };
+async function withOldWriter(backend?: string) {
+  const store = await openStore(backend);
+  return { ...store, old: await openCollection(store.db, "c", BARE) };
 }
 
 test.each([0, 1])("own writes show that a migration is unrepeatable: %i zeros", async (count) => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   await old.putMany(range(count).map((id) => ({ id, price: 0 })));
   const items = await openCollection(db, "c", { ...BARE, migrations: [toCents] });
   await items.put({ id: 1, price: 500 });
@@ -42,7 +38,7 @@ test.each([
   ["DECODE_FAILED", "x".repeat(2000)],
   ["DUPLICATE", "U0"],
 ])("a migration that fails on a late record changes nothing: %s", async (code, email) => {
-  const { db, dump, old } = await openStore();
+  const { db, dump, old } = await withOldWriter();
   await old.putMany(range(520).map((id) => ({ id, email: id === 510 ? email : `u${id}` })));
   const before = await dump();
   const onProgress = vi.fn();
@@ -57,7 +53,7 @@ test.each([
 });
 
 test("an older record that cannot be migrated stops no query", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   const users = await openCollection(db, "c", LOGINS);
   await old.putMany([{ id: -1 }, ...range(60).map((id) => ({ id, email: `U${id}` }))]);
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
@@ -73,7 +69,7 @@ test("an older record that cannot be migrated stops no query", async () => {
 });
 
 test.each(["store", "test server"])("an older record keeps its unique value: %s", async (name) => {
-  const { db, dump, old } = await openStore(name);
+  const { db, dump, old } = await withOldWriter(name);
   const users = await openCollection(db, "c", LOGINS);
   await old.putMany(range(130).map((id) => ({ id, email: `U${id}` })));
   const user = (login: string) => ({ id: 500, email: login, login });
@@ -90,7 +86,7 @@ test.each(["store", "test server"])("an older record keeps its unique value: %s"
 });
 
 test("a transaction reads large marked records in steps, and refuses only what it would miss", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   const users = await openCollection(db, "c", LOGINS);
   await users.put({ id: -1, email: "a", login: "a" });
   for (const id of range(10)) await old.put({ id, email: `U${id}`, text: "x".repeat(600_000) });
@@ -102,7 +98,7 @@ test("a transaction reads large marked records in steps, and refuses only what i
 });
 
 test("a new default is stored although the first records have a value, and only once", async () => {
-  const { db } = await openStore();
+  const { db } = await withOldWriter();
   const indexes = { state: { fields: ["state"] }, city: { fields: ["at.city"] } } as const;
   const old = await openCollection(db, "c", { ...BARE, indexes });
   await old.putMany(range(10).map((id) => ({ id, state: "done" })));
@@ -125,7 +121,7 @@ test("a new default is stored although the first records have a value, and only 
 });
 
 test("a migration that moves unique values is refused whole, and runs once the index is dropped", async () => {
-  const { db, dump, old } = await openStore();
+  const { db, dump, old } = await withOldWriter();
   const options = { ...BARE, indexes: { no: { fields: ["no"], unique: true } } } as const;
   await (await openCollection(db, "c", options)).putMany(range(502).map((id) => ({ id, no: id })));
   const before = await dump();
@@ -138,7 +134,7 @@ test("a migration that moves unique values is refused whole, and runs once the i
 });
 
 test("update without a schema corrects a record on which a migration fails", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   const users = await openCollection(db, "c", LOGINS);
   await old.put({ id: 1 });
   const repair = await openCollection(db, "c", { ...BARE, migrations: [addLogin], build: false });
@@ -150,7 +146,7 @@ test("update without a schema corrects a record on which a migration fails", asy
 });
 
 test("a new index stores a nested default, but a transform needs a migration", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   await old.putMany([{ id: 1 }, { id: 2, at: { city: "Bern" } }, { id: 3, at: {} }]);
   const open = (city: z.ZodType<string>) =>
     openCollection(db, "c", {
@@ -169,7 +165,7 @@ test("a new index stores a nested default, but a transform needs a migration", a
 test.each([0, 1])(
   "an index finds a generated default that get has shown: %i migrations",
   async (count) => {
-    const { db, old } = await openStore();
+    const { db, old } = await withOldWriter();
     const schema = z.object({ id: z.number(), uid: z.string().default(() => crypto.randomUUID()) });
     const migrations = range(count).map((): Migration => (one) => one);
     const indexes = { uid: { fields: ["uid"], unique: true } } as const;
@@ -182,7 +178,7 @@ test.each([0, 1])(
 );
 
 test("reads store what a migration generates before they show it", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   const migrations: Migration[] = [(one) => ({ token: crypto.randomUUID(), ...one })];
   const links = await openCollection(db, "c", { ...BARE, migrations });
   await old.putMany(range(4).map((id) => ({ id })));
@@ -191,4 +187,97 @@ test("reads store what a migration generates before they show it", async () => {
   for await (const link of links.iterate({ gte: 3 })) shown.push(link);
   await links.build();
   expect(shown).toEqual((await links.list()).items);
+});
+
+const addToken: Migration = (one) => ({ token: crypto.randomUUID(), ...one });
+
+test.each<Migration>([addToken, (one) => ({ at: new Date(), ...one })])(
+  "a watch, and an update that changes nothing, show the value that is stored: %#",
+  async (migration) => {
+    const { db, json, old } = await withOldWriter();
+    const links = await openCollection(db, "c", { ...BARE, migrations: [migration] });
+    await using watch = links.watch({ key: 1, initial: true });
+    await old.putMany([{ id: 1 }, { id: 2 }]);
+    let event = (await watch.next()).value;
+    while (event.type !== "put") event = (await watch.next()).value;
+    expect(await json("c#r#n:a1")).toEqual({ ...event.record, "#version": 1 });
+    const kept = await links.update(2, () => undefined);
+    expect(await json("c#r#n:a2")).toEqual({ ...kept, "#version": 1 });
+  },
+);
+
+test("a reader that cannot store a generated value refuses the record", async () => {
+  const ports = { fileSystem: new MemoryFileSystem() };
+  const options = { ...BARE, migrations: [addToken] };
+  const refusal = { code: "COLLECTION_DECODE_FAILED", key: 1 };
+  {
+    await using db = await Bitcask.open("/db", { ports });
+    const links = await openCollection(db, "c", options);
+    await links.put({ id: 2, token: "t" });
+    await (await openCollection(db, "c", BARE)).put({ id: 1 });
+    const read = db.transaction((tx) => links.in(tx).get(1), { readOnly: true });
+    await expect(read).rejects.toMatchObject(refusal);
+  }
+  await using db = await Bitcask.open("/db", { ports, readOnly: true });
+  const [links, onError] = [await openCollection(db, "c", options), vi.fn()];
+  await expect(links.get(1)).rejects.toMatchObject(refusal);
+  await expect(links.list()).rejects.toMatchObject(refusal);
+  expect((await links.list({ onError })).items).toEqual([{ id: 2, token: "t" }]);
+  expect(onError.mock.calls).toMatchObject([[refusal]]);
+});
+
+const zodVariant = (kind: string, state: z.ZodType) =>
+  z.object({ id: z.number(), kind: z.literal(kind), state });
+const valibotVariant = (kind: string, state: v.GenericSchema) =>
+  v.object({ id: v.number(), kind: v.literal(kind), state });
+const RARE_DEFAULTS = [
+  z.union([zodVariant("a", z.string()), zodVariant("b", z.string().default("open"))]),
+  z
+    .object({ id: z.number(), kind: z.string(), state: z.string().optional() })
+    .transform((one) => (one.kind === "b" ? { state: "open", ...one } : one)),
+  v.union([valibotVariant("a", v.string()), valibotVariant("b", v.optional(v.string(), "open"))]),
+];
+const BY_STATE = { ...BARE, indexes: { state: { fields: ["state"] } } } as const;
+
+test.each(RARE_DEFAULTS)("a default that only a late record has is indexed: %#", async (schema) => {
+  const { db } = await openStore();
+  const old = await openCollection(db, "c", BY_STATE);
+  await old.putMany([
+    ...range(20).map((id) => ({ id, kind: "a", state: "done" })),
+    { id: 20, kind: "b" },
+  ]);
+  const tasks = await openCollection(db, "c", {
+    ...BY_STATE,
+    schema: schema as never,
+  } as typeof BY_STATE);
+  await old.put({ id: 21, kind: "b" });
+  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
+});
+
+test("a declared default is known before any record needs it, and build finds unmarked records", async () => {
+  const { db } = await openStore();
+  const old = await openCollection(db, "c", BY_STATE);
+  const tasks = await openCollection(db, "c", {
+    ...BY_STATE,
+    schema: RARE_DEFAULTS[0] as never,
+  } as typeof BY_STATE);
+  await old.put({ id: 1, kind: "b" });
+  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
+  // Release 0.3.0 writes no markers.
+  await db.put("c#r#n:a2", '{"id":2,"kind":"b"}');
+  await tasks.build();
+  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
+});
+
+test("a schema that declares no indexed default costs an open no pass over the records", async () => {
+  const { db, old, dump } = await withOldWriter();
+  let reads = 0;
+  const schema = z
+    .object({ id: z.number(), state: z.coerce.date().optional(), n: z.number().default(1) })
+    .refine(() => ++reads > 0);
+  await old.putMany(range(100).map((id) => ({ id })));
+  await openCollection(db, "c", BY_STATE);
+  const before = await dump();
+  await openCollection(db, "c", { ...BY_STATE, schema });
+  expect([reads, await dump()]).toEqual([8, before]);
 });

@@ -2,9 +2,9 @@
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { type Migration, openCollection, type Page } from "@titan/collections";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { z } from "zod";
-import { BACKENDS } from "../backends.js";
+import { openStore } from "./open-store.js";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 const ids = async (page: Promise<Page<{ id?: unknown }>>) => (await page).items.map(({ id }) => id);
@@ -25,16 +25,13 @@ const SLUGS = {
 } as const;
 const toCents: Migration = (item) => ({ ...item, price: item.price * 100 });
 
-async function openStore(backend = "store") {
-  const { view, close } = await BACKENDS[backend]!();
-  onTestFinished(async () => void (await close()));
-  const db = view("string");
-  const json = async (key: string) => JSON.parse((await db.get(key)) as string);
-  return { db, json, old: await openCollection(db, "notes", { ...BARE, schema: Note }) };
+async function withOldWriter(backend?: string) {
+  const store = await openStore(backend);
+  return { ...store, old: await openCollection(store.db, "notes", { ...BARE, schema: Note }) };
 }
 
 test("a migration replaces the whole record, so a removed field is gone", async () => {
-  const { db, json } = await openStore();
+  const { db, json } = await withOldWriter();
   const before = await openCollection(db, "people", BARE);
   await before.put({ id: 1, name: "Mira Stone", password: "tulip" });
   const people = await openCollection(db, "people", {
@@ -53,7 +50,7 @@ test("a migration replaces the whole record, so a removed field is gone", async 
 test.each(["store", "test server"])(
   "an index finds what an older program writes: %s",
   async (backend) => {
-    const { db, json, old } = await openStore(backend);
+    const { db, json, old } = await withOldWriter(backend);
     await old.put({ id: 1, title: "One" });
     const notes = await openCollection(db, "notes", SLUGS);
     await old.insert({ id: 2, title: "Two" });
@@ -82,7 +79,7 @@ test.each(["store", "test server"])(
 );
 
 test("an interrupted migration resumes, and reaches each record once", async () => {
-  const { db } = await openStore();
+  const { db } = await withOldWriter();
   const old = await openCollection(db, "items", BARE);
   await old.putMany(range(700).map((id) => ({ id, price: 1 })));
   const options = { ...BARE, migrations: [toCents] };
@@ -109,7 +106,7 @@ test("an interrupted migration resumes, and reaches each record once", async () 
 test.each(["store", "test server"])(
   "migrations and queries may run at once: %s",
   async (backend) => {
-    const { db } = await openStore(backend);
+    const { db } = await withOldWriter(backend);
     const old = await openCollection(db, "items", BARE);
     const load = (from: number) =>
       old.putMany(range(30).map((at) => ({ id: from + at, price: 1 })));
@@ -139,7 +136,7 @@ test("a program that may only read refuses just the queries that would miss a re
 });
 
 test("an older program cannot make a migration run again if that would change the record", async () => {
-  const { db } = await openStore();
+  const { db } = await withOldWriter();
   const options = { ...BARE, schema: z.object({ id: z.number(), price: z.number() }) };
   const old = await openCollection(db, "items", options);
   await old.put({ id: 1, price: 2 });
@@ -152,14 +149,15 @@ test("an older program cannot make a migration run again if that would change th
   const refusal = code("DEFINITION_CHANGED", "migration 1");
   await expect(old.put((await old.get(1))!)).rejects.toMatchObject(refusal);
   await expect(old.update(1, () => ({ id: 1, price: 3 }))).rejects.toMatchObject(refusal);
-  await old.put({ id: 2, price: 4 });
+  await expect(old.insert({ ...(await old.get(1))!, id: 3 })).rejects.toMatchObject(refusal);
+  await (await openCollection(db, "items", options)).put({ id: 2, price: 4 });
   await items.build();
   expect((await items.list()).items.map(({ price }) => price)).toEqual([200, 400]);
   expect(await old.delete(1)).toBe(true);
 });
 
 test("a record keeps its version for as long as it keeps that version's fields", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   const migrations: Migration[] = [(note) => ({ ...note, archived: false })];
   const notes = await openCollection(db, "notes", { ...BARE, schema: Archivable, migrations });
   await notes.put({ id: 1, title: "a", archived: true });
@@ -167,7 +165,9 @@ test("a record keeps its version for as long as it keeps that version's fields",
   for (const schema of [undefined, Note.loose()]) {
     const other = await openCollection(db, "notes", { ...BARE, schema });
     await other.put({ ...(await other.get(1))!, title: "c" });
-    await other.update(1, (note) => note && { ...note, title: "d" });
+    const updated = await other.update(1, (note) => ({ ...note!, title: "d" }));
+    for (const note of [updated, await other.get(1), await other.put((await other.get(1))!)])
+      expect(JSON.stringify(note)).toBe('{"id":1,"title":"d","archived":true}');
   }
   expect(await notes.get(1)).toEqual({ id: 1, title: "d", archived: true });
   const strict = await openCollection(db, "notes", { ...BARE, schema: Archivable.strict() });
@@ -176,7 +176,7 @@ test("a record keeps its version for as long as it keeps that version's fields",
 });
 
 test("each of three versions finds the records of those before it", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   const second = await openCollection(db, "notes", SLUGS);
   const third = await openCollection(db, "notes", {
     key: "id",
@@ -203,7 +203,7 @@ test.each<[string, Migration]>([
   ["must not change the primary key", (note) => ({ ...addSlug(note), id: 9 })],
   ["slug", (note) => note],
 ])("a failed migration changes nothing, and can be corrected: %s", async (text, migration) => {
-  const { db, json, old } = await openStore();
+  const { db, json, old } = await withOldWriter();
   await old.put({ id: 1, title: "One" });
   const opening = openCollection(db, "notes", { ...SLUGS, migrations: [migration] });
   await expect(opening).rejects.toMatchObject(code("DECODE_FAILED", text));
@@ -213,13 +213,13 @@ test.each<[string, Migration]>([
 });
 
 test("migrations must be an array of functions", async () => {
-  const { db } = await openStore();
+  const { db } = await withOldWriter();
   for (const migrations of [addSlug, [1], { 1: addSlug }] as never[])
     await expect(openCollection(db, "notes", { ...BARE, migrations })).rejects.toThrow("an array");
 });
 
 test("a duplicate from an older program fails only the queries that it matches, until it is corrected", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   const notes = await openCollection(db, "notes", SLUGS);
   await old.putMany(["Same", "SAME", "Other"].map((title, id) => ({ id, title })));
   await expect(notes.by.slug.list()).rejects.toMatchObject({ ...code("DUPLICATE"), key: 1 });
@@ -232,7 +232,7 @@ test("a duplicate from an older program fails only the queries that it matches, 
 });
 
 test("an older program's build leaves an index to the program that has its migration", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   await old.put({ id: 1, title: "One" });
   const notes = await openCollection(db, "notes", { ...SLUGS, build: false });
   await old.build();
@@ -242,7 +242,7 @@ test("an older program's build leaves an index to the program that has its migra
 });
 
 test("rebuild finds an old record that a restore has brought back", async () => {
-  const { db } = await openStore();
+  const { db } = await withOldWriter();
   const notes = await openCollection(db, "notes", SLUGS);
   await db.put("notes#r#n:a1", '{"id":1,"title":"One"}');
   expect((await notes.verify()).problems).toMatchObject([{ type: "missing-entry" }]);
@@ -251,7 +251,7 @@ test("rebuild finds an old record that a restore has brought back", async () => 
 });
 
 test("a field with a default and an index ships in one deploy", async () => {
-  const { db, old } = await openStore();
+  const { db, old } = await withOldWriter();
   await old.put({ id: 1, title: "before" });
   const options = { ...BY_ARCHIVED, schema: Archivable };
   const notes = await openCollection(db, "notes", options);
@@ -260,7 +260,7 @@ test("a field with a default and an index ships in one deploy", async () => {
 });
 
 test.each([0, 1])("a default is indexed without a migration, after %i records", async (count) => {
-  const { db, json, old } = await openStore();
+  const { db, json, old } = await withOldWriter();
   const plain = await openCollection(db, "notes", { ...BARE, schema: Archivable });
   await plain.putMany(range(count).map((id) => ({ id, title: "before" })));
   const notes = await openCollection(db, "notes", { ...BY_ARCHIVED, schema: Archivable });
@@ -271,7 +271,7 @@ test.each([0, 1])("a default is indexed without a migration, after %i records", 
 });
 
 test("a default that is added to an indexed field is stored, and nothing else changes", async () => {
-  const { db, json } = await openStore();
+  const { db, json } = await withOldWriter();
   const options = { key: "id", indexes: { sku: { fields: ["items[].sku"] } } } as const;
   const old = await openCollection(db, "orders", options);
   const order = (id: number) => ({ id, role: "owner", extra: 1, items: [{ sku: "a" }, {}] });

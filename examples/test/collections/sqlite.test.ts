@@ -124,9 +124,8 @@ class Oracle {
     return Object.keys(OPERATORS).some((name) => {
       if (query[name] === undefined || query[name] === null) return false;
       const isText = typeof query[name] === "string";
-      // An untyped field may come to hold text, so an empty result is right.
-      if (isText && this.select(columns, { ...query, filter: undefined }).length === 0)
-        return false;
+      // An untyped field may come to hold any type, so an empty result is right.
+      if (this.select(columns, { ...query, filter: undefined }).length === 0) return false;
       return (
         holds({ prefix, gt: null }) &&
         !holds({ where: `typeof(${column}) in (${isText ? "'text'" : "'integer', 'real'"})` })

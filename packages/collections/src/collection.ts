@@ -9,7 +9,7 @@ import {
   registerIndexes,
 } from "./maintenance/index-changes.js";
 import { checkMigrations } from "./maintenance/migration-check.js";
-import { readSamples, whenCurrent } from "./maintenance/migrations.js";
+import { findDefaults, whenCurrent } from "./maintenance/migrations.js";
 import { verify } from "./maintenance/verify.js";
 import type { Collection, Records } from "./model/api.js";
 import type { Context } from "./records/context.js";
@@ -72,10 +72,10 @@ export function createCollection(context: Context): Collection<unknown> {
       checkOptions(options, { ...OPTIONS, onProgress: true }, "build()");
       const { onProgress, ...call } = options ?? {};
       await checkMigrations(context, { ...call, onProgress });
-      const samples = await readSamples(context, call);
-      const stored = await registerIndexes(context, samples, call);
+      const found = await findDefaults(context, "all", call);
+      const stored = await registerIndexes(context, found, call);
       await deleteDropped(context, stored, call);
-      await buildAll(context, stored, samples, { ...call, onProgress });
+      await buildAll(context, stored, found, { ...call, onProgress });
     },
     dropIndex: async (index, options) => dropIndex(context, index, checked(options, "dropIndex()")),
     verify: async (options) => verify(context, "verify", checked(options, "verify()")),

@@ -1,13 +1,14 @@
 import { classifyError, isStandardSchema, type Key, type KeyValueStore } from "@titan/kv-common";
 import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
 import { createCollection } from "./collection.js";
+import { pathsAlong } from "./format/defaults.js";
 import { type DeclaredIndex, DefinitionParser } from "./format/definition.js";
 import { isArrayPath, isFieldPath } from "./format/field-paths.js";
 import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { buildDeclared, registerIndexes } from "./maintenance/index-changes.js";
 import { checkMigrations } from "./maintenance/migration-check.js";
-import { readSamples } from "./maintenance/migrations.js";
+import { findDefaults } from "./maintenance/migrations.js";
 import type {
   CheckedIndexes,
   Collection,
@@ -115,11 +116,13 @@ export async function openCollection(
   const { schema, key, migrations = [], build = true, onProgress, timeoutMs, signal } = options;
   const store = db.view({ values: "string", keys: "string" });
   const layout = new Layout(name, key);
+  const paths = pathsAlong(declared.flatMap(({ fields }) => fields));
   const context: Context = {
     db,
     store,
     layout,
     declared,
+    indexed: { paths, names: paths.map((path) => `"${path.split(".").at(-1)}":`) },
     definitions: new DefinitionParser(layout),
     codec: new MigratingCodec(layout, schema, migrations),
     defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
@@ -136,9 +139,11 @@ export async function openCollection(
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   };
   await checkMigrations(context, { ...call, onProgress }).catch(unsupported);
-  const samples = await readSamples(context, call).catch(unsupported);
-  const stored = await registerIndexes(context, samples, call).catch(unsupported);
-  if (build) await buildDeclared(context, stored, samples, { ...call, onProgress });
+  const found = await findDefaults(context, build ? "undescribed" : "none", call).catch(
+    unsupported,
+  );
+  const stored = await registerIndexes(context, found, call).catch(unsupported);
+  if (build) await buildDeclared(context, stored, found, { ...call, onProgress });
   return createCollection(context);
 }
 

@@ -12,6 +12,7 @@
  * program may first open a collection within the callback of another.
  */
 import type { CallOptions } from "@titan/kv-common";
+import { pathsAlong } from "../format/defaults.js";
 import {
   type Definition,
   formatOf,
@@ -31,7 +32,7 @@ import {
 } from "../records/context.js";
 import { migrateRecords } from "../records/writes.js";
 import { checkRecords } from "./checks.js";
-import { codeOf, findDefaults, settleMarkers } from "./migrations.js";
+import { codeOf, type Defaults, settleMarkers } from "./migrations.js";
 import { countKeys, listOf, MAX_EXAMPLES, retrying, type Sweep, sweep } from "./sweep.js";
 
 const MAX_INDEXES = 64;
@@ -56,7 +57,7 @@ interface Build {
 /** Creates the definition, or adds the indexes and migrations that it lacks. Writes only if it has to. */
 export function registerIndexes(
   context: Context,
-  samples: readonly string[],
+  found: Defaults,
   options: CallOptions,
 ): Promise<StoredDefinition> {
   const { layout, declared, definitions, codec } = context;
@@ -82,8 +83,8 @@ export function registerIndexes(
       let id: string;
       while (await isUsed((id = `${index.name}.${++lastIndex}`))) dropped.push(id);
       tx.delete(layout.buildKey(id));
-      const defaults = findDefaults(context, index, samples);
-      const isUnknown = codec.hasSchema && samples.length === 0 && mayHaveOlderWriters;
+      const defaults = defaultsOf(index, found);
+      const isUnknown = found.isUnknown && mayHaveOlderWriters;
       indexes.push({
         id,
         ...index,
@@ -108,7 +109,7 @@ export function registerIndexes(
 export async function buildDeclared(
   context: Context,
   stored: StoredDefinition,
-  samples: readonly string[],
+  found: Defaults,
   { onProgress, ...options }: BuildOptions,
 ): Promise<void> {
   // Nothing depends on these entries being gone, and the next open tries again.
@@ -116,7 +117,7 @@ export async function buildDeclared(
   const indexes = stored.indexes.filter(({ name }) =>
     context.declared.some((one) => one.name === name),
   );
-  await buildAll(context, { ...stored, indexes }, samples, { ...options, onProgress }).catch(
+  await buildAll(context, { ...stored, indexes }, found, { ...options, onProgress }).catch(
     (error: unknown) => {
       if (!isReadOnly(error)) throw error;
     },
@@ -127,10 +128,10 @@ export async function buildDeclared(
 export async function buildAll(
   context: Context,
   stored: StoredDefinition,
-  samples: readonly string[],
+  found: Defaults,
   { onProgress, ...options }: BuildOptions,
 ): Promise<void> {
-  const current = await registerDefaults(context, stored, samples, options);
+  const current = await registerDefaults(context, stored, found, options);
   await migrate(context, current, options, onProgress);
   if (current.hasMarkers) {
     await settleMarkers(context, current, options);
@@ -150,19 +151,24 @@ export async function buildAll(
 async function registerDefaults(
   context: Context,
   stored: StoredDefinition,
-  samples: readonly string[],
+  found: Defaults,
   options: CallOptions,
 ): Promise<StoredDefinition> {
   const withDefaults = (index: StoredIndex): StoredIndex => {
     const { name, defaults = [] } = index;
     if (!context.declared.some((one) => one.name === name)) return index;
-    const added = findDefaults(context, index, samples).filter((one) => !defaults.includes(one));
+    const added = defaultsOf(index, found).filter((one) => !defaults.includes(one));
     return added.length === 0 ? index : { ...index, defaults: [...defaults, ...added] };
   };
-  if (stored.indexes.every((index) => withDefaults(index) === index)) return stored;
+  if (!found.isLacking && stored.indexes.every((index) => withDefaults(index) === index))
+    return stored;
   return editDefinition(context, options, ({ stored: old }, tx) =>
     startMigration(context, { ...old, indexes: old.indexes.map(withDefaults) }, tx),
   );
+}
+
+function defaultsOf({ fields }: Pick<StoredIndex, "fields">, { paths }: Defaults): string[] {
+  return pathsAlong(fields).filter((path) => paths.includes(path));
 }
 
 function startMigration(

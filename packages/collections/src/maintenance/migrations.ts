@@ -4,13 +4,20 @@
  * write, and a sweep migrates the records that existed.
  */
 import { type CallOptions, READ_ONLY } from "@titan/kv-common";
-import { pathsAlong, remove } from "../format/defaults.js";
-import type { DeclaredIndex, Definition, StoredDefinition } from "../format/definition.js";
+import { lacks, remove } from "../format/defaults.js";
+import type { Definition, StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { dataOf, keyOf } from "../format/layout.js";
 import type { Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { type Context, isReadOnly, type TextTransaction, textOf } from "../records/context.js";
+import {
+  type Context,
+  isReadOnly,
+  readLeniently,
+  type TextTransaction,
+  textOf,
+  warnOnce,
+} from "../records/context.js";
 import { versionOf } from "../records/migrating-codec.js";
 import { isInRange, type QueryPlan } from "../records/query-plan.js";
 import type { Scope } from "../records/scopes.js";
@@ -28,50 +35,72 @@ const SAMPLES = 8;
 
 /** The marked records that each query has passed to `onError`. It may meet one several times. */
 const reported = new WeakMap<QueryPlan, Set<string>>();
-const warned = new WeakSet<Context>();
 
-/**
- * Records with which to try what the schema does with missing fields. The first ones may lack the
- * object around a nested field, so each index of such a field adds one of its own.
- */
-export function readSamples(context: Context, options: CallOptions): Promise<string[]> {
-  const { store, layout, codec, declared, definitions } = context;
-  const read = async (start: string, limit: number): Promise<string[]> => {
-    const texts: string[] = [];
-    const range = { ...options, prefix: start + SEPARATOR, limit, reverse: limit === 1 };
-    for await (const { value } of store.view({ values: "bytes" }).entries(range))
-      texts.push(textOf(value));
-    return texts;
-  };
-  return retrying(async () => {
-    if (!codec.hasSchema || declared.length === 0) return [];
-    const nested = definitions.last?.indexes.filter(({ stored }) =>
-      stored.fields.join().includes("."),
-    );
-    const [first, ...ids] = await Promise.all([
-      read(layout.recordPrefix, SAMPLES),
-      ...(nested ?? []).map(({ prefix }) => read(prefix, 1)),
-    ]);
-    const keys = ids.flat().map((id) => layout.recordPrefix + id.slice(0, 4096));
-    const others = await Promise.all(
-      keys.map((key) => store.view({ values: "bytes" }).get(key, options)),
-    );
-    return [...first, ...others.map((bytes) => textOf(bytes ?? ""))];
-  });
+/** The indexed paths that the schema fills in. */
+export interface Defaults {
+  readonly paths: readonly string[];
+  /** Whether it may fill in others, since there was neither a description nor a record to tell from. */
+  readonly isUnknown: boolean;
+  /** Whether a record was found that lacks one. Release 0.3.0 writes those without a marker. */
+  readonly isLacking?: boolean;
 }
 
-/** The paths along the fields of an index at which the schema fills in a value that is taken from a sample. */
-export function findDefaults(
+/**
+ * Asks the schema's description, and tries the schema on the first records without each field.
+ * @param search the paths for which all records are tried too
+ */
+export async function findDefaults(
   context: Context,
-  { fields }: DeclaredIndex,
-  samples: readonly string[],
-): string[] {
-  const isFilled = (text: string, path: string): boolean => {
+  search: "none" | "undescribed" | "all",
+  options: CallOptions,
+): Promise<Defaults> {
+  const { store, layout, codec, definitions, indexed } = context;
+  if (!codec.hasSchema || indexed.paths.length === 0) return { paths: [], isUnknown: false };
+  const prefix = layout.recordPrefix + SEPARATOR;
+  const samples = await retrying(async () => {
+    const [texts, range] = [[] as string[], { ...options, prefix, limit: SAMPLES }];
+    for await (const value of store.view({ values: "bytes" }).values(range))
+      texts.push(textOf(value));
+    return texts;
+  });
+  const isFilled = (text: string | undefined, path: string): boolean => {
     const data = dataOf(text);
     remove(data, path);
-    return versionOf(data) === context.codec.version && fillDefaults(context, data, [path]);
+    return versionOf(data) === codec.version && fillDefaults(context, data, [path]);
   };
-  return pathsAlong(fields).filter((path) => samples.some((text) => isFilled(text, path)));
+  // A new collection has neither records nor older writers.
+  const fills = (path: string): boolean | undefined =>
+    definitions.last && codec.description.fills(path);
+  const found = new Set(
+    indexed.paths.filter((path) => fills(path) || samples.some((text) => isFilled(text, path))),
+  );
+  const known = definitions.last?.stored.indexes.flatMap(({ defaults = [] }) => defaults) ?? [];
+  for (const path of known) found.add(path);
+  const undescribed = indexed.paths.filter((path) => fills(path) === undefined);
+  const open = new Set(
+    search === "all" ? indexed.paths : undescribed.filter((path) => !found.has(path)),
+  );
+  let isLacking = false;
+  const step = async (tx: TextTransaction, keys: readonly string[]): Promise<[] | undefined> => {
+    for (const text of await readLeniently(tx, keys)) {
+      const data = dataOf(text);
+      for (const path of open) {
+        if (!lacks(data, path) || !isFilled(text, path)) continue;
+        found.add(path);
+        open.delete(path);
+        isLacking = true;
+      }
+    }
+    return open.size > 0 ? [] : undefined;
+  };
+  const job = { prefix, after: undefined, readOnly: true, options, step };
+  if (search !== "none" && open.size > 0 && samples.length > 0)
+    for await (const _ of sweep(context, job));
+  return {
+    paths: [...found],
+    isUnknown: samples.length === 0 && undescribed.length > 0,
+    isLacking,
+  };
 }
 
 /** Brings the records with markers up to date. Those with problems keep their markers. */
@@ -127,7 +156,7 @@ export async function whenCurrent<R>(
       const message = `index "${name}" lacks a record that an older program has written; replace or delete it: ${problem.message}`;
       const error = new CollectionError(codeOf(problem), message, { index: name, key: keyOf(id) });
       if (plan.onError === undefined && after) throw error;
-      if (plan.onError === undefined) warnOnce(context, message);
+      if (plan.onError === undefined) warnOnce(context, "unmigrated", message);
       else if (plan.after === undefined && !seen.has(id)) await plan.onError(error);
       reported.set(plan, seen.add(id));
     }
@@ -157,16 +186,6 @@ export async function whenCurrent<R>(
     });
   }
   return read();
-}
-
-function warnOnce(context: Context, message: string): void {
-  if (warned.has(context)) return;
-  warned.add(context);
-  const type = "TitanCollectionWarning";
-  const host = (globalThis as { process?: Partial<NodeJS.Process> }).process;
-  // oxlint-disable-next-line no-console -- browsers and edge runtimes have no other way to warn
-  if (host?.emitWarning === undefined) console.warn(`${type}: ${message}`);
-  else host.emitWarning(message, type);
 }
 
 export function codeOf({ type }: Problem): CollectionError["code"] {

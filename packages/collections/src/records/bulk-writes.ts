@@ -3,15 +3,17 @@ import { classifyError } from "@titan/kv-common";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError, messageOf } from "../model/errors.js";
 import { BoundedReader, LARGEST_STEP, RECORD_OVERHEAD, STEP_BYTES } from "./bounded-reads.js";
-import { nextTurn } from "./context.js";
+import { host, nextTurn } from "./context.js";
 import type { EncodedRecord } from "./record-codec.js";
 import type { RecordWriter, Transact } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
 
 /** These are in memory already, and their owner may change them as soon as the call has returned. */
 const IN_MEMORY = /^\[object (Array|Set|Map)( Iterator)?\]$/;
-/** So much of another synchronous source is checked before the first write. */
+/** At least so much of another synchronous source is checked before the first write. */
 const READ_AHEAD = 32 * 2 ** 20;
+/** This part of the heap's limit is for new objects, and cannot keep records. */
+const YOUNG_HEAP = 256 * 2 ** 20;
 /** The generators that a failed call has closed. They would now look empty. */
 const closed = new WeakSet<object>();
 
@@ -78,7 +80,14 @@ class Load {
   }
 
   get isReadingAhead(): boolean {
-    return this.#written === 0 && this.#bytes + this.#batch.length * RECORD_OVERHEAD <= READ_AHEAD;
+    if (this.#written > 0) return false;
+    if (this.#bytes + this.#batch.length * RECORD_OVERHEAD <= READ_AHEAD) return true;
+    if (this.#mode.mustBeNew) return false;
+    // Since release 0.3.0, `putMany` checks all records first. Only a full heap ends that.
+    const heap = host?.getBuiltinModule?.("node:v8")?.getHeapStatistics();
+    return (
+      !heap?.heap_size_limit || heap.used_heap_size < 0.75 * (heap.heap_size_limit - YOUNG_HEAP)
+    );
   }
 
   /** @returns whether more than one step has been read */

@@ -9,6 +9,7 @@ import { dataOf, keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
 import type { Context } from "./context.js";
+import { readRecord } from "./generated-values.js";
 import type { EncodedRecord } from "./record-codec.js";
 import type { Scope } from "./scopes.js";
 
@@ -28,7 +29,7 @@ export function coercedKeys(
   context: Context,
   scope: Scope,
 ): { getCoerced: OnMiss<unknown>; refuseCoerced: OnMiss<void> } {
-  const { layout, codec } = context;
+  const { layout } = context;
   const find: OnMiss<{ id: string; text: string } | undefined> = async (key, options) => {
     const [output = key] = (await coerced(context, [layout.keyPath], [key], options)) ?? [];
     // A record from before the schema may be stored under a key of the other type.
@@ -45,7 +46,7 @@ export function coercedKeys(
   return {
     async getCoerced(key, options) {
       const found = await find(key, options);
-      return found && codec.decode(found.text, found.id);
+      return found && readRecord(context, scope, found, options);
     },
     // A write takes its turn at the call, so it cannot move to another record afterwards.
     async refuseCoerced(key, options) {

@@ -21,12 +21,15 @@ export interface Context {
   readonly store: KeyValueStore<string>;
   readonly layout: Layout;
   readonly declared: readonly DeclaredIndex[];
+  /** The paths along the fields of the declared indexes, and the last name of each as in JSON. */
+  readonly indexed: { readonly paths: readonly string[]; readonly names: readonly string[] };
   readonly definitions: DefinitionParser;
   readonly codec: MigratingCodec;
   readonly defaultTtl: DefaultTtlCheck;
   readonly keyLimit: KeyLimit;
 }
 
+export const host: Partial<NodeJS.Process> | undefined = globalThis.process;
 const decoder = new TextDecoder();
 
 export function textOf(given: Key): string {
@@ -69,6 +72,18 @@ export function nextTurn(): Promise<void> {
     port1.start();
     port2.postMessage(undefined);
   });
+}
+
+const warned = new WeakMap<Context, Set<string>>();
+
+export function warnOnce(context: Context, topic: string, message: string): void {
+  const topics = warned.get(context) ?? new Set();
+  if (topics.has(topic)) return;
+  warned.set(context, topics.add(topic));
+  const type = "TitanCollectionWarning";
+  // oxlint-disable-next-line no-console -- browsers and edge runtimes have no other way to warn
+  if (host?.emitWarning === undefined) console.warn(`${type}: ${message}`);
+  else host.emitWarning(message, type);
 }
 
 /** Whether a write has failed because the program may only read, or reads a standby. */

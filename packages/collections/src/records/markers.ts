@@ -11,12 +11,13 @@ import type { Context } from "./context.js";
 import { versionOf } from "./migrating-codec.js";
 import type { EncodedRecord } from "./record-codec.js";
 
+type Fields = Record<string, unknown> | undefined;
 export type Write = readonly [key: string, before: string | undefined, after: string | undefined];
 
 /** @param declared the indexes whose defaults the writer has applied, if it is not known which they are */
 function reasonsFor(
   { migrations = [], indexes }: StoredDefinition,
-  data: Record<string, unknown> | undefined,
+  data: Fields,
   declared: Context["declared"],
 ): string[] {
   if (data === undefined) return [];
@@ -48,12 +49,14 @@ export function markerWrites(
   for (const [at, { id, data, oldestWriter: seen = 0 }] of changes.entries()) {
     const isOutdated = data !== undefined && codec.version < oldestWriter;
     const old = stored.hasMarkers || isOutdated ? dataOf(replaced[at]) : undefined;
-    if (isOutdated && versionOf(old) >= oldestWriter) {
-      const message = `${layout.describe(id)} has had migration ${oldestWriter}, which this program lacks and which cannot be repeated; to change the record, open the collection with its migrations`;
+    // Whatever a program writes after it has read a migrated record may be a copy of that.
+    const mayBeCopy = codec.newestRead >= oldestWriter && versionOf(data as Fields) < oldestWriter;
+    if (isOutdated && (mayBeCopy || versionOf(old) >= oldestWriter)) {
+      const message = `${layout.describe(id)}, or a record that this program has read, has had migration ${oldestWriter}, which the program lacks and which cannot be repeated; to write the record, open the collection with its migrations`;
       throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { key: keyOf(id) });
     }
     const before = stored.hasMarkers ? reasonsFor(stored, old, []) : [];
-    const after = reasonsFor(stored, data as Record<string, unknown> | undefined, declared);
+    const after = reasonsFor(stored, data as Fields, declared);
     for (const reason of new Set([...before, ...after])) {
       const value = (reasons: string[]): string | undefined =>
         reasons.includes(reason) ? "" : undefined;

@@ -1,7 +1,7 @@
 /**
  * A stored record says in the field `#version` how many migrations it has had, so none is applied
- * twice, and a read can apply those that it still lacks. A program sees that field only in the records
- * of a newer program, where it is kept or stripped together with the other fields of that version.
+ * twice, and a read can apply those that it still lacks. No program sees that field. A record of a
+ * newer program has a symbol instead, unless the schema strips the fields of that version.
  */
 import { isSameJson, type StandardSchema } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
@@ -12,8 +12,10 @@ import { toJsonData } from "./json-data.js";
 import { type EncodedRecord, RecordCodec } from "./record-codec.js";
 
 const VERSION = "#version";
+/** A spread copies it, but `Object.keys` and JSON leave it out. */
+const HIDDEN_VERSION = Symbol.for("titan.version");
 
-type Fields = Record<string, unknown>;
+type Fields = Record<string | symbol, unknown>;
 
 export function versionOf(data: Fields | undefined): number {
   const version = data?.[VERSION];
@@ -23,6 +25,8 @@ export function versionOf(data: Fields | undefined): number {
 export class MigratingCodec extends RecordCodec {
   /** The number of this program's migrations. */
   readonly version: number;
+  /** The most migrations that a record has had which this program has read. */
+  newestRead = 0;
   readonly #layout: Layout;
   readonly #migrations: readonly Migration[];
 
@@ -39,10 +43,15 @@ export class MigratingCodec extends RecordCodec {
 
   override encode(record: unknown, update?: Parameters<RecordCodec["encode"]>[1]): EncodedRecord {
     const stored = update && this.#ifVersioned(update.text);
-    if (update === undefined || stored === undefined)
-      return withVersion(super.encode(record, update), this.version);
-    // `update` keeps the fields that a schema strips, and so it keeps a newer version.
-    const version = Math.max(this.version, this.hasSchema ? versionOf(stored) : 0);
+    if (update === undefined || stored === undefined) {
+      const hidden = Object(record)[HIDDEN_VERSION] as number;
+      const given = hidden > this.version ? { ...(record as Fields), [VERSION]: hidden } : record;
+      const encoded = withVersion(super.encode(given, update), this.version);
+      return given === record ? encoded : { ...encoded, output: hideVersion(encoded.output) };
+    }
+    // `update` keeps the fields that a schema strips, and a newer version stays with its fields.
+    const keepsVersion = this.hasSchema || HIDDEN_VERSION in Object(record);
+    const version = Math.max(this.version, keepsVersion ? versionOf(stored) : 0);
     const id = this.#layout.idIn(stored);
     if (this.unmigratable(update.text, id)) {
       const { data } = withVersion(super.encode(record), versionOf(stored));
@@ -50,8 +59,11 @@ export class MigratingCodec extends RecordCodec {
     }
     const migrated = this.migrate(stored, id);
     const text = JSON.stringify(withoutVersion((migrated?.data as Fields | undefined) ?? stored));
-    const encoded = withVersion(super.encode(record, { ...update, text }), version);
-    return { ...encoded, oldestWriter: migrated?.oldestWriter };
+    // A migration may have generated other values than those that were shown.
+    const shown = migrated ? undefined : update.shown;
+    const encoded = withVersion(super.encode(record, { ...update, text, shown }), version);
+    const output = !this.hasSchema && version > this.version ? hideVersion(encoded.data) : encoded.output;
+    return { ...encoded, output, oldestWriter: migrated?.oldestWriter };
   }
 
   override decode(text: string, id: string, data?: unknown): unknown {
@@ -59,8 +71,9 @@ export class MigratingCodec extends RecordCodec {
     if (stored === undefined) return super.decode(text, id, data);
     if (versionOf(stored) <= this.version)
       return this.migrate(stored, id)?.output ?? super.decode(text, id, withoutVersion(stored));
+    this.newestRead = Math.max(this.newestRead, versionOf(stored));
     try {
-      return super.decode(text, id, stored);
+      return hideVersion(super.decode(text, id, stored));
     } catch {
       // A schema may refuse unknown fields.
       return super.decode(text, id, withoutVersion(stored));
@@ -146,6 +159,13 @@ function withVersion(encoded: EncodedRecord, version: number): EncodedRecord {
   if (versionOf(encoded.data as Fields) >= version) return encoded;
   const data = { ...(encoded.data as Fields), [VERSION]: version };
   return { ...encoded, data, text: JSON.stringify(data) };
+}
+
+function hideVersion(record: unknown): unknown {
+  const version = versionOf(record as Fields);
+  return version === 0
+    ? record
+    : { ...withoutVersion(record as Fields), [HIDDEN_VERSION]: version };
 }
 
 function withoutVersion(data: Fields): Fields {

@@ -4,7 +4,7 @@ import type { Index, Page, RecordOptions } from "../model/api.js";
 import { BoundedReader, LARGEST_READ, READ_BYTES, RECORD_OVERHEAD } from "./bounded-reads.js";
 import { coerced } from "./coerced-keys.js";
 import { type Context, nextTurn, readDefinition, type TextTransaction, textOf } from "./context.js";
-import { storeGenerated, variesByRead } from "./generated-values.js";
+import { isProvisional, storeGenerated } from "./generated-values.js";
 import { checkBounds, type Querying } from "./query-bounds.js";
 import { deleteMatches } from "./query-deletes.js";
 import { fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
@@ -16,6 +16,7 @@ import {
   type QueryTarget,
 } from "./query-plan.js";
 import {
+  decodeRow,
   type Entry,
   firstOfEachRecord,
   isSelective,
@@ -34,6 +35,7 @@ import { checkCall, type Scope } from "./scopes.js";
 import { yieldedRecords } from "./seen-records.js";
 
 const DEFAULT_LIMIT = 100;
+const SETTLE_ATTEMPTS = 4;
 /** The pages of an iteration grow, because many loops end after a few records. */
 const FIRST_PAGE = 50;
 /** Bounds the memory of a long read, and how long it keeps the event loop. */
@@ -64,7 +66,7 @@ export function queryMethods(
   target: QueryTarget,
 ): Index<unknown, []> & { get(value: unknown, options?: RecordOptions): Promise<unknown> } {
   const querying = { context, scope, target };
-  const decode = ({ text, id, data }: Row): unknown => context.codec.decode(text, id, data);
+  const decode = (row: Row): unknown => decodeRow(context, row);
   const read = pageReader(context, scope, target);
   return {
     async list(query) {
@@ -205,14 +207,21 @@ function pageReader(context: Context, scope: Scope, target: QueryTarget): PageRe
   };
   return async (plan, wanted) => {
     let found = await target.whenCurrent(scope, plan, () => read(plan, wanted));
-    const ids = found.rows
-      .filter(
-        ({ text, id }) => context.codec.lacksMigrations(text) && variesByRead(context, text, id),
-      )
-      .map(({ id }) => id);
-    for (let at = 0; at < ids.length; at += FIRST_PAGE)
-      await storeGenerated(context, scope, ids.slice(at, at + FIRST_PAGE), plan.options);
-    if (ids.length > 0) found = await read(plan, wanted);
+    const mayLackValues =
+      context.codec.version > 0 ||
+      context.definitions.last?.stored.indexes.some(({ defaults }) => defaults);
+    for (let attempt = 0; ; attempt++) {
+      const rows = mayLackValues
+        ? found.rows.filter(({ text, id }) => isProvisional(context, text, id))
+        : [];
+      for (const row of rows) row.isProvisional = true;
+      // An older program may write further records meanwhile.
+      if (rows.length === 0 || attempt === SETTLE_ATTEMPTS) break;
+      const ids = rows.map(({ id }) => id);
+      for (let at = 0; at < ids.length; at += FIRST_PAGE)
+        await storeGenerated(context, scope, ids.slice(at, at + FIRST_PAGE), plan.options);
+      found = await read(plan, wanted);
+    }
     if (wanted.kind !== "unique" && wanted.after === undefined) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
       await checkBounds({ context, scope, target }, plan, ends);

@@ -7,8 +7,8 @@ import type { Field } from "../format/field-paths.js";
 import { AFTER_PARTS, decodeParts, encodePart, kindOf, SEPARATOR } from "../format/key-values.js";
 import { CollectionError, show } from "../model/errors.js";
 import { coerced, probe } from "./coerced-keys.js";
-import type { Context } from "./context.js";
-import { type QueryPlan, type QueryTarget, typeAt } from "./query-plan.js";
+import { type Context, warnOnce } from "./context.js";
+import { isInRange, type QueryPlan, type QueryTarget, typeAt } from "./query-plan.js";
 import { readyIndex, storedRange } from "./query-rows.js";
 import type { Scope } from "./scopes.js";
 
@@ -20,6 +20,7 @@ const TYPES = new Map([
 /** So many entries with other values in the first fields are searched for the type. */
 const SAMPLE = 1000;
 const STORED_DATE = /^#s:\d{4}-\d\d-\d\d(t[\d:.]+(z|[+-][\d:]+)?)?(#|$)/i;
+const DATE_TEXT = /\d{4}-\d\d|\d\d:\d\d|\d[./]\d{4}|\d \d{4}/;
 /** What `toISOString` gives or its beginning, possibly followed by a character that sorts after all of it. */
 const ISO_BOUND =
   /^(\d{0,4}|\d{4}-([01]?|\d\d|\d\d-[0-3]?)|\d{4}-\d\d-\d\d(T[\d:.]*|T[\d:.]{12}Z)?)[z~-\uffff]*$/;
@@ -50,18 +51,18 @@ export async function checkBounds(
   if (positions[0] === undefined && base !== "") await checkPrefix(querying, plan);
   const field = querying.target.fields[values.length];
   if (field === undefined || bounds.length === 0) return;
-  const [held, { hasSchema }] = [typesOf(field), querying.context.codec];
+  const { codec } = querying.context;
+  const [held, { hasSchema }] = [typesOf(field), codec];
   const parts = positions.flatMap((one) => one?.slice(base.length) ?? []);
   const matched = parts.map((one) => typeAt(one, "")).filter((one) => TYPES.has(one));
   const outputOf = (value: unknown) => outputAt(querying, plan, values.length, value);
   for (const { name, value, type } of bounds) {
     // `startsWith` matches only strings.
     if (!TYPES.has(type) || name === "startsWith") continue;
+    const mismatch = (types: string | undefined): string =>
+      `${name} is ${kindOf(value)}, but ${field.subject} holds ${types}${types === "dates" ? " in another form" : ", so it matches all of them or none"}; convert the bound`;
     const refuse = (types: string | undefined): never => {
-      const effect =
-        types === "dates" ? " in another form" : ", so it would match all records or none";
-      const message = `${name} is ${kindOf(value)}, but ${field.subject} holds ${types}${effect}; convert the bound`;
-      throw refusal(querying, message);
+      throw refusal(querying, mismatch(types));
     };
     const text = String(jsonOf(value));
     // A deletion also doubts a whole timestamp, and a month or day with one digit.
@@ -75,18 +76,33 @@ export async function checkBounds(
         if (isUnfit || (hasDates && isDeletion)) refuse("dates");
       }
     }
-    if (matched.length === 0 && held.has(type)) continue;
-    const found = matched.includes(type)
-      ? type
-      : await findType(querying, plan, type, values.length);
+    // Numbers sort before dates, so a single date among them would let a purge take them all.
+    const spansNumbers =
+      isDeletion && STORED_DATE.test(type + text) && isInRange(plan, `${base}#n:`);
+    if (spansNumbers && (await findPart(querying, plan, "#n:")).startsWith("#n:"))
+      refuse("numbers");
+    if (matched.includes(type)) held.add(type);
+    if (matched.includes(type) || (matched.length === 0 && held.has(type))) continue;
+    const part = await findPart(querying, plan, type);
+    const found = typeAt(part, "");
     if (found === type) held.add(type);
     if (found === type || !TYPES.has(found)) continue;
-    const isConvertible = converted(value, found) !== undefined;
+    if (matched.length > 0 && (isDeletion || !hasSchema)) refuse(TYPES.get(found));
     // The result is right if the field may hold the bound, but does not yet.
-    const mayHold = hasSchema
-      ? typeOf(await outputOf(value)) === type && !(isDeletion && isConvertible && parts.length > 0)
-      : matched.length === 0 && type === "#s:" && !/^\d/.test(text) && !isConvertible;
-    if (!mayHold) refuse(TYPES.get(found));
+    const path = pathsOf(querying)[values.length] as string;
+    if (hasSchema) {
+      const isAllowed =
+        typeOf(await outputOf(value)) === type || codec.description.allows(path, value);
+      if (!isAllowed) refuse(TYPES.get(found));
+      continue;
+    }
+    // Without a schema, only a bound that is another form of the stored values is surely a mistake.
+    const isOtherForm =
+      type === "#s:"
+        ? converted(value, found) !== undefined || DATE_TEXT.test(text)
+        : found === "#s:" && converted(decodeParts(part)[0], type) !== undefined;
+    if (isOtherForm) refuse(TYPES.get(found));
+    warnOnce(querying.context, field.subject, mismatch(TYPES.get(found)));
   }
 }
 
@@ -132,7 +148,7 @@ async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
     if (type === "#n:" && typeof values[at] === "number") meant[at] = values[at];
     const isKnown = type === "" || typesOf(field).has(type);
     if (!isKnown && typeOf(await outputAt(querying, plan, at, value)) !== type) {
-      const found = await findType(querying, { ...plan, base: other }, type, at);
+      const found = typeAt(await findPart(querying, { ...plan, base: other }, type, at), "");
       if (found === type) typesOf(field).add(type);
       else meant[at] = converted(value, found, true) ?? value;
     }
@@ -190,21 +206,21 @@ function refusal({ target: { index } }: Querying, message: string): CollectionEr
   return new CollectionError("COLLECTION_NOT_INDEXABLE", message, index && { index: index.name });
 }
 
-/** `type` if the field holds it, or else another type that follows the query's prefix, or "". */
-async function findType(
+/** A stored part of `type` if the field holds one, or else another that follows the query's prefix, or "". */
+async function findPart(
   querying: Querying,
-  { base, options }: QueryPlan,
+  { base, values, options }: QueryPlan,
   type: string,
-  at: number,
+  at: number = values.length,
 ): Promise<string> {
   const [{ scope }, start] = [querying, startOf(querying)];
-  const typesAt = async (prefix: string, limit: number): Promise<string[]> => {
+  const partsAt = async (prefix: string, limit: number): Promise<string[]> => {
     const found = await scope.scan({ prefix: start + prefix, reverse: true, limit }, options, true);
-    const parts = found.map(({ key }) => key.slice(start.length).split(SEPARATOR)[at + 1] ?? "");
-    return parts.map((part) => typeAt(SEPARATOR + part, ""));
+    return found.map(({ key }) => SEPARATOR + key.slice(start.length).split(SEPARATOR)[at + 1]);
   };
-  const [last = ""] = await typesAt(base + SEPARATOR, 1);
-  if (last === type || !TYPES.has(last)) return last;
-  if ((await typesAt(base + type, 1)).length > 0) return type;
-  return base !== "" && (await typesAt(SEPARATOR, SAMPLE)).includes(type) ? type : last;
+  const [last = ""] = await partsAt(base + SEPARATOR, 1);
+  if (last.startsWith(type) || !TYPES.has(typeAt(last, ""))) return last;
+  const [own] = await partsAt(base + type, 1);
+  if (own !== undefined || base === "") return own ?? last;
+  return (await partsAt(SEPARATOR, SAMPLE)).find((part) => part.startsWith(type)) ?? last;
 }

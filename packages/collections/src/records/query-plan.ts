@@ -121,9 +121,7 @@ export function planQuery(
     bounds,
     mayRepeat: fields.findIndex((field) => field.isArray) >= values.length,
     limit: limit as number | undefined,
-    after: isFirstPage
-      ? undefined
-      : positionOf(target, { prefix, from, to, reverse, base, bounds }, cursor),
+    after: isFirstPage ? undefined : positionOf(target, { prefix, from, to, reverse }, cursor),
     filter: filter as QueryPlan["filter"],
     onError: onError as QueryPlan["onError"],
     options: { timeoutMs, signal, independent } as RecordOptions,
@@ -132,7 +130,7 @@ export function planQuery(
 
 type Range = Pick<QueryPlan, "prefix" | "from" | "to">;
 type BoundedRange = Range & Pick<QueryPlan, "bounds">;
-type OrderedRange = BoundedRange & Pick<QueryPlan, "reverse" | "base">;
+type OrderedRange = Range & Pick<QueryPlan, "reverse">;
 
 function rangeOf(base: string, field: Field | undefined, query: AnyQuery): BoundedRange {
   const bounds: Bound[] = [];

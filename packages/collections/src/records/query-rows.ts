@@ -5,6 +5,7 @@ import { compareKeys } from "../format/key-values.js";
 import { dataOf, type IndexLayout } from "../format/layout.js";
 import { CollectionError, show } from "../model/errors.js";
 import type { Context } from "./context.js";
+import { decodeSettled } from "./generated-values.js";
 import { isInRange, type QueryPlan, type QueryTarget } from "./query-plan.js";
 
 export interface Row {
@@ -13,6 +14,13 @@ export interface Row {
   readonly text: string;
   /** The parsed text, if the query needed it. */
   readonly data?: unknown;
+  /** Whether it lacks a generated value that could not be stored. */
+  isProvisional?: boolean;
+}
+
+export function decodeRow(context: Context, row: Omit<Row, "position">): unknown {
+  const { text, id, data, isProvisional } = row;
+  return isProvisional ? decodeSettled(context, text, id) : context.codec.decode(text, id, data);
 }
 
 /** If more may follow, `last` is the position after which they do. */
@@ -49,9 +57,7 @@ export function storedRange(
   after: string | undefined,
   count: number,
 ): TransactionRange {
-  // A bound may have moved past the cursor.
-  const isAhead = after === undefined || (reverse && compareKeys(after, to) > 0);
-  const resumed = isAhead ? undefined : start + after;
+  const resumed = after === undefined ? undefined : start + after;
   return {
     // Only `startsWith` selects fewer keys than the bounds do.
     prefix: from.startsWith(prefix) && to.startsWith(prefix) ? undefined : start + prefix,
@@ -75,14 +81,14 @@ export const SKIPPED = Symbol("skipped");
 
 /** The record, if it passes the filter. With `onError`, one that cannot be read adds to `errors`. */
 export function select(
-  { codec }: Context,
+  context: Context,
   { filter, onError }: QueryPlan,
-  { text, id, data }: Omit<Row, "position">,
+  row: Omit<Row, "position">,
   errors: Error[],
 ): unknown {
   let record: unknown;
   try {
-    record = codec.decode(text, id, data);
+    record = decodeRow(context, row);
   } catch (error) {
     if (onError === undefined) throw error;
     errors.push(error as Error);

@@ -7,6 +7,7 @@ import {
   type Update,
 } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
+import { Description } from "../format/defaults.js";
 import { kindOf } from "../format/key-values.js";
 import { keyOf, type Layout } from "../format/layout.js";
 import { CollectionError, messageOf } from "../model/errors.js";
@@ -37,10 +38,15 @@ export interface EncodedRecord {
 export class RecordCodec {
   readonly #layout: Layout;
   readonly #schema: StandardSchema | undefined;
+  #description: Description | undefined;
 
   constructor(layout: Layout, schema: StandardSchema | undefined) {
     this.#layout = layout;
     this.#schema = schema?.["~standard"].vendor === UNCHECKED ? undefined : schema;
+  }
+
+  get description(): Description {
+    return (this.#description ??= new Description(this.#schema));
   }
 
   get hasSchema(): boolean {
@@ -53,7 +59,7 @@ export class RecordCodec {
    */
   encode(
     record: unknown,
-    update?: { text: string } & Pick<Update, "returned" | "indexed">,
+    update?: { text: string } & Pick<Update, "shown" | "returned" | "indexed">,
   ): EncodedRecord {
     const schema = this.#schema;
     const data = toJsonData(

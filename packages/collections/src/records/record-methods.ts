@@ -1,13 +1,13 @@
 /** The methods that read and write records by primary key. */
 import { type Change, EXPECT } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
-import type { Index, RecordOptions, Records } from "../model/api.js";
+import type { Index, Records } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
 import { writeMany } from "./bulk-writes.js";
 import type { Invoke } from "./call-order.js";
 import { coercedKeys, keepAsSample } from "./coerced-keys.js";
 import type { Context, TextTransaction } from "./context.js";
-import { storeGenerated, variesByRead } from "./generated-values.js";
+import { isProvisional, readRecord } from "./generated-values.js";
 import type { EncodedRecord } from "./record-codec.js";
 import { alreadyExists, type RecordWriter, type Transact } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
@@ -25,13 +25,14 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
   const encode = (record: unknown): EncodedRecord => keepAsSample(context, codec.encode(record));
   const { getCoerced, refuseCoerced } = coercedKeys(context, scope);
   const bulk = { scope, writer, encode };
-  const read = recordReader(context, scope);
   return {
     async get(key, options) {
       checkCall(options, "get()");
       const id = layout.idOf(key);
       const text = await scope.get(layout.recordPrefix + id, options);
-      return text === undefined ? getCoerced(key, options) : read(text, id, options);
+      return text === undefined
+        ? getCoerced(key, options)
+        : readRecord(context, scope, { text, id }, options);
     },
 
     async getMany(keys, options) {
@@ -40,11 +41,12 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       const ids = Array.from(keys, (key) => layout.idOf(key));
       const storedKeys = ids.map((id) => layout.recordPrefix + id);
       const texts = await scope.getMany(storedKeys, options);
-      const records = ids.map((id, at) =>
-        texts[at] === undefined ? undefined : read(texts[at], id, options),
+      const read = (id: string, text: string | undefined): unknown =>
+        text === undefined ? undefined : readRecord(context, scope, { text, id }, options);
+      if (!codec.hasSchema && codec.version === 0) return ids.map((id, at) => read(id, texts[at]));
+      return Promise.all(
+        ids.map(async (id, at) => read(id, texts[at]) ?? getCoerced(keyOf(id), options)),
       );
-      if (!codec.hasSchema && codec.version === 0) return records;
-      return Promise.all(ids.map(async (id, at) => records[at] ?? getCoerced(keyOf(id), options)));
     },
 
     async insert(record, options) {
@@ -96,20 +98,6 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
   };
 }
 
-/** Decodes records. Of generated defaults, only indexed ones are stored first. */
-function recordReader(context: Context, scope: Scope) {
-  const { codec, declared } = context;
-  const names = declared.flatMap(({ fields }) => fields.join(".").match(/[^.[\]]+/g) ?? []);
-  return (text: string, id: string, options: RecordOptions | undefined): unknown => {
-    const lacksField = codec.hasSchema && !names.every((name) => text.includes(`"${name}":`));
-    if (!(lacksField || codec.lacksMigrations(text)) || !variesByRead(context, text, id))
-      return codec.decode(text, id);
-    return storeGenerated(context, scope, [id], options).then(([stored = text]) =>
-      codec.decode(stored, id),
-    );
-  };
-}
-
 /**
  * `change` may use the same transaction, so other calls can run meanwhile. If one of them has
  * written the record, `change` runs again.
@@ -130,14 +118,17 @@ async function updateRecord(
     const unfit = text === undefined ? undefined : codec.unmigratable(text, id);
     const old = unfit ?? (text === undefined ? undefined : codec.decode(text, id));
     const before = JSON.stringify(old);
-    const next = await change(old);
+    let next = await change(old);
     if (next === undefined) {
-      if (JSON.stringify(old) === before) return unfit ? codec.decode(text as string, id) : old;
-      throw new TypeError("the update() callback changed its argument but did not return it");
+      if (JSON.stringify(old) !== before)
+        throw new TypeError("the update() callback changed its argument but did not return it");
+      if (text === undefined || !isProvisional(context, text, id))
+        return unfit ? codec.decode(text as string, id) : old;
+      next = { ...(old as object) };
     }
     const indexed = context.declared.flatMap(({ fields }) => fields);
     const returned = next === old ? before : undefined;
-    const update = text === undefined ? undefined : { text, returned, indexed };
+    const update = text === undefined ? undefined : { text, shown: before, returned, indexed };
     const encoded = next === REMOVE ? undefined : codec.encode(next, update);
     if (encoded !== undefined && encoded.id !== id) {
       const message = `update() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;

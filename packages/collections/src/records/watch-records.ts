@@ -4,6 +4,8 @@ import { SEPARATOR } from "../format/key-values.js";
 import { keyOf } from "../format/layout.js";
 import type { CollectionEvent, CollectionWatchOptions } from "../model/api.js";
 import type { Context } from "./context.js";
+import { decodeSettled, isProvisional, storeGenerated } from "./generated-values.js";
+import { storeScope } from "./scopes.js";
 
 const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = {
   key: true,
@@ -20,23 +22,33 @@ type Event = CollectionEvent<unknown, string | number>;
 
 /** Not a generator, since `return()` has to end a watch that is waiting for its next event. */
 export function watchRecords(
-  { store, layout, codec }: Context,
+  context: Context,
   options?: CollectionWatchOptions<unknown>,
 ): Watch<Event> {
   checkOptions(options, OPTIONS, "watch()");
   const { key, ...rest } = options ?? {};
+  const { store, layout, codec } = context;
   const { recordPrefix } = layout;
   const source = store.watch(
     key === undefined
       ? { ...rest, prefix: recordPrefix + SEPARATOR }
       : { ...rest, key: recordPrefix + layout.idOf(key) },
   );
-  const toEvent = (event: WatchEvent<string>): Event => {
+  const toEvent = async (event: WatchEvent<string>): Promise<Event | undefined> => {
     if (event.type === "progress") return event;
     const id = event.key.slice(recordPrefix.length);
     const key = keyOf(id) as string | number;
     if (event.type !== "put") return { type: "delete", key };
-    return { type: "put", key, record: codec.decode(event.value, id) };
+    const text = event.value;
+    if (!isProvisional(context, text, id))
+      return { type: "put", key, record: codec.decode(text, id) };
+    const [stored] = await storeGenerated(context, storeScope(store), [id], {
+      signal: rest.signal,
+    });
+    // A later event has the record as it is stored now.
+    return stored === text
+      ? { type: "put", key, record: decodeSettled(context, text, id) }
+      : undefined;
   };
   const close = async (): Promise<void> => void (await source.return?.());
   const report = async (error: Error): Promise<void> => {
@@ -48,6 +60,15 @@ export function watchRecords(
       throw cause;
     }
   };
+  const pull = async (): Promise<IteratorResult<Event, undefined>> => {
+    for (;;) {
+      const result = await source.next();
+      if (result.done === true) return result;
+      const value = await toEvent(result.value).catch(report);
+      if (value) return { done: false, value };
+    }
+  };
+  let last: Promise<unknown> | undefined;
   const watch: Watch<Event> = {
     get position() {
       return source.position;
@@ -56,14 +77,11 @@ export function watchRecords(
       // A store cannot resume. It refuses its `position`, but would take `undefined` as "from now".
       return source.handledPosition ?? source.position;
     },
-    async next() {
-      const result = await source.next();
-      try {
-        return result.done === true ? result : { done: false, value: toEvent(result.value) };
-      } catch (error) {
-        await report(error as Error);
-        return watch.next();
-      }
+    next() {
+      // An event may have to wait for a write, and later calls must not overtake it.
+      const result = last?.then(pull) ?? pull();
+      last = result.catch(() => undefined);
+      return result;
     },
     return: () => close().then(() => ({ done: true, value: undefined })),
     [Symbol.asyncIterator]: () => watch,

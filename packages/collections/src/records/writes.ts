@@ -1,6 +1,6 @@
 /** Writes records, and brings those of older programs up to date where a write or query needs that. */
 import { classifyError, READ_ONLY, type TransactionRange } from "@titan/kv-common";
-import { fillDefault, pathsAlong } from "../format/defaults.js";
+import { fillDefault } from "../format/defaults.js";
 import type { StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { dataOf } from "../format/layout.js";
@@ -119,8 +119,7 @@ export async function migrateRecords(
   { isWanted, markers }: Settling = {},
   texts?: Replaced,
 ): Promise<Unmigrated[]> {
-  const { layout, codec, declared } = context;
-  const paths = pathsAlong(declared.flatMap(({ fields }) => fields));
+  const { layout, codec } = context;
   const problems: Unmigrated[] = [];
   const done = new Set<string>();
   const report = (record: Pending, error: unknown): void => {
@@ -141,7 +140,7 @@ export async function migrateRecords(
       report({ id, before }, error);
       continue;
     }
-    if (change === undefined && fillDefaults(context, data, paths))
+    if (change === undefined && fillDefaults(context, data))
       change = { id, data, text: JSON.stringify(data), output: undefined };
     if (change === undefined) continue;
     const pending = { ...change, before, after: change.data };
@@ -168,9 +167,9 @@ export function problemOf({ layout }: Context, id: string, error: CollectionErro
 
 /** Adds to `data` what the schema fills in at `paths`. Returns whether it has changed. */
 export function fillDefaults(
-  { layout, codec }: Context,
+  { layout, codec, indexed }: Context,
   data: unknown,
-  paths: readonly string[],
+  paths: readonly string[] = indexed.paths,
 ): boolean {
   try {
     const asRead = toJsonData(codec.decode(JSON.stringify(data), layout.idIn(data)));
