@@ -41,7 +41,8 @@ export function completeUpdate(
     // A codec may store a value in another form than its JSON.
     const isPlain =
       attempt(() => JSON.stringify(codec.decode(next))) === JSON.stringify(update.next);
-    complete = encodeJson(mergeUpdate({ ...update, shown: isPlain ? shown : undefined }));
+    const given = isPlain && shown ? attempt(() => read(JSON.parse(shown))) : undefined;
+    complete = encodeJson(mergeUpdate({ ...update, shown: JSON.stringify(given) }));
   }
   checkIntegers(toLatin1(old), complete);
   return complete;

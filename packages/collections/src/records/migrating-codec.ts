@@ -62,7 +62,8 @@ export class MigratingCodec extends RecordCodec {
     // A migration may have generated other values than those that were shown.
     const shown = migrated ? undefined : update.shown;
     const encoded = withVersion(super.encode(record, { ...update, text, shown }), version);
-    const output = !this.hasSchema && version > this.version ? hideVersion(encoded.data) : encoded.output;
+    const output =
+      !this.hasSchema && version > this.version ? hideVersion(encoded.data) : encoded.output;
     return { ...encoded, output, oldestWriter: migrated?.oldestWriter };
   }
 
