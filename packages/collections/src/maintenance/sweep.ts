@@ -11,7 +11,7 @@ import {
 } from "@titan/kv-common";
 import type { Problem } from "../model/api.js";
 import { messageOf, show } from "../model/errors.js";
-import { BoundedReader, LARGEST_STEP } from "../records/bounded-reads.js";
+import { BoundedReader, LARGEST_READ, LARGEST_STEP, READ_BYTES } from "../records/bounded-reads.js";
 import { type Context, nextTurn, type TextTransaction } from "../records/context.js";
 import { isKeyTooLarge } from "../records/key-limit.js";
 
@@ -38,7 +38,7 @@ export async function* sweep(
   const { prefix, readOnly, options } = job;
   const last = await lastKey(context, prefix, options);
   if (last === undefined) return;
-  const reader = new BoundedReader();
+  const reader = new BoundedReader(4, LARGEST_READ / 2);
   for (let [size, failures] = [LARGEST_STEP, 0]; ; ) {
     const keys = await listKeys(context, {
       ...options,
@@ -54,8 +54,9 @@ export async function* sweep(
       if (!readOnly) await context.defaultTtl.enforce(options);
       const maxAttempts = keys.length > 1 ? ATTEMPTS_PER_STEP : undefined;
       const limits = { ...options, readOnly, maxAttempts, independent: true };
+      // A migration holds several copies of each record, so a step reads less than one of a load.
       problems = await context.store.transaction(
-        (tx) => job.step(keys.length > 1 ? reader.limit(context, tx) : tx, keys),
+        (tx) => job.step(keys.length > 1 ? reader.limit(context, tx, READ_BYTES) : tx, keys),
         limits,
       );
     } catch (error) {

@@ -15,10 +15,11 @@ export const LARGEST_READ = 128;
 
 /** Reads a few records first, and then as many at once as their sizes allow. */
 export class BoundedReader {
+  readonly #largestRead: number;
   #size: number;
 
-  constructor(firstRead: number = 4) {
-    this.#size = firstRead;
+  constructor(firstRead: number = 4, largestRead: number = LARGEST_READ) {
+    [this.#size, this.#largestRead] = [firstRead, largestRead];
   }
 
   /** @returns the texts of the first keys, which are all keys unless `maxBytes` is exceeded */
@@ -36,18 +37,16 @@ export class BoundedReader {
         bytes += text?.length ?? 0;
         largest = Math.max(largest, text?.length ?? 0);
       }
-      this.#size = Math.min(4 * this.#size, LARGEST_READ, Math.ceil(READ_BYTES / largest));
+      this.#size = Math.min(4 * this.#size, this.#largestRead, Math.ceil(READ_BYTES / largest));
     }
     return texts;
   }
 
-  /** A step of several records, which fails as too large once it has read `STEP_BYTES` of them. */
-  limit({ layout }: Context, tx: TextTransaction): TextTransaction {
+  /** A step of several records, which fails as too large once it has read `maxBytes` of them. */
+  limit({ layout }: Context, tx: TextTransaction, maxBytes: number = STEP_BYTES): TextTransaction {
     const getMany = async (keys: readonly Key[]): Promise<(string | undefined)[]> => {
       if (!String(keys[0]).startsWith(layout.recordPrefix)) return tx.getMany(keys);
-      const texts = await this.read(keys as string[], STEP_BYTES, (part) =>
-        readLeniently(tx, part),
-      );
+      const texts = await this.read(keys as string[], maxBytes, (part) => readLeniently(tx, part));
       if (texts.length === keys.length) return texts;
       const code = "COLLECTION_TRANSACTION_TOO_LARGE";
       throw Object.assign(new Error("the step reads too many bytes"), { code });
