@@ -475,7 +475,7 @@ test.skipIf(IS_QUICK)("no step holds more than a bounded number of bytes", async
   function* large() {
     for (const item of items(200)) yield { ...item, text: "x".repeat(MIB / 4) };
   }
-  await plain.putMany(large());
+  await plain.insertMany(large());
   const things = await open({ view: () => view } as never);
   expect(await things.verify()).toMatchObject({ records: 200, entries: 200, problems: [] });
   expect(await things.rebuild()).toMatchObject({ records: 200, repaired: 0 });
