@@ -94,6 +94,21 @@ test("its options neither convert nor encrypt the store", async () => {
   expect(await (await open(directory, { ...READ_ONLY, encryption })).get("k")).toBe("1");
 });
 
+test("it does not bring in an encryption key that the writers lack", async () => {
+  const directory = newDirectory();
+  const key = (keyId: number): Uint8Array => new Uint8Array(32).fill(keyId);
+  const first = { encryption: { keyId: 1, key: key(1) } };
+  const second = { encryption: { keyId: 2, key } };
+  await (await Bitcask.open(directory, first)).close();
+  await expect(open(directory, { ...READ_ONLY, ...second })).rejects.toMatchObject({
+    code: "BITCASK_INCOMPATIBLE",
+    message: expect.stringContaining("not encrypted with key 2"),
+  });
+  await (await Bitcask.open(directory, first)).close();
+  await (await Bitcask.open(directory, second)).close();
+  expect(await (await open(directory, { ...READ_ONLY, ...second })).count()).toBe(0);
+});
+
 test("without write access, it names the call that needs none", async () => {
   const directory = await createStore();
   const fileSystem = new NodeFileSystem();

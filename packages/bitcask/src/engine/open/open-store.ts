@@ -79,8 +79,9 @@ async function openLocked(
   await options.onLocked();
   const target = { directory, options, files, keys };
   const state = await new Recovery(target, found).run();
-  if (!options.mayEncrypt && keys.currentKeyId !== 0 && files.list().every(({ keyId }) => !keyId)) {
-    const message = `the store in ${directory} is not encrypted, and a reader cannot change that`;
+  const keyId = keys.currentKeyId;
+  if (!options.mayEncrypt && keyId !== 0 && files.list().every((file) => file.keyId !== keyId)) {
+    const message = `the store in ${directory} is not encrypted with key ${keyId}, and a reader cannot change that`;
     throw new BitcaskError({ code: "BITCASK_INCOMPATIBLE", message, file: directory });
   }
   await sealReceipts(context, names, state.nextSequence);
