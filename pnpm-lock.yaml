@@ -872,6 +872,9 @@ importers:
         specifier: ^1.1.0
         version: 1.1.0
     devDependencies:
+      '@titan/platform':
+        specifier: workspace:^
+        version: link:../platform
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -924,6 +927,9 @@ importers:
 
   packages/versions:
     devDependencies:
+      '@titan/platform':
+        specifier: workspace:^
+        version: link:../platform
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

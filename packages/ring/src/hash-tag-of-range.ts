@@ -1,5 +1,5 @@
 /** Finds out whether all keys of a range have the same hash tag, and so live together. */
-import { isBytes, isRecord, wrongType } from "./checks.js";
+import { isBytes, isRecord, wrongType } from "@titan/platform/portable-checks";
 import { routingKeyEnd, routingKeyStart } from "./routing-key.js";
 
 /**

@@ -13,7 +13,8 @@
  * The same input gives the same placement on every machine.
  */
 
-import { checkCount, checkNumber, checkOptions, fromNumeric, wrongType } from "./checks.js";
+import { wrongType } from "@titan/platform/portable-checks";
+import { checkCount, checkNumber, checkOptions, fromNumeric } from "./checks.js";
 import { assignLeaders } from "./leaders.js";
 import { Loads } from "./loads.js";
 import { checkRing, type Ring } from "./ring.js";

@@ -1,6 +1,7 @@
 /** The nodes of a ring, and their defaults. */
 
-import { checkNumber, fromNumeric, isRecord, warnOnce, wrongType } from "./checks.js";
+import { isRecord, warnOnce, wrongType } from "@titan/platform/portable-checks";
+import { checkNumber, fromNumeric } from "./checks.js";
 
 /** A node that takes a share of the keys. */
 export interface RingNode {

@@ -6,7 +6,8 @@
  * Each point owns the tokens after the previous point, up to and including itself.
  */
 
-import { checkCount, checkOptions, wrongType } from "./checks.js";
+import { wrongType } from "@titan/platform/portable-checks";
+import { checkCount, checkOptions } from "./checks.js";
 import { createPoints, type Points, pointAt } from "./points.js";
 import { choosePreferred } from "./preference.js";
 import { compareIds, type ResolvedNode, type RingNode, resolveNode } from "./ring-node.js";

@@ -3,7 +3,8 @@
  * and do not compute them again, so that one can be split.
  */
 
-import { checkCount, checkOptions, wrongType } from "./checks.js";
+import { wrongType } from "@titan/platform/portable-checks";
+import { checkCount, checkOptions } from "./checks.js";
 import {
   checkToken,
   hashKey,

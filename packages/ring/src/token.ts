@@ -5,7 +5,8 @@
  */
 
 import { TextEncoder } from "node:util";
-import { checkKey, checkOptions, wrongType } from "./checks.js";
+import { wrongType } from "@titan/platform/portable-checks";
+import { checkKey, checkOptions } from "./checks.js";
 import { KeyHasher } from "./key-hasher.js";
 import { routingKeyEnd, routingKeyStart } from "./routing-key.js";
 import { U64 } from "./u64.js";

@@ -1,6 +1,6 @@
 /** Bounds-checked reading of encoded versions. */
 
-import { isBytes, wrongType } from "./checks.js";
+import { isBytes, wrongType } from "@titan/platform/portable-checks";
 
 /** The bytes are not the encoding of a context or record. */
 export class VersionFormatError extends Error {

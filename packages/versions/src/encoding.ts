@@ -2,8 +2,10 @@
  * The binary form of contexts and records (docs/reference/versions.md). It is canonical: equal
  * versions have equal bytes, and the decoders accept only what the encoders can produce.
  */
+
+import { isBytes, wrongType } from "@titan/platform/portable-checks";
 import { ByteReader, VersionFormatError } from "./byte-reader.js";
-import { checkFunction, isBytes, wrongType } from "./checks.js";
+import { checkFunction } from "./checks.js";
 import {
   type Actor,
   checkContext,

@@ -1,6 +1,6 @@
 /** Dots, which identify writes, and version vectors, which summarize sets of them. */
 
-import { isRecord, wrongType } from "./checks.js";
+import { isRecord, wrongType } from "@titan/platform/portable-checks";
 
 /**
  * Identifies a writer of one record: 1 to 64 printable ASCII characters other than space. An actor

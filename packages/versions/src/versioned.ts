@@ -2,7 +2,8 @@
  * Records with dotted version vectors. A record's context covers every write that the record
  * reflects. A covered write that is not among the siblings has been replaced or deleted.
  */
-import { checkFunction, refusePromise, wrongType } from "./checks.js";
+import { wrongType } from "@titan/platform/portable-checks";
+import { checkFunction, refusePromise } from "./checks.js";
 import {
   type Actor,
   checkContext,

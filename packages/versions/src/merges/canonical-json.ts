@@ -1,6 +1,6 @@
 /** Equality of values that survives serialization. */
 
-import { kindOf } from "../checks.js";
+import { kindOf } from "@titan/platform/portable-checks";
 
 /** What JSON would drop or turn into another element, which would make distinct elements equal. */
 function lossOf(holder: object, key: string, value: unknown): string | undefined {

@@ -3,7 +3,7 @@
  * tags that it observed. A version vector cannot replace those tombstones, because a client may
  * read a state that lacks its own earlier change.
  */
-import { warnOnce, wrongType } from "../checks.js";
+import { warnOnce, wrongType } from "@titan/platform/portable-checks";
 import { type ChangeOptions, currentTime } from "./tag.js";
 import {
   isChained,

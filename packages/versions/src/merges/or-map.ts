@@ -1,4 +1,5 @@
-import { checkFunction, refusePromise, wrongType } from "../checks.js";
+import { wrongType } from "@titan/platform/portable-checks";
+import { checkFunction, refusePromise } from "../checks.js";
 import {
   checked,
   mergeObserved,

@@ -1,4 +1,4 @@
-import { warnOnce, wrongType } from "../checks.js";
+import { warnOnce, wrongType } from "@titan/platform/portable-checks";
 import { type ChangeOptions, checkOptions, createTag, OPTIONS, TIME_DIGITS } from "./tag.js";
 import {
   newTotal,

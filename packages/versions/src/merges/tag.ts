@@ -1,6 +1,7 @@
 /** Tags identify changes without naming the client. They sort by time, then by 62 random bits. */
 
-import { checkFunction, isRecord, kindOf, warnOnce, wrongType } from "../checks.js";
+import { isRecord, kindOf, warnOnce, wrongType } from "@titan/platform/portable-checks";
+import { checkFunction } from "../checks.js";
 
 /** Combines two concurrent values. It must be commutative, associative and idempotent. */
 export type Merge<V> = (a: V, b: V) => V;

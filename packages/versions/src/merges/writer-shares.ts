@@ -10,7 +10,7 @@
  * stays unmerged while many later shares are started. The digest of the shares in a total shows when
  * that may have happened.
  */
-import { warnOnce } from "../checks.js";
+import { warnOnce } from "@titan/platform/portable-checks";
 import { type ChangeOptions, createTag, hashOf, TAG_LENGTH } from "./tag.js";
 
 /** A sequence of changes in which each has seen the one before: its name, length and sum. */

@@ -1,0 +1,46 @@
+/** Argument checks for the packages that also run in browsers. Nothing here may need Node.js. */
+
+export { isRecord } from "./is-record.js";
+
+const MAX_SHOWN_LENGTH = 40;
+const MAX_WARNINGS = 100;
+const warnings = new Set<string>();
+
+function describe(value: unknown): string {
+  if (value === undefined || value === null) return String(value);
+  if (typeof value === "string")
+    return `the string ${JSON.stringify(value.slice(0, MAX_SHOWN_LENGTH))}`;
+  if (typeof value === "function") return "a function";
+  if (typeof value !== "object") return `the ${typeof value} ${(value as number).toString()}`;
+  return Array.isArray(value) ? "an array" : `an object of type ${kindOf(value)}`;
+}
+
+/** Unlike `instanceof`, this works for the objects of another realm. */
+export function kindOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+export function wrongType(
+  name: string,
+  wanted: string,
+  given: unknown,
+  advice?: string,
+): TypeError {
+  const problem = `${name} must be ${wanted}, not ${describe(given)}`;
+  return new TypeError(advice === undefined ? problem : `${problem}; ${advice}`);
+}
+
+export function isBytes(value: unknown): boolean {
+  return value instanceof Uint8Array || kindOf(value).startsWith("Uint8");
+}
+
+export function warnOnce(message: string, type = "TitanOptionWarning"): void {
+  if (warnings.has(message) || warnings.size >= MAX_WARNINGS) return;
+  warnings.add(message);
+  if (typeof globalThis.process?.emitWarning === "function") {
+    process.emitWarning(message, type);
+  } else {
+    // oxlint-disable-next-line no-console -- Browsers have no other channel for warnings.
+    console.warn(message);
+  }
+}
