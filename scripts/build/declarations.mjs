@@ -18,6 +18,7 @@ const BUNDLED = Object.entries({
   "@titan/kv-common": "packages/kv-common/src/index",
   "@titan/kv-common/unstorage": "packages/kv-common/src/unstorage-driver",
   "@titan/platform": "packages/platform/src/index",
+  "@titan/platform/option-table": "packages/platform/src/option-table",
   "@titan/platform/testing": "packages/platform/src/testing/index",
 });
 

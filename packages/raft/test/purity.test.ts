@@ -94,17 +94,20 @@ test("the stand-ins do throw", () => {
   expect(() => withoutGlobals(() => new Promise(() => undefined))).toThrow("Promise was used");
 });
 
-test("no file of the core imports anything but its neighbours and the varint coder", () => {
+test("no file of the core imports anything but its neighbours and two pure helpers", () => {
   const files = readdirSync(CORE).filter(
     (name) => name.endsWith(".ts") && !name.endsWith(".test.ts"),
   );
   expect(files.length).toBeGreaterThan(20);
-  const varint = readFileSync(join(CORE, "../../../platform/src/varint.ts"), "utf8");
-  expect(varint).not.toMatch(/\b(import|require|async|await)\b|\bfrom "/);
+  const helpers = ["varint", "option-table"];
+  for (const helper of helpers) {
+    const text = readFileSync(join(CORE, `../../../platform/src/${helper}.ts`), "utf8");
+    expect(text, helper).not.toMatch(/\b(import|require|async|await)\b|\bfrom "/);
+  }
   for (const file of files) {
     const text = readFileSync(join(CORE, file), "utf8");
     for (const [, target = ""] of text.matchAll(/from "([^"]+)"/g)) {
-      if (target === "@titan/platform/varint") continue;
+      if (helpers.some((helper) => target === `@titan/platform/${helper}`)) continue;
       expect(target, file).toMatch(/^\.\/[a-z-]+\.js$/);
     }
     expect(text, file).not.toMatch(/\bimport\(|\brequire\(|\basync\b|\bawait\b/);

@@ -1,5 +1,5 @@
 /**
- * Settings of a store. Defaults live in one constant; `resolveOptions` checks everything once, so
+ * Settings of a store. Each has one row in a table; `resolveOptions` checks everything once, so
  * that no inner code meets an optional or a nonsense value.
  */
 
@@ -17,6 +17,7 @@ import {
   SystemRandom,
   unknownOption,
 } from "@titan/platform";
+import { type Check, checkTable, defaultsOf, type OptionTable } from "@titan/platform/option-table";
 import type { Codec } from "./compression/codec.js";
 import {
   type CompressionOptions,
@@ -283,72 +284,73 @@ const MIN_KEYDIR_BYTES = 4 * MIB;
 /** What a short key takes in a memtable. */
 const MEMTABLE_ENTRY_BYTES = 80;
 
-const PUBLIC_DEFAULTS = {
-  sync: "always" as SyncMode,
-  syncIntervalMs: 100,
-  createIfMissing: true,
-  lockTimeoutMs: 0,
-  readOnly: false,
-  dataFileMaxBytes: 256 * MIB,
-  maxKeyBytes: 65_535,
-  maxValueBytes: 64 * MIB,
-  maxBatchBytes: 128 * MIB,
-  maxQueuedBytes: 64 * MIB,
-  maxWaitingBytes: 256 * MIB,
-  maxQueuedWrites: 1_000_000,
-  maxOpenFiles: 256,
-  indexMemoryBytes: 128 * MIB,
-  indexMemtableBytes: 20 * MIB,
-  indexFilterBits: 11,
-  indexCompactionThreshold: 4,
-  onIndexDamage: (_error: BitcaskError): void => undefined,
-  ordered: true,
-  maxKeydirBytes: Number.POSITIVE_INFINITY,
+/** A value must have the type of its default. Options without a default are checked separately. */
+export const STORE_OPTIONS = {
+  sync: { default: "always", check: (_, mode) => checkSyncMode(mode) },
+  syncIntervalMs: { default: 100, check: within(1, 86_400_000) },
+  createIfMissing: { default: true },
+  lockTimeoutMs: { default: 0, check: range("0 or more", (ms) => ms >= 0) },
+  readOnly: { default: false },
+  dataFileMaxBytes: { default: 256 * MIB, check: within(256, 2 ** 40) },
+  maxKeyBytes: { default: 65_535, check: within(1, 131_071) },
+  maxValueBytes: { default: 64 * MIB, check: within(0, 1024 * MIB) },
+  maxBatchBytes: { default: 128 * MIB, check: within(1, 1536 * MIB) },
+  maxQueuedBytes: { default: 64 * MIB, check: within(1, 1024 * MIB) },
+  maxWaitingBytes: { default: 256 * MIB, check: within(1, 2 ** 40) },
+  maxQueuedWrites: { default: 1_000_000, check: within(1, 2 ** 31) },
+  maxOpenFiles: { default: 256, check: within(1, 1_000_000) },
+  indexMemoryBytes: { default: 128 * MIB },
+  indexMemtableBytes: { default: 20 * MIB, check: within(65_536, 1024 * MIB) },
+  indexFilterBits: { default: 11, check: within(1, 32) },
+  indexCompactionThreshold: { default: 4, check: within(2, 16) },
+  onIndexDamage: { default: (_error: BitcaskError): void => undefined },
+  ordered: { default: true },
+  maxKeydirBytes: {
+    default: Number.POSITIVE_INFINITY,
+    check: range(`at least ${MIN_KEYDIR_BYTES}`, (bytes) => bytes >= MIN_KEYDIR_BYTES),
+  },
   // Only the type counts: a store without this option uses the shared budget.
-  valueCacheBytes: 0,
-  keepFreedMemory: false,
-  indexImage: true,
-  onOpenProgress: (_progress: OpenProgress): void => undefined,
-  verifyChecksums: true,
-  autoMerge: true,
-  mergeDeadFraction: 0.5,
-  mergeDeadBytes: 128 * MIB,
-  mergeSmallFileBytes: 10 * MIB,
-  mergeBytesPerSecond: 64 * MIB,
-};
+  valueCacheBytes: { default: 0, check: within(0, 4096 * MIB) },
+  keepFreedMemory: { default: false },
+  indexImage: { default: true },
+  onOpenProgress: { default: (_progress: OpenProgress): void => undefined },
+  verifyChecksums: { default: true },
+  autoMerge: { default: true },
+  mergeDeadFraction: {
+    default: 0.5,
+    check: range("in (0, 1]", (share) => share > 0 && share <= 1),
+  },
+  mergeDeadBytes: { default: 128 * MIB, check: within(1, 2 ** 50) },
+  mergeSmallFileBytes: { default: 10 * MIB, check: within(0, 2 ** 40) },
+  mergeBytesPerSecond: { default: 64 * MIB, check: within(1024, 2 ** 40) },
+  ports: {},
+  encryption: {},
+  compression: {},
+  codecs: {},
+  onEvent: {},
+  index: {},
+  indexMemory: {},
+} satisfies OptionTable<BitcaskOptions>;
 
-const DEFAULTS = {
-  ...PUBLIC_DEFAULTS,
-  minImagedKeys: 16_384,
-  imageTailRecords: 8_192,
-  imageCheckMs: 1_000,
-  imageReadDelayMs: 0,
-  blockingSyncs: true,
-  minSpareBytes: 65_536,
-  maxHolds: 100_000,
-  memtableEntries: 32_768,
-  deferCounts: true,
-  mayEncrypt: true,
-  countedIndexBytes: 8 * MIB,
-  onLocked: (): Promise<void> => Promise.resolve(),
-};
+const OPTIONS = {
+  ...STORE_OPTIONS,
+  minImagedKeys: { default: 16_384, check: within(0, 2 ** 31) },
+  imageTailRecords: { default: 8_192, check: within(1, 2 ** 31) },
+  imageCheckMs: { default: 1_000, check: within(1, 3_600_000) },
+  imageReadDelayMs: { default: 0, check: within(0, 3_600_000) },
+  blockingSyncs: { default: true },
+  minSpareBytes: { default: 65_536, check: within(0, 2 ** 31) },
+  maxHolds: { default: 100_000, check: within(1, 1_000_000) },
+  memtableEntries: { default: 32_768, check: within(1, 2 ** 24) },
+  deferCounts: { default: true },
+  mayEncrypt: { default: true },
+  countedIndexBytes: { default: 8 * MIB },
+  onLocked: { default: (): Promise<void> => Promise.resolve() },
+  cacheGroup: {},
+} satisfies OptionTable<InternalOptions>;
 
-/** Options with checks of their own. */
-const SEPARATE = {
-  ports: true,
-  encryption: true,
-  compression: true,
-  codecs: true,
-  onEvent: true,
-  index: true,
-  indexMemory: true,
-};
-
-/** Its keys are the options that a store takes. */
-export const STORE_OPTIONS: Readonly<Record<keyof BitcaskOptions, unknown>> = {
-  ...PUBLIC_DEFAULTS,
-  ...SEPARATE,
-};
+// The spread keeps the tables out of the published declarations.
+const DEFAULTS = { ...defaultsOf<InternalOptions, typeof OPTIONS>(OPTIONS) };
 
 /** For each port, what else people call it, and a method by which it is recognised. */
 const PORT_SIGNS = [
@@ -358,32 +360,6 @@ const PORT_SIGNS = [
   { port: "processes", alias: /^proc/i, method: "isAlive" },
 ] as const;
 
-const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
-  syncIntervalMs: [1, 86_400_000],
-  dataFileMaxBytes: [256, 2 ** 40],
-  maxKeyBytes: [1, 131_071],
-  maxValueBytes: [0, 1024 * MIB],
-  maxBatchBytes: [1, 1536 * MIB],
-  maxQueuedBytes: [1, 1024 * MIB],
-  maxWaitingBytes: [1, 2 ** 40],
-  maxQueuedWrites: [1, 2 ** 31],
-  maxOpenFiles: [1, 1_000_000],
-  indexMemtableBytes: [65_536, 1024 * MIB],
-  indexFilterBits: [1, 32],
-  indexCompactionThreshold: [2, 16],
-  minImagedKeys: [0, 2 ** 31],
-  imageTailRecords: [1, 2 ** 31],
-  imageCheckMs: [1, 3_600_000],
-  imageReadDelayMs: [0, 3_600_000],
-  minSpareBytes: [0, 2 ** 31],
-  memtableEntries: [1, 2 ** 24],
-  maxHolds: [1, 1_000_000],
-  valueCacheBytes: [0, 4096 * MIB],
-  mergeDeadBytes: [1, 2 ** 50],
-  mergeSmallFileBytes: [0, 2 ** 40],
-  mergeBytesPerSecond: [1024, 2 ** 40],
-};
-
 /**
  * Fills in defaults and refuses what makes no sense.
  * @throws TypeError for an unknown option or a wrong type, RangeError for a number out of range
@@ -391,7 +367,7 @@ const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
 export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   const merged: Record<string, unknown> = { ...DEFAULTS };
   for (const [name, value] of Object.entries(options)) {
-    if (Object.hasOwn(SEPARATE, name) || name === "cacheGroup" || value === undefined) continue;
+    if (value === undefined || (name in OPTIONS && !(name in DEFAULTS))) continue;
     if (!(name in DEFAULTS)) throw unknownOption(name, STORE_OPTIONS, "a store");
     const expected = typeof DEFAULTS[name as keyof typeof DEFAULTS];
     if (typeof value !== expected) {
@@ -399,25 +375,11 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
     }
     merged[name] = value;
   }
-  for (const [name, [lowest, highest]] of Object.entries(INTEGER_RANGES)) {
-    const value = merged[name] as number;
-    if (!Number.isSafeInteger(value) || value < lowest || value > highest) {
-      throw outOfRange(name, `an integer from ${lowest} to ${highest}`, value);
-    }
-  }
+  checkTable(OPTIONS, merged);
   const resolved = merged as typeof DEFAULTS;
   resolved.onOpenProgress = guardRejection("onOpenProgress", resolved.onOpenProgress);
-  checkSyncMode(resolved.sync);
   if (options.indexMemtableBytes !== undefined && options.memtableEntries === undefined) {
     resolved.memtableEntries = Math.floor(options.indexMemtableBytes / MEMTABLE_ENTRY_BYTES);
-  }
-  if (!(resolved.maxKeydirBytes >= MIN_KEYDIR_BYTES)) {
-    throw outOfRange("maxKeydirBytes", `at least ${MIN_KEYDIR_BYTES}`, resolved.maxKeydirBytes);
-  }
-  if (!(resolved.lockTimeoutMs >= 0))
-    throw outOfRange("lockTimeoutMs", "0 or more", resolved.lockTimeoutMs);
-  if (!(resolved.mergeDeadFraction > 0 && resolved.mergeDeadFraction <= 1)) {
-    throw outOfRange("mergeDeadFraction", "in (0, 1]", resolved.mergeDeadFraction);
   }
   const { onEvent, valueCacheBytes, cacheGroup } = options;
   if (onEvent !== undefined && typeof onEvent !== "function") {
@@ -444,8 +406,15 @@ function resolveIndex({ index, indexMemory, indexMemoryBytes }: BitcaskOptions, 
   throw new TypeError("the options indexMemory and indexMemoryBytes cannot be combined");
 }
 
-function outOfRange(name: string, range: string, value: number): RangeError {
-  return new RangeError(`option ${name} must be ${range}: ${value}`);
+function range(expected: string, holds: (value: number) => boolean): Check<number> {
+  return (name, value) => {
+    if (!holds(value)) throw new RangeError(`option ${name} must be ${expected}: ${value}`);
+  };
+}
+
+function within(min: number, max: number): Check<number> {
+  const holds = (value: number) => Number.isSafeInteger(value) && value >= min && value <= max;
+  return range(`an integer from ${min} to ${max}`, holds);
 }
 
 function resolveEncoding({ encryption, compression, codecs = [] }: BitcaskOptions) {

@@ -2,6 +2,7 @@
 
 import { MAX_WAITING_CALLS, type ValuesOption } from "@titan/kv-common";
 import { checkOptions, guardListener, type OptionNames } from "@titan/platform";
+import { type Check, type Defaults, resolveTable } from "@titan/platform/option-table";
 import {
   type CredentialOptions,
   type ResolvedCredentials,
@@ -90,7 +91,7 @@ export interface ClientOptions<
 }
 
 /** Options that have been checked, with the defaults in place. */
-export interface ResolvedOptions extends Readonly<Record<Limit, number> & Record<Flag, boolean>> {
+export interface ResolvedOptions extends Readonly<Defaults<ClientOptions, typeof SETTINGS>> {
   readonly endpoints: readonly Endpoint[];
   readonly credentials: ResolvedCredentials | undefined;
   readonly keys: KeysOption;
@@ -117,27 +118,22 @@ const MAX_INTEGER = Number.MAX_SAFE_INTEGER;
 export const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, signal: true };
 export const WRITE_OPTIONS: OptionNames<WriteOptions> = { ttlMs: true, ...CALL_OPTIONS };
 
-const DEFAULTS = {
-  endpoints: ["127.0.0.1:7420"],
-  keys: "string",
-  timeoutMs: 5_000,
-  connectTimeoutMs: 2_000,
-  maxConcurrentCalls: 1_024,
-  maxQueuedCalls: 65_536,
-  maxConcurrentScans: 64,
-  maxConcurrentWatches: 256,
-  maxMessageBytes: 64 * 1024 * 1024,
-  keepaliveMs: 10_000,
-  pipelining: true,
-  discovery: true,
-  exactlyOnce: false,
-} as const;
+const SETTINGS = {
+  timeoutMs: { default: 5_000, check: within(1) },
+  connectTimeoutMs: { default: 2_000, check: within(1, MAX_TIMER_MS) },
+  maxConcurrentCalls: { default: 1_024, check: within(1, 65_536) },
+  maxQueuedCalls: { default: 65_536, check: within(0, 16_777_216) },
+  maxConcurrentScans: { default: 64, check: within(1, 65_536) },
+  maxConcurrentWatches: { default: 256, check: within(1, 65_536) },
+  maxMessageBytes: { default: 64 * 1024 * 1024, check: within(65_536, 2 ** 31 - 1) },
+  keepaliveMs: { default: 10_000, check: within(1_000, MAX_TIMER_MS) },
+  pipelining: { default: true, check: checkFlag },
+  discovery: { default: true, check: checkFlag },
+  exactlyOnce: { default: false, check: checkFlag },
+};
 
 /** The default of {@link ClientOptions.maxConcurrentCalls} without pipelining. */
 const UNARY_CONCURRENT_CALLS = 256;
-
-type Flag = "pipelining" | "discovery" | "exactlyOnce";
-type Limit = Exclude<keyof typeof DEFAULTS, "endpoints" | "keys" | Flag>;
 
 const RETRY_DEFAULTS = {
   maxAttempts: Number.POSITIVE_INFINITY,
@@ -148,7 +144,7 @@ const RETRY_DEFAULTS = {
 
 /** The limit for transactions, and for scans, which take much less memory than calls while they wait. */
 export function maxWaitingCalls({ maxConcurrentCalls, maxQueuedCalls }: ResolvedOptions): number {
-  if (maxQueuedCalls === DEFAULTS.maxQueuedCalls) return MAX_WAITING_CALLS;
+  if (maxQueuedCalls === SETTINGS.maxQueuedCalls.default) return MAX_WAITING_CALLS;
   return maxConcurrentCalls + maxQueuedCalls;
 }
 
@@ -156,36 +152,34 @@ export function maxWaitingCalls({ maxConcurrentCalls, maxQueuedCalls }: Resolved
 export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const others = { values: true, retry: true, interceptors: true, logger: true };
   const credentials = { tls: true, token: true, tokenFile: true };
-  checkOptions(options, { ...DEFAULTS, ...others, ...credentials }, "a client");
-  const keys = checkKeysOption(options.keys ?? DEFAULTS.keys);
-  const flag = (name: Flag): boolean => {
-    const value = options[name] ?? DEFAULTS[name];
-    if (typeof value !== "boolean") throw new TypeError(`${name} must be true or false`);
-    return value;
-  };
-  const number = (name: Limit, min: number, max?: number, fallback: number = DEFAULTS[name]) =>
-    checkInteger(options[name] ?? fallback, name, min, max);
-  const pipelining = flag("pipelining");
-  const concurrentCalls = pipelining ? DEFAULTS.maxConcurrentCalls : UNARY_CONCURRENT_CALLS;
+  const names = { endpoints: true, keys: true, ...SETTINGS, ...others, ...credentials };
+  checkOptions(options, names, "a client");
+  const keys = checkKeysOption(options.keys ?? "string");
+  // Inherited members count, and null selects the default.
+  const given = Object.keys(SETTINGS).map((name) => [
+    name,
+    Reflect.get(options, name) ?? undefined,
+  ]);
+  const settings = resolveTable(SETTINGS, Object.fromEntries(given) as ClientOptions);
+  const calls = settings.pipelining ? settings.maxConcurrentCalls : UNARY_CONCURRENT_CALLS;
   return {
-    endpoints: resolveEndpoints(options.endpoints ?? DEFAULTS.endpoints),
+    ...settings,
+    maxConcurrentCalls: options.maxConcurrentCalls ?? calls,
+    endpoints: resolveEndpoints(options.endpoints ?? ["127.0.0.1:7420"]),
     credentials: resolveCredentials(options, options.endpoints ?? []),
     keys,
-    timeoutMs: number("timeoutMs", 1),
-    connectTimeoutMs: number("connectTimeoutMs", 1, MAX_TIMER_MS),
-    maxConcurrentCalls: number("maxConcurrentCalls", 1, 65_536, concurrentCalls),
-    maxQueuedCalls: number("maxQueuedCalls", 0, 16_777_216),
-    maxConcurrentScans: number("maxConcurrentScans", 1, 65_536),
-    maxConcurrentWatches: number("maxConcurrentWatches", 1, 65_536),
-    maxMessageBytes: number("maxMessageBytes", 65_536, 2 ** 31 - 1),
-    keepaliveMs: number("keepaliveMs", 1_000, MAX_TIMER_MS),
-    pipelining,
-    discovery: flag("discovery"),
-    exactlyOnce: flag("exactlyOnce"),
     retry: resolveRetry(options.retry ?? {}),
     interceptors: resolveInterceptors(options.interceptors ?? []),
     logger: resolveLogger(options.logger),
   };
+}
+
+function within(min: number, max?: number): Check<number> {
+  return (name, value) => checkInteger(value, name, min, max);
+}
+
+function checkFlag(name: string, value: boolean): void {
+  if (typeof value !== "boolean") throw new TypeError(`${name} must be true or false`);
 }
 
 function resolveRetry(given: RetryOptions): ResolvedOptions["retry"] {

@@ -1,5 +1,7 @@
 /** Checks of what callers pass, for all layers. Each message names the argument and what it needs. */
 
+import type { Check } from "@titan/platform/option-table";
+
 /** Lists the names of `Options`; the compiler checks that none is missing. */
 export type Names<Options> = Readonly<Record<keyof Options, unknown>>;
 
@@ -80,6 +82,17 @@ export function requireMethods(
 export function requireInteger(name: string, value: unknown, min: number): void {
   if (Number.isSafeInteger(value) && (value as number) >= min) return;
   throw new RangeError(`${name} must be an integer of at least ${min}, not ${describe(value)}`);
+}
+
+/** @param special a further value that is allowed, such as 0 for "off" */
+export function atLeast(min: number, special?: number | null): Check<number> {
+  return (name, value) => {
+    if (value !== special) requireInteger(name, value, min);
+  };
+}
+
+export function requireBoolean(name: string, value: unknown): void {
+  requireType(name, value, "boolean");
 }
 
 export function requireOneOf(name: string, value: unknown, choices: readonly string[]): void {

@@ -1,14 +1,16 @@
 /** Settings of a node, their defaults and their limits. */
 
+import { type Check, type OptionTable, resolveTable } from "@titan/platform/option-table";
 import {
+  atLeast,
   checkOptions,
   describe,
   type Names,
+  requireBoolean,
   requireInteger,
   requireMethods,
   requireOneOf,
   requireType,
-  withoutUndefined,
 } from "./arguments.js";
 import { type LogIndex, type NodeId, type Term, toLogIndex, toNodeId } from "./ids.js";
 import type { LogStorage } from "./storage.js";
@@ -158,60 +160,38 @@ export type ResolvedOptions = Required<Omit<RaftCoreOptions, "applied">> & {
   readonly applied: LogIndex;
 };
 
-export const DEFAULTS: Required<RaftCoreOptions> = {
-  electionTicks: 10,
-  heartbeatTicks: 1,
-  applied: 0,
-  maxAppendBytes: MIB,
-  maxApplyingBytes: 16 * MIB,
-  maxUncommittedBytes: 64 * MIB,
-  maxEntryBytes: 16 * MIB,
-  maxInflightMessages: 256,
-  maxInflightBytes: 16 * MIB,
-  maxPendingReads: 65_536,
-  checkQuorum: true,
-  preVote: true,
-  readMode: "read-index",
-  stepDownOnRemoval: true,
-  forwardProposals: true,
-  configChangeValidation: "strict",
-  maxPromotionLag: 1_024,
-  applyBeforeStable: false,
-  shareCommitInElections: true,
-  priority: 0,
-};
+export const CORE_OPTIONS = {
+  electionTicks: { default: 10 },
+  heartbeatTicks: { default: 1, check: atLeast(1) },
+  applied: { default: 0, check: atLeast(0) },
+  maxAppendBytes: { default: MIB, check: byteLimit(0) },
+  maxApplyingBytes: { default: 16 * MIB, check: byteLimit(1) },
+  maxUncommittedBytes: { default: 64 * MIB, check: byteLimit(1) },
+  maxEntryBytes: { default: 16 * MIB, check: byteLimit(1) },
+  maxInflightMessages: { default: 256, check: atLeast(1) },
+  maxInflightBytes: { default: 16 * MIB },
+  maxPendingReads: { default: 65_536, check: atLeast(1) },
+  checkQuorum: { default: true, check: requireBoolean },
+  preVote: { default: true, check: requireBoolean },
+  readMode: { default: "read-index", check: oneOf("read-index", "lease") },
+  stepDownOnRemoval: { default: true, check: requireBoolean },
+  forwardProposals: { default: true, check: requireBoolean },
+  configChangeValidation: { default: "strict", check: oneOf("strict", "lenient", "off") },
+  maxPromotionLag: { default: 1_024, check: atLeast(0) },
+  applyBeforeStable: { default: false, check: requireBoolean },
+  shareCommitInElections: { default: true, check: requireBoolean },
+  priority: { default: 0, check: requireSafeInteger },
+} satisfies OptionTable<RaftCoreOptions>;
 
 /**
  * Fills in defaults and checks every setting once, so that inner code never has to.
  * @throws RangeError naming the setting
  */
 export function resolveOptions(id: number, options: RaftCoreOptions): ResolvedOptions {
-  checkOptions("RaftCore", options, DEFAULTS);
-  const merged = { ...DEFAULTS, ...withoutUndefined(options) };
-  requireInteger("heartbeatTicks", merged.heartbeatTicks, 1);
+  checkOptions("RaftCore", options, CORE_OPTIONS);
+  const merged = resolveTable(CORE_OPTIONS, options);
   requireInteger("electionTicks", merged.electionTicks, merged.heartbeatTicks + 1);
-  requireInteger("maxInflightMessages", merged.maxInflightMessages, 1);
-  requireInteger("maxPendingReads", merged.maxPendingReads, 1);
-  requireInteger("maxPromotionLag", merged.maxPromotionLag, 0);
-  requireLimit("maxAppendBytes", merged.maxAppendBytes, 0);
-  requireLimit("maxApplyingBytes", merged.maxApplyingBytes, 1);
-  requireLimit("maxUncommittedBytes", merged.maxUncommittedBytes, 1);
-  requireLimit("maxEntryBytes", merged.maxEntryBytes, 1);
   requireLimit("maxInflightBytes", merged.maxInflightBytes, Math.max(1, merged.maxAppendBytes));
-  if (!Number.isSafeInteger(merged.priority)) {
-    throw new RangeError(`priority must be a safe integer, not ${describe(merged.priority)}`);
-  }
-  for (const [name, value] of Object.entries(DEFAULTS)) {
-    if (typeof value === "boolean")
-      requireType(name, merged[name as keyof RaftCoreOptions], "boolean");
-  }
-  requireOneOf("readMode", merged.readMode, ["read-index", "lease"]);
-  requireOneOf("configChangeValidation", merged.configChangeValidation, [
-    "strict",
-    "lenient",
-    "off",
-  ]);
-  requireInteger("applied", merged.applied, 0);
   requireInteger("id", id, 1);
   if (merged.readMode === "lease" && !merged.checkQuorum) {
     throw new RangeError("readMode lease needs checkQuorum");
@@ -230,7 +210,7 @@ const DEPS: Names<RaftCoreDeps> = {
 
 export function checkDeps(deps: RaftCoreDeps): void {
   checkOptions("the first argument of RaftCore", deps, DEPS, {
-    "new RaftCore(deps, { * })": DEFAULTS,
+    "new RaftCore(deps, { * })": CORE_OPTIONS,
   });
   const { storage, random, lease, successors, observer } = deps;
   const reads = ["initialState", "firstIndex", "lastIndex", "term", "entries", "snapshot"];
@@ -239,6 +219,19 @@ export function checkDeps(deps: RaftCoreDeps): void {
   if (lease !== undefined) requireMethods("lease", lease, ["isHeld", "isGranted"]);
   if (successors !== undefined) requireType("successors", successors, "function");
   if (observer !== undefined) requireType("observer", observer, "function");
+}
+
+function oneOf(...choices: string[]): Check<string> {
+  return (name, value) => requireOneOf(name, value, choices);
+}
+
+function requireSafeInteger(name: string, value: number): void {
+  if (Number.isSafeInteger(value)) return;
+  throw new RangeError(`${name} must be a safe integer, not ${describe(value)}`);
+}
+
+function byteLimit(min: number): Check<number> {
+  return (name, value) => requireLimit(name, value, min);
 }
 
 /** Bytes may be Infinity: no limit. */

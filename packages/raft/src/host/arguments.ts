@@ -22,7 +22,7 @@ import type { GroupInit } from "./group/open-group.js";
 import { OBSERVER_METHODS } from "./guarded-observer.js";
 import type { OpenHostInit, OpenHostOptions } from "./open-host.js";
 import {
-  COMPACTION_DEFAULTS,
+  COMPACTION_OPTIONS,
   GROUP_OPTIONS,
   HOST_OPTIONS,
   type RaftHostOptions,
@@ -67,7 +67,7 @@ const PLACES: OptionPlaces = {
   "openGroup({ * })": GROUP_INIT,
   "openGroup({ founders: { * } })": FOUNDERS,
   "openGroup({ options: { * } })": GROUP_OPTIONS,
-  "openGroup({ options: { compaction: { * } } })": COMPACTION_DEFAULTS,
+  "openGroup({ options: { compaction: { * } } })": COMPACTION_OPTIONS,
 };
 
 /** The transport and the log check their own options. */
@@ -121,7 +121,7 @@ export function checkGroupInit(init: GroupInit, log: GroupLogs): GroupInit {
   requireInteger("group", group, 1);
   checkStateMachine(stateMachine);
   checkOptions("openGroup({ options })", options, GROUP_OPTIONS, PLACES);
-  checkOptions("compaction", options.compaction ?? {}, COMPACTION_DEFAULTS, PLACES);
+  checkOptions("compaction", options.compaction ?? {}, COMPACTION_OPTIONS, PLACES);
   // Founders are ignored for a group that the log knows.
   if (founders !== undefined && isEmpty(log.storage(group))) checkFounders(founders);
   if (!successors) return init;

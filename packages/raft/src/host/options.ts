@@ -1,11 +1,14 @@
 /** Settings of a host and of its groups, their defaults and their limits. */
 
-import { type Names, requireInteger, requireType, withoutUndefined } from "../core/arguments.js";
+import { type OptionTable, resolveTable } from "@titan/platform/option-table";
 import {
-  DEFAULTS as CORE_DEFAULTS,
-  type RaftCoreOptions,
-  resolveOptions,
-} from "../core/options.js";
+  atLeast,
+  type Names,
+  requireInteger,
+  requireType,
+  withoutUndefined,
+} from "../core/arguments.js";
+import { CORE_OPTIONS, type RaftCoreOptions, resolveOptions } from "../core/options.js";
 import { ENVELOPE_BYTES } from "./envelope.js";
 import { RaftHostError } from "./errors.js";
 import { guardObserver } from "./guarded-observer.js";
@@ -150,24 +153,18 @@ const ENTRY_ROOM_BYTES = 2 * KIB;
  */
 export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number) {
   const room = maxBatchBytes - ENTRY_ROOM_BYTES;
-  const { compaction, ...limits } = withoutUndefined(options);
-  const { maxEntryBytes = Math.min(GROUP_DEFAULTS.maxEntryBytes, room) } = limits;
-  const { commitNoticeDelayMs = 0, readProbeDelayMs = 0 } = limits;
-  requireInteger("commitNoticeEntries", limits.commitNoticeEntries ?? 1, 1);
-  if (readProbeDelayMs !== 0) requireInteger("readProbeDelayMs", readProbeDelayMs, 1);
-  if (commitNoticeDelayMs !== 0) requireInteger("commitNoticeDelayMs", commitNoticeDelayMs, 1);
-  const merged = { ...GROUP_DEFAULTS, ...limits, maxEntryBytes };
+  const { compaction = {}, ...given } = resolveTable(GROUP_OPTIONS, options);
+  const { maxEntryBytes = Math.min(2 * MIB, room) } = given;
+  const limits = { ...given, maxEntryBytes };
   // The core would check these only after the group has been founded.
-  resolveOptions(1, coreOptionsOf(merged));
+  resolveOptions(1, coreOptionsOf(limits));
   if (maxEntryBytes > room) {
     throw new RangeError(
       `maxEntryBytes is ${maxEntryBytes}, but a log batch holds at most ${room}: raise the log's maxBatchBytes`,
     );
   }
-  return {
-    compaction: resolveCompaction(compaction),
-    limits: { ...merged, commitNoticeDelayMs, readProbeDelayMs },
-  };
+  const resolved: Required<CompactionOptions> = resolveTable(COMPACTION_OPTIONS, compaction);
+  return { compaction: resolved, limits };
 }
 
 const SET_BY_HOST = new Set(["electionTicks", "heartbeatTicks", "applied", "forwardProposals"]);
@@ -175,37 +172,33 @@ const SET_BY_HOST = new Set(["electionTicks", "heartbeatTicks", "applied", "forw
 /** The options of a group that are passed on to its core. */
 export function coreOptionsOf(limits: GroupOptions): RaftCoreOptions {
   return Object.fromEntries(
-    Object.entries(limits).filter(([name]) => name in CORE_DEFAULTS && !SET_BY_HOST.has(name)),
+    Object.entries(limits).filter(([name]) => name in CORE_OPTIONS && !SET_BY_HOST.has(name)),
   );
 }
 
-/** These are lower than the core's defaults, since a host has many groups. */
-const GROUP_DEFAULTS = {
-  maxAppendBytes: 512 * KIB,
-  maxApplyingBytes: 8 * MIB,
-  maxUncommittedBytes: 32 * MIB,
-  maxEntryBytes: 2 * MIB,
-  maxInflightMessages: 256,
-  maxInflightBytes: 8 * MIB,
-  commitNoticeEntries: 1,
-} as const satisfies GroupOptions;
+/** The core checks its own limits. Their defaults are lower here, since a host has many groups. */
+export const GROUP_OPTIONS = {
+  maxAppendBytes: { default: 512 * KIB },
+  maxApplyingBytes: { default: 8 * MIB },
+  maxUncommittedBytes: { default: 32 * MIB },
+  maxEntryBytes: {},
+  maxInflightMessages: { default: 256 },
+  maxInflightBytes: { default: 8 * MIB },
+  commitNoticeEntries: { default: 1, check: atLeast(1, null) },
+  maxPromotionLag: {},
+  priority: {},
+  compaction: {},
+  commitNoticeDelayMs: { default: 0, check: atLeast(1, 0) },
+  readProbeDelayMs: { default: 0, check: atLeast(1, 0) },
+} satisfies OptionTable<GroupOptions>;
 
-export const GROUP_OPTIONS: Names<GroupOptions> = {
-  ...GROUP_DEFAULTS,
-  maxPromotionLag: true,
-  priority: true,
-  compaction: true,
-  commitNoticeDelayMs: true,
-  readProbeDelayMs: true,
-};
-
-export const COMPACTION_DEFAULTS: Required<CompactionOptions> = {
-  everyBytes: 64 * MIB,
-  everyEntries: 100_000,
-  keepEntries: 5_000,
-  checkpointEntries: Infinity,
-  checkpointBytes: Infinity,
-};
+export const COMPACTION_OPTIONS = {
+  everyBytes: { default: 64 * MIB, check: atLeast(1) },
+  everyEntries: { default: 100_000, check: atLeast(1) },
+  keepEntries: { default: 5_000, check: atLeast(0) },
+  checkpointEntries: { default: Infinity, check: atLeast(1, Infinity) },
+  checkpointBytes: { default: Infinity, check: atLeast(1, Infinity) },
+} satisfies OptionTable<CompactionOptions>;
 
 export type ResolvedHostOptions = Required<RaftHostOptions>;
 
@@ -253,18 +246,6 @@ export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOption
     throw new RangeError("heartbeatTicks must be less than electionTicks");
   }
   return resolved;
-}
-
-/** @throws RangeError naming the option that is out of range */
-function resolveCompaction(options: CompactionOptions = {}): Required<CompactionOptions> {
-  const merged = { ...COMPACTION_DEFAULTS, ...withoutUndefined(options) };
-  requireInteger("everyBytes", merged.everyBytes, 1);
-  requireInteger("everyEntries", merged.everyEntries, 1);
-  for (const name of ["checkpointEntries", "checkpointBytes"] as const) {
-    if (merged[name] !== Infinity) requireInteger(name, merged[name], 1);
-  }
-  requireInteger("keepEntries", merged.keepEntries, 0);
-  return merged;
 }
 
 /** Version, length and code of a section, and the numbers of a message, at their largest. */

@@ -1,12 +1,13 @@
 /** The options of a log, and its observer. */
 
+import { type Check, type OptionTable, resolveTable } from "@titan/platform/option-table";
 import {
   checkObserver,
   checkOptions,
   describe,
   type Names,
+  requireBoolean,
   requireType,
-  withoutUndefined,
 } from "../core/arguments.js";
 import type { RaftWalError } from "./errors.js";
 import { FRAME_OVERHEAD_BYTES } from "./frame.js";
@@ -88,20 +89,19 @@ export interface RaftWalOptions {
 
 export type ResolvedWalOptions = Required<RaftWalOptions>;
 
-export const DEFAULTS: Omit<ResolvedWalOptions, "maxBatchBytes"> = {
-  segmentBytes: 64 * MIB,
-  maxQueuedBytes: 64 * MIB,
-  cacheBytes: 64 * MIB,
-  cacheEntries: Number.MAX_SAFE_INTEGER,
-  maxIndexBytes: 512 * MIB,
-  maxSnapshotDataBytes: 65_536,
-  rewriteLiveShare: 0.25,
-  autoCollect: true,
-  stallMs: 1000,
-  observer: {},
-};
-
-export const WAL_OPTIONS: Names<RaftWalOptions> = { ...DEFAULTS, maxBatchBytes: true };
+export const WAL_OPTIONS = {
+  segmentBytes: { default: 64 * MIB, check: within(MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES) },
+  maxQueuedBytes: { default: 64 * MIB, check: within(1) },
+  cacheBytes: { default: 64 * MIB, check: within(0) },
+  cacheEntries: { default: Number.MAX_SAFE_INTEGER, check: within(0) },
+  maxIndexBytes: { default: 512 * MIB, check: within(1) },
+  maxSnapshotDataBytes: { default: 65_536, check: within(0) },
+  rewriteLiveShare: { default: 0.25, check: requireShare },
+  autoCollect: { default: true, check: requireBoolean },
+  stallMs: { default: 1000, check: within(1, 2 ** 31 - 1) },
+  observer: { default: {} },
+  maxBatchBytes: {},
+} satisfies OptionTable<RaftWalOptions>;
 
 const OBSERVER_METHODS: Names<WalObserver> = {
   onAppend: true,
@@ -113,28 +113,25 @@ const OBSERVER_METHODS: Names<WalObserver> = {
 /** @throws RangeError naming the option that is out of range */
 export function resolveWalOptions(options: RaftWalOptions): ResolvedWalOptions {
   checkOptions("the log", options, WAL_OPTIONS);
-  const merged = { ...DEFAULTS, ...withoutUndefined(options) };
+  const merged = resolveTable(WAL_OPTIONS, options);
   checkObserver("the log's observer", merged.observer, OBSERVER_METHODS);
-  requireType("autoCollect", merged.autoCollect, "boolean");
-  requireType("rewriteLiveShare", merged.rewriteLiveShare, "number");
-  const { segmentBytes } = merged;
-  assertWithin("segmentBytes", segmentBytes, MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES);
-  const room = segmentBytes - SEGMENT_HEADER_BYTES;
+  const room = merged.segmentBytes - SEGMENT_HEADER_BYTES;
   const { maxBatchBytes = Math.floor(room / 4) } = options;
-  assertWithin("maxBatchBytes", maxBatchBytes, 2 * FRAME_OVERHEAD_BYTES, room);
-  assertWithin("maxQueuedBytes", merged.maxQueuedBytes, 1, Number.MAX_SAFE_INTEGER);
-  assertWithin("cacheBytes", merged.cacheBytes, 0, Number.MAX_SAFE_INTEGER);
-  assertWithin("cacheEntries", merged.cacheEntries, 0, Number.MAX_SAFE_INTEGER);
-  assertWithin("maxIndexBytes", merged.maxIndexBytes, 1, Number.MAX_SAFE_INTEGER);
-  assertWithin("maxSnapshotDataBytes", merged.maxSnapshotDataBytes, 0, Number.MAX_SAFE_INTEGER);
-  assertWithin("stallMs", merged.stallMs, 1, 2 ** 31 - 1);
-  if (!(merged.rewriteLiveShare >= 0 && merged.rewriteLiveShare <= 1)) {
-    throw new RangeError(`rewriteLiveShare must be from 0 to 1, not ${merged.rewriteLiveShare}`);
-  }
+  within(2 * FRAME_OVERHEAD_BYTES, room)("maxBatchBytes", maxBatchBytes);
   return { ...merged, maxBatchBytes };
 }
 
-function assertWithin(name: string, value: number, low: number, high: number): void {
-  if (Number.isSafeInteger(value) && value >= low && value <= high) return;
-  throw new RangeError(`${name} must be an integer from ${low} to ${high}, not ${describe(value)}`);
+function within(min: number, max = Number.MAX_SAFE_INTEGER): Check<number> {
+  return (name, value) => {
+    if (Number.isSafeInteger(value) && value >= min && value <= max) return;
+    throw new RangeError(
+      `${name} must be an integer from ${min} to ${max}, not ${describe(value)}`,
+    );
+  };
+}
+
+function requireShare(name: string, value: number): void {
+  requireType(name, value, "number");
+  if (!(value >= 0 && value <= 1))
+    throw new RangeError(`${name} must be from 0 to 1, not ${value}`);
 }

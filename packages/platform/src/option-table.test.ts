@@ -1,0 +1,17 @@
+import { expect, test, vi } from "vitest";
+import { resolveTable } from "./option-table.js";
+
+test("defaults replace only what is undefined, and unknown members stay", () => {
+  const table = { a: { default: 1 }, b: { default: 2 }, c: { default: 3 }, d: {} };
+  const resolved = resolveTable(table, { a: undefined, b: null, c: 0, other: "x" });
+  expect(resolved).toStrictEqual({ a: 1, b: null, c: 0, other: "x" });
+});
+
+test("given values and defaults are checked in the table's order, and absent options are not", () => {
+  const check = vi.fn();
+  resolveTable({ a: { default: 1, check }, b: { check }, c: { check } }, { c: null });
+  expect(check.mock.calls).toEqual([
+    ["a", 1],
+    ["c", null],
+  ]);
+});
