@@ -87,13 +87,14 @@ export function checkCounter(
   }
   const message = `the counter ${sum} cannot be read as ${codec.name}: ${problem}`;
   const samples = old === undefined ? SAMPLE_COUNTERS : [Number(toLatin1(old)), ...SAMPLE_COUNTERS];
-  const isNumeric = (sample: number): boolean =>
-    typeof attempt(() => read(sample)) === "number" ||
-    attempt(() => codec.decode(codec.encode(sample))) === sample;
-  if (samples.some(isNumeric)) throw new TypeError(message);
+  if (samples.some((one) => typeof attempt(() => read(one)) === "number"))
+    throw new TypeError(message);
+  const advice = `${message}; use a view with values: "json"`;
+  if (samples.some((one) => attempt(() => codec.decode(codec.encode(one))) === one))
+    throw new TypeError(advice);
   if (warnedKinds.has(codec.kind)) return;
   warnedKinds.add(codec.kind);
-  process.emitWarning(`${message}; use a view with values: "json"`, "TitanValueWarning");
+  process.emitWarning(advice, "TitanValueWarning");
 }
 
 /** Whether {@link checkCounter} needs the sum. A schema for records rejects all numbers alike. */
