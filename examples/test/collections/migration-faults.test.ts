@@ -254,6 +254,34 @@ test.each(RARE_DEFAULTS)("a default that only a late record has is indexed: %#",
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
 });
 
+test("opening reads few records for a schema without a description, and reads warn of the rest", async () => {
+  const { db } = await openStore();
+  const old = await openCollection(db, "c", BY_STATE);
+  await old.putMany(range(1_500).map((id) => ({ id, kind: "a", state: "done" })));
+  await old.put({ id: 1_500, kind: "b" });
+  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  const options = { ...BY_STATE, schema: RARE_DEFAULTS[2] as never } as typeof BY_STATE;
+  const tasks = await openCollection(db, "c", options);
+  expect(await tasks.get(1_500)).toMatchObject({ state: "open" });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("call build()"), expect.any(String)]]);
+  await tasks.build();
+  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
+
+  await old.put({ id: 1_501, kind: "b" });
+  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
+  expect(warn).toHaveBeenCalledOnce();
+});
+
+test("a new index has the default that only a late record needs", async () => {
+  const { db, old } = await withOldWriter();
+  await old.putMany(range(1_500).map((id) => ({ id, kind: "a", state: "done" })));
+  await old.put({ id: 1_500, kind: "b" });
+  const options = { ...BY_STATE, schema: RARE_DEFAULTS[2] as never } as typeof BY_STATE;
+  const tasks = await openCollection(db, "c", options);
+  expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
+});
+
 test("a declared default is known before any record needs it, and build finds unmarked records", async () => {
   const { db } = await openStore();
   const old = await openCollection(db, "c", BY_STATE);

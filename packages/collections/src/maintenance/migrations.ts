@@ -5,7 +5,7 @@
  */
 import { type CallOptions, READ_ONLY } from "@titan/kv-common";
 import { lacks, remove } from "../format/defaults.js";
-import type { Definition, StoredDefinition } from "../format/definition.js";
+import type { DeclaredIndex, Definition, StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { dataOf, keyOf } from "../format/layout.js";
 import type { Problem } from "../model/api.js";
@@ -32,6 +32,7 @@ import {
 import { retrying, sweep } from "./sweep.js";
 
 const SAMPLES = 8;
+const SEARCHED = 500;
 
 /** The marked records that each query has passed to `onError`. It may meet one several times. */
 const reported = new WeakMap<QueryPlan, Set<string>>();
@@ -47,14 +48,15 @@ export interface Defaults {
 
 /**
  * Asks the schema's description, and tries the schema on the first records without each field.
- * @param search the paths for which all records are tried too
+ * @param search the paths for which further records are tried. Opening must not take longer as a
+ *   collection grows, so it tries all records only if it has to build an index anyway.
  */
 export async function findDefaults(
   context: Context,
   search: "none" | "undescribed" | "all",
   options: CallOptions,
 ): Promise<Defaults> {
-  const { store, layout, codec, definitions, indexed } = context;
+  const { store, layout, codec, declared, definitions, indexed } = context;
   if (!codec.hasSchema || indexed.paths.length === 0) return { paths: [], isUnknown: false };
   const prefix = layout.recordPrefix + SEPARATOR;
   const samples = await retrying(async () => {
@@ -80,6 +82,9 @@ export async function findDefaults(
   const open = new Set(
     search === "all" ? indexed.paths : undescribed.filter((path) => !found.has(path)),
   );
+  const isNew = ({ name }: DeclaredIndex): boolean =>
+    !definitions.last?.stored.indexes.some((one) => one.name === name);
+  let left = search === "all" || declared.some(isNew) ? Number.POSITIVE_INFINITY : SEARCHED;
   let isLacking = false;
   const step = async (tx: TextTransaction, keys: readonly string[]): Promise<[] | undefined> => {
     for (const text of await readLeniently(tx, keys)) {
@@ -91,7 +96,8 @@ export async function findDefaults(
         isLacking = true;
       }
     }
-    return open.size > 0 ? [] : undefined;
+    left -= keys.length;
+    return open.size > 0 && left > 0 ? [] : undefined;
   };
   const job = { prefix, after: undefined, readOnly: true, options, step };
   if (search !== "none" && open.size > 0 && samples.length > 0)

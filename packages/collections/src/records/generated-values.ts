@@ -14,8 +14,10 @@ const TIMES = /\d{4}-\d\d-\d\dT[\d:.]+Z|\d{10,13}/g;
 export function isProvisional(context: Context, text: string, id: string): boolean {
   const { codec, indexed } = context;
   const lacksField = codec.hasSchema && !indexed.names.every((name) => text.includes(name));
-  if (!codec.lacksMigrations(text) && !(lacksField && fillDefaults(context, dataOf(text))))
-    return false;
+  if (!codec.lacksMigrations(text)) {
+    if (!lacksField || !fillDefaults(context, dataOf(text))) return false;
+    warnOfUnknownDefault(context, text, id);
+  }
   // Two reads may see the same time.
   const isNow = (time: string): boolean =>
     !text.includes(time) &&
@@ -29,6 +31,15 @@ export function isProvisional(context: Context, text: string, id: string): boole
     // The read itself reports a record that does not fit.
     return false;
   }
+}
+
+/** Opening can miss a default that the schema does not describe; see `findDefaults`. */
+function warnOfUnknownDefault(context: Context, text: string, id: string): void {
+  const known = context.definitions.last?.stored.indexes.flatMap(({ defaults = [] }) => defaults);
+  const unknown = context.indexed.paths.filter((path) => known?.includes(path) === false);
+  if (!fillDefaults(context, dataOf(text), unknown)) return;
+  const message = `${context.layout.describe(id)} gets an indexed value from a default that is not stored, so queries can miss it; call build()`;
+  warnOnce(context, "default", message);
 }
 
 /** Brings records up to date if the program may write, and returns their texts. */
