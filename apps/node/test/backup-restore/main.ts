@@ -12,7 +12,7 @@ import { setFlagsFromString } from "node:v8";
 import { TitanClient } from "@titan/client";
 import { backup, readBackup, restore } from "@titan/client/backup";
 import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
-import { runSuite, say, withCluster } from "../support/process-suite.js";
+import { runSuite, say, withCluster } from "../harness/suite.js";
 import { Ledger } from "./ledger.js";
 
 const { values: flags } = parseArgs({

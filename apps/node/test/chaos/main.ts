@@ -25,7 +25,7 @@ import {
   SEED_FLAG,
   say,
   withCluster,
-} from "../support/process-suite.js";
+} from "../harness/suite.js";
 import { Clients, type Read } from "./clients.js";
 import { type Deeds, Nemesis } from "./nemesis.js";
 

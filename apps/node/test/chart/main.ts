@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { runSuite } from "../support/process-suite.js";
+import { runSuite } from "../harness/suite.js";
 import { CHART, MANIFESTS, REPOSITORY, requirePrograms, run } from "../support/programs.js";
 
 const { values: flags } = parseArgs({ options: { update: { type: "boolean", default: false } } });

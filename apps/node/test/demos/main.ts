@@ -1,5 +1,5 @@
 /** Runs the demos named as arguments, or all of them. Each result that they print is asserted. */
-import { runSuite } from "../support/process-suite.js";
+import { runSuite } from "../harness/suite.js";
 import { concurrentCarts } from "./concurrent-carts.js";
 import { lostNode } from "./lost-node.js";
 import { partition } from "./partition.js";

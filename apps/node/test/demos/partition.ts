@@ -1,5 +1,5 @@
 import { ORSet } from "@titan/versions";
-import { say } from "../support/process-suite.js";
+import { say } from "../harness/suite.js";
 import {
   cartsOf,
   type Demo,

@@ -4,14 +4,7 @@ import { inspect } from "node:util";
 import { ClientError, type TitanClient } from "@titan/client";
 import { type ClusterNode, type ProcessCluster, waitUntil } from "@titan/testkit";
 import { ORSet } from "@titan/versions";
-import {
-  clientOf,
-  crashesOf,
-  heal,
-  say,
-  untilKeyspace,
-  withCluster,
-} from "../support/process-suite.js";
+import { clientOf, crashesOf, heal, say, untilKeyspace, withCluster } from "../harness/suite.js";
 
 export const KEYSPACE = "shop";
 const WAIT_MS = 60_000;

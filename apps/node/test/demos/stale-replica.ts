@@ -1,4 +1,4 @@
-import { say } from "../support/process-suite.js";
+import { say } from "../harness/suite.js";
 import { type Demo, KEYSPACE, show, showEventually, showMembers } from "./stage.js";
 
 export const staleReplica: Demo = {

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { TitanClient } from "@titan/client";
 import { type ClusterNode, type ProcessCluster, waitUntil } from "@titan/testkit";
-import { describe, runSuite, say, withCluster, within } from "../support/process-suite.js";
+import { describe, runSuite, say, withCluster, within } from "../harness/suite.js";
 import { Load } from "./load.js";
 
 const { values: flags } = parseArgs({

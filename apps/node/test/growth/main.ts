@@ -9,9 +9,9 @@ import { parseArgs } from "node:util";
 import { TitanClient } from "@titan/client";
 import { type ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testkit";
 import { Dice } from "@titan/testkit/world";
+import { crashesOf, runSuite, SEED_FLAG, say, withCluster } from "../harness/suite.js";
 import type * as Installer from "../releases/install-release.mjs";
 import { openAccounts, TOTAL, totalOf } from "../support/accounts.js";
-import { crashesOf, runSuite, SEED_FLAG, say, withCluster } from "../support/process-suite.js";
 import { Workload } from "./workload.js";
 
 const { values: flags } = parseArgs({

@@ -17,7 +17,7 @@ import {
   SEED_FLAG,
   say,
   withCluster,
-} from "../support/process-suite.js";
+} from "../harness/suite.js";
 import { openMirroredLists } from "./mirrored-lists.js";
 import { createQueues } from "./queues.js";
 import { Callers } from "./workload.js";

@@ -8,7 +8,7 @@ import { Agent, request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestAuthority, waitUntil } from "@titan/testkit";
-import { say } from "../support/process-suite.js";
+import { say } from "../harness/suite.js";
 import { run } from "../support/programs.js";
 
 export const NAMESPACE = "titan";

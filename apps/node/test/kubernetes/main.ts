@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { restore } from "@titan/client/backup";
 import { TestAuthority, withTemporaryDirectory } from "@titan/testkit";
-import { runSuite, say } from "../support/process-suite.js";
+import { runSuite, say } from "../harness/suite.js";
 import { CHART, MANIFESTS, REPOSITORY, requirePrograms, run } from "../support/programs.js";
 import { ControlPlane, until } from "./control-plane.js";
 import { createNetwork, MISSING_TAG, PodRunner } from "./pod-runner.js";

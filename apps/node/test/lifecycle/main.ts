@@ -9,7 +9,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { TitanClient } from "@titan/client";
 import { freeAddresses, waitUntil, withTemporaryDirectory } from "@titan/testkit";
-import { runSuite, SEED_FLAG, SERVER, say } from "../support/process-suite.js";
+import { runSuite, SEED_FLAG, SERVER, say } from "../harness/suite.js";
 import { type Ending, Host } from "./host.js";
 
 const { values: flags } = parseArgs({

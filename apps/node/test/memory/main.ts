@@ -17,7 +17,7 @@ import {
   say,
   untilKeyspace,
   withCluster,
-} from "../support/process-suite.js";
+} from "../harness/suite.js";
 import { BURSTS, fill, keyOf, type Target, VALUE } from "./bursts.js";
 import { freezableProxy, STALLS } from "./stalls.js";
 

@@ -19,7 +19,7 @@ import {
   say,
   untilKeyspace,
   withCluster,
-} from "../support/process-suite.js";
+} from "../harness/suite.js";
 import { SetLedger } from "./set-ledger.js";
 
 const { values: flags } = parseArgs({

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { TitanClient } from "@titan/client";
 import { inspectFeed } from "@titan/client/backup";
 import { ManagedProcess, ProcessCluster } from "@titan/testkit";
-import { SERVER, within } from "../support/process-suite.js";
+import { SERVER, within } from "../harness/suite.js";
 import { REPOSITORY, run } from "../support/programs.js";
 
 export const WAIT_MS = 600_000;

@@ -5,8 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
 import type { Dice } from "@titan/testkit/world";
+import { describe, say, untilKeyspace } from "../harness/suite.js";
 import { ACCOUNTS, TOTAL } from "../support/accounts.js";
-import { describe, say, untilKeyspace } from "../support/process-suite.js";
 import { WAIT_MS } from "./sites.js";
 
 /** A log is bounded in entries. With one hash tag, the only large log reaches that bound early. */

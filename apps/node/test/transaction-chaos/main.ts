@@ -19,6 +19,7 @@ import {
 } from "@titan/testkit/transactions";
 import { Dice } from "@titan/testkit/world";
 import { Nemesis } from "../chaos/nemesis.js";
+import { Findings, ProcessCaller } from "../harness/calls.js";
 import {
   clientOf,
   crashesOf,
@@ -29,8 +30,7 @@ import {
   SEED_FLAG,
   say,
   withCluster,
-} from "../support/process-suite.js";
-import { Findings, ProcessCaller } from "./process-caller.js";
+} from "../harness/suite.js";
 
 const { values: flags } = parseArgs({
   options: {

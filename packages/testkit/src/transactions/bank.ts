@@ -2,8 +2,9 @@
  * Transfers between accounts. Every consistent read must give the same total. Each transfer also
  * writes a receipt, and the receipts must explain the balances in each backup and in the end.
  */
+
+import { Outcomes } from "../history/ledger.js";
 import { CONSISTENT_READS, collect, type Transaction, type Value } from "./database.js";
-import { Outcomes } from "./outcomes.js";
 import {
   type Caller,
   countCommit,

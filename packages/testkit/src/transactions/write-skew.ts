@@ -2,8 +2,9 @@
  * Transactions that read a range and insert a new key into it. They never write the same key, so
  * only phantom detection keeps ticket numbers unique and a room from being booked twice.
  */
+
+import { Outcomes } from "../history/ledger.js";
 import { collect } from "./database.js";
-import { Outcomes } from "./outcomes.js";
 import { type Caller, countCommit, type Environment, type Workload } from "./workload.js";
 
 const DIGITS = 6;

@@ -1,6 +1,6 @@
 /** Compares the outcomes that callers were told with the writes that took effect. */
 import type { Outcome } from "../list-append/transaction.js";
-import type { Caller } from "./workload.js";
+import type { Caller } from "../transactions/workload.js";
 
 export class Outcomes {
   readonly #known = new Map<string, Outcome>();
