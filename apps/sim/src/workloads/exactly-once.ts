@@ -1,48 +1,49 @@
 /** Writes that leave a trace each time that they are applied, set against what callers were told. */
-import type { Result } from "@titan/testkit/transactions";
+import { Ledger } from "@titan/testkit/history";
 import type { SimClient } from "../cluster/sim-client.js";
 import { scanAll, type Workload } from "./workload.js";
 
-export type Outcomes = Map<string, Result<unknown>["outcome"]>;
-
-/** @param timesApplied how often the write of that name has taken effect */
+/** @param applied the name of each write, as often as it has taken effect */
 export function checkOutcomes(
   judge: SimClient,
-  outcomes: Outcomes,
-  timesApplied: (name: string) => number,
+  outcomes: Ledger,
+  applied: readonly string[],
+  required: readonly string[] = outcomes.acknowledged(),
 ): void {
-  for (const [name, outcome] of outcomes) {
-    const times = timesApplied(name);
-    if (times > 1) judge.fail("exactly once", `${name} was applied ${times} times`);
-    if (times === 0 && outcome === "ok") judge.fail("nothing lost", `${name} is missing`);
-    if (times > 0 && outcome === "not-applied") {
-      judge.fail("not applied", `${name} was applied, but was reported as not applied`);
-    }
-  }
+  for (const violation of outcomes.violations(applied, required)) judge.fail(...violation);
+}
+
+/** The key of each counter, once for each increment. */
+export function incrementsOf(entries: readonly [string, string][]): string[] {
+  return entries.flatMap(([key, count]) => Array.from({ length: Number(count) }, () => key));
 }
 
 /** Each increment and each entry of `putMany` has a key of its own, and each `update` adds its name to one list. */
 export const ledger: Workload = ({ clients }) => {
-  const increments: Outcomes = new Map();
-  const updates: Outcomes = new Map();
-  const judgeScan = (client: SimClient, before: Outcomes, entries: [string, string][]): void => {
-    const stray = entries.find(([key], at) => key <= (entries[at - 1]?.[0] ?? ""));
-    if (stray !== undefined) client.fail("scans in order", `${stray[0]} is out of order`);
-    const found = new Map(entries);
-    checkOutcomes(client, before, (key) => Number(found.get(key) ?? 0));
+  const increments = new Ledger();
+  const updates = new Ledger();
+  /** @returns the check of a scan that begins now, which ignores the writes that end later */
+  const expectScan = (client: SimClient) => {
+    const [ended, required] = [new Set(increments.keys()), increments.acknowledged()];
+    return (entries: [string, string][]): void => {
+      const stray = entries.find(([key], at) => key <= (entries[at - 1]?.[0] ?? ""));
+      if (stray !== undefined) client.fail("scans in order", `${stray[0]} is out of order`);
+      const applied = incrementsOf(entries.filter(([key]) => ended.has(key)));
+      checkOutcomes(client, increments, applied, required);
+    };
   };
   for (const client of clients) {
     client.repeat(async () => {
       const key = `ledger/${client.unique()}`;
       if (client.dice.chance(0.1)) {
-        const before = new Map(increments);
+        const judgeScan = expectScan(client);
         const scan = await client.call("scan", (sdk) => scanAll(sdk, "ledger/"));
-        if (scan.outcome === "ok") judgeScan(client, before, scan.answer);
+        if (scan.outcome === "ok") judgeScan(scan.answer);
       } else if (client.dice.chance(0.2)) {
         const { outcome } = await client.call(`update adds ${key}`, (sdk, options) =>
           sdk.update("list", (list = "") => `${list} ${key}`, options),
         );
-        updates.set(key, outcome);
+        updates.add(key, outcome);
       } else if (client.dice.chance(0.25)) {
         const keys = Array.from({ length: 6 }, (_, at) => `${key}/${at}`);
         const { outcome } = await client.call(`putMany ${key}`, (sdk, options) =>
@@ -51,25 +52,26 @@ export const ledger: Workload = ({ clients }) => {
             options,
           ),
         );
-        for (const one of keys) increments.set(one, outcome);
+        for (const one of keys) increments.add(one, outcome);
       } else {
         const { outcome } = await client.call(`increment ${key}`, (sdk, options) =>
           sdk.increment(key, 1, options),
         );
-        increments.set(key, outcome);
+        increments.add(key, outcome);
       }
     });
   }
   return async (judge) => {
-    judgeScan(judge, increments, await judge.insist("scan", (sdk) => scanAll(sdk, "ledger/")));
+    const entries = await judge.insist("scan", (sdk) => scanAll(sdk, "ledger/"));
+    expectScan(judge)(entries);
     const list = (await judge.insist("get list", (sdk) => sdk.get("list")))?.split(" ") ?? [];
-    checkOutcomes(judge, updates, (key) => list.filter((added) => added === key).length);
+    checkOutcomes(judge, updates, list);
   };
 };
 
 /** Every job is taken once or is still there, unless a take lost its answer. */
 export const queue: Workload = ({ clients }) => {
-  const jobs: Outcomes = new Map();
+  const jobs = new Ledger();
   const taken: string[] = [];
   let unanswered = 0;
   for (const client of clients) {
@@ -77,7 +79,7 @@ export const queue: Workload = ({ clients }) => {
       if (client.dice.chance(0.6)) {
         const key = `jobs/${client.unique()}`;
         const put = await client.call(`put ${key}`, (sdk, options) => sdk.put(key, "", options));
-        jobs.set(key, put.outcome);
+        jobs.add(key, put.outcome);
         return;
       }
       unanswered += 1;
@@ -91,8 +93,7 @@ export const queue: Workload = ({ clients }) => {
   return async (judge) => {
     const left = await judge.insist("scan", (sdk) => scanAll(sdk, "jobs/"));
     const all = [...taken, ...left.map(([key]) => key)];
-    const gone = [...jobs.keys()].filter((key) => jobs.get(key) === "ok" && !all.includes(key));
-    all.push(...gone.slice(0, unanswered));
-    checkOutcomes(judge, jobs, (key) => all.filter((other) => other === key).length);
+    const gone = jobs.acknowledged().filter((key) => !all.includes(key));
+    checkOutcomes(judge, jobs, [...all, ...gone.slice(0, unanswered)]);
   };
 };

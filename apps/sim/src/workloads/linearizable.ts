@@ -5,6 +5,7 @@ import {
   type Answer,
   checkHistory,
   History,
+  performAction,
   renderCounterexample,
 } from "@titan/testkit/history";
 import { SimClient } from "../cluster/sim-client.js";
@@ -89,25 +90,7 @@ export const registers: Workload = judged(
     const cas = { kind: "cas", expected, value: put.value } as const;
     return client.dice.pick([put, put, cas, cas, { kind: "delete" }]);
   },
-  async (sdk, key, action, options) => {
-    switch (action.kind) {
-      case "get":
-        return { value: await sdk.get(key, options) };
-      case "put":
-        await sdk.put(key, action.value, options);
-        return {};
-      case "delete":
-        return { existed: await sdk.delete(key, options) };
-      case "increment":
-        return { value: String((await sdk.increment(key, action.delta, options)).value) };
-      case "cas": {
-        const expected = action.expected === undefined ? "absent" : { value: action.expected };
-        const result = await sdk.cas(key, { expected, value: action.value ?? "" }, options);
-        if (result.applied) return { applied: true };
-        return { applied: false, current: { value: result.current?.value } };
-      }
-    }
-  },
+  performAction,
 );
 
 const COLUMNS = ["a", "b", "c"];

@@ -1,6 +1,7 @@
 /** More calls at once than a node admits. It must stay within its bound, and give all places back. */
+import { Ledger } from "@titan/testkit/history";
 import type { SimClient } from "../cluster/sim-client.js";
-import { checkOutcomes, type Outcomes } from "./exactly-once.js";
+import { checkOutcomes, incrementsOf } from "./exactly-once.js";
 import { scanAll, type Workload } from "./workload.js";
 
 const CALLS_AT_ONCE = 14;
@@ -8,7 +9,7 @@ const CALLS_AT_ONCE = 14;
 const DRAIN_WITHIN_MS = 90_000;
 
 export const overload: Workload = (cluster) => {
-  const outcomes: Outcomes = new Map();
+  const outcomes = new Ledger();
   // The quarter on top is the reserve for clients that are below their share.
   const bound = 1.25 * Number(cluster.scenario.settings.maxConcurrentRequests);
   const inFlight = new Map<string, number>();
@@ -27,7 +28,7 @@ export const overload: Workload = (cluster) => {
     const { outcome } = await client.call(`increment ${key}`, (sdk, options) =>
       sdk.increment(key, 1, options),
     );
-    outcomes.set(key, outcome);
+    outcomes.add(key, outcome);
   };
   for (const client of cluster.clients) {
     client.repeat(async () => {
@@ -37,8 +38,8 @@ export const overload: Workload = (cluster) => {
     });
   }
   return async (judge) => {
-    const found = new Map(await judge.insist("scan", (sdk) => scanAll(sdk, "flood/")));
-    checkOutcomes(judge, outcomes, (key) => Number(found.get(key) ?? 0));
+    const found = await judge.insist("scan", (sdk) => scanAll(sdk, "flood/"));
+    checkOutcomes(judge, outcomes, incrementsOf(found));
     const endMs = judge.nowMs + DRAIN_WITHIN_MS;
     do {
       if (judge.nowMs > endMs)

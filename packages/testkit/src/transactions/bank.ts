@@ -3,7 +3,7 @@
  * writes a receipt, and the receipts must explain the balances in each backup and in the end.
  */
 
-import { Outcomes } from "../history/ledger.js";
+import { Ledger } from "../history/ledger.js";
 import { CONSISTENT_READS, collect, type Transaction, type Value } from "./database.js";
 import {
   type Caller,
@@ -37,7 +37,7 @@ function imbalance(values: readonly Value[]): string | undefined {
 export class Bank implements Workload {
   readonly #env: Environment;
   readonly #accounts: readonly string[];
-  readonly #receipts = new Outcomes();
+  readonly #receipts = new Ledger();
   #isBackingUp = false;
   #hasAuditedBackup = false;
 
@@ -80,7 +80,7 @@ export class Bank implements Workload {
       }, options),
     );
     const outcome = result.outcome === "ok" && !result.answer ? "not-applied" : result.outcome;
-    this.#receipts.set(receipt, outcome);
+    this.#receipts.add(receipt, outcome);
     if (outcome === "ok") countCommit(this.#env, [from, to]);
   }
 
@@ -140,6 +140,7 @@ export class Bank implements Workload {
         `in ${source}, ${account} has ${balance}, but its receipts give ${expected}`,
       );
     }
-    this.#receipts.check(caller, source, found.keys(), required);
+    for (const [, message] of this.#receipts.violations(found.keys(), required))
+      caller.fail("true outcomes", `in ${source}, ${message}`);
   }
 }

@@ -3,7 +3,7 @@
  * only phantom detection keeps ticket numbers unique and a room from being booked twice.
  */
 
-import { Outcomes } from "../history/ledger.js";
+import { Ledger } from "../history/ledger.js";
 import { collect } from "./database.js";
 import { type Caller, countCommit, type Environment, type Workload } from "./workload.js";
 
@@ -13,7 +13,7 @@ export class WriteSkew implements Workload {
   readonly #env: Environment;
   readonly #tickets: string;
   readonly #bookings: string;
-  readonly #draws = new Outcomes();
+  readonly #draws = new Ledger();
   readonly #cancelled = new Set<string>();
 
   constructor(env: Environment) {
@@ -35,7 +35,8 @@ export class WriteSkew implements Workload {
     const keys = [...tickets.keys()];
     const at = keys.findIndex((key, index) => this.#numberOf(key) !== index + 1);
     if (at >= 0) caller.fail("no write skew", `${keys[at]} follows ${keys[at - 1] ?? "nothing"}`);
-    this.#draws.check(caller, this.#tickets, tickets.values(), this.#draws.acknowledged());
+    for (const [, message] of this.#draws.violations(tickets.values(), this.#draws.acknowledged()))
+      caller.fail("true outcomes", `in ${this.#tickets}, ${message}`);
     this.#checkCancelled(caller, [...(await scan(this.#bookings)).keys()]);
   }
 
@@ -54,7 +55,7 @@ export class WriteSkew implements Workload {
         return number;
       }, options),
     );
-    this.#draws.set(id, outcome);
+    this.#draws.add(id, outcome);
     if (outcome === "ok") countCommit(this.#env, this.#env.tags);
   }
 
