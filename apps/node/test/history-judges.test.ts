@@ -12,13 +12,13 @@ import {
 test.each([
   [[1], []],
   [[1, 2], []],
-  [[2], ["update 1 is lost"]],
-  [[1, 2, 2], ["update 2 was applied twice"]],
-  [[1, 3], ["update 3 is stored although it was not applied"]],
+  [[2], ["update 1 is missing"]],
+  [[1, 2, 2], ["update 2 was applied more than once"]],
+  [[1, 3], ["update 3 is present, but was deleted, refused or never written"]],
   [[2, 1], ["update 1 returned a wrong value"]],
 ])("updates that leave %j are judged %j", (stored, findings) => {
   const appends: Append[] = [
-    { id: 1, outcome: "applied", length: 1 },
+    { id: 1, outcome: "ok", length: 1 },
     { id: 2, outcome: "unknown" },
     { id: 3, outcome: "not-applied" },
   ];
@@ -26,21 +26,21 @@ test.each([
 });
 
 function take(startMs: number, ...keys: string[]): Take {
-  return { startMs, endMs: startMs + 5, limit: 1, outcome: "applied", keys };
+  return { startMs, endMs: startMs + 5, limit: 1, outcome: "ok", keys };
 }
 
 const UNANSWERED: Take = { ...take(0), outcome: "unknown" };
 const ONE_JOB: QueueHistory = {
   holdMs: undefined,
-  puts: new Map([["a", "applied"]]),
+  puts: new Map([["a", "ok"]]),
   takes: [],
   deletes: [],
 };
-const TWO_JOBS: QueueHistory = { ...ONE_JOB, puts: new Map(ONE_JOB.puts).set("b", "applied") };
+const TWO_JOBS: QueueHistory = { ...ONE_JOB, puts: new Map(ONE_JOB.puts).set("b", "ok") };
 const HELD: QueueHistory = {
   ...ONE_JOB,
   holdMs: 100,
-  deletes: [{ key: "a", endMs: 500, outcome: "applied" }],
+  deletes: [{ key: "a", endMs: 500, outcome: "ok" }],
 };
 
 test.each<[string[], QueueHistory, Take[]]>([

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runKillLoop } from "./support/kill-loop.js";
+import { KillLoop } from "./support/kill-loop.js";
 import { withDirectory } from "./support/test-node.js";
 
 const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
@@ -9,7 +9,7 @@ test(
   `after each of ${rounds} kills under 64 writers, every acknowledged write is there`,
   async () => {
     process.stdout.write(`TITAN_SEED=${seed}\n`);
-    const report = await withDirectory((directory) => runKillLoop({ directory, rounds, seed }));
+    const report = await withDirectory((directory) => new KillLoop(directory, seed).run(rounds));
     process.stdout.write(`${JSON.stringify(report)}\n`);
     expect(report.acknowledged).toBeGreaterThan(rounds);
     expect(report.unanswered).toBeGreaterThan(0);

@@ -4,6 +4,7 @@ import { randomBytes, randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import type { BackupManifest } from "@titan/client/backup";
+import { underLoad } from "../harness/load.js";
 
 interface Write {
   readonly keys: readonly string[];
@@ -47,23 +48,17 @@ export class Ledger {
    * Overwrites, adds and deletes three keys at a time while `work` runs.
    * @param rate batches per second of all writers together, at most
    */
-  async underLoad<Result>(
+  underLoad<Result>(
     writers: number,
     work: () => Promise<Result>,
     rate = Number.POSITIVE_INFINITY,
   ): Promise<Result> {
-    const state = { isOver: false };
-    const write = async () => {
-      while (!state.isOver) {
-        const keys = keysOf(randomInt(this.#groups), randomInt(GROUP_KEYS + 8), 3);
-        await Promise.all([this.#write(keys, randomInt(8) === 0), sleep((1000 * writers) / rate)]);
-      }
+    const write = () => {
+      const keys = keysOf(randomInt(this.#groups), randomInt(GROUP_KEYS + 8), 3);
+      return Promise.all([this.#write(keys, randomInt(8) === 0), sleep((1000 * writers) / rate)]);
     };
-    const load = Promise.all(Array.from({ length: writers }, write));
-    const done = work().finally(() => {
-      state.isOver = true;
-    });
-    return (await Promise.all([done, load]))[0];
+    const steps = Array.from({ length: writers }, () => write);
+    return underLoad(steps, work);
   }
 
   /** Asserts that `entries` are exactly the state at the manifest's revisions and moment. */

@@ -7,23 +7,17 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { TitanClient } from "@titan/client";
 import { backup, readBackup, restore } from "@titan/client/backup";
 import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
-import { runSuite, say, withCluster } from "../harness/suite.js";
+import { phase } from "../harness/load.js";
+import { readFlags, runSuite, say } from "../harness/suite.js";
+import { withTrial } from "../harness/trial.js";
 import { Ledger } from "./ledger.js";
 
-const { values: flags } = parseArgs({
-  options: {
-    megabytes: { type: "string", default: "1024" },
-    "value-bytes": { type: "string", default: "4096" },
-    writers: { type: "string", default: "16" },
-    // Batches per second, or Infinity.
-    rate: { type: "string", default: "100" },
-  },
-});
+// The rate is in batches per second, or Infinity.
+const flags = readFlags({ megabytes: 1024, "value-bytes": 4096, writers: 16, rate: 100 });
 
 // With a small heap and many large buffers, Node 20 would run a full collection every few pages.
 setFlagsFromString("--heap-growing-percent=300");
@@ -32,33 +26,19 @@ const MIB = 1024 * 1024;
 const timeoutMs = 120_000;
 const encryptionKey = randomBytes(32);
 
-async function timed<Result>(what: string, work: () => Promise<Result>): Promise<Result> {
-  const startedMs = performance.now();
-  const result = await work();
-  say(`${what}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
-  return result;
-}
-
 /** Afterwards the nodes are killed and their directories removed. */
 function withClient<Result>(
   shape: { readonly nodes: number; readonly shards: number },
   work: (client: TitanClient<Uint8Array>) => Promise<Result>,
 ): Promise<Result> {
-  return withCluster(shape, async ({ nodes }) => {
-    const endpoints = nodes.map(({ address }) => address);
-    await using client = new TitanClient({
-      endpoints,
-      values: "bytes",
-      exactlyOnce: true,
-      timeoutMs,
-    });
-    return await work(client);
-  });
+  return withTrial({ ...flags, ...shape }, (trial) =>
+    work(trial.connect({ exactlyOnce: true, timeoutMs }).view({ values: "bytes" })),
+  );
 }
 
 async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [string, string]) {
-  const ledger = new Ledger(client, Number(flags.megabytes) * MIB, Number(flags["value-bytes"]));
-  await timed(`fill 3 nodes, 8 shards with ${flags.megabytes} MiB`, () => ledger.fill());
+  const ledger = new Ledger(client, flags.megabytes * MIB, flags["value-bytes"]);
+  await phase(`fill 3 nodes, 8 shards with ${flags.megabytes} MiB`, () => ledger.fill());
   // An operator has a connection of their own, which the load does not fill.
   await using operator = new TitanClient({ endpoints: [(await client.status()).endpoint] });
   const take = async (name: string, path: string, base?: string) => {
@@ -66,7 +46,7 @@ async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [str
     await waitUntil(() => ledger.writes.length >= enough, { what: "the load" });
     const before = ledger.writes.length;
     const options = { encryptionKey, base, timeoutMs };
-    const manifest = await timed(name, () => backup(operator, path, options));
+    const manifest = await phase(name, () => backup(operator, path, options));
     const { keys, changed, moment } = manifest;
     const { size } = await stat(join(path, "data.titan"));
     say(
@@ -81,29 +61,28 @@ async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [str
     full: await take("full backup", paths[0]),
     incremental: await take("incremental backup", paths[1], paths[0]),
   });
-  return await ledger.underLoad(Number(flags.writers), takeBoth, Number(flags.rate));
+  return await ledger.underLoad(flags.writers, takeBoth, flags.rate);
 }
 
-async function run(directory: string): Promise<string[]> {
+async function run(directory: string): Promise<void> {
   const paths = [join(directory, "full"), join(directory, "incremental")] as const;
   const { ledger, full, incremental } = await withClient({ nodes: 3, shards: 8 }, (client) =>
     takeBackups(client, paths),
   );
-  await timed("compare the full backup with the record of writes", () =>
+  await phase("compare the full backup with the record of writes", () =>
     ledger.compare(full, readBackup(paths[0], { encryptionKey })),
   );
   await withClient({ nodes: 5, shards: 5 }, async (client) => {
-    const { keys } = await timed("verify and restore to 5 nodes, 5 shards", () =>
+    const { keys } = await phase("verify and restore to 5 nodes, 5 shards", () =>
       restore(client, paths, { encryptionKey, timeoutMs }),
     );
     assert.equal(keys, incremental.keys);
-    await timed("compare the cluster with the manifest and the record of writes", () =>
+    await phase("compare the cluster with the manifest and the record of writes", () =>
       ledger.compare(incremental, client.entries()),
     );
     const peakMib = Math.round(process.resourceUsage().maxRSS / 1024);
     say(`all ${keys} keys are equal; this process used ${peakMib} MiB at most`);
   });
-  return [];
 }
 
 await runSuite({ success: "Everything was restored." }, () =>

@@ -4,7 +4,8 @@ import { inspect } from "node:util";
 import { ClientError, type TitanClient } from "@titan/client";
 import { type ClusterNode, type ProcessCluster, waitUntil } from "@titan/testkit";
 import { ORSet } from "@titan/versions";
-import { clientOf, crashesOf, heal, say, untilKeyspace, withCluster } from "../harness/suite.js";
+import { say } from "../harness/suite.js";
+import { untilKeyspace, withTrial } from "../harness/trial.js";
 
 export const KEYSPACE = "shop";
 const WAIT_MS = 60_000;
@@ -66,26 +67,25 @@ export function showMembers(observer: DemoNode, ...expected: readonly string[]):
   return showEventually(`members, as ${observer.id} sees them`, read, lines);
 }
 
-/** Runs the demos in order on one cluster. @returns the crashes of nodes */
-export function runDemos(demos: readonly Demo[]): Promise<readonly string[]> {
+/** Runs the demos in order on one cluster. */
+export function runDemos(demos: readonly Demo[]): Promise<void> {
   say(`Starting three nodes with the quorum keyspace '${KEYSPACE}' (N = 3, R = 2, W = 2).`);
   // Anti-entropy is postponed, or it might repair the stale replica before a read does.
   const args = ["--probe-interval", "200ms", "--repair-interval", "1h"];
-  return withCluster({ nodes: 3, shards: 1, isProxied: true, args }, async (cluster) => {
-    const nodes = cluster.nodes.map((node) => ({ ...node, client: clientOf(node) }));
-    const [first, second, third] = nodes;
+  return withTrial({ nodes: 3, shards: 1, isProxied: true, args }, async (trial) => {
+    const { cluster, faults } = trial;
+    const clients = trial.connectToEach();
+    const [first, second, third] = cluster.nodes.map((node, at) => ({
+      ...node,
+      client: clients[at]!,
+    }));
     assert.ok(first && second && third);
-    try {
-      await first.client.admin.createKeyspace(KEYSPACE, { quorum: true });
-      for (const demo of demos) {
-        heal(cluster);
-        for (const { client } of nodes) await untilKeyspace(client, KEYSPACE);
-        say(`\n== ${demo.title} ==`);
-        await demo.run({ nodes: [first, second, third], network: cluster.network });
-      }
-      return crashesOf(cluster);
-    } finally {
-      await Promise.all(nodes.map(({ client }) => client.close()));
+    await first.client.admin.createKeyspace(KEYSPACE, { quorum: true });
+    for (const demo of demos) {
+      await faults.heal();
+      for (const client of clients) await untilKeyspace(client, KEYSPACE);
+      say(`\n== ${demo.title} ==`);
+      await demo.run({ nodes: [first, second, third], network: cluster.network });
     }
   });
 }

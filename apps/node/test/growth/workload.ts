@@ -1,10 +1,13 @@
-/** What one SDK does while the cluster grows. Every check throws at the first lost or repeated write. */
+/** What one SDK does while the cluster grows. No write may be lost or repeated. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
+import { Ledger } from "@titan/testkit/history";
 import type { Dice } from "@titan/testkit/world";
-import { ACCOUNTS } from "../support/accounts.js";
+import { assertLedger, type Change, follow, increment, type Step } from "../harness/load.js";
+import { fail, hasFailed } from "../harness/suite.js";
+import { transfer } from "../support/accounts.js";
 
 const COUNTERS = 16;
 const PAUSE_MS = 20;
@@ -15,13 +18,14 @@ const VALUE_BYTES = 100;
 export class Workload {
   readonly #client: TitanClient;
   readonly #prefix: string;
-  /** How often the watch has seen each key. */
+  /** Whether the watch has seen each key. They are too many for a ledger. */
   readonly #seen: Uint8Array;
-  readonly #counts: number[] = Array.from({ length: COUNTERS }, () => 0);
-  readonly #watchedCounts: number[] = [...this.#counts];
+  readonly #counts = new Ledger();
+  readonly #watchedCounts = new Map<string, string>();
+  readonly #end = new AbortController();
   #written = 0;
+  #increments = 0;
   #watched = 0;
-  slowestMs = 0;
   transfers = 0;
 
   constructor(client: TitanClient, name: string, keys: number) {
@@ -30,34 +34,20 @@ export class Workload {
     this.#seen = new Uint8Array(keys);
   }
 
-  get increments(): number {
-    return this.#counts.reduce((sum, count) => sum + count);
-  }
-
-  /** Resolves when the watch has begun. @returns a promise that settles when it ends */
-  async watch(signal: AbortSignal): Promise<{ readonly ended: Promise<void> }> {
-    const events = this.#client.watch({ prefix: this.#prefix, signal, giveUpAfterMs: WAIT_MS });
-    await events.next();
-    const follow = async (): Promise<void> => {
-      for await (const event of events) {
-        if (event.type === "progress") continue;
-        assert.ok(event.type === "put", `the watch reported a ${event.type} of ${event.key}`);
-        const [, kind, number] = event.key.split("/");
-        const at = Number(number);
-        if (kind === "count") {
-          const next = (this.#watchedCounts[at] ?? 0) + 1;
-          assert.equal(Number(event.value), next, `the watch lost the order of ${event.key}`);
-          this.#watchedCounts[at] = next;
-        } else {
-          assert.equal(this.#seen[at], 0, `the watch repeated ${event.key}`);
-          this.#seen[at] = 1;
-        }
-        this.#watched += 1;
-      }
+  /** Resolves when the watch has begun. */
+  watch(): Promise<void> {
+    const options = { prefix: this.#prefix, signal: this.#end.signal, giveUpAfterMs: WAIT_MS };
+    const see = ({ type, key, value }: Change): void => {
+      assert.equal(type, "put", `the watch reported a ${type} of ${key}`);
+      const [, kind, at] = key.split("/");
+      if (kind === "count") {
+        const next = String(Number(this.#watchedCounts.get(key) ?? 0) + 1);
+        assert.equal(value, next, `the watch lost the order of ${key}`);
+        this.#watchedCounts.set(key, next);
+      } else assert.equal(this.#seen[Number(at)]!++, 0, `the watch repeated ${key}`);
+      this.#watched += 1;
     };
-    return {
-      ended: follow().catch((error: unknown) => assert.ifError(signal.aborted ? null : error)),
-    };
+    return follow(this.#client, options, see, fail);
   }
 
   /** Writes new keys until this share of all of them exists. */
@@ -71,41 +61,23 @@ export class Workload {
     }
   }
 
-  async count(signal: AbortSignal): Promise<void> {
-    for (let at = 0; !signal.aborted; at = (at + 1) % COUNTERS) {
-      const key = `${this.#prefix}count/${at}`;
-      const next = (this.#counts[at] ?? 0) + 1;
-      const beganMs = performance.now();
-      assert.equal((await this.#client.increment(key)).value, next, `${key} was miscounted`);
-      this.slowestMs = Math.max(this.slowestMs, performance.now() - beganMs);
-      this.#counts[at] = next;
-      await sleep(PAUSE_MS);
-    }
-  }
-
-  async transfer(dice: Dice, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const from = dice.pick(ACCOUNTS);
-      const keys = [from, dice.pick(ACCOUNTS.filter((key) => key !== from))];
-      const entries = await Promise.all(keys.map((key) => this.#client.getEntry(key)));
-      const amount = dice.between(1, 100);
-      const { succeeded } = await this.#client.txn({
-        if: keys.map((key, at) => ({ key, revision: entries[at]?.revision ?? 0 })),
-        then: keys.map((key, at) => {
-          const balance = Number(entries[at]?.value) + (at === 0 ? -amount : amount);
-          return { type: "put", key, value: String(balance) };
-        }),
-      });
-      if (succeeded) this.transfers += 1;
-      await sleep(PAUSE_MS);
-    }
+  /** One loop of increments, and two of transfers. */
+  steps(dice: Dice): Step[] {
+    const count = async (): Promise<void> => {
+      const key = `${this.#prefix}count/${this.#increments++ % COUNTERS}`;
+      await increment(this.#client, key, this.#counts);
+    };
+    const pay = async (): Promise<void> => {
+      if (await transfer(this.#client, dice.nextInt(2 ** 20))) this.transfers += 1;
+    };
+    return [count, pay, pay].map((step) => () => step().then(() => sleep(PAUSE_MS)));
   }
 
   async verify(): Promise<void> {
-    const changes = this.#written + this.increments;
+    const changes = this.#written + this.#increments;
     const what = `the watch of ${this.#prefix} to report ${changes} changes`;
-    await waitUntil(() => this.#watched >= changes, { what, timeoutMs: WAIT_MS });
-    assert.deepEqual(this.#watchedCounts, this.#counts);
+    await waitUntil(() => this.#watched >= changes || hasFailed(), { what, timeoutMs: WAIT_MS });
+    assertLedger(this.#counts, this.#watchedCounts, "the watch");
     assert.equal(this.#seen.indexOf(0), -1);
     let at = 0;
     for await (const { key, value } of this.#client.scan({ prefix: `${this.#prefix}key/` })) {
@@ -113,6 +85,7 @@ export class Workload {
       assert.equal(value, valueOf(key));
     }
     assert.equal(at, this.#seen.length);
+    this.#end.abort();
   }
 
   #keyOf(at: number): string {

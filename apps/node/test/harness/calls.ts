@@ -1,75 +1,51 @@
-/** A caller of the transaction workloads that uses a real client. */
+/** Calls that faults may cause to fail. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type CallOptions, isClientError, type TitanClient } from "@titan/client";
+import { isClientError, type TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
 import type { Caller, Result } from "@titan/testkit/transactions";
 import type { Dice } from "@titan/testkit/world";
+import { count, fail } from "./suite.js";
 
 /** Kills and partitions explain no other error. */
 const EXPECTED = /^CLIENT_(UNAVAILABLE|TIMEOUT|OVERLOADED)$/;
 
-export class Findings {
-  readonly problems: Set<string> = new Set();
-  readonly counts: Map<string, number> = new Map();
-
-  count(what: string): void {
-    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+/** Counts the outcome of a call. An error code that is not `expected` fails the suite. */
+export async function attempt<Answer>(
+  call: Promise<Answer>,
+  expected = EXPECTED,
+): Promise<Result<Answer> & { readonly answer?: Answer }> {
+  try {
+    const answer = await call;
+    count("calls answered");
+    return { outcome: "ok", answer };
+  } catch (error) {
+    if (!isClientError(error)) throw error;
+    const { code, reason = code, outcome, message } = error;
+    count(`calls ${outcome}: ${reason}`);
+    if (!expected.test(code)) fail(`unexpected error: ${code}: ${message}`);
+    return { outcome, code };
   }
 }
 
-export class ProcessCaller implements Caller {
-  readonly name: string;
-  readonly dice: Dice;
-  readonly #client: TitanClient;
-  readonly #findings: Findings;
-  #values = 0;
-
-  constructor(name: string, client: TitanClient, dice: Dice, findings: Findings) {
-    this.name = name;
-    this.dice = dice;
-    this.#client = client;
-    this.#findings = findings;
-  }
-
-  get nowMs(): number {
-    return performance.now();
-  }
-
-  unique(): string {
-    return `${this.name}.${++this.#values}`;
-  }
-
-  sleep(ms: number): Promise<void> {
-    return sleep(ms);
-  }
-
-  async call<Answer>(
-    what: string,
-    call: (client: TitanClient, options: CallOptions) => Promise<Answer>,
-  ): Promise<Result<Answer>> {
-    const timeoutMs = this.dice.pick([5 + this.dice.nextInt(100), 1_000, 2_000, 5_000, 5_000]);
-    try {
-      const answer = await call(this.#client, { timeoutMs });
-      this.#findings.count("calls answered");
-      return { outcome: "ok", answer };
-    } catch (error) {
-      if (!isClientError(error)) throw error;
-      const { code, outcome, message } = error;
-      this.#findings.count(`calls ${outcome}`);
-      if (!EXPECTED.test(code)) this.fail("errors", `${what}: ${code}: ${message}`);
-      return { outcome, code };
-    }
-  }
-
-  async insist<Answer>(
-    what: string,
-    call: (client: TitanClient) => Promise<Answer>,
-  ): Promise<Answer> {
-    const attempt = async () => ({ answer: await call(this.#client) });
-    return (await waitUntil(attempt, { what, timeoutMs: 60_000 })).answer;
-  }
-
-  fail(check: string, message: string): void {
-    this.#findings.problems.add(`VIOLATION of "${check}": ${message}`);
-  }
+/** Lets a real client run the workloads of the simulator. */
+export function callerOf(name: string, client: TitanClient, dice: Dice): Caller {
+  let values = 0;
+  return {
+    name,
+    dice,
+    get nowMs() {
+      return performance.now();
+    },
+    unique: () => `${name}.${++values}`,
+    sleep: (ms) => sleep(ms),
+    call(_what, call) {
+      const timeoutMs = dice.pick([5 + dice.nextInt(100), 1_000, 2_000, 5_000, 5_000]);
+      return attempt(call(client, { timeoutMs }));
+    },
+    async insist(what, call) {
+      const probe = async () => ({ answer: await call(client) });
+      return (await waitUntil(probe, { what, timeoutMs: 60_000 })).answer;
+    },
+    fail: (check, message) => fail(`VIOLATION of "${check}": ${message}`),
+  };
 }

@@ -1,99 +1,115 @@
-/** What befalls the nodes and their network, one thing after another. The seed decides what, to whom and when. */
-import type { SeededRandom } from "@titan/raft/testing";
+/** Faults of nodes and of their network. The seed decides which one strikes whom, and when. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterNode, ProcessCluster } from "@titan/testkit";
+import { sample } from "@titan/testkit/transactions";
+import type { Dice } from "@titan/testkit/world";
+import { count, within } from "./suite.js";
 
 const MIN_CALM_MS = 200;
 const MAX_CALM_MS = 2_500;
 const MAX_DOWN_MS = 3_000;
 const MAX_TROUBLE_MS = 5_000;
 const MAX_DELAY_MS = 150;
+const START_TIMEOUT_MS = 120_000;
 
-/** How often each was done. */
-export type Deeds = Readonly<Record<string, number>>;
+type Fault = readonly [name: string, weight: number, inject: () => unknown];
 
-interface Deed {
-  readonly name: string;
-  /** Of all deeds. */
-  readonly share: number;
-  run(): Promise<void>;
-}
-
-export class Nemesis {
+export class Faults {
   readonly #cluster: ProcessCluster;
-  readonly #random: SeededRandom;
-  readonly #deeds: readonly Deed[];
-  readonly #done = new Map<string, number>();
+  readonly #dice: Dice;
+  /** Each of these ends by itself. */
+  readonly #random: readonly Fault[] = [
+    ["kill -9", 5, () => this.#restart([this.victim()])],
+    ["kill -9 of a majority", 2, () => this.#restart(this.#majority())],
+    ["kill -9 of all", 1, () => this.#restart(this.#cluster.nodes)],
+    ["SIGTERM and restart", 1, () => this.#stopGently(this.victim())],
+    ["SIGSTOP", 4, () => this.#freeze([this.victim()])],
+    ["SIGSTOP of a majority", 1, () => this.#freeze(this.#majority())],
+    ["node cut off", 3, () => this.#disturb((one, other) => this.#network.part([one], [other]))],
+    ["way to a node blocked", 2, () => this.#disturb((to, from) => this.#network.block(from, to))],
+    [
+      "way from a node blocked",
+      2,
+      () => this.#disturb((from, to) => this.#network.block(from, to)),
+    ],
+    ["pair parted", 2, () => this.#disturb((one, other) => this.#network.part([one], [other]), 1)],
+    ["slow links", 1, () => this.#disturb((one, other) => this.#slow(one, other))],
+    ["connections reset", 2, () => this.#network.sever(this.#dice.pick(this.#places))],
+  ];
 
-  constructor(cluster: ProcessCluster, random: SeededRandom) {
+  constructor(cluster: ProcessCluster, dice: Dice) {
     this.#cluster = cluster;
-    this.#random = random;
-    this.#deeds = [
-      { name: "kill -9", share: 5, run: () => this.#restart([this.#victim()]) },
-      { name: "kill -9 of a majority", share: 2, run: () => this.#restart(this.#majority()) },
-      { name: "kill -9 of all", share: 1, run: () => this.#restart(this.#cluster.nodes) },
-      { name: "SIGTERM and restart", share: 1, run: () => this.#stopGently() },
-      { name: "SIGSTOP", share: 4, run: () => this.#freeze([this.#victim()]) },
-      { name: "SIGSTOP of a majority", share: 1, run: () => this.#freeze(this.#majority()) },
-      { name: "node cut off", share: 3, run: () => this.#cutOff() },
-      { name: "way to a node blocked", share: 2, run: () => this.#blockOneWay("to") },
-      { name: "way from a node blocked", share: 2, run: () => this.#blockOneWay("from") },
-      { name: "pair parted", share: 2, run: () => this.#partPair() },
-      { name: "slow links", share: 1, run: () => this.#slow() },
-      { name: "connections reset", share: 2, run: () => this.#sever() },
-    ];
+    this.#dice = dice;
   }
 
-  get done(): Deeds {
-    return Object.fromEntries(this.#done);
+  victim(): ClusterNode {
+    return this.#dice.pick(this.#cluster.nodes);
   }
 
-  async runUntil(endMs: number): Promise<void> {
-    while (performance.now() < endMs) {
-      await this.#wait(MIN_CALM_MS, MAX_CALM_MS);
-      const deed = this.#choose();
-      this.#done.set(deed.name, (this.#done.get(deed.name) ?? 0) + 1);
-      await deed.run();
+  /** Cuts a node off from the others until `heal`. */
+  isolate(place = this.#dice.pick(this.#places)): void {
+    this.#network.part([place], this.#places.toSpliced(place, 1));
+  }
+
+  /** The nodes stay down until `heal`. */
+  async kill(victims: readonly ClusterNode[] = [this.victim()]): Promise<void> {
+    await Promise.all(victims.map(({ process }) => process.kill()));
+  }
+
+  /** Removes all network faults, and resumes or restarts every node. It needs proxies. */
+  heal(): Promise<void> {
+    this.#network.heal();
+    for (const { process } of this.#cluster.nodes) {
+      if (process.isStopped) process.resume();
+      if (!process.isRunning) process.start();
+    }
+    return this.untilStarted();
+  }
+
+  untilStarted(): Promise<void> {
+    return within(this.#cluster.listening(), START_TIMEOUT_MS, "the nodes to serve");
+  }
+
+  /**
+   * Injects random faults, one after another. After each burst it waits for restarts, which keeps
+   * a slow machine from spending the whole run with its nodes down.
+   */
+  async random(forMs: number, burstMs = forMs): Promise<void> {
+    const lots = this.#random.flatMap((fault) => Array.from({ length: fault[1] }, () => fault));
+    for (const endMs = performance.now() + forMs; performance.now() < endMs; ) {
+      const burstEndMs = Math.min(endMs, performance.now() + burstMs);
+      while (performance.now() < burstEndMs) {
+        await this.#wait(MIN_CALM_MS, MAX_CALM_MS);
+        const [name, , inject] = this.#dice.pick(lots);
+        count(`fault: ${name}`);
+        await inject();
+      }
+      await this.untilStarted();
     }
   }
 
-  #choose(): Deed {
-    const [first, ...others] = this.#deeds;
-    if (first === undefined) throw new Error("nothing to do");
-    const all = this.#deeds.reduce((sum, { share }) => sum + share, 0);
-    let rest = this.#random.nextInt(all) - first.share;
-    let chosen = first;
-    for (const deed of others) {
-      if (rest < 0) break;
-      chosen = deed;
-      rest -= deed.share;
-    }
-    return chosen;
+  get #network(): ProcessCluster["network"] {
+    return this.#cluster.network;
   }
 
-  #victim(): ClusterNode {
-    return this.#random.pick(this.#cluster.nodes);
+  get #places(): number[] {
+    return [...this.#cluster.nodes.keys()];
   }
 
   #majority(): readonly ClusterNode[] {
-    const spared = Math.floor((this.#cluster.nodes.length - 1) / 2);
-    const nodes = [...this.#cluster.nodes];
-    for (let count = 0; count < spared; count += 1) {
-      nodes.splice(this.#random.nextInt(nodes.length), 1);
-    }
-    return nodes;
+    const { nodes } = this.#cluster;
+    return sample(this.#dice, nodes, Math.floor(nodes.length / 2) + 1);
   }
 
   async #restart(victims: readonly ClusterNode[]): Promise<void> {
-    await Promise.all(victims.map(({ process }) => process.kill()));
+    await this.kill(victims);
     await this.#wait(0, MAX_DOWN_MS);
     for (const { process } of victims) process.start();
-    // Often before it serves again: recovery is where it hurts.
-    if (this.#random.isChance(30)) return;
-    await this.#wait(0, MAX_DOWN_MS);
+    // The next fault often strikes during the recovery.
+    if (this.#dice.chance(0.7)) await this.#wait(0, MAX_DOWN_MS);
   }
 
-  async #stopGently(): Promise<void> {
-    const { process } = this.#victim();
+  async #stopGently({ process }: ClusterNode): Promise<void> {
     await process.terminate();
     process.start();
   }
@@ -104,58 +120,20 @@ export class Nemesis {
     for (const { process } of victims) process.resume();
   }
 
-  async #cutOff(): Promise<void> {
-    const [place, others] = this.#onePlace();
-    await this.#trouble(() => this.#cluster.network.part([place], others));
-  }
-
-  async #blockOneWay(way: "to" | "from"): Promise<void> {
-    const [place, others] = this.#onePlace();
-    await this.#trouble(() => {
-      for (const other of others) {
-        if (way === "to") this.#cluster.network.block(other, place);
-        else this.#cluster.network.block(place, other);
-      }
-    });
-  }
-
-  async #partPair(): Promise<void> {
-    const [place, others] = this.#onePlace();
-    await this.#trouble(() => this.#cluster.network.part([place], [this.#random.pick(others)]));
-  }
-
-  async #slow(): Promise<void> {
-    const [place, others] = this.#onePlace();
-    await this.#trouble(() => {
-      for (const other of others) {
-        this.#cluster.network.delay(place, other, this.#random.nextInt(MAX_DELAY_MS));
-        this.#cluster.network.delay(other, place, this.#random.nextInt(MAX_DELAY_MS));
-      }
-    });
-  }
-
-  #sever(): Promise<void> {
-    const [place] = this.#onePlace();
-    this.#cluster.network.sever(place);
-    return Promise.resolve();
-  }
-
-  async #trouble(begin: () => void): Promise<void> {
-    begin();
+  /** Disturbs the links between one node and some of its peers for a while. */
+  async #disturb(link: (one: number, other: number) => void, peers = this.#places.length - 1) {
+    const [one, ...others] = sample(this.#dice, this.#places, 1 + peers);
+    for (const other of others) link(one!, other);
     await this.#wait(MIN_CALM_MS, MAX_TROUBLE_MS);
-    this.#cluster.network.heal();
+    this.#network.heal();
   }
 
-  #onePlace(): readonly [number, readonly number[]] {
-    const places = this.#cluster.nodes.map((_, place) => place);
-    const place = this.#random.pick(places);
-    return [place, places.filter((other) => other !== place)];
+  #slow(one: number, other: number): void {
+    this.#network.delay(one, other, this.#dice.nextInt(MAX_DELAY_MS));
+    this.#network.delay(other, one, this.#dice.nextInt(MAX_DELAY_MS));
   }
 
-  #wait(least: number, most: number): Promise<void> {
-    const ms = this.#random.between(least, most);
-    return new Promise((resolve) => {
-      setTimeout(resolve, ms);
-    });
+  #wait(leastMs: number, mostMs: number): Promise<void> {
+    return sleep(this.#dice.between(leastMs, mostMs));
   }
 }

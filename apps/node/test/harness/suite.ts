@@ -1,41 +1,35 @@
-/** What the suites of scripts/suite.mjs share: a cluster of processes, reporting and the exit code. */
+/** What every suite of scripts/suite.mjs has: flags, a report and an exit code. */
+import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { TitanClient } from "@titan/client";
-import {
-  type ClusterNode,
-  ProcessCluster,
-  waitUntil,
-  withTemporaryDirectory,
-} from "@titan/testkit";
+import { parseArgs } from "node:util";
 
 /** Suites run in the package's directory. */
 export const SERVER = resolve("bin", "titan-node.js");
-export const SEED_FLAG = {
-  type: "string",
-  default: process.env["TITAN_SEED"] ?? String(Date.now() % 2 ** 31),
-} as const;
 
-const START_TIMEOUT_MS = 120_000;
-const OUTPUT_TAIL = 4_000;
+const problems = new Set<string>();
+const counts = new Map<string, number>();
 
-interface ClusterShape {
-  readonly nodes: number;
-  readonly shards: number | string;
-  readonly isProxied?: boolean;
-  /** With `even`, a fault on any node strikes a leader. @default "load" */
-  readonly placement?: string;
-  /** Further flags of every node. */
-  readonly args?: readonly string[];
-  /** @default "warn", or "info" with `verbose` */
-  readonly logLevel?: string;
-  /** Prints the nodes' logs at the end. */
-  readonly verbose?: boolean;
-}
+type Flags<Defaults> = {
+  readonly [Name in keyof Defaults]: Defaults[Name] extends boolean ? boolean : Defaults[Name];
+};
 
-/** Odd seeds spread the leaders evenly. */
-export function placementOf(seed: string): string {
-  return Number(seed) % 2 === 1 ? "even" : "load";
+/**
+ * Each flag has the type of its default. `--seed` decides the faults, but not how processes are
+ * scheduled, and `--verbose` prints the nodes' logs.
+ */
+export function readFlags<Defaults extends object>(defaults: Defaults) {
+  const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+  const flags: Record<string, unknown> = { seed, verbose: false, ...defaults };
+  const options = Object.entries(flags).map(
+    ([name, value]) => [name, { type: typeof value === "boolean" ? "boolean" : "string" }] as const,
+  );
+  const { values } = parseArgs({ options: Object.fromEntries(options) });
+  for (const [name, given] of Object.entries(values)) {
+    flags[name] = typeof flags[name] === "number" ? Number(given) : given;
+    assert.ok(!Number.isNaN(flags[name]), `--${name} must be a number`);
+  }
+  return flags as Flags<Defaults & { seed: number; verbose: boolean }>;
 }
 
 export function say(text: string): void {
@@ -47,6 +41,24 @@ export function describe(error: unknown): string {
   return error.cause === undefined ? error.message : `${error.message} (${describe(error.cause)})`;
 }
 
+/** Makes the suite fail in the end, without stopping it. */
+export function fail(problem: unknown): void {
+  problems.add(describe(problem));
+}
+
+export function hasFailed(): boolean {
+  return problems.size > 0;
+}
+
+/** Counts an event for the report. */
+export function count(what: string): void {
+  counts.set(what, countOf(what) + 1);
+}
+
+export function countOf(what: string): number {
+  return counts.get(what) ?? 0;
+}
+
 export function within<T>(promise: Promise<T>, ms: number, what: string): Promise<T> {
   const late = sleep(ms, undefined, { ref: false }).then(() => {
     throw new Error(`timed out after ${ms} ms waiting for ${what}`);
@@ -54,76 +66,19 @@ export function within<T>(promise: Promise<T>, ms: number, what: string): Promis
   return Promise.race([promise, late]);
 }
 
-/** Runs `work` on a new cluster, and then destroys it. A failure prints the end of each log. */
-export function withCluster<T>(
-  {
-    shards,
-    verbose = false,
-    logLevel = verbose ? "info" : "warn",
-    placement = "load",
-    ...shape
-  }: ClusterShape,
-  work: (cluster: ProcessCluster) => Promise<T>,
-): Promise<T> {
-  return withTemporaryDirectory("titan-suite", async (directory) => {
-    const args = ["--shards", String(shards), "--log-level", logLevel];
-    args.push(...(shape.args ?? []));
-    args.push("--leader-placement", placement);
-    const cluster = await ProcessCluster.start({ ...shape, script: SERVER, directory, args });
-    try {
-      await within(cluster.listening(), START_TIMEOUT_MS, "the nodes to serve");
-      return await work(cluster);
-    } catch (error) {
-      for (const node of cluster.nodes)
-        say(`${node.id}: ${node.process.output.slice(-OUTPUT_TAIL)}`);
-      throw error;
-    } finally {
-      if (verbose) for (const node of cluster.nodes) say(node.process.output);
-      await cluster.close();
-    }
-  });
-}
-
-/** A client that talks to one node only, and so stays on its side of a partition. */
-export function clientOf({ address }: ClusterNode): TitanClient {
-  return new TitanClient({ endpoints: [address], discovery: false, timeoutMs: 30_000 });
-}
-
-/** Waits until the client's node knows a quorum keyspace, and is connected to all other nodes. */
-export async function untilKeyspace(client: TitanClient, keyspace: string): Promise<void> {
-  const isReady = async () => {
-    await client.keyspace(keyspace).get("ready", { consistency: "all" });
-    return (await client.status()).cluster?.nodes.every(({ reachable }) => reachable);
-  };
-  await waitUntil(isReady, { what: `the keyspace ${keyspace}` });
-}
-
-/** Removes all network faults, and resumes or restarts every node. */
-export function heal(cluster: ProcessCluster): void {
-  cluster.network.heal();
-  for (const { process } of cluster.nodes) {
-    if (process.isStopped) process.resume();
-    if (!process.isRunning) process.start();
-  }
-}
-
-export function crashesOf(cluster: ProcessCluster): string[] {
-  return cluster.nodes.flatMap(({ id, process: { unexpectedEnding: end, output } }) =>
-    end ? [`${id} exited with ${end.signal ?? end.code}\n${output.slice(-OUTPUT_TAIL)}`] : [],
-  );
-}
-
-/** Exits with 0 and prints `success` if `run` finds no problem. */
+/** Exits with 0 and prints `success` unless `run` throws, returns problems or calls `fail`. */
 export async function runSuite(
-  { success, seed }: { readonly success: string; readonly seed?: string },
-  run: () => Promise<readonly string[]>,
+  { success, seed }: { readonly success: string; readonly seed?: number },
+  run: () => Promise<readonly string[] | void>,
 ): Promise<never> {
   // Exiting also ends the nodes.
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
   if (seed !== undefined) say(`seed ${seed}`);
-  const problems = await run().catch((error: unknown) => [describe(error)]);
+  for (const problem of (await run().catch(fail)) ?? []) fail(problem);
+  for (const what of [...counts.keys()].sort())
+    say(`${String(countOf(what)).padStart(8)}  ${what}`);
   for (const problem of problems) say(problem);
   const failure = seed === undefined ? "FAILED" : `FAILED with --seed ${seed}`;
-  say(problems.length === 0 ? success : failure);
-  process.exit(problems.length === 0 ? 0 : 1);
+  say(hasFailed() ? failure : success);
+  process.exit(hasFailed() ? 1 : 0);
 }

@@ -1,6 +1,7 @@
 /** Judges what clients recorded. Each judge returns its findings; none means a good history. */
+import { Ledger } from "@titan/testkit/history";
 
-export type Outcome = "applied" | "not-applied" | "unknown";
+type Outcome = "ok" | "not-applied" | "unknown";
 
 /** An update that appends its unique id to a list. */
 export interface Append {
@@ -39,19 +40,17 @@ export interface MirrorHistory {
 const CLOCK_ERROR_MS = 10;
 
 export function judgeUpdates(appends: readonly Append[], stored: readonly number[]): string[] {
-  const findings: string[] = [];
-  const possible = new Set(appends.filter(mayHaveHappened).map(({ id }) => id));
-  for (const [at, id] of stored.entries()) {
-    if (!possible.has(id)) findings.push(`update ${id} is stored although it was not applied`);
-    if (stored.indexOf(id) < at) findings.push(`update ${id} was applied twice`);
-  }
-  for (const { id, outcome, length } of appends) {
-    if (outcome !== "applied") continue;
-    const at = stored.indexOf(id);
-    if (at < 0) findings.push(`update ${id} is lost`);
-    else if (at + 1 !== length) findings.push(`update ${id} returned a wrong value`);
-  }
-  return findings;
+  const ledger = new Ledger();
+  for (const { id, outcome } of appends) ledger.add(`update ${id}`, outcome);
+  const violations = [...ledger.violations(stored.map((id) => `update ${id}`))];
+  const misplaced = appends.filter(
+    ({ id, outcome, length = 0 }) =>
+      outcome === "ok" && stored.includes(id) && stored[length - 1] !== id,
+  );
+  return [
+    ...violations.map(([, message]) => message),
+    ...misplaced.map(({ id }) => `update ${id} returned a wrong value`),
+  ];
 }
 
 /** @param left the keys that are still stored after the queue was drained */
@@ -70,7 +69,7 @@ function judgeTakesOf(key: string, takes: readonly Take[], history: QueueHistory
   const { holdMs = Number.POSITIVE_INFINITY, puts, deletes } = history;
   const findings: string[] = [];
   if ((puts.get(key) ?? "not-applied") === "not-applied") findings.push(`${key} was never put`);
-  const deleted = deletes.filter((one) => one.key === key && one.outcome === "applied");
+  const deleted = deletes.filter((one) => one.key === key && one.outcome === "ok");
   for (const [at, take] of takes.entries()) {
     if (deleted.some(({ endMs }) => endMs < take.startMs)) {
       findings.push(`${key} was taken after it was deleted`);
@@ -91,7 +90,7 @@ function judgeLosses(history: QueueHistory, left: readonly string[]): string[] {
   const taken = new Set(takes.flatMap(({ keys }) => keys));
   const removed = isHeld ? new Set(deletes.filter(mayHaveHappened).map(({ key }) => key)) : taken;
   const lost = [...puts.keys()]
-    .filter((key) => puts.get(key) === "applied" || taken.has(key))
+    .filter((key) => puts.get(key) === "ok" || taken.has(key))
     .filter((key) => !removed.has(key) && !left.includes(key));
   const unanswered = isHeld ? [] : takes.filter(({ outcome }) => outcome === "unknown");
   const excused = unanswered.reduce((sum, { limit }) => sum + limit, 0);

@@ -1,8 +1,12 @@
 /** Contended updates of lists, and two mirrors of these and of keys that come and go. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
+import { attempt } from "../harness/calls.js";
+import { scanAll } from "../harness/load.js";
+import { fail } from "../harness/suite.js";
+import type { Workload } from "../harness/trial.js";
+import { type Callers, MAX_PAUSE_MS, PATIENT_MS, report } from "./callers.js";
 import { type Append, judgeMirror, judgeUpdates } from "./judges.js";
-import { type Callers, countOutcomes, PATIENT_MS, type Workload } from "./workload.js";
 
 const PREFIX = "mirrored/";
 const UPDATERS = 4;
@@ -16,7 +20,7 @@ interface List extends Workload {
 
 export async function openMirroredLists(callers: Callers): Promise<Workload[]> {
   const plain = createList(callers, false);
-  const [roaming, pinned] = callers.clients(false);
+  const [roaming, pinned] = callers.plain;
   return [
     plain,
     createList(callers, true),
@@ -33,21 +37,19 @@ function createList(callers: Callers, exactlyOnce: boolean): List {
     lastId += 1;
     const id = lastId;
     const lists = callers.pick(exactlyOnce).view<number[]>({ values: "json" });
-    const { outcome, result } = await callers.attempt(
-      lists.update(key, (ids = []) => [...ids, id]),
-    );
-    appends.push({ id, outcome, length: result?.length });
+    const { outcome, answer } = await attempt(lists.update(key, (ids = []) => [...ids, id]));
+    appends.push({ id, outcome, length: answer?.length });
   }
   return {
-    name: `update ${key}`,
     key,
     appends,
     steps: Array.from({ length: UPDATERS }, () => append),
-    async judge() {
+    maxPauseMs: MAX_PAUSE_MS,
+    async verify() {
       const stored = parseList(await callers.pick(true).get(key));
       const findings = judgeUpdates(appends, stored);
       if (stored.length === 0) findings.push("nothing was updated");
-      return { summary: countOutcomes(appends), findings };
+      report(`update ${key}`, `${stored.length} of ${appends.length} stored`, findings);
     },
   };
 }
@@ -58,9 +60,8 @@ async function openMirror(
   client: TitanClient,
   list: List,
 ): Promise<Workload> {
-  const { random } = callers;
-  const onError = (error: unknown): void => void callers.unexpected.add(String(error));
-  const mirror = await client.mirror({ prefix: PREFIX, timeoutMs: PATIENT_MS, onError });
+  const { dice } = callers;
+  const mirror = await client.mirror({ prefix: PREFIX, timeoutMs: PATIENT_MS, onError: fail });
   const heard = new Map<string, string>();
   mirror.onChange(({ type, key, value }) =>
     type === "put" ? heard.set(key, value) : heard.delete(key),
@@ -69,35 +70,35 @@ async function openMirror(
 
   async function read(): Promise<void> {
     const acknowledged = list.appends.reduce((most, { length = 0 }) => Math.max(most, length), 0);
-    if ((await callers.attempt(mirror.sync())).outcome !== "applied") return;
+    if ((await attempt(mirror.sync())).outcome !== "ok") return;
     reads.push({ acknowledged, length: parseList(mirror.get(list.key)).length });
   }
 
   async function churn(): Promise<void> {
-    const key = `${PREFIX}${random.nextInt(CHURN_KEYS)}`;
+    const key = `${PREFIX}${dice.nextInt(CHURN_KEYS)}`;
     const writer = callers.pick(false);
-    const ttlMs = random.isChance(30) ? TTL_MS : undefined;
-    if (random.isChance(30)) await callers.attempt(writer.delete(key));
-    else await callers.attempt(writer.put(key, String(random.nextInt(2 ** 30)), { ttlMs }));
+    const ttlMs = dice.chance(0.3) ? TTL_MS : undefined;
+    if (dice.chance(0.3)) await attempt(writer.delete(key));
+    else await attempt(writer.put(key, String(dice.nextInt(2 ** 30)), { ttlMs }));
   }
 
   async function compare(): Promise<string[]> {
     await mirror.sync({ timeoutMs: PATIENT_MS });
-    const stored = await callers.read(PREFIX);
+    const stored = new Map(await scanAll(callers.pick(true), PREFIX));
     return judgeMirror({ contents: mirror, heard, reads }, stored);
   }
 
   return {
-    name,
     steps: [read, churn],
-    async judge() {
+    maxPauseMs: MAX_PAUSE_MS,
+    async verify() {
       let findings = await compare();
       // The last keys may expire during a comparison. A real difference stays.
       for (let tries = 0; tries < 20 && findings.length > 0; tries += 1) {
         await sleep(TTL_MS);
         findings = await compare();
       }
-      return { summary: `${reads.length} reads after sync(), ${mirror.size} keys`, findings };
+      report(name, `${reads.length} reads after sync(), ${mirror.size} keys`, findings);
     },
   };
 }

@@ -6,20 +6,19 @@
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { TitanClient } from "@titan/client";
 import { freeAddresses, waitUntil, withTemporaryDirectory } from "@titan/testkit";
-import { runSuite, SEED_FLAG, SERVER, say } from "../harness/suite.js";
+import { Ledger } from "@titan/testkit/history";
+import { sample } from "@titan/testkit/transactions";
+import { Dice } from "@titan/testkit/world";
+import { assertLedger } from "../harness/load.js";
+import { readFlags, runSuite, SERVER, say } from "../harness/suite.js";
 import { type Ending, Host } from "./host.js";
 
-const { values: flags } = parseArgs({
-  options: {
-    rounds: { type: "string", default: "10" },
-    // Each node gets its own PID namespace and host name, behind the entrypoint. Linux, as root.
-    containers: { type: "boolean", default: false },
-    seed: SEED_FLAG,
-    verbose: { type: "boolean", default: false },
-  },
+const flags = readFlags({
+  rounds: 10,
+  // Each node gets its own PID namespace and host name, behind the entrypoint. Linux, as root.
+  containers: false,
 });
 
 const FOUNDERS = 3;
@@ -31,22 +30,12 @@ const SLOW_STOP_MS = 5_000;
 /** Of containers in a hosts file: founders, and nodes that join later. */
 const MAX_HOSTS = 200;
 
-let state = Number(flags.seed);
-/** A whole number below `bound`, the same ones for the same seed (Lehmer's generator). */
-function below(bound: number): number {
-  state = (state * 48_271) % (2 ** 31 - 1);
-  return state % bound;
-}
+const dice = new Dice(flags.seed);
+const shuffled = (hosts: readonly Host[]): Host[] => sample(dice, hosts, hosts.length);
 
-const shuffled = <Item>(items: readonly Item[]): readonly Item[] =>
-  items
-    .map((item) => ({ item, at: below(2 ** 30) }))
-    .toSorted((one, other) => one.at - other.at)
-    .map(({ item }) => item);
-
-class Trial {
+class Lifecycle {
   readonly #directory: string;
-  readonly #written = new Map<string, string>();
+  readonly #written = new Ledger();
   #hosts: Host[] = [];
   /** Told to leave: each may end at any moment. */
   readonly #leavers = new Set<Host>();
@@ -57,7 +46,7 @@ class Trial {
     this.#directory = directory;
     const names = Array.from({ length: MAX_HOSTS }, (_, at) => `n${at + 1}`);
     const again = names.flatMap((name) =>
-      Array.from({ length: Number(flags.rounds) + 2 }, (_, at) => `${name}-again${at + 1}`),
+      Array.from({ length: flags.rounds + 2 }, (_, at) => `${name}-again${at + 1}`),
     );
     const lines = ["localhost", ...names, ...again].map((name) => `127.0.0.1 ${name}\n`);
     writeFileSync(join(directory, "hosts"), lines.join(""));
@@ -69,14 +58,14 @@ class Trial {
   async run(): Promise<void> {
     await this.#found();
     await this.#check();
-    for (let round = 1; round <= Number(flags.rounds); round += 1) {
+    for (let round = 1; round <= flags.rounds; round += 1) {
       await this.#write(round);
       const change = await this.#change();
-      await pause(below(3_000));
+      await pause(dice.nextInt(3_000));
       const stop = await this.#stopAll();
       for (const host of shuffled(this.#hosts)) {
         host.start();
-        await pause(below(2) * below(1_000));
+        await pause(dice.nextInt(2) * dice.nextInt(1_000));
       }
       await this.#check();
       say(`round ${round}: ${change}; ${stop}; ${this.#hosts.length} nodes are back`);
@@ -130,15 +119,15 @@ class Trial {
   async #write(round: number): Promise<void> {
     await using client = this.#client();
     for (let at = 0; at < KEYS_PER_ROUND; at += 1) {
-      const [key, value] = [`key-${below(500)}`, `${round}/${at}`];
+      const [key, value] = [`key-${dice.nextInt(500)}`, `${round}/${at}`];
       await client.put(key, value, { retryUnknown: true });
-      this.#written.set(key, value);
+      this.#written.record(key, value);
     }
   }
 
   /** Begins a change of the members, and does not wait for it. */
   async #change(): Promise<string> {
-    const kind = below(3);
+    const kind = dice.nextInt(3);
     if (kind === 0 && this.#hosts.length < MAX_NODES) {
       const seeds = this.#hosts.map(({ address }) => address).join(",");
       const host = this.#add(["--join", seeds], await freePorts(2));
@@ -156,10 +145,10 @@ class Trial {
   }
 
   async #stopAll(): Promise<string> {
-    const isKill = below(4) === 0;
+    const isKill = dice.nextInt(4) === 0;
     const beganMs = performance.now();
     const endings = shuffled(this.#hosts).map(async (host) => {
-      await pause(below(2) * below(1_500));
+      await pause(dice.nextInt(2) * dice.nextInt(1_500));
       host.signal(isKill ? "SIGKILL" : "SIGTERM");
       const askedMs = performance.now();
       const ending = await host.ended;
@@ -199,11 +188,10 @@ class Trial {
         throw new Error(`${id} is in a second cluster, ${cluster.clusterId}`);
     }
     await using client = this.#client();
-    const keys = [...this.#written.keys()];
+    const keys = this.#written.keys();
     const found = await client.getMany(keys);
-    const lost = keys.filter((key, at) => found[at] !== this.#written.get(key));
-    if (lost.length > 0)
-      throw new Error(`${lost.length} of ${keys.length} keys are lost: ${lost.join(" ")}`);
+    const entries = keys.map((key, at) => [key, found[at]] as const);
+    assertLedger(this.#written, entries, "the cluster");
   }
 }
 
@@ -223,14 +211,13 @@ async function freePorts(count: number): Promise<readonly number[]> {
 const success = `${flags.rounds} rounds: nothing lost, one cluster, every node back by itself.`;
 await runSuite({ success, seed: flags.seed }, () =>
   withTemporaryDirectory("titan-lifecycle", async (directory) => {
-    const trial = new Trial(directory);
-    process.once("exit", () => trial.kill());
+    const lifecycle = new Lifecycle(directory);
+    process.once("exit", () => lifecycle.kill());
     try {
-      await trial.run();
-      return [];
+      await lifecycle.run();
     } finally {
-      if (flags.verbose) say(trial.outputs.join("\n"));
-      trial.kill();
+      if (flags.verbose) say(lifecycle.outputs.join("\n"));
+      lifecycle.kill();
     }
   }),
 );

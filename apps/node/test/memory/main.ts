@@ -6,37 +6,27 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { isClientError, TitanClient } from "@titan/client";
 import { type ClusterNode, type ProcessCluster, waitUntil } from "@titan/testkit";
-import {
-  clientOf,
-  crashesOf,
-  describe,
-  runSuite,
-  say,
-  untilKeyspace,
-  withCluster,
-} from "../harness/suite.js";
+import { describe, readFlags, say } from "../harness/suite.js";
+import { runTrial, untilKeyspace } from "../harness/trial.js";
 import { BURSTS, fill, keyOf, type Target, VALUE } from "./bursts.js";
 import { freezableProxy, STALLS } from "./stalls.js";
 
-const { values: flags } = parseArgs({
-  options: {
-    mebibytes: { type: "string", default: "512" },
-    index: { type: "string", default: "disk" },
-    nodes: { type: "string", default: "1" },
-    // With fewer replicas than nodes, reads are forwarded.
-    replicas: { type: "string" },
-    clients: { type: "string", default: "10" },
-    // Multiplies the number of calls in each burst.
-    scale: { type: "string", default: "1" },
-    // A regular expression for the names of bursts and stalls; "sustained" is the load of new keys.
-    only: { type: "string", default: "" },
-    // Of each of the two sustained loads.
-    seconds: { type: "string", default: "15" },
-    quorum: { type: "boolean", default: false },
-  },
+const flags = readFlags({
+  mebibytes: 512,
+  index: "disk",
+  nodes: 1,
+  // With fewer replicas than nodes, reads are forwarded. 0 leaves the server's default.
+  replicas: 0,
+  clients: 10,
+  // Multiplies the number of calls in each burst.
+  scale: 1,
+  // A regular expression for the names of bursts and stalls; "sustained" is the load of new keys.
+  only: "",
+  // Of each of the two sustained loads.
+  seconds: 15,
+  quorum: false,
 });
 
 /** Bursts must mostly queue and succeed. */
@@ -53,7 +43,7 @@ const LOADS = [
 async function overload(client: TitanClient, load: (typeof LOADS)[number]): Promise<string[]> {
   const { name, writers, keys, value } = load;
   const space = client.keyspace("load");
-  const endMs = performance.now() + 1000 * Number(flags.seconds);
+  const endMs = performance.now() + 1000 * flags.seconds;
   const written: string[] = [];
   let next = 0;
   let failed = 0;
@@ -86,7 +76,7 @@ async function overload(client: TitanClient, load: (typeof LOADS)[number]): Prom
     }
   };
   await Promise.all([report(), ...Array.from({ length: writers }, write)]);
-  const seconds = Number(flags.seconds) + (performance.now() - endMs) / 1000;
+  const seconds = flags.seconds + (performance.now() - endMs) / 1000;
   say(`${name}: ${written.length * keys} keys in ${seconds.toFixed(1)} s, ${failed} calls failed`);
   return written;
 }
@@ -99,7 +89,7 @@ function checkPeaks({ nodes }: ProcessCluster, when: string, remark = ""): strin
     return Math.ceil(Number(kibibytes) / 1024);
   });
   say(`${when}: peak ${peaks.join(", ")} of ${flags.mebibytes} MiB${remark}`);
-  const isWithin = peaks.every((peak) => peak <= Number(flags.mebibytes));
+  const isWithin = peaks.every((peak) => peak <= flags.mebibytes);
   return isWithin ? [] : [`a node exceeded its limit: ${when}`];
 }
 
@@ -109,14 +99,14 @@ function selected<Item>(items: Readonly<Record<string, Item>>): [string, Item][]
 
 /** Clients that each talk to one of `addresses`. */
 async function openClients(addresses: readonly string[], pipelining: boolean) {
-  const clients = Array.from({ length: Number(flags.clients) }, (_, n) => {
+  const clients = Array.from({ length: flags.clients }, (_, n) => {
     const endpoints = [addresses[n % addresses.length] as string];
     return new TitanClient({ endpoints, discovery: false, timeoutMs: 60_000, pipelining });
   });
   await Promise.all(clients.map((client) => client.get("absent")));
   return {
     times: <Result>(calls: number, call: (client: TitanClient, n: number) => Result) =>
-      Array.from({ length: Math.ceil(calls * Number(flags.scale)) }, (_, n) =>
+      Array.from({ length: Math.ceil(calls * flags.scale) }, (_, n) =>
         call(clients[n % clients.length] as TitanClient, n),
       ),
     [Symbol.asyncDispose]: async () => void (await Promise.all(clients.map((one) => one.close()))),
@@ -170,7 +160,7 @@ async function runSustained(cluster: ProcessCluster, client: TitanClient): Promi
   await client.admin.createKeyspace("load", flags.quorum ? { quorum: {} } : {});
   const samples = new Map<string, string>();
   // One of three nodes misses the first load, and catches up during the second.
-  const absent = flags.replicas === undefined ? cluster.nodes[2]?.process : undefined;
+  const absent = flags.replicas === 0 ? cluster.nodes[2]?.process : undefined;
   await absent?.kill();
   for (const load of LOADS) {
     for (const key of (await overload(client, load)).slice(-100)) samples.set(key, load.value);
@@ -186,25 +176,21 @@ async function runSustained(cluster: ProcessCluster, client: TitanClient): Promi
 
 const args = ["--max-memory", `${flags.mebibytes}MiB`, "--index", flags.index];
 args.push("--console-addr", "127.0.0.1:0");
-if (flags.replicas !== undefined) args.push("--replication-factor", flags.replicas);
-await runSuite({ success: "every node stayed within its limit" }, () =>
-  withCluster(
-    { nodes: Number(flags.nodes), shards: 16, args, logLevel: "info" },
-    async (cluster) => {
-      const first = cluster.nodes[0] as ClusterNode;
-      await using client = clientOf(first);
-      await client.admin.createKeyspace("q", { quorum: {} });
-      await untilKeyspace(client, "q");
-      const findConsole = () => /"console":"(http[^"]+?)\/?"/.exec(first.process.output)?.[1];
-      await waitUntil(findConsole, { what: "the console" });
-      const target = { consoleUrl: findConsole() as string, start: await fill(client) };
-      return [
-        ...checkPeaks(cluster, "filled"),
-        ...(await runStalls(cluster, client, target)),
-        ...(await runBursts(cluster, client, target)),
-        ...(new RegExp(flags.only).test("sustained") ? await runSustained(cluster, client) : []),
-        ...crashesOf(cluster),
-      ];
-    },
-  ),
-);
+if (flags.replicas > 0) args.push(`--replication-factor=${flags.replicas}`);
+const topology = { nodes: flags.nodes, shards: 16, args, logLevel: "info", verbose: flags.verbose };
+await runTrial("every node stayed within its limit", topology, async (trial) => {
+  const { cluster } = trial;
+  const first = cluster.nodes[0] as ClusterNode;
+  const client = trial.connect({ discovery: false, timeoutMs: 30_000 }, [first]);
+  await client.admin.createKeyspace("q", { quorum: {} });
+  await untilKeyspace(client, "q");
+  const findConsole = () => /"console":"(http[^"]+?)\/?"/.exec(first.process.output)?.[1];
+  const consoleUrl = await waitUntil(findConsole, { what: "the console" });
+  const target = { consoleUrl, start: await fill(client) };
+  return [
+    ...checkPeaks(cluster, "filled"),
+    ...(await runStalls(cluster, client, target)),
+    ...(await runBursts(cluster, client, target)),
+    ...(new RegExp(flags.only).test("sustained") ? await runSustained(cluster, client) : []),
+  ];
+});

@@ -1,17 +1,18 @@
 /** Writes one replicated set, and records what it must and must not contain afterwards. */
-import { ClientError, type TitanClient } from "@titan/client";
+import type { TitanClient } from "@titan/client";
+import { Ledger } from "@titan/testkit/history";
 import { ORSet } from "@titan/versions";
+import { attempt } from "../harness/calls.js";
+import { assertLedger } from "../harness/load.js";
 
-type Elements = ORSet<number>;
-export type Consistency = "one" | "quorum" | "all";
+type Elements = ORSet<string>;
+type Consistency = "one" | "quorum" | "all";
+
+/** A quorum write may also be refused for the state of its key, such as too many siblings. */
+const EXPECTED = /^(?!CLIENT_INTERNAL)/;
 
 export class SetLedger {
-  /** Elements whose addition was acknowledged, and which nobody has tried to remove. */
-  readonly required = new Set<number>();
-  /** Elements whose removal was acknowledged, or whose addition was reported as not applied. */
-  readonly forbidden = new Set<number>();
-  /** The outcome of each write, with the code if it failed. */
-  readonly outcomes: string[] = [];
+  readonly ledger = new Ledger();
   readonly #keyspace: string;
   readonly #key: string;
   #nextElement = 0;
@@ -27,39 +28,26 @@ export class SetLedger {
     consistency: Consistency,
     { removes = false, timeoutMs = 10_000 } = {},
   ): Promise<boolean> {
-    const element = this.#nextElement++;
-    let removed: number | undefined;
+    const element = String(this.#nextElement++);
+    let removed: string | undefined;
     const change = (set: Elements | undefined): Elements => {
-      removed = removes ? ORSet.values(set).find((one) => this.required.has(one)) : undefined;
+      const removable = removes ? this.ledger.acknowledged() : [];
+      removed = ORSet.values(set).find((one) => removable.includes(one));
       if (removed === undefined) return ORSet.add(set, element);
-      this.required.delete(removed);
+      this.ledger.record(removed, undefined, "unknown");
       return ORSet.add(ORSet.remove(set, removed), element);
     };
-    try {
-      await this.#sets(client).update(this.#key, change, { consistency, timeoutMs });
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      if (error.outcome === "not-applied") this.forbidden.add(element);
-      this.outcomes.push(`${error.reason ?? error.code} (${error.outcome})`);
-      return false;
-    }
-    this.required.add(element);
-    if (removed !== undefined) this.forbidden.add(removed);
-    this.outcomes.push(`acknowledged at ${consistency}`);
-    return true;
+    const update = this.#sets(client).update(this.#key, change, { consistency, timeoutMs });
+    const { outcome } = await attempt(update, EXPECTED);
+    this.ledger.add(element, outcome);
+    if (removed !== undefined) this.ledger.record(removed, undefined, outcome);
+    return outcome === "ok";
   }
 
-  /** @returns how the set that `client` reads contradicts the ledger */
-  async check(client: TitanClient, consistency: Consistency): Promise<string[]> {
+  /** @throws if the set that `client` reads contradicts the ledger */
+  async check(client: TitanClient, consistency: Consistency): Promise<void> {
     const { value } = await this.#sets(client).get(this.#key, { consistency });
-    const found = new Set(ORSet.values(value));
-    const lost = [...this.required].filter((element) => !found.has(element));
-    const extra = [...this.forbidden].filter((element) => found.has(element));
-    const name = `${this.#keyspace}/${this.#key}`;
-    return [
-      ...(lost.length > 0 ? [`${name} lacks the acknowledged elements ${lost.join()}`] : []),
-      ...(extra.length > 0 ? [`${name} has the removed or refused elements ${extra.join()}`] : []),
-    ];
+    assertLedger(this.ledger, ORSet.values(value), `${this.#keyspace}/${this.#key}`);
   }
 
   #sets(client: TitanClient) {

@@ -7,31 +7,24 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
 import { Dice } from "@titan/testkit/world";
-import { describe, runSuite, SEED_FLAG, say, within } from "../harness/suite.js";
+import { describe, readFlags, runSuite, say, within } from "../harness/suite.js";
 import { TOTAL, totalOf } from "../support/accounts.js";
 import { HISTORY_BYTES, Sites, WAIT_MS } from "./sites.js";
 import { assertLevel, Usage } from "./usage.js";
 import { CHURN_PREFIX, Workload } from "./workload.js";
 
 const FULL_MINUTES = 45;
-const { values: flags } = parseArgs({
-  options: {
-    minutes: { type: "string", default: String(FULL_MINUTES) },
-    // KiB overwritten per second. The default fills the nodes' history twice in ten minutes.
-    churn: { type: "string", default: "84" },
-    seed: SEED_FLAG,
-  },
-});
+// The churn is in KiB overwritten per second. The default fills the history twice in ten minutes.
+const flags = readFlags({ minutes: FULL_MINUTES, churn: 84 });
 
-const DURATION_MS = Number(flags.minutes) * 60_000;
+const DURATION_MS = flags.minutes * 60_000;
 /** A minute of the schedule, which is written for the full run. */
 const MINUTE_MS = DURATION_MS / FULL_MINUTES;
 const OUTAGE_MS = 10 * MINUTE_MS;
-const CHURN_BYTES = Number(flags.churn) * 1024;
-const IS_FULL = Number(flags.minutes) >= FULL_MINUTES;
+const CHURN_BYTES = flags.churn * 1024;
+const IS_FULL = flags.minutes >= FULL_MINUTES;
 const SAMPLE_MS = Math.max(4_000, MINUTE_MS / 6);
 
 class Soak {
@@ -46,7 +39,7 @@ class Soak {
 
   constructor(sites: Sites) {
     this.#sites = sites;
-    this.#workload = new Workload(sites.from, new Dice(Number(flags.seed)));
+    this.#workload = new Workload(sites.from, new Dice(flags.seed));
     this.#usage = new Usage(sites);
   }
 

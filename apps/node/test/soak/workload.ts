@@ -4,8 +4,11 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
+import { Ledger } from "@titan/testkit/history";
 import type { Dice } from "@titan/testkit/world";
-import { describe, say, untilKeyspace } from "../harness/suite.js";
+import { assertLedger, follow } from "../harness/load.js";
+import { describe, say } from "../harness/suite.js";
+import { untilKeyspace } from "../harness/trial.js";
 import { ACCOUNTS, TOTAL } from "../support/accounts.js";
 import { WAIT_MS } from "./sites.js";
 
@@ -40,8 +43,8 @@ export class Workload {
   readonly rounds: Record<string, number> = {};
   readonly #client: TitanClient;
   readonly #dice: Dice;
-  readonly #raft = new Map<string, string>();
-  readonly #quorum = new Map<string, string>();
+  readonly #raft = new Ledger();
+  readonly #quorum = new Ledger();
   #watchedJobs = QUEUE_LENGTH;
   #watchedExpiries = 0;
 
@@ -59,7 +62,7 @@ export class Workload {
     await this.#put([...slots, ...jobs], () => "old");
     const puts = slots.map((key) => ({ type: "put", key, value: "old" }) as const);
     await this.#client.keyspace(QUORUM).batch(puts, { allowNonAtomic: true });
-    for (const key of slots) this.#quorum.set(key, "old");
+    for (const key of slots) this.#quorum.record(key, "old");
   }
 
   /** Resolves after the signal, once the watches have reported every job and expiry. */
@@ -107,12 +110,9 @@ export class Workload {
           : ttlMs === undefined;
         assert.ok(isRight, `${key.slice(0, 40)} has a time to live of ${ttlMs} ms`);
       }
-      const keys = [...new Set([...expected.keys(), ...found.keys()])];
-      const wrong = keys.filter((key) => found.get(key) !== expected.get(key));
-      const some = wrong.slice(0, 10).map((key) => key.slice(0, 40));
-      assert.ok(wrong.length === 0, `${wrong.length} keys of ${name} differ: ${some.join(", ")}`);
+      assertLedger(expected, found, `the keyspace ${name}`);
     }
-    return `${this.#raft.size} Raft keys, ${this.#quorum.size} quorum keys`;
+    return `${this.#raft.acknowledged().length} Raft keys, ${this.#quorum.acknowledged().length} quorum keys`;
   }
 
   /** A failure ends only this loop. */
@@ -133,17 +133,13 @@ export class Workload {
   }
 
   /** Resolves when the watch has begun. */
-  async #watch(prefix: string, type: string, signal: AbortSignal, see: (key: string) => unknown) {
-    const events = this.#client.watch({ prefix, signal, giveUpAfterMs: WAIT_MS });
-    await events.next();
-    const follow = async (): Promise<void> => {
-      for await (const event of events) {
-        if (event.type !== "progress" && event.type === type) see(event.key);
-      }
-    };
-    follow().catch((error: unknown) => {
-      if (!signal.aborted) this.#fail(`the watch of ${prefix}`, error);
-    });
+  #watch(prefix: string, type: string, signal: AbortSignal, see: (key: string) => unknown) {
+    return follow(
+      this.#client,
+      { prefix, signal, giveUpAfterMs: WAIT_MS },
+      (change) => change.type === type && see(change.key),
+      (error) => this.#fail(`the watch of ${prefix}`, error),
+    );
   }
 
   #fail(name: string, error: unknown): void {
@@ -161,8 +157,8 @@ export class Workload {
       tx.put(from, String(Number(source) - amount));
       tx.put(to, String(Number(target) + amount));
     });
-    this.#raft.set(from, String(Number(this.#raft.get(from)) - amount));
-    this.#raft.set(to, String(Number(this.#raft.get(to)) + amount));
+    this.#raft.record(from, String(Number(this.#raft.get(from)) - amount));
+    this.#raft.record(to, String(Number(this.#raft.get(to)) + amount));
   }
 
   async #passJob(round: number): Promise<void> {
@@ -170,7 +166,7 @@ export class Workload {
     const [job] = await this.#client.take({ prefix: QUEUE_PREFIX });
     const oldest = QUEUE_PREFIX + padded(round);
     assert.equal(job?.key, oldest);
-    this.#raft.delete(oldest);
+    this.#raft.record(oldest, undefined);
   }
 
   /** Sessions expire during the run. Leases outlive it, and have their deadline as their value. */
@@ -179,7 +175,7 @@ export class Workload {
     if (round % 10 !== 0) return;
     const [key, value] = [`lease/${round % 100}`, String(Date.now() + LEASE_MS)];
     await this.#client.put(key, value, { ttlMs: LEASE_MS });
-    this.#raft.set(key, value);
+    this.#raft.record(key, value);
   }
 
   /** A slot is overwritten once, so that no later write hides a change that the backup has lost. */
@@ -192,7 +188,7 @@ export class Workload {
   async #put(keys: readonly string[], nextValue: () => string): Promise<void> {
     const puts = keys.map((key) => ({ type: "put", key, value: nextValue() }) as const);
     await this.#client.batch(puts);
-    for (const { key, value } of puts) this.#raft.set(key, value);
+    for (const { key, value } of puts) this.#raft.record(key, value);
   }
 
   /** A kill may leave the outcome of a quorum write unknown, so it is repeated. */
@@ -203,7 +199,6 @@ export class Workload {
       return true;
     };
     await waitUntil(write, { what: "a quorum write", timeoutMs: WAIT_MS });
-    if (value === undefined) this.#quorum.delete(key);
-    else this.#quorum.set(key, value);
+    this.#quorum.record(key, value);
   }
 }

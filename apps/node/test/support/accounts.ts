@@ -36,7 +36,7 @@ export async function duringTransfers(
 }
 
 /** One account pays two others. */
-async function transfer(client: TitanClient, round: number): Promise<boolean> {
+export async function transfer(client: TitanClient, round: number): Promise<boolean> {
   const keys = [0, 1 + (round % 7), 8 + (round % 13)].map(
     (step) => ACCOUNTS[(3 * round + step) % ACCOUNTS.length]!,
   );

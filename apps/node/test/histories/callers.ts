@@ -1,0 +1,32 @@
+/** The clients that the workloads share, with and without `exactlyOnce`. */
+import type { TitanClient } from "@titan/client";
+import type { Dice } from "@titan/testkit/world";
+import { fail, say } from "../harness/suite.js";
+import type { Trial } from "../harness/trial.js";
+
+export const PATIENT_MS = 120_000;
+export const MAX_PAUSE_MS = 200;
+
+export interface Callers {
+  readonly dice: Dice;
+  /** The first finds the leaders, and each other one stays with a node. */
+  readonly plain: readonly TitanClient[];
+  readonly pick: (exactlyOnce: boolean) => TitanClient;
+}
+
+export function connectCallers(trial: Trial): Callers {
+  const connect = (options: { exactlyOnce: boolean; timeoutMs: number }) => [
+    trial.connect(options),
+    ...trial.connectToEach(options),
+  ];
+  const plain = connect({ exactlyOnce: false, timeoutMs: 3_000 });
+  // These outlast the faults, so that few unknown outcomes can excuse a loss.
+  const once = connect({ exactlyOnce: true, timeoutMs: PATIENT_MS });
+  const { dice } = trial;
+  return { dice, plain, pick: (exactlyOnce) => dice.pick(exactlyOnce ? once : plain) };
+}
+
+export function report(workload: string, summary: string, findings: readonly string[]): void {
+  say(`${workload}: ${summary}`);
+  for (const finding of findings) fail(`${workload}: ${finding}`);
+}
