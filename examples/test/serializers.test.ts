@@ -62,7 +62,8 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
 
     test("undefined, other JSON and counters are refused", async () => {
       const db = json.view({ values });
-      await expect(db.put("none", undefined)).rejects.toThrow(TypeError);
+      for (const value of [undefined, () => 1, Promise.resolve(1)])
+        await expect(db.put("none", value)).rejects.toThrow(TypeError);
       await expect(db.increment("none")).rejects.toThrow("the counter 1 cannot be read");
       expect(await json.get("none")).toBeUndefined();
       await json.put("plain", { a: 1 });

@@ -177,6 +177,11 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
     name: "serialized text",
     encode(value) {
       if (value === undefined) throw new TypeError("undefined is not a value; delete the key");
+      // superjson would write these as text that it cannot read back, or as an empty object.
+      if (typeof value === "function" || typeof value === "symbol" || value instanceof Promise)
+        throw new TypeError(
+          `a ${value instanceof Promise ? "promise" : typeof value} is not a value`,
+        );
       const text = serializer.stringify(value);
       if (typeof text === "string") return utf8ToBytes(text);
       throw new TypeError(`stringify() must return a string, got ${kindOf(text)}`);
