@@ -45,7 +45,7 @@ export async function runCli(argv: readonly string[], ports: CliPorts): Promise<
 
 /** Names the flag to type instead of the library's option. */
 function withAdvice(error: unknown): unknown {
-  if (!isBitcaskError(error) || error.code !== "BITCASK_NOT_FOUND" || !error.file) return error;
+  if (!isBitcaskError(error) || error.code !== "BITCASK_NOT_FOUND") return error;
   const message = `there is no store in ${error.file}; use --create to create one`;
   return new BitcaskError({ code: error.code, message, file: error.file, cause: error });
 }

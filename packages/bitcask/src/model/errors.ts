@@ -27,7 +27,7 @@ export type BitcaskErrorCode =
   | "BITCASK_ENCRYPTION_KEY_WRONG"
   /** A value was compressed with a codec that is not among `codecs`. */
   | "BITCASK_UNKNOWN_CODEC"
-  /** `createIfMissing` is off and there is no store. */
+  /** There is no store, and `readOnly` is on or `createIfMissing` off. */
   | "BITCASK_NOT_FOUND"
   /** The operating system denies access (read-only directory, permissions). */
   | "BITCASK_ACCESS_DENIED"

@@ -50,12 +50,12 @@ test.each([1000, 1_000_000])("overwriting values of %i bytes takes bounded memor
   expect(peak).toBeLessThan(80);
 });
 
-test("the command refuses the name", () => {
+test("the command finds no store under the name, and says why", () => {
   const cwd = newDirectory();
-  for (const args of [["stat"], ["merge"], ["repair"], ["load", "--create"]]) {
+  for (const args of [["stat"], ["merge"], ["repair"]]) {
     const options = { cwd, input: "", encoding: "utf8" } as const;
     const { status, stderr } = spawnSync(process.execPath, [COMMAND, ...args, ":memory:"], options);
-    expect([status, stderr]).toEqual([1, expect.stringContaining("is not a directory")]);
+    expect([status, stderr]).toEqual([1, expect.stringContaining("only Bitcask.open()")]);
   }
   expect(readdirSync(cwd)).toEqual([]);
 });

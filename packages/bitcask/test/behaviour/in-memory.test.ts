@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { Bitcask, repair, restore, verify } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
@@ -42,23 +42,28 @@ test("each adapter has its own, also after a change of directory", async () => {
   await Promise.all([...keyvs.map((db) => db.disconnect()), ...levels.map((db) => db.close())]);
 });
 
-test("calls that need a directory refuse the name", async () => {
+test("calls that need a directory use one of that name as earlier releases did, and warn", async () => {
   await using db = await Bitcask.open(MEMORY);
-  await using onDisk = await Bitcask.open("db");
+  const warning = expect.stringContaining("only Bitcask.open()");
   for (const call of [
     () => Bitcask.openReadOnly(MEMORY),
     () => Bitcask.open(MEMORY, { createIfMissing: false }),
-    () => openShared(MEMORY),
     () => verify(MEMORY),
     () => repair(MEMORY),
+  ]) {
+    await expect(call()).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND" });
+    expect(warnings.splice(0)).toEqual([warning]);
+  }
+  for (const call of [
+    async () => (await openShared(MEMORY)).close(),
     () => restore(db.backup(), MEMORY),
     () => db.checkpoint(MEMORY),
-    () => onDisk.checkpoint(MEMORY),
   ]) {
-    const message = expect.stringContaining("is not a directory");
-    await expect(call()).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND", message });
+    await call();
+    expect(warnings.splice(0)).toEqual([warning]);
+    expect(readdirSync(MEMORY)).toContain("manifest");
+    rmSync(MEMORY, { recursive: true });
   }
-  expect(readdirSync(".")).toEqual(["db"]);
 });
 
 test.each(["memory", "disk"] as const)("copies reach the disk (%s index)", async (index) => {

@@ -62,9 +62,9 @@ export async function restore(
 ): Promise<RestoreReport> {
   const resolved = resolveOptions(options);
   const { fileSystem } = resolved;
+  const reader = new BackupReader(source);
   // Resolved before any wait, since the working directory may change.
   const path = absolutePath(fileSystem, directory);
-  const reader = new BackupReader(source);
   try {
     const header = await reader.header();
     const end = await CopyTarget.fill(fileSystem, path, (target) =>

@@ -73,21 +73,15 @@ export function isInMemory(fileSystem: FileSystem | undefined, path: string): bo
   }
 }
 
-/**
- * Resolves `path` now, because the working directory may change while it is used.
- * @throws BitcaskError `BITCASK_NOT_FOUND` for ":memory:"
- */
+/** Resolves `path` now, because the working directory may change while it is used. */
 export function absolutePath(fileSystem: FileSystem, path: string): string {
-  if (isInMemory(fileSystem, path)) {
-    const message =
-      `"${MEMORY}" is not a directory. It makes Bitcask.open() create an empty, writable store ` +
-      "that nothing else can reach; give the path of a directory here";
-    throw new BitcaskError({ code: "BITCASK_NOT_FOUND", message });
-  }
   if (path === MEMORY && fileSystem.resolve) {
+    const advice = isInMemory(fileSystem, path)
+      ? "only Bitcask.open() can create that. Give another path"
+      : "move that directory away";
     const message =
       `the store in the directory ${fileSystem.resolve(path)} is used instead of one in memory; ` +
-      `move that directory away, or call it "./${MEMORY}"`;
+      `${advice}, or call it "./${MEMORY}"`;
     process.emitWarning(message, "TitanDirectoryWarning");
   }
   return fileSystem.resolve?.(path) ?? path;
