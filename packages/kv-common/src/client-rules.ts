@@ -17,7 +17,9 @@ export const MAX_KEY_BYTES = 65_535;
 /** Checks and encodes a key, a prefix or a bound of a range. It may be empty. */
 export function boundToBytes(bound: string | Uint8Array, what: string): Uint8Array {
   if (typeof bound !== "string" && !isBytes(bound)) {
-    throw new TypeError(`a ${what} must be a string or a Uint8Array, not ${typeof bound}`);
+    const kind = bound === null ? "null" : typeof bound;
+    const advice = Array.isArray(bound) ? "; for a tuple, use encodeKey()" : "";
+    throw new TypeError(`a ${what} must be a string or a Uint8Array, not ${kind}${advice}`);
   }
   const bytes = typeof bound === "string" ? utf8ToBytes(bound) : copyOf(bound);
   if (bytes.length > MAX_KEY_BYTES) {

@@ -133,6 +133,8 @@ export class TestCluster implements AsyncDisposable {
 
   /** A client of one node, or of all. It is closed with the cluster. @throws RangeError */
   client(id?: string): TitanClient {
+    if (typeof id === "object")
+      throw new RangeError("client() takes a node's ID; pass options to client().view()");
     const endpoints =
       id === undefined ? this.#members.map(({ grpcAddr }) => grpcAddr) : [this.endpoint(id)];
     const client = new TitanClient({

@@ -74,6 +74,8 @@ export function toSyncMode(options: WriteOptions | undefined, otherwise: SyncMod
 
 export type ExpiryTime = Pick<StoreTime, "now" | "fromWall">;
 
+let hasWarnedOfSeconds = false;
+
 /** The expiry of a write in the store's time, or 0 for never. @throws TypeError, RangeError */
 export function toExpiry(
   { ttlMs, expiresAtMs }: Pick<PutOptions, "ttlMs" | "expiresAtMs">,
@@ -89,6 +91,12 @@ export function toExpiry(
     throw new RangeError(`expiry must be an integer of at least 1 ms: ${given}`);
   }
   if (expiresAtMs === undefined) return given;
+  // As seconds, these are the years 2001 to 2286.
+  if (given >= 1e9 && given < 1e10 && time.now() > 1e12 && !hasWarnedOfSeconds) {
+    hasWarnedOfSeconds = true;
+    const message = `expiresAtMs ${given} is in 1970, so the key has expired; multiply seconds by 1000`;
+    process.emitWarning(message, "TitanOptionWarning");
+  }
   return Math.min(Math.max(1, time.fromWall(given)), Number.MAX_SAFE_INTEGER);
 }
 

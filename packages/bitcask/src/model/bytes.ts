@@ -61,8 +61,9 @@ export function toBytes(input: Uint8Array | string, what: string): Uint8Array {
     return Buffer.from(input, "utf8");
   }
   if (isBytes(input)) return input;
+  const advice = what === "key" && Array.isArray(input) ? "; for a tuple, use encodeKey()" : "";
   const kind = input === null ? "null" : typeof input;
-  throw new TypeError(`a ${what} must be a Uint8Array or a string, not ${kind}`);
+  throw new TypeError(`a ${what} must be a Uint8Array or a string, not ${kind}${advice}`);
 }
 
 /** @throws BitcaskError `BITCASK_INVALID_STRING` */

@@ -368,7 +368,8 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   const merged: Record<string, unknown> = { ...DEFAULTS };
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || (name in OPTIONS && !(name in DEFAULTS))) continue;
-    if (!(name in DEFAULTS)) throw unknownOption(name, STORE_OPTIONS, "a store");
+    if (!(name in DEFAULTS))
+      throw unknownOption(name, { values: true, keys: true, ...STORE_OPTIONS }, "a store");
     const expected = typeof DEFAULTS[name as keyof typeof DEFAULTS];
     if (typeof value !== expected) {
       throw new TypeError(`option ${name} must be a ${expected}, got ${typeof value}`);

@@ -30,6 +30,14 @@ test("each opening is a new store, and nothing reaches the disk", async () => {
   expect([first.directory, readdirSync("."), warnings]).toEqual([MEMORY, [], []]);
 });
 
+test("a newcomer's mistakes are answered with their remedies", async () => {
+  await expect(Bitcask.open(MEMORY, { value: "json" } as object)).rejects.toThrow("are values, ");
+  await using db = await Bitcask.open(MEMORY, TEXT);
+  await expect(db.put(["a", 1] as never, "v")).rejects.toThrow("encodeKey()");
+  for (const key of ["a", "b"]) await db.put(key, "v", { expiresAtMs: 1_900_000_000 });
+  expect(warnings).toEqual([expect.stringContaining("multiply seconds by 1000")]);
+});
+
 test("each adapter has its own, also after a change of directory", async () => {
   const keyvs = [new KeyvBitcask(MEMORY), new KeyvBitcask(MEMORY)] as const;
   const levels = [new BitcaskLevel(MEMORY, { errorIfExists: true }), new BitcaskLevel(MEMORY)];
