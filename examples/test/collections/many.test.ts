@@ -1,4 +1,5 @@
 /** Bounds, filters, bulk calls and the size of their steps. */
+import { Readable } from "node:stream";
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { createTestServer } from "@titan/client/testing";
@@ -476,6 +477,7 @@ test.skipIf(IS_QUICK)("no step holds more than a bounded number of bytes", async
     for (const item of items(200)) yield { ...item, text: "x".repeat(MIB / 4) };
   }
   await plain.insertMany(large());
+  await plain.putMany(Readable.from(large()));
   const things = await open({ view: () => view } as never);
   expect(await things.verify()).toMatchObject({ records: 200, entries: 200, problems: [] });
   expect(await things.rebuild()).toMatchObject({ records: 200, repaired: 0 });

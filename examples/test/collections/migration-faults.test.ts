@@ -206,6 +206,94 @@ test.each<Migration>([addToken, (one) => ({ at: new Date(), ...one })])(
   },
 );
 
+const WITH_TOKEN = {
+  ...BARE,
+  schema: z.object({
+    id: z.number(),
+    n: z.number(),
+    token: z.string().default(() => crypto.randomUUID()),
+  }),
+  indexes: { token: { fields: ["token"] } },
+} as const;
+
+test("a watch shows each write of an older program in order, with the stored values", async () => {
+  const { db, json, old } = await withOldWriter();
+  const links = await openCollection(db, "c", WITH_TOKEN);
+  await old.put({ id: 1, n: 1 });
+  await using watch = links.watch({ initial: true });
+  const next = async (): Promise<any> => (await watch.next()).value;
+  expect((await next()).record).toEqual(await json("c#r#n:a1"));
+  expect((await next()).type).toBe("progress");
+  for (const [id, n] of [
+    [2, 2],
+    [2, 3],
+    [3, 4],
+  ])
+    await old.put({ id, n });
+  await old.delete(3);
+  const events = [];
+  while (events.at(-1)?.type !== "delete") events.push(await next());
+  const records = events.filter(({ record }) => record?.id > 1).map(({ record }) => record);
+  const { token } = (await links.get(2))!;
+  expect(records).toMatchObject([{ n: 2, token }, { n: 3, token }, { n: 4 }]);
+});
+
+test("a read that stores a generated value does not show a later write", async () => {
+  const { db, old } = await withOldWriter();
+  const links = await openCollection(db, "c", WITH_TOKEN);
+  await old.putMany([1, 2].map((id) => ({ id, n: 0 })));
+  const [first, second] = await db.transaction((tx) => {
+    const own = links.in(tx);
+    return Promise.all([own.get(1), own.get(2), own.delete(1), own.put({ id: 2, n: 9 })]);
+  });
+  expect([first?.n, second?.n]).toEqual([0, 0]);
+});
+
+test("a time that a migration converts is not taken for a generated one", async () => {
+  const { db, old } = await withOldWriter();
+  const convert: Migration = (one) => ({ ms: Date.parse(one.created), ...one });
+  const notes = await openCollection(db, "c", { ...BARE, migrations: [convert] });
+  const created = new Date();
+  await old.put({ id: 1, created });
+  const note = await db.transaction((tx) => notes.in(tx).get(1), { readOnly: true });
+  expect(note).toMatchObject({ ms: created.getTime() });
+});
+
+test.each([
+  z.object({
+    id: z.number(),
+    state: z
+      .string()
+      .nullish()
+      .transform((state) => state ?? undefined),
+  }),
+  z.union([
+    z.object({ id: z.number(), kind: z.literal("a"), state: z.string().default("open") }),
+    z.object({ id: z.number(), kind: z.literal("b") }),
+  ]),
+])("a record that rightly lacks an indexed field gets no marker: %#", async (schema) => {
+  const { db, dump } = await openStore();
+  const options = { ...BY_STATE, schema: schema as never } as typeof BY_STATE;
+  await openCollection(db, "c", options);
+  const tasks = await openCollection(db, "c", options);
+  const before = await dump();
+  await tasks.put({ id: 1, kind: "b" });
+  expect(await dump()).toHaveLength(before.length + 1);
+});
+
+test("build() reads few records if the schema declares no indexed default", async () => {
+  const { db } = await openStore();
+  let reads = 0;
+  const schema = z
+    .object({ id: z.number(), state: z.string().optional() })
+    .refine(() => ++reads > 0);
+  await (await openCollection(db, "c", BY_STATE)).putMany(range(100).map((id) => ({ id })));
+  const tasks = await openCollection(db, "c", { ...BY_STATE, schema, build: false });
+  reads = 0;
+  await tasks.build();
+  expect(reads).toBeLessThan(20);
+});
+
 test("a reader that cannot store a generated value refuses the record", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
   const options = { ...BARE, migrations: [addToken] };

@@ -122,7 +122,7 @@ export async function openCollection(
     store,
     layout,
     declared,
-    indexed: { paths, names: paths.map((path) => `"${path.split(".").at(-1)}":`) },
+    indexed: { paths, filled: [], names: [] },
     definitions: new DefinitionParser(layout),
     codec: new MigratingCodec(layout, schema, migrations),
     defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),

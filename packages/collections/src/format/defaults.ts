@@ -75,10 +75,12 @@ export class Description {
     const [inputs, outputs] = [variantsAt(this.#input, parent), variantsAt(this.#output, parent)];
     const requiring = (objects: Fields[]): number =>
       objects.filter(({ required }) => Array.isArray(required) && required.includes(name)).length;
-    if (variantsAt(this.#output, steps).some((one) => (one["default"] ?? null) !== null))
-      return true;
+    const values = variantsAt(this.#output, steps);
+    if (values.some((one) => (one["default"] ?? null) !== null)) return true;
     if ([...inputs, ...outputs].some(isOpen)) return undefined;
-    return requiring(outputs) > requiring(inputs);
+    if (requiring(outputs) <= requiring(inputs)) return false;
+    // The result of a transform counts as required, although it may be `undefined`.
+    return values.some(isOpen) ? undefined : true;
   }
 
   /** Whether some variant of the field has the type of `value`. */

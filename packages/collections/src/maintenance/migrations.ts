@@ -77,10 +77,12 @@ export async function findDefaults(
     indexed.paths.filter((path) => fills(path) || samples.some((text) => isFilled(text, path))),
   );
   const known = definitions.last?.stored.indexes.flatMap(({ defaults = [] }) => defaults) ?? [];
-  for (const path of known) found.add(path);
+  const possible = indexed.paths.filter((path) => found.has(path) || fills(path) !== false);
   const undescribed = indexed.paths.filter((path) => fills(path) === undefined);
   const open = new Set(
-    search === "all" ? indexed.paths : undescribed.filter((path) => !found.has(path)),
+    search === "all"
+      ? possible
+      : undescribed.filter((path) => !found.has(path) && !known.includes(path)),
   );
   const isNew = ({ name }: DeclaredIndex): boolean =>
     !definitions.last?.stored.indexes.some((one) => one.name === name);
@@ -102,8 +104,10 @@ export async function findDefaults(
   const job = { prefix, after: undefined, readOnly: true, options, step };
   if (search !== "none" && open.size > 0 && samples.length > 0)
     for await (const _ of sweep(context, job));
+  indexed.filled = [...found];
+  indexed.names = possible.map((path) => `"${path.split(".").at(-1)}":`);
   return {
-    paths: [...found],
+    paths: [...found, ...known],
     isUnknown: samples.length === 0 && undescribed.length > 0,
     isLacking,
   };

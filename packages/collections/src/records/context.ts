@@ -21,8 +21,14 @@ export interface Context {
   readonly store: KeyValueStore<string>;
   readonly layout: Layout;
   readonly declared: readonly DeclaredIndex[];
-  /** The paths along the fields of the declared indexes, and the last name of each as in JSON. */
-  readonly indexed: { readonly paths: readonly string[]; readonly names: readonly string[] };
+  readonly indexed: {
+    /** The paths along the fields of the declared indexes. */
+    readonly paths: readonly string[];
+    /** Those that this program's schema is known to fill in. Opening and building find them. */
+    filled: readonly string[];
+    /** The last names, as in JSON, of those that it may fill in. */
+    names: readonly string[];
+  };
   readonly definitions: DefinitionParser;
   readonly codec: MigratingCodec;
   readonly defaultTtl: DefaultTtlCheck;

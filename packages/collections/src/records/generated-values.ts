@@ -5,31 +5,50 @@
 import { dataOf, keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { type Context, isReadOnly, type TextTransaction, warnOnce } from "./context.js";
+import {
+  type Context,
+  isReadOnly,
+  readLeniently,
+  type TextTransaction,
+  warnOnce,
+} from "./context.js";
 import type { Scope } from "./scopes.js";
-import { fillDefaults, migrateRecords } from "./writes.js";
+import { fillDefaults, migrateRecords, type Replaced } from "./writes.js";
+
+type Fields = Record<string, unknown>;
 
 const TIMES = /\d{4}-\d\d-\d\dT[\d:.]+Z|\d{10,13}/g;
 
+/** The dates in a text, and the numbers that could be seconds or milliseconds since 1970. */
+function timesIn(text = ""): number[] {
+  return (text.match(TIMES) ?? []).map((time) =>
+    time.includes("T") ? Date.parse(time) : Number(time.padEnd(13, "0")),
+  );
+}
+
 export function isProvisional(context: Context, text: string, id: string): boolean {
   const { codec, indexed } = context;
-  const lacksField = codec.hasSchema && !indexed.names.every((name) => text.includes(name));
   if (!codec.lacksMigrations(text)) {
-    if (!lacksField || !fillDefaults(context, dataOf(text))) return false;
+    if (indexed.names.every((name) => text.includes(name))) return false;
+    if (!fillDefaults(context, dataOf(text))) return false;
     warnOfUnknownDefault(context, text, id);
   }
-  // Two reads may see the same time.
-  const isNow = (time: string): boolean =>
-    !text.includes(time) &&
-    [Date.parse(time), +time, +time * 1000].some((ms) => Math.abs(ms - Date.now()) < 2000);
+  return generatedFields(context, text, id).length > 0;
+}
+
+/** The fields that differ between two reads, or show a current time that is not stored. */
+function generatedFields({ codec }: Context, text: string, id: string): string[] {
+  const stored = timesIn(text).flatMap((ms) => [ms, ms - (ms % 1000)]);
+  const isNow = (ms: number): boolean => Math.abs(ms - Date.now()) < 2000 && !stored.includes(ms);
   try {
-    const shown = JSON.stringify(codec.decode(text, id));
-    return (
-      shown !== JSON.stringify(codec.decode(text, id)) || (shown.match(TIMES) ?? []).some(isNow)
-    );
+    const [first, second] = [codec.decode(text, id), codec.decode(text, id)] as [Fields, Fields];
+    return Object.keys(first).filter((name) => {
+      const shown = JSON.stringify(first[name]);
+      return shown !== JSON.stringify(second[name]) || timesIn(shown).some(isNow);
+    });
   } catch {
     // The read itself reports a record that does not fit.
-    return false;
+    return [];
   }
 }
 
@@ -42,21 +61,25 @@ function warnOfUnknownDefault(context: Context, text: string, id: string): void 
   warnOnce(context, "default", message);
 }
 
-/** Brings records up to date if the program may write, and returns their texts. */
+/** Brings records up to date if the program may write, and returns their texts before and after. */
 export function storeGenerated(
   context: Context,
   scope: Scope,
   ids: readonly string[],
   options: RecordOptions | undefined,
-): Promise<(string | undefined)[]> {
+): Promise<[before: Replaced, after: Replaced]> {
   const keys = ids.map((id) => context.layout.recordPrefix + id);
-  const store = (tx: TextTransaction): Promise<(string | undefined)[]> =>
-    migrateRecords(context, tx, ids).then(() => tx.getMany(keys));
+  const store = async (tx: TextTransaction): Promise<[Replaced, Replaced]> => {
+    const before = await readLeniently(tx, keys);
+    await migrateRecords(context, tx, ids, {}, before);
+    return [before, await readLeniently(tx, keys)];
+  };
   return scope
     .transaction((tx) => scope.exclusively(tx, store), { ...options, independent: true })
-    .catch((error: unknown) => {
-      if (isReadOnly(error)) return scope.getMany(keys, options);
-      throw error;
+    .catch(async (error: unknown) => {
+      if (!isReadOnly(error)) throw error;
+      const texts = await scope.getMany(keys, options);
+      return [texts, texts];
     });
 }
 
@@ -71,6 +94,7 @@ export function decodeSettled(context: Context, text: string, id: string): unkno
   return context.codec.decode(text, id);
 }
 
+/** Decodes `text` with its generated values as stored, even if a later write has changed other fields. */
 export function readRecord(
   context: Context,
   scope: Scope,
@@ -78,7 +102,13 @@ export function readRecord(
   options: RecordOptions | undefined,
 ): unknown {
   if (!isProvisional(context, text, id)) return context.codec.decode(text, id);
-  return storeGenerated(context, scope, [id], options).then(
-    ([stored]) => stored && decodeSettled(context, stored, id),
-  );
+  return storeGenerated(context, scope, [id], options).then(([[before], [stored]]) => {
+    if (stored === undefined) return context.codec.decode(text, id);
+    const current = decodeSettled(context, stored, id) as Fields;
+    if (before === text) return current;
+    const read = context.codec.decode(text, id) as Fields;
+    const generated = generatedFields(context, text, id).map((name) => [name, current[name]]);
+    const record: unknown = { ...read, ...Object.fromEntries(generated) };
+    return JSON.stringify(record) === JSON.stringify(current) ? current : record;
+  });
 }

@@ -14,19 +14,20 @@ import type { EncodedRecord } from "./record-codec.js";
 type Fields = Record<string, unknown> | undefined;
 export type Write = readonly [key: string, before: string | undefined, after: string | undefined];
 
-/** @param declared the indexes whose defaults the writer has applied, if it is not known which they are */
+/** @param writer its schema has been applied to `data`, so its own defaults need no marker */
 function reasonsFor(
   { migrations = [], indexes }: StoredDefinition,
   data: Fields,
-  declared: Context["declared"],
+  writer?: Context,
 ): string[] {
   if (data === undefined) return [];
   const reasons = migrations.filter(({ version }) => version > versionOf(data)).map(({ id }) => id);
   for (const { id, name, fields, defaults } of indexes) {
     if (defaults === undefined) continue;
-    const isSuspected = defaults.length === 0 && !declared.some((one) => one.name === name);
+    const isSuspected = defaults.length === 0 && !writer?.declared.some((one) => one.name === name);
     const paths = isSuspected ? pathsAlong(fields) : defaults;
-    if (paths.some((path) => lacks(data, path))) reasons.push(id);
+    if (paths.some((path) => lacks(data, path) && !writer?.indexed.filled.includes(path)))
+      reasons.push(id);
   }
   return reasons;
 }
@@ -36,13 +37,14 @@ function reasonsFor(
  * @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if a change could undo a migration
  */
 export function markerWrites(
-  { layout, codec, declared }: Context,
+  context: Context,
   stored: StoredDefinition,
   changes: readonly (Pick<EncodedRecord, "id"> & Partial<Omit<EncodedRecord, "text">>)[],
   replaced: readonly (string | undefined)[],
 ): Write[] {
   if (stored.migrations === undefined && !stored.indexes.some(({ defaults }) => defaults))
     return [];
+  const { layout, codec } = context;
   const writes: Write[] = [];
   const { oldestWriter = 0 } = stored;
   let next = stored;
@@ -55,8 +57,8 @@ export function markerWrites(
       const message = `${layout.describe(id)}, or a record that this program has read, has had migration ${oldestWriter}, which the program lacks and which cannot be repeated; to write the record, open the collection with its migrations`;
       throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { key: keyOf(id) });
     }
-    const before = stored.hasMarkers ? reasonsFor(stored, old, []) : [];
-    const after = reasonsFor(stored, data as Fields, declared);
+    const before = stored.hasMarkers ? reasonsFor(stored, old) : [];
+    const after = reasonsFor(stored, data as Fields, context);
     for (const reason of new Set([...before, ...after])) {
       const value = (reasons: string[]): string | undefined =>
         reasons.includes(reason) ? "" : undefined;

@@ -4,7 +4,7 @@ import { SEPARATOR } from "../format/key-values.js";
 import { keyOf } from "../format/layout.js";
 import type { CollectionEvent, CollectionWatchOptions } from "../model/api.js";
 import type { Context } from "./context.js";
-import { decodeSettled, isProvisional, storeGenerated } from "./generated-values.js";
+import { readRecord } from "./generated-values.js";
 import { storeScope } from "./scopes.js";
 
 const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = {
@@ -27,28 +27,21 @@ export function watchRecords(
 ): Watch<Event> {
   checkOptions(options, OPTIONS, "watch()");
   const { key, ...rest } = options ?? {};
-  const { store, layout, codec } = context;
+  const { store, layout } = context;
   const { recordPrefix } = layout;
   const source = store.watch(
     key === undefined
       ? { ...rest, prefix: recordPrefix + SEPARATOR }
       : { ...rest, key: recordPrefix + layout.idOf(key) },
   );
-  const toEvent = async (event: WatchEvent<string>): Promise<Event | undefined> => {
+  const toEvent = async (event: WatchEvent<string>): Promise<Event> => {
     if (event.type === "progress") return event;
     const id = event.key.slice(recordPrefix.length);
     const key = keyOf(id) as string | number;
     if (event.type !== "put") return { type: "delete", key };
-    const text = event.value;
-    if (!isProvisional(context, text, id))
-      return { type: "put", key, record: codec.decode(text, id) };
-    const [stored] = await storeGenerated(context, storeScope(store), [id], {
-      signal: rest.signal,
-    });
-    // A later event has the record as it is stored now.
-    return stored === text
-      ? { type: "put", key, record: decodeSettled(context, text, id) }
-      : undefined;
+    const row = { text: event.value, id };
+    const record = await readRecord(context, storeScope(store), row, { signal: rest.signal });
+    return { type: "put", key, record };
   };
   const close = async (): Promise<void> => void (await source.return?.());
   const report = async (error: Error): Promise<void> => {
