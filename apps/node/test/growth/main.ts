@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { TitanClient } from "@titan/client";
-import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
+import { waitUntil } from "@titan/testkit";
 import { phase, underLoad } from "../harness/load.js";
 import { readFlags, runSuite, say } from "../harness/suite.js";
 import { statusOf, type Trial, untilSettled, withTrial } from "../harness/trial.js";
@@ -84,16 +84,14 @@ async function run(trial: Trial, Released: typeof TitanClient): Promise<void> {
   await Promise.all(workloads.map((one) => one.verify()));
 }
 
-await runSuite({ success: "No call failed, nothing was lost or repeated.", seed: flags.seed }, () =>
-  withTemporaryDirectory("titan-release", async (directory) => {
-    // It finds its archives beside itself, so it must stay out of this suite's bundle.
-    const { href } = pathToFileURL(resolve("test", "releases", "install-release.mjs"));
-    const { sdk } = ((await import(href)) as typeof Installer).installRelease(
-      "9eb556e5",
-      directory,
-    );
-    const released = (await import(pathToFileURL(sdk).href)) as { TitanClient: typeof TitanClient };
-    const topology = { ...flags, nodes: 1, shards: 1, args: ["--index", flags.index] };
-    await withTrial(topology, (trial) => run(trial, released.TitanClient));
-  }),
-);
+// It finds the checkout from its own path, so it must stay out of this suite's bundle.
+const { href } = pathToFileURL(resolve("test", "releases", "install-release.mjs"));
+const { canInstallRelease, importSdk } = (await import(href)) as typeof Installer;
+if (canInstallRelease("9eb556e5")) {
+  const released = await importSdk("9eb556e5");
+  const topology = { ...flags, nodes: 1, shards: 1, args: ["--index", flags.index] };
+  await runSuite(
+    { success: "No call failed, nothing was lost or repeated.", seed: flags.seed },
+    () => withTrial(topology, (trial) => run(trial, released.TitanClient)),
+  );
+}

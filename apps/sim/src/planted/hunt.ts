@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Arguments } from "../arguments.js";
-import { bundleCheckout } from "../bundle.js";
+import { bundleCheckout, hasFirstRelease } from "../bundle.js";
 import { commandOf } from "../explain.js";
 import { SIM } from "../folders.js";
-import { Runner } from "../runner.js";
+import { Runner, startsOnFirstRelease } from "../runner.js";
 import { MODES, scenarioOf } from "../scenario.js";
 import type { Job } from "../worker.js";
 import { PLANTED_BUGS } from "./bugs.js";
@@ -74,8 +74,11 @@ async function find(jobs: readonly Job[], planted: Runner, sound: Runner, minute
   const endMs = performance.now() + minutes * 60_000;
   for (const job of jobs) {
     if (performance.now() > endMs) break;
+    if (startsOnFirstRelease(job) && !hasFirstRelease()) continue;
     const { violation } = await planted.run(job);
     if (violation?.judge === "worker") return undefined;
+    // A replacement that names a variable which is gone only throws, and tests no check.
+    if (/\w is not defined/.test(violation?.message ?? "")) return undefined;
     if (violation === undefined) continue;
     if ((await sound.run(job)).violation === undefined) return [job.seed, violation.judge] as const;
     console.error(`This fails without any planted bug: ${commandOf(job, undefined)}`);
