@@ -63,9 +63,9 @@ function withProcedures(controls: Controls, from: Release, start: Start): Upgrad
     async expectNoReturn() {
       await first.process.terminate();
       start(first, from);
-      await expect(first.process.listening()).rejects.toThrow(
-        "run a newer titan-node; nothing was changed",
-      );
+      const advice =
+        from === "e77ed7d" ? "a newer titan-node" : "the release that the other nodes run";
+      await expect(first.process.listening()).rejects.toThrow(`run ${advice}; nothing was changed`);
       await replace(first, "today");
     },
   };
