@@ -9,6 +9,8 @@ import { WorkloadPlanner } from "./support/workload.js";
 
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 1);
 const STEPS = 40;
+/** A crash left a freed segment with a record that only counted when it was replayed alone. */
+const FOUND_BUG = 27_751_238;
 
 /** The disk before one change, and which batches it must and may hold. */
 interface CrashPoint {
@@ -57,7 +59,7 @@ async function record(seed: number) {
 
 describe("after a power cut at any change, a log holds all that was durable, and whole batches", () => {
   const first = testSeed();
-  test.each(Array.from({ length: RUNS }, (_, run) => first + run))(
+  test.each([FOUND_BUG, ...Array.from({ length: RUNS }, (_, run) => first + run)])(
     "TITAN_SEED=%i",
     async (seed) => {
       const { points, states } = await record(seed);

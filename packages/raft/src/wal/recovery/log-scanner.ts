@@ -67,11 +67,9 @@ export async function scanLog(
   const start = firstOfLastRun(set.readers.map(({ number }) => number));
   const scan = await new LogScanner(set, start, onFrame).run();
   // Only a surviving frame may say where the log begins: a torn one relied on copies that are torn
-  // too. Older segments left by a crash are harmless unless they are damaged, because what
-  // overwrote or removed their records is in later ones.
-  const isExact = scan.firstSegment === start;
-  const isHarmless = scan.firstSegment > start && scan.regions.length === 0;
-  if (isExact || isHarmless || restart === undefined) return scan;
+  // too. An older segment that a crash has left must not be replayed: a record in it may have been
+  // ignored because of one in a segment that is gone, and would now count.
+  if (scan.firstSegment === start || restart === undefined) return scan;
   restart();
   return new LogScanner(set, scan.firstSegment, onFrame).run();
 }
