@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 
 const ROOT = join(import.meta.dirname, "..", "..");
 const PRELUDE = `
-import { classifyError, type KeyValueStore, REMOVE, type TitanStore, type TypedBitcask } from "@titan/bitcask";
+import { classifyError, type KeyValueStore, REMOVE, type TypedBitcask } from "@titan/bitcask";
 import type { SharedBitcask } from "@titan/bitcask/shared";
 import type { TitanClient } from "@titan/client";
 import { isCollectionError, openCollection, unchecked } from "@titan/collections";
@@ -44,7 +44,7 @@ test.each(["KeyValueStore", "TitanClient"])("every method of %s has an example",
 test("the examples compile", () => {
   const shared = bodyOf(store, "SharedBitcask");
   const sources = {
-    "TitanStore<string>": sdk,
+    "KeyValueStore<string>": sdk,
     SharedBitcask: shared,
     TypedBitcask: store.replace(shared, ""),
     "KeyValueStore<string, string>": declarationsOf("collections"),

@@ -28,8 +28,11 @@ import { EXCLUSIONS } from "./exclusions.mjs";
 const ROOT = join(import.meta.dirname, "..", "..");
 const VITEST = join(ROOT, "node_modules", "vitest", "vitest.mjs");
 const RELEASES = Object.keys(EXCLUSIONS);
-/** Source files that a released test reads as text, and where they are today. */
-const MOVED_SOURCES = { "src/services/join/enter-cluster.ts": "src/cluster/join/enter-cluster.ts" };
+/** Files that a released test names in a string, and where they are today. */
+const MOVED_SOURCES = {
+  "src/services/join/enter-cluster.ts": "src/cluster/join/enter-cluster.ts",
+  "scripts/published.mjs": "scripts/release/published.mjs",
+};
 const { values: flags, positionals: filters } = parseArgs({
   options: { all: { type: "boolean" }, release: { type: "string" } },
   allowPositionals: true,

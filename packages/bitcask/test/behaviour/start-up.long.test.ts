@@ -55,15 +55,24 @@ describe.each(["index.js", "index.cjs"])("%s", (file) => {
     expect(value).toEqual([1]);
   });
 
-  test("a plain store needs no code of the disk index, of repair or of :memory:", async () => {
+  test("a plain store needs neither the code of the disk index nor that of repair", async () => {
     const copy = join(temporaryDirectory(), "dist");
     cpSync(DIST, copy, {
       recursive: true,
-      filter: (path) => !/[\\/](disk|tools|memory-ports)-\w+\.c?js$/.test(path),
+      filter: (path) => !/[\\/](disk|tools)-\w+\.c?js$/.test(path),
     });
     cpSync(join(DIST, "../package.json"), join(copy, "package.json"));
     expect((await run(join(copy, file))).value).toEqual([1]);
     await expect(run(join(copy, file), 'index: "disk"')).rejects.toThrow(/Cannot find module/);
+  });
+
+  test("a plain store does not need the code of :memory:", async () => {
+    const copy = join(temporaryDirectory(), "dist");
+    const filter = (path: string) => !/[\\/]memory-ports-\w+\.c?js$/.test(path);
+    cpSync(DIST, copy, { recursive: true, dereference: true, filter });
+    cpSync(join(DIST, "../package.json"), join(copy, "package.json"));
+    expect(readdirSync(copy).length).toBeLessThan(readdirSync(DIST).length);
+    expect((await run(join(copy, file))).value).toEqual([1]);
   });
 
   test("a bundler follows what is loaded on demand", async () => {

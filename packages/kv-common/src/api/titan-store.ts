@@ -10,7 +10,7 @@ export interface TitanStore<V, K extends Key = string, W = NoInfer<V>>
   extends KeyValueStore<V, K, W> {
   /**
    * The number of keys in a range, up to `limit`. It transfers no values, and decodes nothing.
-   * @example const waiting = await db.count({ prefix: "jobs/" });
+   * @example const waiting = await client.count({ prefix: "jobs/" });
    */
   count(options?: Omit<ScanOptions, "onError">): Promise<number>;
 
