@@ -221,7 +221,7 @@ test("a watch shows each write of an older program in order, with the stored val
   const links = await openCollection(db, "c", WITH_TOKEN);
   await old.put({ id: 1, n: 1 });
   await using watch = links.watch({ initial: true });
-  const next = async (): Promise<any> => (await watch.next()).value;
+  const next = async () => (await watch.next()).value as { type: string; record: { id: number } };
   expect((await next()).record).toEqual(await json("c#r#n:a1"));
   expect((await next()).type).toBe("progress");
   for (const [id, n] of [
