@@ -204,15 +204,16 @@ test("an explicit deadline and a signal cover the wait, and the callback never r
 test("a write that is aborted in the queue fails at once, even behind a hung write of its record", async () => {
   const { db, finish } = await open();
   const hung = writeRecord(db, [never]).catch(() => {});
-  const others = times(300, () => db.transaction(() => 1));
   const stop = new AbortController();
+  const others = times(300, () => db.transaction(never, { signal: stop.signal }).catch(() => {}));
   const write: RecordWrite = { group: "g", keys: ["r"], bytes: 0, isOneStep: true };
   const outcomes: unknown[] = [];
   const options = { signal: stop.signal, [RECORD_WRITE]: write };
   void db.transaction(() => 1, options as object).catch(({ code }) => outcomes.push(code));
-  // The call is admitted when an earlier one ends, and starts in a later microtask.
-  await db.transaction(() => stop.abort());
+  // The end of the others admits the call, and the same signal ends it before it starts.
+  stop.abort();
   await others;
+  await tick();
   expect(outcomes).toEqual(["BITCASK_ABORTED"]);
   await finish(hung, 100);
 });
