@@ -55,17 +55,15 @@ export class SectorBytes {
   write(chunk: Uint8Array, position: number): void {
     if (chunk.length === 0) return;
     if (position + chunk.length > this.#length) this.resize(position + chunk.length);
-    let at = 0;
-    while (at < chunk.length) {
-      const index = Math.floor((position + at) / SECTOR_BYTES);
-      const start = (position + at) % SECTOR_BYTES;
-      const count = Math.min(SECTOR_BYTES - start, chunk.length - at);
-      const sector = new Uint8Array(SECTOR_BYTES);
-      if (count < SECTOR_BYTES) sector.set(this.#sectors[index] ?? EMPTY);
-      sector.set(chunk.subarray(at, at + count), start);
-      this.#sectors[index] = sector;
-      at += count;
-    }
+    const first = Math.floor(position / SECTOR_BYTES);
+    const count = Math.ceil((position + chunk.length) / SECTOR_BYTES) - first;
+    // The sectors share one buffer, since allocating and collecting buffers is slow.
+    const bytes = new Uint8Array(count * SECTOR_BYTES);
+    for (const at of [0, count - 1])
+      bytes.set(this.#sectors[first + at] ?? EMPTY, at * SECTOR_BYTES);
+    bytes.set(chunk, position % SECTOR_BYTES);
+    for (let at = 0; at < count; at += 1)
+      this.#sectors[first + at] = bytes.subarray(at * SECTOR_BYTES, (at + 1) * SECTOR_BYTES);
   }
 
   /** Replaces a whole sector; bytes past the end of the file are cleared. */
