@@ -37,6 +37,8 @@ function declareFiles(names) {
       noEmit: false,
       emitDeclarationOnly: true,
       declarationMap: false,
+      // `npm run check` checks the types.
+      noCheck: true,
       // Above the package: what is bundled into it may come from a private one beside it.
       rootDir: ROOT,
       outDir: ".",
