@@ -126,7 +126,8 @@ export function plannedTasks(...args) {
 
 /** Runs tasks of turbo.json; turbo skips those whose inputs are unchanged. */
 export function turbo(...args) {
-  return pnpm("exec", "turbo", "run", ...args);
+  pnpmScript();
+  return runNode([TURBO, "run", ...args]);
 }
 
 /**
@@ -144,8 +145,8 @@ export async function turboChecks(args, { priority, print } = {}) {
     (print ?? console.log)(line);
     failed.add(line);
   };
-  const command = [pnpmScript(), "exec", "turbo", "run", ...output, ...args];
-  const code = await runNode(command, onLine, priority);
+  pnpmScript();
+  const code = await runNode([TURBO, "run", ...output, ...args], onLine, priority);
   for (const line of failed.lines()) console.log(line);
   return { code, causes: failed.causes() };
 }
