@@ -4,11 +4,10 @@ import { HttpBalancer } from "@titan/testkit";
 import { expect, test } from "vitest";
 import { Sites } from "../standby/sites.js";
 
-const API = { apiAddr: "127.0.0.1:0" };
 const REFUSAL = { reason: "WRONG_CLUSTER", outcome: "not-applied" };
 
 test("a fetch client follows its URL to the promoted standby, and not back", async () => {
-  await using sites = await Sites.start(API, API);
+  await using sites = await Sites.startWithApi();
   const [primary, standby] = [sites.primary, sites.standby].map((one) => [
     one.node("n1").apiAddress!,
   ]) as [string[], string[]];

@@ -38,17 +38,22 @@ export class Sites implements AsyncDisposable {
     this.to = this.connect(standby);
   }
 
-  static async start(
-    standby: TestClusterOptions = {},
-    primary: TestClusterOptions = {},
-  ): Promise<Sites> {
+  static async start(standby: TestClusterOptions = {}): Promise<Sites> {
     const waitTimeoutMs = 120_000;
     const options = { nodes: 1, shards: 3, standby: true, waitTimeoutMs, ...standby };
     const clusters = await Promise.all([
-      TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs, ...primary }),
+      TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs }),
       TestCluster.start(options),
     ]);
     return new Sites(...clusters, options);
+  }
+
+  /** Both clusters serve the HTTP API. */
+  static async startWithApi(): Promise<Sites> {
+    const primary = { nodes: 1, shards: 2, waitTimeoutMs: 120_000, apiAddr: "127.0.0.1:0" };
+    const standby = { ...primary, shards: 3, standby: true };
+    const clusters = await Promise.all([TestCluster.start(primary), TestCluster.start(standby)]);
+    return new Sites(...clusters, standby);
   }
 
   connect(cluster: TestCluster, options: Partial<ClientOptions> = {}): TitanClient {

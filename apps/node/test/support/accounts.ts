@@ -36,7 +36,7 @@ export async function duringTransfers(
 }
 
 /** One account pays two others. */
-export async function transfer(client: TitanClient, round: number): Promise<boolean> {
+async function transfer(client: TitanClient, round: number): Promise<boolean> {
   const keys = [0, 1 + (round % 7), 8 + (round % 13)].map(
     (step) => ACCOUNTS[(3 * round + step) % ACCOUNTS.length]!,
   );
@@ -52,3 +52,5 @@ export async function transfer(client: TitanClient, round: number): Promise<bool
   });
   return succeeded;
 }
+
+export { transfer };
