@@ -1,15 +1,14 @@
-import { defineConfig } from "vitest/config";
+import { preset } from "../scripts/check/vitest-preset.js";
 
-export default defineConfig(({ mode }) => ({
-  test: {
-    include: ["test/*.test.ts", "test/collections/*.test.ts"],
-    exclude: mode === "quick" ? ["test/collections/{cluster,kills,upgrades}.test.ts"] : [],
-    // These start last in `npm test`, when the other cores would be idle.
-    ...(mode === "quick" && { maxWorkers: "100%" }),
-    testTimeout: 300_000,
-    hookTimeout: 300_000,
-    expect: { poll: { timeout: 120_000 } },
-    // The packages are loaded as users load them, without being transformed.
-    server: { deps: { external: [/\/dist\//] } },
-  },
-}));
+export default preset({
+  long: ["test/portable.test.ts", "test/collections/{cluster,kills,upgrades}.test.ts"],
+  isolated: [
+    "test/examples.test.ts",
+    // These expect warnings that a process gives only once.
+    "test/{coming-from,lenient-observe}.test.ts",
+    "test/collections/{migration-faults,mixed-types}.test.ts",
+  ],
+  restoreMocks: true,
+  // These start last in `npm test`, when the other cores would be idle.
+  maxWorkers: "100%",
+});

@@ -25,6 +25,8 @@ export function preset({ long: listed = [], isolated = [], ...overrides }: Prese
       projects: [
         {
           extends: true,
+          // A project does not inherit the mode, which tests read from the variable `MODE`.
+          mode,
           // These share a process, since loading the sources takes longer than most tests do.
           test: {
             name: "shared",
@@ -33,7 +35,11 @@ export function preset({ long: listed = [], isolated = [], ...overrides }: Prese
             isolate: false,
           },
         },
-        { extends: true, test: { name: "isolated", include: mode === "long" ? [] : isolated } },
+        {
+          extends: true,
+          mode,
+          test: { name: "isolated", include: mode === "long" ? [] : isolated },
+        },
       ],
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },
