@@ -9,6 +9,7 @@ export default preset({
     "test/mutants/mutants.test.ts",
     "test/sim/own-machine.test.ts",
     "test/sim/simulator.test.ts",
+    "test/sim/trace-hashes.test.ts",
     "test/transport/conformance.test.ts",
     "test/wal/crash.test.ts",
     "test/wal/damage.test.ts",

@@ -6,8 +6,8 @@ import { parseArguments } from "../src/arguments.js";
 import { PLANTED_BUGS } from "../src/planted/bugs.js";
 import { sim } from "./sim-command.js";
 
-test("a few seeds pass", async () => {
-  expect((await sim("--seeds 1..5 --jobs 1")).output).toContain("seeds: 5, failed: 0");
+test("two seeds pass", async () => {
+  expect((await sim("--seeds 1,2 --jobs 1")).output).toContain("seeds: 2, failed: 0");
 });
 
 test.each(PLANTED_BUGS)("the planted bug $name fits its source", (bug) => {

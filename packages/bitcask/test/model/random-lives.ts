@@ -9,7 +9,7 @@ import type { IndexMode } from "../crash/index-modes.js";
 import { type Action, action } from "./actions.js";
 import { Subject } from "./subject.js";
 
-const RUNS = Number(process.env["TITAN_RUNS"] ?? 50);
+const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["MODE"] === "quick" ? 12 : 50));
 /** A life that is too short to flush and compact its disk index continues until it has. */
 const MAX_EXTRA_ACTIONS = 200;
 
