@@ -1,6 +1,8 @@
 /**
  * Builds a release from its commit, with its own lockfile, for the tests that run its programs or
  * its tests. The result stays in `.turbo/releases`, so each release is built once per checkout.
+ *
+ *     node test/released/build-release.mjs COMMIT
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -111,3 +113,5 @@ export function buildRelease(commit) {
   }
   return { folder, files: readFileSync(join(folder, FILE_LIST), "utf8").trim().split("\n") };
 }
+
+if (process.argv[1] === import.meta.filename) buildRelease(process.argv[2]);
