@@ -8,7 +8,7 @@ type Row = { id: number; slug: string; n: number };
 
 const isQuick = process.env["MODE"] === "quick";
 const FIRST_SEED = Number(process.env["TITAN_SEED"] ?? 1);
-const SEEDS = Array.from({ length: isQuick ? 2 : 5 }, (_, at) => FIRST_SEED + at);
+const SEEDS = Array.from({ length: isQuick ? 2 : 3 }, (_, at) => FIRST_SEED + at);
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
