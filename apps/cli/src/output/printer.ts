@@ -74,20 +74,20 @@ export class Printer {
    * outcome, because the standard error of a failing command is one object.
    */
   async warn(text: string): Promise<void> {
-    if (this.isJson) this.streams.heldWarnings.push(text);
+    if (this.isJson) this.streams.deferredWarnings.push(text);
     else await this.streams.note(`titan: warning: ${text}\n`);
   }
 
   /** Prints the warnings that no failure or summary has included. */
   async flushWarnings(isSuccess: boolean): Promise<void> {
-    const held = this.streams.heldWarnings.splice(0);
-    for (const warning of isSuccess || held.length === 0 ? held : [held.join("; ")]) {
+    const deferred = this.streams.deferredWarnings.splice(0);
+    for (const warning of isSuccess || deferred.length === 0 ? deferred : [deferred.join("; ")]) {
       await this.streams.note(jsonLine({ warning }));
     }
   }
 
   #withWarnings(json: object): object {
-    const warnings = this.streams.heldWarnings.splice(0);
+    const warnings = this.streams.deferredWarnings.splice(0);
     return warnings.length === 0 ? json : { ...json, warnings };
   }
 

@@ -11,7 +11,7 @@ export class Streams {
   readonly isTerminal: boolean;
   readonly isErrorTerminal: boolean;
   /** Warnings that wait for the end of a command that prints JSON. */
-  readonly heldWarnings: string[] = [];
+  readonly deferredWarnings: string[] = [];
   readonly #err: Output;
   readonly #status: StatusLine;
 

@@ -69,8 +69,8 @@ export class RecordReader {
   readonly #maxBytes: number;
   readonly #onRecord: (record: PeerRecord) => void;
   /** The beginning of a record whose end has not come. */
-  #held: Uint8Array[] = [];
-  #heldBytes = 0;
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
   #needed = 0;
 
   /** @param maxBytes a record that claims to be larger is malformed */
@@ -101,20 +101,20 @@ export class RecordReader {
   }
 
   #join(piece: Uint8Array): Uint8Array | undefined {
-    if (this.#heldBytes === 0) return piece;
-    this.#held.push(piece);
-    this.#heldBytes += piece.length;
-    if (this.#heldBytes < this.#needed) return undefined;
-    const chunk = Buffer.concat(this.#held, this.#heldBytes);
-    this.#held = [];
-    this.#heldBytes = 0;
+    if (this.#bufferedBytes === 0) return piece;
+    this.#buffered.push(piece);
+    this.#bufferedBytes += piece.length;
+    if (this.#bufferedBytes < this.#needed) return undefined;
+    const chunk = Buffer.concat(this.#buffered, this.#bufferedBytes);
+    this.#buffered = [];
+    this.#bufferedBytes = 0;
     return chunk;
   }
 
   #keepPartial(rest: Uint8Array, needed: number): void {
     if (rest.length === 0) return;
-    this.#held = [rest];
-    this.#heldBytes = rest.length;
+    this.#buffered = [rest];
+    this.#bufferedBytes = rest.length;
     this.#needed = needed;
   }
 }

@@ -15,7 +15,7 @@ export interface ClusterView {
   readonly map: ClusterMap;
   isMapForked?(): boolean;
   /** Whether this node has a replica of a shard, open or not, and that or its map has forked. */
-  holdsFork?(shard: number): boolean;
+  hasFork?(shard: number): boolean;
   /** Whether this node is still starting, and will create the keyspace if it is missing. */
   isKeyspacePending?(name: string): boolean;
   /** The replica of a shard on this node, if it has one that runs. */

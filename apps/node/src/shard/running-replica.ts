@@ -396,7 +396,7 @@ export class OpenShardReplica implements ShardReplica {
   /** The commands in the log up to an index, newest first. */
   readonly loggedCommands = (through: number) => this.#init.commands?.(through) ?? [];
 
-  holdsKeyspace(keyspace: number): boolean {
+  hasKeyspace(keyspace: number): boolean {
     const parts = this.#machine.prepared?.all() ?? [];
     return this.#hasKeys(keyspace) || parts.some((part) => part.keyspace === keyspace);
   }

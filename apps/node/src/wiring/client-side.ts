@@ -114,8 +114,8 @@ export class ClientSide {
         return parts.map.current;
       },
       isMapForked: () => parts.map.isForked === true,
-      holdsFork: (shard: number) =>
-        parts.replicas.holds(shard) &&
+      hasFork: (shard: number) =>
+        parts.replicas.hasReplica(shard) &&
         (parts.map.isForked === true || parts.forks.has(groupOfShard(shard))),
       replica: (shard: number) => parts.replicas.replica(shard),
       peers: parts.calls,

@@ -51,9 +51,9 @@ test("keys of a dropped keyspace are removed, and no others", async () => {
     }));
     await world.run1({ type: "batch", keyspace: 9, operations });
   }
-  expect((await world.leader()).holdsKeyspace(9)).toBe(true);
+  expect((await world.leader()).hasKeyspace(9)).toBe(true);
   dropped.push(9);
-  await world.until(() => replicas.every((replica) => !replica.holdsKeyspace(9)), 10_000);
+  await world.until(() => replicas.every((replica) => !replica.hasKeyspace(9)), 10_000);
   for (const replica of replicas) expect(await world.get(replica, "a")).toBe("1");
 });
 

@@ -46,7 +46,7 @@ export class SimNode {
   raft: RaftHost | undefined;
   readonly stateMachines = new Map<number, StateMachine>();
   #stopping = new AbortController();
-  #holds = 0;
+  #pendingRestarts = 0;
 
   constructor(cluster: SimCluster, id: string, entry: SimNode["entry"]) {
     this.cluster = cluster;
@@ -63,7 +63,7 @@ export class SimNode {
 
   /** Does nothing if it runs, or is being kept down. */
   start(): void {
-    if (this.#holds > 0 || this.isRetired || this.machine.process !== undefined) return;
+    if (this.#pendingRestarts > 0 || this.isRetired || this.machine.process !== undefined) return;
     const process = this.machine.spawn();
     this.startedMs = this.cluster.world.nowMs;
     NODES.set(process, this);
@@ -76,13 +76,13 @@ export class SimNode {
 
   /** Ends the process, and starts a new one once `meanwhile` is done. */
   async restart(how: "kill" | "power cut" | "stop", meanwhile: () => Promise<void>): Promise<void> {
-    this.#holds += 1;
+    this.#pendingRestarts += 1;
     if (how !== "stop") this.cluster.count("crashes");
     if (how === "stop") await this.#stop();
     if (how === "power cut") this.machine.cutPower();
     this.#end();
     await meanwhile();
-    this.#holds -= 1;
+    this.#pendingRestarts -= 1;
     this.start();
   }
 

@@ -57,9 +57,9 @@ export const FORK_BUGS: readonly PlantedBug[] = inPart("forks", [
     suits: forksMap,
   },
   {
-    name: "rescue-prefers-the-longer-history",
+    name: "rescue-prefers-the-longer-log",
     file: `${NODE}/recovery/backup/stale-pins.ts`,
-    before: "if (view.holdsFork?.(shard) === true)",
+    before: "if (view.hasFork?.(shard) === true)",
     after: "if (false)",
     suits: (scenario) => forks(scenario) && (scenario.rollback?.newKeys ?? 0) > 30,
   },

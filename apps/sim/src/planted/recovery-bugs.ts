@@ -42,7 +42,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = inPart("recovery", [
   },
   {
     // A finish alone changes no view: the verdict that it follows is in the home's.
-    name: "decision-and-finish-pass-the-hold",
+    name: "decision-and-finish-pass-the-freeze",
     ...FREEZE,
     after: `return this.#freeze !== undefined && command !== this.#freeze.mark &&
       command[1] !== ${KINDS.decide} && command[1] !== ${KINDS.finish};`,

@@ -95,8 +95,8 @@ export class DirectoryStorage implements BackupStorage {
       if (TEMPORARY.test(entry.name) || !name.startsWith(prefix)) continue;
       const kind = entry.isSymbolicLink() ? await statOf(name) : entry;
       const full = kind?.isDirectory() ? `${name}/` : name;
-      const holdsStart = !shallow && full !== name && after.startsWith(full);
-      if (holdsStart || compareNames(full, after) > 0) names.push(full);
+      const containsStart = !shallow && full !== name && after.startsWith(full);
+      if (containsStart || compareNames(full, after) > 0) names.push(full);
     }
     for (const name of names.sort(compareNames)) {
       if (!name.endsWith("/")) {

@@ -75,7 +75,7 @@ export class SpareSpace {
     this.#imagePath = fileSystem.join(directory, IMAGE_NAME);
   }
 
-  get holdsCompactionRoom(): boolean {
+  get hasCompactionRoom(): boolean {
     return this.#peak > 0;
   }
 

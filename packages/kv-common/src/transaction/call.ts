@@ -193,8 +193,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   /** Others wait for the holder of a turn, so it does not wait for a slot. */
   override resume(): Promise<void> | undefined {
     const write = this.#write;
-    const holdsRecords = write !== undefined && (!write.isOneStep || write.turn?.hasFollowers);
-    return super.resume(holdsRecords || this.#turn?.hasEnded === false);
+    const hasRecords = write !== undefined && (!write.isOneStep || write.turn?.hasFollowers);
+    return super.resume(hasRecords || this.#turn?.hasEnded === false);
   }
 
   protected override onAdmitted(): void {

@@ -39,7 +39,7 @@ export function releaseConfirmedReads(node: NodeState): void {
 
 function confirmRead(node: NodeState, request: ReadRequest): void {
   const { from, context } = request;
-  if (node.isOnlyVoter || holdsLease(node) || isQuorumWithAsker(node, from)) {
+  if (node.isOnlyVoter || hasLease(node) || isQuorumWithAsker(node, from)) {
     answerRead(node, request, node.log.committed);
     return;
   }
@@ -62,7 +62,7 @@ function isQuorumWithAsker(node: NodeState, asker: NodeId): boolean {
  * Whether nobody else can be leader. That ends once a successor has been invited, because voters
  * ignore their promises for its campaign, however late that reaches them.
  */
-export function holdsLease(node: NodeState): boolean {
+export function hasLease(node: NodeState): boolean {
   if (node.role !== "leader" || node.hasInvitedSuccessor) return false;
   return node.options.readMode === "lease" || node.lease?.isHeld(node.term) === true;
 }

@@ -39,7 +39,7 @@ import {
   stepLeader,
   transferLeadership,
 } from "./leader.js";
-import { holdsLease } from "./leader-reads.js";
+import { hasLease } from "./leader-reads.js";
 import type { ConfigState } from "./membership.js";
 import {
   type AppendDone,
@@ -311,7 +311,7 @@ export class RaftCore {
 
   /** This node leads, and serves reads without asking anybody. */
   get hasLease(): boolean {
-    return holdsLease(this.#node);
+    return hasLease(this.#node);
   }
 
   get commitIndex(): LogIndex {

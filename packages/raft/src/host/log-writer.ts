@@ -2,7 +2,7 @@
  * Batches the writes of all groups, in order. One write and sync is in progress at a time, and the
  * next takes whatever has gathered meanwhile.
  *
- * Jobs that find no space stay queued and are tried again. A full index holds back only the jobs
+ * Jobs that find no space stay queued and are tried again. A full index defers only the jobs
  * with entries, until logs have been compacted. A job that contradicts the log is refused alone.
  * Any other failure is final.
  *
@@ -81,7 +81,7 @@ export class LogWriter {
   #shortage: Shortage = "none";
   /** What the log last refused a write with, while there is a shortage. */
   #refusal: RaftWalError | undefined;
-  readonly #held = new HeldJobs();
+  readonly #deferred = new DeferredJobs();
   #indexFullSince: number | undefined;
   #hasFailed = false;
 
@@ -114,7 +114,7 @@ export class LogWriter {
   add(job: WriteJob): void {
     if (this.#hasFailed) return;
     for (const part of split(job, this.#deps.maxWriteBytes)) {
-      if (!this.#held.takes(part)) this.#jobs.push(part);
+      if (!this.#deferred.takes(part)) this.#jobs.push(part);
     }
   }
 
@@ -127,7 +127,7 @@ export class LogWriter {
 
   /** Tries again what found no space, or no room in the index. */
   retry(): void {
-    if (this.#held.isHolding) {
+    if (this.#deferred.isDeferring) {
       this.#release();
       if (this.#jobs.length === 0) this.#reportIndexRoom();
       this.flush();
@@ -140,7 +140,7 @@ export class LogWriter {
   /** Drops a group's jobs. Those being written are finished, but not retried. */
   drop(group: number): void {
     if (this.#inFlight > 0) this.#dropped.add(group);
-    this.#held.drop(group);
+    this.#deferred.drop(group);
     this.#jobs = this.#jobs.filter(
       ({ update }, at) => at < this.#inFlight || update.group !== group,
     );
@@ -189,7 +189,7 @@ export class LogWriter {
     this.#shortage = "none";
     this.#jobs.splice(0, count);
     if (updates.some(hasEntries)) this.#reportIndexRoom();
-    if (this.#held.isHolding && updates.some(cuts)) this.#release();
+    if (this.#deferred.isDeferring && updates.some(cuts)) this.#release();
     for (const job of jobs) job.onWritten();
     onProgress();
     return true;
@@ -203,9 +203,9 @@ export class LogWriter {
     if (lacksDescriptors !== lackedDescriptors) this.#deps.onDescriptors?.(lacksDescriptors);
   }
 
-  /** Held jobs are older than the queued ones, so they go first. */
+  /** Deferred jobs are older than the queued ones, so they go first. */
   #release(): void {
-    this.#jobs.splice(this.#inFlight, 0, ...this.#held.release());
+    this.#jobs.splice(this.#inFlight, 0, ...this.#deferred.release());
   }
 
   #reportIndexRoom(): void {
@@ -232,7 +232,7 @@ export class LogWriter {
       this.#jobs.splice(0, jobs.length, ...left);
       if (left.length === 0) return true;
       if (error.code === "RAFT_WAL_INDEX_FULL" && left.some(({ update }) => hasEntries(update))) {
-        this.#jobs = this.#held.defer(this.#jobs);
+        this.#jobs = this.#deferred.defer(this.#jobs);
         this.#indexFullSince ??= this.#deps.livedMs();
         this.#deps.onIndexFull();
         return true;
@@ -335,24 +335,24 @@ export function ignore(): void {
 }
 
 /**
- * The jobs that a full index holds back: those with entries, and later ones of the same groups.
+ * The jobs that a full index defers: those with entries, and later ones of the same groups.
  * Other groups go on, and so do compactions, since only they make room.
  *
  * Invariant: the jobs of a group stay in order, except for compactions. These concern only applied
  * entries, which no job that they overtake touches.
  */
-export class HeldJobs {
+export class DeferredJobs {
   #jobs: WriteJob[] = [];
   readonly #groups = new Set<number>();
-  #isHolding = false;
+  #isDeferring = false;
 
-  get isHolding(): boolean {
-    return this.#isHolding;
+  get isDeferring(): boolean {
+    return this.#isDeferring;
   }
 
-  /** Starts holding jobs back. @returns those of `jobs` that need not wait, in order */
+  /** Starts deferring jobs. @returns those of `jobs` that need not wait, in order */
   defer(jobs: readonly WriteJob[]): WriteJob[] {
-    this.#isHolding = true;
+    this.#isDeferring = true;
     return jobs.filter((job) => !this.takes(job));
   }
 
@@ -360,18 +360,18 @@ export class HeldJobs {
   takes(job: WriteJob): boolean {
     const { update } = job;
     const mustWait = hasEntries(update) || this.#groups.has(update.group);
-    if (!this.#isHolding || !mustWait || onlyCuts(update)) return false;
+    if (!this.#isDeferring || !mustWait || onlyCuts(update)) return false;
     this.#groups.add(update.group);
     this.#jobs.push(job);
     return true;
   }
 
-  /** Stops holding jobs back. @returns all held jobs, which must be written before later ones */
+  /** Stops deferring jobs. @returns all deferred jobs, which must be written before later ones */
   release(): readonly WriteJob[] {
     const jobs = this.#jobs;
     this.#jobs = [];
     this.#groups.clear();
-    this.#isHolding = false;
+    this.#isDeferring = false;
     return jobs;
   }
 

@@ -20,7 +20,7 @@ export class SimProcess {
   /** Called before anything of this process runs. */
   onRun: (() => void) | undefined;
   readonly #loop: SimLoop;
-  #heldBack: (() => void)[] = [];
+  #deferred: (() => void)[] = [];
   /** For how long the monotonic clock has stood still, and since when it does. */
   #stoppedUs = 0;
   #suspendedAtUs: number | undefined;
@@ -47,7 +47,7 @@ export class SimProcess {
     const guarded = (): void => {
       if (epoch !== this.epoch || event.isCancelled) return;
       if (this.isPaused) {
-        this.#heldBack.push(guarded);
+        this.#deferred.push(guarded);
         return;
       }
       this.onRun?.();
@@ -66,7 +66,7 @@ export class SimProcess {
   end(): void {
     this.epoch += 1;
     this.isPaused = false;
-    this.#heldBack = [];
+    this.#deferred = [];
     this.#wakeClock();
   }
 
@@ -81,7 +81,7 @@ export class SimProcess {
     if (!this.isPaused) return;
     this.isPaused = false;
     this.#wakeClock();
-    for (const run of this.#heldBack.splice(0)) this.#loop.after(0, run);
+    for (const run of this.#deferred.splice(0)) this.#loop.after(0, run);
   }
 
   #wakeClock(): void {

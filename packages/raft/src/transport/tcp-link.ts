@@ -102,9 +102,9 @@ export class TcpLink {
       onClosed: (reason) => {
         if (this.#closed.signal.aborted) return;
         const { clock, limits } = this.#context;
-        const heldMs = clock.monotonicMs() - this.#upSinceMs;
+        const upMs = clock.monotonicMs() - this.#upSinceMs;
         // A connection that breaks at once does not reset the back-off.
-        if (heldMs >= limits.maxRedialMs) this.#failures = 0;
+        if (upMs >= limits.maxRedialMs) this.#failures = 0;
         this.#connection = undefined;
         this.whyDown = `node ${this.peer} at ${this.address}: disconnected (${reason})`;
         this.#onState("down", reason);

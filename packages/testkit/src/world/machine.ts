@@ -127,7 +127,7 @@ export class Process {
   /** The true time since which it has run without a pause; Infinity while it does not run. */
   runningSinceMs: number;
   /** Set while it is frozen. */
-  #held: (() => void)[] | undefined;
+  #deferred: (() => void)[] | undefined;
   readonly #socketDelays = new Map<() => void, number>();
 
   constructor(machine: Machine, processes: BitcaskPorts["processes"]) {
@@ -148,8 +148,8 @@ export class Process {
   /** Gives the rest of the current event to this process, as soon as it can run. */
   enter(run: () => void): void {
     if (!this.isAlive) return;
-    if (this.#held !== undefined) {
-      this.#held.push(run);
+    if (this.#deferred !== undefined) {
+      this.#deferred.push(run);
       return;
     }
     this.machine.world.process = this;
@@ -158,10 +158,10 @@ export class Process {
 
   /** As `enter`, for a message. After a pause, Node reads its sockets in no particular order. */
   receive(deliver: () => void): void {
-    if (this.#held === undefined) return this.enter(deliver);
+    if (this.#deferred === undefined) return this.enter(deliver);
     const delayMs = this.#socketDelays.get(deliver) ?? this.machine.dice.between(0.01, 2);
     this.#socketDelays.set(deliver, delayMs);
-    this.#held.push(() => this.post(deliver, delayMs));
+    this.#deferred.push(() => this.post(deliver, delayMs));
   }
 
   /** Runs code in this process after some true time. A turn of the event loop takes a little. */
@@ -198,17 +198,17 @@ export class Process {
 
   /** As SIGSTOP: nothing runs, while the clocks go on. */
   freeze(): void {
-    this.#held ??= [];
+    this.#deferred ??= [];
     this.runningSinceMs = Infinity;
   }
 
   thaw(): void {
-    const held = this.#held;
-    if (held === undefined || !this.isAlive || this.machine.state !== "on") return;
-    this.#held = undefined;
+    const deferred = this.#deferred;
+    if (deferred === undefined || !this.isAlive || this.machine.state !== "on") return;
+    this.#deferred = undefined;
     this.#socketDelays.clear();
     this.runningSinceMs = this.machine.world.nowMs;
-    for (const run of held) this.post(run, 0);
+    for (const run of deferred) this.post(run, 0);
   }
 
   /** As SIGKILL: none of its code runs again, and the kernel closes its connections. */

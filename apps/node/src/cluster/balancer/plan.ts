@@ -6,12 +6,7 @@
  */
 
 import { planReplicaMoves } from "@titan/ring";
-import {
-  type ClusterMap,
-  holdsReplicas,
-  type MapNode,
-  nodeOf,
-} from "../../model/map/cluster-map.js";
+import { type ClusterMap, hasReplicas, type MapNode, nodeOf } from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
 import { placeReplicas } from "../../model/map/genesis.js";
 import { zoneOf } from "../../model/map/zones.js";
@@ -61,7 +56,7 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
     batchOf(transfers(facts), map) ??
     underWay[0]?.plan ??
     split ??
-    heldUp(moves.filter((move) => !isEarly(move))) ??
+    waitForReplicas(moves.filter((move) => !isEarly(move))) ??
     waitForTrim(moves) ??
     waitForVote(facts) ??
     waitForHandover(facts) ??
@@ -148,7 +143,7 @@ function byUrgency(moves: readonly Move[], map: ClusterMap): readonly Move[] {
   return ranked.filter(({ rank }) => !isUrgent || rank < EVENING).map(({ move }) => move);
 }
 
-function heldUp([move]: readonly Move[]): Plan | undefined {
+function waitForReplicas([move]: readonly Move[]): Plan | undefined {
   if (move === undefined) return undefined;
   return { type: "wait", reason: `shard ${move.shard}: too few replicas are responding` };
 }
@@ -169,7 +164,7 @@ function urgency({ add, remove }: Move, map: ClusterMap): number {
 }
 
 function awaitedHandover(facts: ClusterFacts, node: number): string | undefined {
-  const isEmptied = stateOf(facts.map, node) === "draining" && !holdsReplicas(facts.map, node);
+  const isEmptied = stateOf(facts.map, node) === "draining" && !hasReplicas(facts.map, node);
   return isEmptied ? pendingHandover(facts, node) : undefined;
 }
 
@@ -195,7 +190,7 @@ function nodeThatMayGo(facts: ClusterFacts): Plan | undefined {
       state === "draining" &&
       !metaVoters.includes(number) &&
       pendingHandover(facts, number) === undefined &&
-      !holdsReplicas(map, number),
+      !hasReplicas(map, number),
   );
   return node === undefined ? undefined : step({ type: "mark-left", node: node.number });
 }

@@ -86,7 +86,7 @@ export class ReplicaReconciler {
   }
 
   /** Whether this node has a replica of a shard, which may not be open yet. */
-  holds(shard: number): boolean {
+  hasReplica(shard: number): boolean {
     return this.#slots.has(shard) || this.#leftOver.has(shard);
   }
 

@@ -120,7 +120,7 @@ function findingsOf(
     isFit: (deps.host()?.status().isFit ?? true) && replicas.canAllLead,
     divergent,
     fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>
-      replicas.replicas().some((replica) => replica.isLeader && mayHold(replica, keyspace)),
+      replicas.replicas().some((replica) => replica.isLeader && mayHaveKeyspace(replica, keyspace)),
     ),
   };
 }
@@ -145,9 +145,9 @@ function quorumReportOf(
 }
 
 /** A store that cannot be asked may hold keys. */
-function mayHold(replica: OpenShardReplica, keyspace: number): boolean {
+function mayHaveKeyspace(replica: OpenShardReplica, keyspace: number): boolean {
   try {
-    return replica.holdsKeyspace(keyspace);
+    return replica.hasKeyspace(keyspace);
   } catch {
     return true;
   }

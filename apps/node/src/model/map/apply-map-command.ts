@@ -12,8 +12,8 @@ import {
   assertMap,
   type Claim,
   type ClusterMap,
+  hasReplicas,
   holdersOf,
-  holdsReplicas,
   type MapNode,
   NO_CLAIM,
   nodeById,
@@ -239,7 +239,7 @@ function setNodeState(
   if (state !== "active" && others.length === 0) {
     throw refuse("CLUSTER_STATE", `node ${node.id} is the last active node: add another one first`);
   }
-  if (state === "left" && holdsReplicas(map, number)) {
+  if (state === "left" && hasReplicas(map, number)) {
     throw refuse("CLUSTER_STATE", `node ${node.id} still keeps replicas of shards`);
   }
   const { isForced: _, ...unforced } = node;

@@ -251,7 +251,7 @@ export function holdersOf({ replicas, move }: MapShard): readonly number[] {
 }
 
 /** Whether a node keeps anything that others rely on. */
-export function holdsReplicas(map: ClusterMap, node: number): boolean {
+export function hasReplicas(map: ClusterMap, node: number): boolean {
   return map.shards.some((shard) => holdersOf(shard).includes(node));
 }
 

@@ -3,7 +3,7 @@
 import { reasonOf } from "@titan/platform";
 import {
   type ClusterMap,
-  holdsReplicas,
+  hasReplicas,
   type MapShard,
   nodeOf,
 } from "../../model/map/cluster-map.js";
@@ -63,7 +63,7 @@ export async function pollTransfers(
   );
   const departures = new Map<number, string | undefined>();
   for (const { number, state, isForced } of map.nodes) {
-    if (state !== "draining" || isForced === true || holdsReplicas(map, number)) continue;
+    if (state !== "draining" || isForced === true || hasReplicas(map, number)) continue;
     departures.set(number, await poll(number, { kind: "leave", id: `${map.epoch}` }, "hand over"));
   }
   return { epoch: map.epoch, copies: new Map(await copies), failing, departures };

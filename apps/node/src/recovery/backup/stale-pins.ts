@@ -59,7 +59,7 @@ async function pinNewest(job: PinJob, wanted: ShardToPin): Promise<ShardPin | un
   const scope = { timeoutMs: timeoutMs / 2 };
   // A forked replica is read only through its own node, and then whatever its revision.
   // Under a forked map, other nodes may give its keyspace numbers another meaning.
-  if (view.holdsFork?.(shard) === true) return pinFork(job, wanted);
+  if (view.hasFork?.(shard) === true) return pinFork(job, wanted);
   const asked = rankHolders(view, shard, request.avoidNode).map((node) =>
     pinOn(job, node, wanted, scope).catch(async (error: unknown) => {
       if (!isSnapshotLost(error)) return void goneOrThrow(error);

@@ -24,7 +24,7 @@ test("a page that has been taken is not kept while the reader waits for the next
   } as never);
   void shardReader.run(new AbortController().signal);
   await setImmediate();
-  expect(shardReader.held?.type).toBe("changes");
+  expect(shardReader.buffered?.type).toBe("changes");
   shardReader.release();
   await setImmediate();
   collectGarbage();

@@ -32,7 +32,7 @@ export interface ShardWatchReaderDeps {
 }
 
 /** What waits to be taken may grow to this size before the shard reader leaves the feed. */
-const HELD = { changes: 1_024, bytes: 256 * 1024 } as const;
+const MAX_BUFFERED = { changes: 1_024, bytes: 256 * 1024 } as const;
 /** The first wait for a replica that has not yet applied the revision at which a watch began. */
 const LAG_WAIT_MS = 20;
 
@@ -47,8 +47,8 @@ export class ShardWatchReader implements HistoryFeedMember {
   readonly #deps: ShardWatchReaderDeps;
   /** The revision up to which all is read and taken; undefined until "now" is known. */
   #at: number | undefined;
-  #held: ShardHistory | undefined;
-  #heldBytes = 0;
+  #buffered: ShardHistory | undefined;
+  #bufferedBytes = 0;
   readonly #memory: Reservation | undefined;
   #hasBegun = false;
   #feed: HistoryFeed | undefined;
@@ -77,7 +77,7 @@ export class ShardWatchReader implements HistoryFeedMember {
 
   /** Everything up to here has been taken; undefined: it is not known yet where to begin. */
   get progress(): number | undefined {
-    if (this.#feed === undefined || this.#held !== undefined) return this.#at;
+    if (this.#feed === undefined || this.#buffered !== undefined) return this.#at;
     return Math.max(this.at, this.#feed.at);
   }
 
@@ -85,15 +85,15 @@ export class ShardWatchReader implements HistoryFeedMember {
     return this.#at ?? 0;
   }
 
-  get held(): ShardHistory | undefined {
-    return this.#held;
+  get buffered(): ShardHistory | undefined {
+    return this.#buffered;
   }
 
   /** Takes what waits; the shard is read on from there. */
   release(): void {
-    if (this.#held?.type !== "changes") return;
-    this.#at = this.#held.progress;
-    this.#held = undefined;
+    if (this.#buffered?.type !== "changes") return;
+    this.#at = this.#buffered.progress;
+    this.#buffered = undefined;
     this.#memory?.resize(0);
     // A member of a feed has nothing to do until it leaves.
     if (this.#feed === undefined) this.#wake();
@@ -162,27 +162,27 @@ export class ShardWatchReader implements HistoryFeedMember {
   }
 
   take(changes: readonly ShardChange[], progress: number): boolean {
-    const held = this.#held;
+    const buffered = this.#buffered;
     // Outside the feed, it finds out by itself how much of the history is left.
     if (changes.some((change) => change.isValueGone && this.#needsValue(change))) return false;
-    const bytes = (held === undefined ? 0 : this.#heldBytes) + bytesOf(changes);
+    const bytes = (buffered === undefined ? 0 : this.#bufferedBytes) + bytesOf(changes);
     if (this.#memory?.hasRoom(bytes) === false) return false;
-    if (held === undefined) {
+    if (buffered === undefined) {
       this.#at = this.progress;
       this.#memory?.resize(bytes);
       this.#buffer({ type: "changes", changes, progress });
       return true;
     }
-    const isFull = held.type !== "changes" || held.changes.length >= HELD.changes;
-    if (isFull || this.#heldBytes >= HELD.bytes) return false;
-    this.#held = { type: "changes", changes: [...held.changes, ...changes], progress };
-    this.#heldBytes = bytes;
+    const isFull = buffered.type !== "changes" || buffered.changes.length >= MAX_BUFFERED.changes;
+    if (isFull || this.#bufferedBytes >= MAX_BUFFERED.bytes) return false;
+    this.#buffered = { type: "changes", changes: [...buffered.changes, ...changes], progress };
+    this.#bufferedBytes = bytes;
     this.#memory?.resize(bytes);
     return true;
   }
 
   leave(failure?: { readonly error: unknown }): void {
-    if (this.#held === undefined) this.#at = this.progress;
+    if (this.#buffered === undefined) this.#at = this.progress;
     this.#feed = undefined;
     this.#failure = failure;
     this.#wake();
@@ -192,18 +192,18 @@ export class ShardWatchReader implements HistoryFeedMember {
   async #followFeed(): Promise<boolean> {
     this.#feed = this.#deps.feeds.join(this);
     if (this.#feed === undefined) return false;
-    while (this.#feed !== undefined || this.#held !== undefined) await this.#woken();
+    while (this.#feed !== undefined || this.#buffered !== undefined) await this.#woken();
     if (this.#failure !== undefined) throw this.#failure.error;
     return true;
   }
 
   async #taken(signal: AbortSignal): Promise<void> {
-    while (this.#held !== undefined && !signal.aborted) await this.#woken();
+    while (this.#buffered !== undefined && !signal.aborted) await this.#woken();
   }
 
   /** Ends all waiting. It must be called once the signal of `run` has aborted. */
   stop(): void {
-    this.#held = undefined;
+    this.#buffered = undefined;
     this.#wake();
   }
 
@@ -224,8 +224,8 @@ export class ShardWatchReader implements HistoryFeedMember {
   }
 
   #buffer(answer: ShardHistory): void {
-    this.#held = answer;
-    this.#heldBytes = answer.type === "changes" ? bytesOf(answer.changes) : 0;
+    this.#buffered = answer;
+    this.#bufferedBytes = answer.type === "changes" ? bytesOf(answer.changes) : 0;
     this.#deps.onNews(this);
   }
 }

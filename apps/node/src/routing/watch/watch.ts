@@ -114,7 +114,7 @@ export class ShardWatch implements Watch {
       isMeant: (change: ShardChange) =>
         change.keyspace === keyspace && span !== undefined && isWithin(span, change.key),
       onNews: (shardReader: ShardWatchReader) => {
-        const isNew = shardReader.held !== undefined && !this.#ready.includes(shardReader);
+        const isNew = shardReader.buffered !== undefined && !this.#ready.includes(shardReader);
         if (isNew) this.#ready.push(shardReader);
         this.onNews();
       },
@@ -234,8 +234,8 @@ export class ShardWatch implements Watch {
 
   #compacted(): ReadonlyMap<number, number> | undefined {
     let oldest: Map<number, number> | undefined;
-    for (const { shard, held } of this.#ready) {
-      if (held?.type === "compacted") (oldest ??= new Map()).set(shard, held.oldest);
+    for (const { shard, buffered } of this.#ready) {
+      if (buffered?.type === "compacted") (oldest ??= new Map()).set(shard, buffered.oldest);
     }
     return oldest;
   }
@@ -244,10 +244,10 @@ export class ShardWatch implements Watch {
   #next(): WatchEvent | undefined {
     const shardReader = this.#ready.shift();
     if (shardReader === undefined) return undefined;
-    const { shard, held } = shardReader;
-    if (held?.type !== "changes") throw new Error("assertion: a compacted answer comes first");
+    const { shard, buffered } = shardReader;
+    if (buffered?.type !== "changes") throw new Error("assertion: a compacted answer comes first");
     shardReader.release();
-    return { type: "changes", shard, changes: held.changes, progress: held.progress };
+    return { type: "changes", shard, changes: buffered.changes, progress: buffered.progress };
   }
 
   #arm(delayMs: number): void {

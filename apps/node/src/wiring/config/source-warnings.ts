@@ -75,10 +75,10 @@ export function dataDirWarnings(
   configFile: string | undefined,
   readFile: ReadFile,
 ): string[] {
-  const holdsNode = (path: string): boolean => storedNodeId(path, readFile) !== undefined;
+  const hasNode = (path: string): boolean => storedNodeId(path, readFile) !== undefined;
   const besideFile = resolve(dirname(configFile ?? "."), dataDir);
   const ofDevCluster = resolve(join(dataDir, "n1"));
-  const other = holdsNode(dataDir) ? undefined : [besideFile, ofDevCluster].find(holdsNode);
+  const other = hasNode(dataDir) ? undefined : [besideFile, ofDevCluster].find(hasNode);
   if (other === undefined) return [];
   return [
     `data directory ${resolve(dataDir)} holds no node, so a new, empty one is created; ` +

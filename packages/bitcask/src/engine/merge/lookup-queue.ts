@@ -10,7 +10,7 @@ import { KeySlice } from "../../index/keys/key-probe.js";
 const MAX_RECORDS = 48;
 const MAX_BYTES = 256 * 1024;
 
-interface HeldRecord {
+interface QueuedRecord {
   readonly header: RecordHeader;
   readonly bytes: Buffer;
   readonly position: number;
@@ -20,7 +20,7 @@ export class LookupQueue {
   readonly #keydir: KeyIndex;
   readonly #visit: RecordVisitor;
   readonly #needsLookup: (key: KeySlice) => boolean;
-  readonly #held: HeldRecord[] = [];
+  readonly #queued: QueuedRecord[] = [];
   #bytes = 0;
 
   constructor(keydir: KeyIndex, visit: RecordVisitor, needsLookup: (key: KeySlice) => boolean) {
@@ -31,29 +31,29 @@ export class LookupQueue {
 
   /** If so, `drain` must come before the scan reads on. */
   get isFull(): boolean {
-    return this.#held.length >= MAX_RECORDS || this.#bytes >= MAX_BYTES;
+    return this.#queued.length >= MAX_RECORDS || this.#bytes >= MAX_BYTES;
   }
 
   /** Records keep their order. */
   readonly add: RecordVisitor = (header, buffer, at, position) => {
-    if (this.#held.length === 0 && !this.#keydir.persistent?.isSlow) {
+    if (this.#queued.length === 0 && !this.#keydir.persistent?.isSlow) {
       this.#visit(header, buffer, at, position);
       return;
     }
     const record = buffer.subarray(at, at + header.recordSize);
     // The scan pauses after a large record, so its buffer lasts until that is visited.
     const bytes = record.length >= MAX_BYTES ? record : Buffer.from(record);
-    this.#held.push({ header: { ...header }, bytes, position });
+    this.#queued.push({ header: { ...header }, bytes, position });
     this.#bytes += bytes.length;
   };
 
   async drain(): Promise<void> {
-    const held = this.#held.splice(0);
+    const queued = this.#queued.splice(0);
     this.#bytes = 0;
-    const keys = held.map(({ header, bytes }) =>
+    const keys = queued.map(({ header, bytes }) =>
       new KeySlice().set(bytes, header.keyStart, header.keySize),
     );
     await this.#keydir.prefetch?.(keys.filter(this.#needsLookup));
-    for (const { header, bytes, position } of held) this.#visit(header, bytes, 0, position);
+    for (const { header, bytes, position } of queued) this.#visit(header, bytes, 0, position);
   }
 }

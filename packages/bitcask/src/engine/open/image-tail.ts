@@ -8,7 +8,7 @@ import type { ImagedFile } from "../../files/format/image-format.js";
 import { TOMBSTONE } from "../../files/format/record-format.js";
 import { createLocation, type KeyIndex } from "../../index/key-index.js";
 import type { KeySlice } from "../../index/keys/key-probe.js";
-import { HeldRecords, type LoadedRecord } from "../../index/load/batch-assembler.js";
+import { type LoadedRecord, RecordQueue } from "../../index/load/batch-assembler.js";
 import type { HintReceiver } from "../../index/load/file-loader.js";
 import { RecordSink } from "../../index/load/record-sink.js";
 import { correctedExpiry, type ExpiryCorrection } from "../../model/time/time-record.js";
@@ -76,8 +76,8 @@ export class ImageTail extends RecordSink implements HintReceiver {
   /** Includes the files that merges have removed since the image. */
   readonly #usage = new Map<number, { liveBytes: number }>();
   readonly #removedIds = new Set<number>();
-  readonly #puts = new HeldRecords();
-  readonly #deletions = new HeldRecords();
+  readonly #puts = new RecordQueue();
+  readonly #deletions = new RecordQueue();
   readonly #location = createLocation();
   readonly #found = createLocation();
   #coveredBytes = 0;
@@ -131,12 +131,12 @@ export class ImageTail extends RecordSink implements HintReceiver {
   }
 
   *#drain(
-    held: HeldRecords,
+    queue: RecordQueue,
     apply: (record: LoadedRecord, key: KeySlice) => void,
   ): Generator<void> {
-    while (held.length > 0) {
-      held.shift(apply);
-      if (held.length % RECORDS_PER_STEP !== 0) continue;
+    while (queue.length > 0) {
+      queue.shift(apply);
+      if (queue.length % RECORDS_PER_STEP !== 0) continue;
       // Placing thousands of keys at once would read as many leaves in a single step.
       this.#keydir.image?.settle();
       yield;

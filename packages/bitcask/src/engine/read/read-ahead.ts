@@ -48,20 +48,20 @@ export class ReadAhead {
     scan.fileId = file.id;
     scan.start = position;
     scan.end = position + size;
-    if (!this.#holds(scan)) {
+    if (!this.#covers(scan)) {
       // The window grows only while it is used up, so that interleaved scans waste little.
       const grown = this.#owner === scan ? 2 * scan.windowBytes : 0;
       const bytes = Math.min(Math.max(MIN_WINDOW_BYTES, 4 * size, grown), MAX_WINDOW_BYTES);
       scan.windowBytes = isNeighbour && size <= MAX_RECORD_BYTES ? bytes : 0;
       if (scan.windowBytes === 0) return undefined;
       this.#fill(scan, handle, isForward ? position : Math.max(0, scan.end - bytes));
-      if (!this.#holds(scan)) return undefined;
+      if (!this.#covers(scan)) return undefined;
     }
     const { buffer, byteOffset } = this.#buffer as Buffer;
     return new Uint8Array(buffer, byteOffset + position - this.#from, size);
   }
 
-  #holds(scan: ScanProgress): boolean {
+  #covers(scan: ScanProgress): boolean {
     if (this.#owner !== scan || this.#fileId !== scan.fileId) return false;
     return scan.start >= this.#from && scan.end <= this.#to;
   }

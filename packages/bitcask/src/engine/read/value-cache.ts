@@ -277,7 +277,7 @@ export class ValueCache implements BudgetMember {
       probe.length <= MAX_CACHED_KEY_BYTES &&
       4 * words <= this.#segmentBytes &&
       this.#budget.isUsable &&
-      this.#index.canHold(1)
+      this.#index.hasRoomFor(1)
     );
   }
 

@@ -55,9 +55,9 @@ export class WaitingCalls {
   readonly #fences: ReadonlySet<TextSpan>;
   #calls: WaitingCall[] = [];
   /** The steps that wait for their reads. */
-  readonly #held = new Set<WaitingCall>();
-  /** Whether calls may be here only because a step was held. */
-  #wasHeld = false;
+  readonly #blocked = new Set<WaitingCall>();
+  /** Whether calls may be here only because a step was blocked. */
+  #wasBlocked = false;
   #isAdmitting = false;
   /** Bytes that the records of all calls take up. */
   bytes = 0;
@@ -84,7 +84,7 @@ export class WaitingCalls {
   }
 
   #isBlocked(call: WaitingCall): boolean {
-    return this.#held.has(call) || this.#isFenced(call.scope ?? call.records);
+    return this.#blocked.has(call) || this.#isFenced(call.scope ?? call.records);
   }
 
   #isFenced(scope: Scope): boolean {
@@ -105,16 +105,16 @@ export class WaitingCalls {
   /** Keeps the last call from being admitted. @returns what ends that */
   blockLast(): () => void {
     const call = this.#calls.at(-1) as WaitingCall;
-    this.#held.add(call);
-    this.#wasHeld = true;
-    return () => void this.#held.delete(call);
+    this.#blocked.add(call);
+    this.#wasBlocked = true;
+    return () => void this.#blocked.delete(call);
   }
 
-  /** Ends all holds. @returns whether calls may now be admitted */
+  /** Unblocks all calls. @returns whether calls may now be admitted */
   releaseAll(): boolean {
-    if (!this.#wasHeld || this.#isAdmitting) return false;
-    this.#wasHeld = false;
-    this.#held.clear();
+    if (!this.#wasBlocked || this.#isAdmitting) return false;
+    this.#wasBlocked = false;
+    this.#blocked.clear();
     return true;
   }
 
@@ -176,7 +176,7 @@ export class WaitingCalls {
   drain(): WaitingCall[] {
     const calls = this.#calls;
     this.#calls = [];
-    this.#held.clear();
+    this.#blocked.clear();
     this.bytes = 0;
     return calls;
   }

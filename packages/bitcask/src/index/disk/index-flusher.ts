@@ -150,8 +150,8 @@ export class IndexFlusher implements Flusher {
 
   async reclaim(): Promise<boolean> {
     const { manifest, log, health } = this.#parts;
-    const { isShort, holdsCompactionRoom } = manifest.spare;
-    if (!(isShort || holdsCompactionRoom) || health.isPoisoned) return false;
+    const { isShort, hasCompactionRoom } = manifest.spare;
+    if (!(isShort || hasCompactionRoom) || health.isPoisoned) return false;
     // With a complete reserve, pausing the writes pays only if most of the index goes.
     const minBytes = isShort ? 0 : this.#index.tree.stats().bytes * MOSTLY_SURPLUS;
     if (surplusBytes(this.#index) < Math.max(minBytes, log.disk.fileBytes / 8)) return false;
@@ -186,7 +186,7 @@ export class IndexFlusher implements Flusher {
     if (error !== undefined) this.#compactionError = this.#failure(error);
     // The spare file must get the freed space before new values do, and shrinks with the index.
     const { spare } = this.#parts.manifest;
-    if ((spare.isShort || spare.holdsCompactionRoom) && !this.#isSpending)
+    if ((spare.isShort || spare.hasCompactionRoom) && !this.#isSpending)
       void this.#parts.log.disk.refresh();
     this.#onCompacted?.();
   }

@@ -20,8 +20,8 @@ const RECORDS_PER_STEP = 256;
 
 export class BatchAssembler {
   readonly #deliver: (record: LoadedRecord, key: KeySlice) => void;
-  readonly #held = new HeldRecords();
-  /** How many held records belong to batches whose end has been seen. */
+  readonly #queued = new RecordQueue();
+  /** How many queued records belong to batches whose end has been seen. */
   #completeCount = 0;
   #lastSequence = 0;
   /** Where the batch that is still open began. */
@@ -50,15 +50,15 @@ export class BatchAssembler {
     }
     if (record.flags & BATCH_PART) {
       this.openSince ??= position;
-      this.#held.push(record, key);
+      this.#queued.push(record, key);
       return true;
     }
     if (!isOpen) {
       this.fault = "a batch has an end but no beginning";
       return false;
     }
-    this.#held.push(record, key);
-    this.#completeCount = this.#held.length;
+    this.#queued.push(record, key);
+    this.#completeCount = this.#queued.length;
     this.openSince = undefined;
     return true;
   }
@@ -66,7 +66,7 @@ export class BatchAssembler {
   /** Delivers the records of complete batches, in steps, since batches may be large. */
   *delivering(): Generator<void> {
     while (this.#completeCount > 0) {
-      this.#held.shift(this.#deliver);
+      this.#queued.shift(this.#deliver);
       if (--this.#completeCount % RECORDS_PER_STEP === 0) yield;
     }
   }
@@ -88,7 +88,7 @@ interface Chunk {
  * A queue of records and their keys, off the JavaScript heap. As objects, the records of a large
  * batch would make each garbage collection block the event loop for tens of milliseconds.
  */
-export class HeldRecords {
+export class RecordQueue {
   readonly #chunks: Chunk[] = [];
   readonly #key = new KeySlice();
   length = 0;

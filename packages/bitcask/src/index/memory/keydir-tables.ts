@@ -61,14 +61,14 @@ export class KeydirTables {
     if (this.order !== undefined) yield* this.order.readRest();
   }
 
-  get #isHeld(): boolean {
+  get #isInUse(): boolean {
     const { snapshots, walks, budget, records } = this;
     return snapshots.hasCursors || walks > 0 || budget.frozen !== undefined || records.isUnread;
   }
 
   /** Does a part of the work of `shrink` in advance, in steps between which writes may happen. */
   *sweep(): Generator<void> {
-    while (!this.#isHeld && this.order?.sweepSome(SWEPT_PER_STEP) === true) yield;
+    while (!this.#isInUse && this.order?.sweepSome(SWEPT_PER_STEP) === true) yield;
   }
 
   /**
@@ -78,7 +78,7 @@ export class KeydirTables {
    */
   shrink(isThorough = false): boolean {
     const { records, order } = this;
-    if ((!isThorough && this.snapshots.size > 0) || this.#isHeld) return false;
+    if ((!isThorough && this.snapshots.size > 0) || this.#isInUse) return false;
     this.versions.trim(Infinity);
     order?.sweepAll();
     const numbers = records.shrink();

@@ -45,7 +45,7 @@ import {
   BYTES_PER_KEY,
   DEAD,
   HAS_EXPIRY,
-  HAS_HISTORY,
+  HAS_OLD_VERSIONS,
   type RecordTable,
   TOMBSTONE,
 } from "./record-table.js";
@@ -189,8 +189,8 @@ export class Keydir implements MemoryIndex {
     const bytes = keys * BYTES_PER_KEY + keyBytes;
     return (
       (this.#budget.allows(bytes) || (this.#canReuse(keys, bytes) && this.#mayGrow(keyBytes))) &&
-      this.#hash.canHold(keys) &&
-      this.#records.canHold(keys, keyBytes)
+      this.#hash.hasRoomFor(keys) &&
+      this.#records.hasRoomFor(keys, keyBytes)
     );
   }
 
@@ -413,7 +413,7 @@ export class Keydir implements MemoryIndex {
 
   #removeNewest(id: number, sequence: number, probe = this.probe): void {
     this.#keepIfSeen(id);
-    if (!this.#records.hasState(id, HAS_HISTORY)) {
+    if (!this.#records.hasState(id, HAS_OLD_VERSIONS)) {
       this.#removeFound(id, probe);
       return;
     }

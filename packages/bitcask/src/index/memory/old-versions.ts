@@ -22,7 +22,7 @@
 
 import type { SnapshotRegistry } from "../snapshot-registry.js";
 import type { KeydirTables } from "./keydir-tables.js";
-import { HAS_HISTORY, type RecordTable, TOMBSTONE } from "./record-table.js";
+import { HAS_OLD_VERSIONS, type RecordTable, TOMBSTONE } from "./record-table.js";
 import { SparseColumn } from "./sparse-column.js";
 
 const OLDER = 0;
@@ -80,8 +80,8 @@ export class OldVersions {
       const next = records.link(version, NEXT);
       records.free(version, false);
       version = next;
-      if (records.hasState(owner, HAS_HISTORY)) {
-        records.clearState(owner, HAS_HISTORY);
+      if (records.hasState(owner, HAS_OLD_VERSIONS)) {
+        records.clearState(owner, HAS_OLD_VERSIONS);
         if (records.hasState(owner, TOMBSTONE)) this.#forget(owner);
       }
       yield;
@@ -106,13 +106,13 @@ export class OldVersions {
     const records = this.#records;
     const version = records.allocate();
     records.copyLocation(id, version);
-    const older = records.hasState(id, HAS_HISTORY) ? this.#newestOf.get(id) : 0;
+    const older = records.hasState(id, HAS_OLD_VERSIONS) ? this.#newestOf.get(id) : 0;
     if (older !== 0) records.setLink(older, NEWER, version);
     records.setLink(version, OLDER, older);
     records.setLink(version, NEWER, id);
     records.setLink(version, OWNER, id);
     records.setLink(version, NEXT, 0);
-    records.setState(id, HAS_HISTORY);
+    records.setState(id, HAS_OLD_VERSIONS);
     this.#newestOf.set(id, version);
     if (this.#back === 0) this.#front = version;
     else records.setLink(this.#back, NEXT, version);
@@ -125,7 +125,7 @@ export class OldVersions {
     const records = this.#records;
     let version = id;
     if (records.sequenceOf(id) > sequence) {
-      if (!records.hasState(id, HAS_HISTORY)) return 0;
+      if (!records.hasState(id, HAS_OLD_VERSIONS)) return 0;
       version = this.#newestOf.get(id);
       while (version !== 0 && records.sequenceOf(version) > sequence) {
         version = records.link(version, OLDER);
@@ -139,7 +139,7 @@ export class OldVersions {
   versionAt(id: number, fileId: number, position: number): number {
     const records = this.#records;
     let version = id;
-    let next = records.hasState(id, HAS_HISTORY) ? this.#newestOf.get(id) : 0;
+    let next = records.hasState(id, HAS_OLD_VERSIONS) ? this.#newestOf.get(id) : 0;
     for (;;) {
       const found = records.isAt(version, fileId, position);
       if (found && !records.hasState(version, TOMBSTONE)) return version;
@@ -237,7 +237,7 @@ export class OldVersions {
     if (replacedBy !== owner) records.setLink(replacedBy, OLDER, older);
     else this.#newestOf.set(owner, older);
     if (replacedBy === owner && older === 0) {
-      records.clearState(owner, HAS_HISTORY);
+      records.clearState(owner, HAS_OLD_VERSIONS);
       if (records.hasState(owner, TOMBSTONE)) this.#forget(owner);
     }
     if (this.#kept === 0) this.#newestOf.clear();

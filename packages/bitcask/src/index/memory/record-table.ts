@@ -39,7 +39,7 @@ export const TOMBSTONE = 1 << 23;
 /** The record has left the hash index, but the order still lists its number. */
 export const DEAD = 1 << 24;
 /** `OldVersions` keeps older versions of this key. */
-export const HAS_HISTORY = 1 << 25;
+export const HAS_OLD_VERSIONS = 1 << 25;
 const FLAGS_SHIFT = 26;
 const SEQUENCE_HIGH_MASK = (1 << 21) - 1;
 const KEY_LENGTH_HIGH = 1 << 21;
@@ -173,7 +173,7 @@ export class RecordTable {
     const base = this.baseOf(id);
     const { sequence, position, expiresAt } = location;
     const old = chunk[base + 1] as number;
-    let meta = (old & (KEY_LENGTH_HIGH | HAS_HISTORY)) | Math.floor(sequence / TWO_32);
+    let meta = (old & (KEY_LENGTH_HIGH | HAS_OLD_VERSIONS)) | Math.floor(sequence / TWO_32);
     meta |= location.flags << FLAGS_SHIFT;
     if (expiresAt !== 0) {
       meta |= HAS_EXPIRY;
@@ -192,7 +192,7 @@ export class RecordTable {
   writeTombstone(id: number, sequence: number): void {
     const chunk = this.#chunks.writable(id);
     const base = this.baseOf(id);
-    const kept = (chunk[base + 1] as number) & (KEY_LENGTH_HIGH | HAS_HISTORY);
+    const kept = (chunk[base + 1] as number) & (KEY_LENGTH_HIGH | HAS_OLD_VERSIONS);
     chunk[base] = sequence;
     chunk[base + 1] = kept | TOMBSTONE | Math.floor(sequence / TWO_32);
   }
@@ -461,8 +461,8 @@ export class RecordTable {
   }
 
   /** Whether `count` more records with `keyBytes` in all keep within the tables' limits. */
-  canHold(count: number, keyBytes: number): boolean {
-    return this.#next + count <= MAX_RECORDS && this.#suffixes.canHold(count, keyBytes);
+  hasRoomFor(count: number, keyBytes: number): boolean {
+    return this.#next + count <= MAX_RECORDS && this.#suffixes.hasRoomFor(count, keyBytes);
   }
 }
 

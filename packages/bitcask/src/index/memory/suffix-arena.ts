@@ -67,7 +67,7 @@ export class SuffixArena {
   }
 
   /** Whether `count` more blocks with so many bytes in all fit, wasted ends of chunks included. */
-  canHold(count: number, bytes: number): boolean {
+  hasRoomFor(count: number, bytes: number): boolean {
     const chunks = this.#chunks.length - this.#vacant.length;
     // A block is at most an eighth of a chunk, so no more than that is wasted.
     return chunks + 2 + (count * 12 + bytes) / (CHUNK_BYTES * 0.875) <= MAX_CHUNKS;

@@ -69,7 +69,7 @@ export class HashIndex {
   }
 
   /** Whether `count` more records fit, however unevenly their hashes fall. */
-  canHold(count: number): boolean {
+  hasRoomFor(count: number): boolean {
     return this.#total + count <= MAX_TOTAL;
   }
 

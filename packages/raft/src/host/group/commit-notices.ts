@@ -1,14 +1,14 @@
 /**
- * Holds back the two messages that nobody usually waits for: a leader's append without entries,
+ * Defers the two messages that nobody usually waits for: a leader's append without entries,
  * which only announces the commit index, and a follower's repeated acknowledgement, which answers
- * it. The group's next message to that peer replaces the held one or takes it along. A notice
+ * it. The group's next message to that peer replaces the deferred one or takes it along. A notice
  * waits for `commitNoticeDelayMs` at most. To the protocol this is a network that delays or loses
  * a message. An append with entries may also be split into its entries and such a notice.
  *
  * A follower where somebody does wait for commits says so with a `notice-request` in every tick,
  * and is then notified at once. So is one whose read index is beyond the last commit sent to it.
  *
- * Bound: one held message, one request and two indexes per member.
+ * Bound: one deferred message, one request and two indexes per member.
  */
 
 import { ChurnMap } from "@titan/platform";
@@ -23,7 +23,7 @@ export class CommitNotices {
   readonly #delayMs: number;
   readonly #batchEntries: number;
   /** Slots are emptied and not deleted, since deleting would make the map rehash all the time. */
-  readonly #held = new ChurnMap<NodeId, PeerMessage | undefined>();
+  readonly #deferred = new ChurnMap<NodeId, PeerMessage | undefined>();
   /** The tick until which each follower wants notices at once. */
   readonly #requests = new Map<NodeId, number>();
   /** The last commit index that each follower was sent, and the highest read index. */
@@ -42,28 +42,29 @@ export class CommitNotices {
     this.#batchEntries = limits.commitNoticeEntries;
   }
 
-  /** Sends a message or holds it. Messages to one peer keep their order. */
+  /** Sends a message or defers it. Messages to one peer keep their order. */
   send(message: PeerMessage): void {
-    const held = this.#held.get(message.to);
-    if (held !== undefined && held.type !== message.type) this.#pass(held);
+    const deferred = this.#deferred.get(message.to);
+    if (deferred !== undefined && deferred.type !== message.type) this.#pass(deferred);
     if (this.#canWait(message)) {
-      this.#held.set(message.to, message);
+      this.#deferred.set(message.to, message);
       // An acknowledgement leaves with the answer to the next heartbeat at the latest.
       if (message.type === "append-request") this.#group.host.noticeTimer.add(this, this.#delayMs);
       return;
     }
     if (message.type === "append-request" && this.#splits(message)) return;
-    if (held !== undefined) this.#held.set(message.to, undefined);
+    if (deferred !== undefined) this.#deferred.set(message.to, undefined);
     if (message.type === "append-response") this.#acknowledged = message;
     this.#pass(message);
   }
 
   flush(): void {
-    for (const held of this.#held.values()) if (held !== undefined) this.#pass(held);
-    this.#held.clear();
+    for (const deferred of this.#deferred.values())
+      if (deferred !== undefined) this.#pass(deferred);
+    this.#deferred.clear();
   }
 
-  /** Stops holding messages back for an election timeout. */
+  /** Stops deferring messages for an election timeout. */
   suspend(): void {
     this.#suspendedUntil = this.#ticks + this.#group.host.options.electionTicks;
     this.flush();
@@ -123,7 +124,7 @@ export class CommitNotices {
     return read > commit || this.#ticks < this.#suspendedUntil || this.#requests.has(member);
   }
 
-  /** Sends the entries with the previous commit index and holds the new one, if it adds few. */
+  /** Sends the entries with the previous commit index and defers the new one, if it adds few. */
   #splits(append: AppendRequest): boolean {
     const { type, from, to, term, previous, entries, commit } = append;
     const last = entries.at(-1);
@@ -134,7 +135,7 @@ export class CommitNotices {
     if (sent < this.#group.config.changedAt || entries.some(isConfigEntry)) return false;
     this.#pass({ type, from, to, term, previous, entries, commit: sent });
     const end = { index: last.index, term: last.term };
-    this.#held.set(to, { type, from, to, term, previous: end, entries: [], commit });
+    this.#deferred.set(to, { type, from, to, term, previous: end, entries: [], commit });
     this.#group.host.noticeTimer.add(this, this.#delayMs);
     return true;
   }

@@ -20,7 +20,7 @@ import type { HostedGroup } from "./hosted-group.js";
 import { StateCapture } from "./state-capture.js";
 
 /** Up to this many times `everyBytes` and `everyEntries` stay for a member that gets a snapshot. */
-const MAX_HELD = 8;
+const MAX_RETAINED = 8;
 
 export class Compaction {
   readonly #group: HostedGroup;
@@ -29,7 +29,7 @@ export class Compaction {
   #bytes = 0;
   #entries = 0;
   /** About how many bytes of commands stay in the log for members that get a snapshot. */
-  #heldBytes = 0;
+  #retainedBytes = 0;
   #isBusy = false;
   #isWanted = false;
   /** Which entries before its snapshot the next compaction keeps. */
@@ -198,7 +198,7 @@ export class Compaction {
   }
 
   #countAnew(): void {
-    this.#heldBytes += this.#bytes;
+    this.#retainedBytes += this.#bytes;
     this.#bytes = 0;
     this.#entries = 0;
   }
@@ -307,11 +307,11 @@ export class Compaction {
     const unneeded = unneededThrough(this.#group);
     if (unneeded !== undefined && unneeded < cut && retention !== "none") {
       const isBounded =
-        cut - unneeded <= MAX_HELD * options.everyEntries &&
-        this.#heldBytes <= MAX_HELD * options.everyBytes;
+        cut - unneeded <= MAX_RETAINED * options.everyEntries &&
+        this.#retainedBytes <= MAX_RETAINED * options.everyBytes;
       if (isBounded) return unneeded;
     }
-    this.#heldBytes = 0;
+    this.#retainedBytes = 0;
     return cut;
   }
 

@@ -349,9 +349,9 @@ export class HostedGroup implements GroupState {
   }
 
   #route(message: PeerMessage): void {
-    if (this.quiescence.holdsBack(message)) return;
+    if (this.quiescence.suppresses(message)) return;
     const isProbe = message.type === "heartbeat-request" && !this.#hasTicked;
-    if (isProbe && this.#probes?.holds(message) === true) return;
+    if (isProbe && this.#probes?.defers(message) === true) return;
     if (message.type === "snapshot-request") this.host.sender.send(this, message);
     else if (this.#notices === undefined) this.replicate(message, false);
     else this.#notices.send(message);

@@ -45,7 +45,7 @@ export class Quiescence {
   }
 
   /** While a leader asks, its heartbeats would wake the members that have agreed. */
-  holdsBack(message: PeerMessage): boolean {
+  suppresses(message: PeerMessage): boolean {
     return this.#state.kind === "asking" && message.type === "heartbeat-request";
   }
 

@@ -4,7 +4,7 @@
  * when the host's timer fires. To the protocol this is a network that delays or loses a message, so
  * safety does not depend on anything here. The heartbeats of a tick always reach everybody.
  *
- * Bound: one held message per member.
+ * Bound: one deferred message per member.
  */
 
 import { ChurnMap } from "@titan/platform";
@@ -15,7 +15,7 @@ import type { HostedGroup } from "./hosted-group.js";
 export class ReadProbes {
   readonly #group: HostedGroup;
   readonly #delayMs: number;
-  readonly #held = new ChurnMap<NodeId, HeartbeatRequest>();
+  readonly #deferred = new ChurnMap<NodeId, HeartbeatRequest>();
   /** The highest read position that each voter has confirmed in `#term`. */
   readonly #confirmed = new Map<NodeId, number>();
   #term = 0;
@@ -25,11 +25,11 @@ export class ReadProbes {
     this.#delayMs = delayMs;
   }
 
-  /** @returns whether the message is held back, to be sent later or never */
-  holds(message: HeartbeatRequest): boolean {
+  /** @returns whether the message is deferred, to be sent later or never */
+  defers(message: HeartbeatRequest): boolean {
     const { ranking, probeTimer } = this.#group.host;
     if (message.readPosition === 0 || ranking.isNeeded(message, this.#group.config)) return false;
-    this.#held.set(message.to, message);
+    this.#deferred.set(message.to, message);
     probeTimer.add(this, this.#delayMs);
     return true;
   }
@@ -45,8 +45,9 @@ export class ReadProbes {
   }
 
   flush(): void {
-    for (const held of this.#held.values()) if (!this.#isConfirmed(held)) this.#group.send(held);
-    this.#held.clear();
+    for (const deferred of this.#deferred.values())
+      if (!this.#isConfirmed(deferred)) this.#group.send(deferred);
+    this.#deferred.clear();
   }
 
   /** How many peers make a majority together with the leader. */

@@ -130,12 +130,12 @@ export class BlockCache {
   /** The page of a block, or -1. */
   find(owner: number, offset: number): number {
     let page = this.#buckets[this.#bucketOf(owner, offset)] as number;
-    while (page >= 0 && !this.holds(page, owner, offset)) page = this.#get(page, Field.Chain);
+    while (page >= 0 && !this.contains(page, owner, offset)) page = this.#get(page, Field.Chain);
     return page;
   }
 
   /** Whether `page` still holds a block. If so, this counts as a use. */
-  holds(page: number, owner: number, offset: number): boolean {
+  contains(page: number, owner: number, offset: number): boolean {
     const table = this.#table;
     const at = page * Field.Stride;
     if (table[at + Field.Owner] !== owner || table[at + Field.Offset] !== offset) return false;

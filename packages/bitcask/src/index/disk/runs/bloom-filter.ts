@@ -40,7 +40,7 @@ export function addToLine(view: DataView, line: number, hash: number): void {
   }
 }
 
-export function lineMayHold(view: DataView, line: number, hash: number): boolean {
+export function lineMayContain(view: DataView, line: number, hash: number): boolean {
   // No early exit: the result is predictable but single bits are not, and a correct prediction
   // lets the processor fetch the line of the next run meanwhile.
   let all = 1;

@@ -3,7 +3,7 @@ import { createLocation, type Location } from "../../key-index.js";
 import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
 import { DATA, pageStart } from "./block-cache.js";
 import { BlockReader } from "./block-reader.js";
-import { filterHash, lineMayHold, lineOf } from "./bloom-filter.js";
+import { filterHash, lineMayContain, lineOf } from "./bloom-filter.js";
 import { fetchMissing } from "./cold-blocks.js";
 import { expiryOf, readLocation } from "./entry-value.js";
 import { canSeek, MergeCursor, type MergeCursorOptions } from "./merge-cursor.js";
@@ -212,7 +212,7 @@ export class RunSet {
     for (let age = 0; age < candidates.length; age++) {
       const candidate = candidates[age] as Candidate;
       const { page, line } = candidate;
-      if (page < 0 || lineMayHold(cache.slabOf(page).view, line, hash)) continue;
+      if (page < 0 || lineMayContain(cache.slabOf(page).view, line, hash)) continue;
       candidate.index = -1;
       negatives++;
     }

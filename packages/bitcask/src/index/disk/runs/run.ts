@@ -15,7 +15,7 @@ import type { Location } from "../../key-index.js";
 import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
 import { type BlockCache, type BlockClass, DATA, METADATA, pageStart } from "./block-cache.js";
 import { BlockReader, findValue } from "./block-reader.js";
-import { FIRST_LINE, LINE_BYTES, lineMayHold, lineOf, pageOf } from "./bloom-filter.js";
+import { FIRST_LINE, LINE_BYTES, lineMayContain, lineOf, pageOf } from "./bloom-filter.js";
 import { pointerOffset, pointerSize, readLocation } from "./entry-value.js";
 import type { RunFiles } from "./run-files.js";
 import { RunKey } from "./run-key.js";
@@ -119,7 +119,7 @@ export class Run {
     const index = pageOf(hash, filterPages);
     const offset = filterOffset + index * filterPageBytes;
     let page = filterHints[index] as number;
-    if (page >= 0 && this.#cache.holds(page, this.#owner, offset)) return page;
+    if (page >= 0 && this.#cache.contains(page, this.#owner, offset)) return page;
     page = this.#cache.find(this.#owner, offset);
     filterHints[index] = page;
     return page;
@@ -141,7 +141,7 @@ export class Run {
     }
     counters.filterProbes++;
     const line = pageStart(page) + lineOf(hash, tail.filterLines);
-    if (lineMayHold(this.#cache.slabOf(page).view, line, hash))
+    if (lineMayContain(this.#cache.slabOf(page).view, line, hash))
       return this.#search(key, out, missing);
     counters.filterNegatives++;
     return ABSENT;
