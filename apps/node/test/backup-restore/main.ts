@@ -14,7 +14,7 @@ import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
 import { phase } from "../harness/load.js";
 import { readFlags, runSuite, say } from "../harness/suite.js";
 import { withTrial } from "../harness/trial.js";
-import { Ledger } from "./ledger.js";
+import { BatchWriter } from "./batch-writer.js";
 
 // The rate is in batches per second, or Infinity.
 const flags = readFlags({ megabytes: 1024, "value-bytes": 4096, writers: 16, rate: 100 });
@@ -37,14 +37,14 @@ function withClient<Result>(
 }
 
 async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [string, string]) {
-  const ledger = new Ledger(client, flags.megabytes * MIB, flags["value-bytes"]);
-  await phase(`fill 3 nodes, 8 shards with ${flags.megabytes} MiB`, () => ledger.fill());
+  const writer = new BatchWriter(client, flags.megabytes * MIB, flags["value-bytes"]);
+  await phase(`fill 3 nodes, 8 shards with ${flags.megabytes} MiB`, () => writer.fill());
   // An operator has a connection of their own, which the load does not fill.
   await using operator = new TitanClient({ endpoints: [(await client.status()).endpoint] });
   const take = async (name: string, path: string, base?: string) => {
-    const enough = ledger.writes.length + 50;
-    await waitUntil(() => ledger.writes.length >= enough, { what: "the load" });
-    const before = ledger.writes.length;
+    const enough = writer.writes.length + 50;
+    await waitUntil(() => writer.writes.length >= enough, { what: "the load" });
+    const before = writer.writes.length;
     const options = { encryptionKey, base, timeoutMs };
     const manifest = await phase(name, () => backup(operator, path, options));
     const { keys, changed, moment } = manifest;
@@ -52,25 +52,25 @@ async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [str
     say(
       `  ${keys} keys, ${changed} values, ${(size / MIB).toFixed(1)} MiB; shards pinned within ` +
         `${Date.parse(moment.to) - Date.parse(moment.from)} ms; ` +
-        `${ledger.writes.length - before} batches written meanwhile`,
+        `${writer.writes.length - before} batches written meanwhile`,
     );
     return manifest;
   };
   const takeBoth = async () => ({
-    ledger,
+    writer,
     full: await take("full backup", paths[0]),
     incremental: await take("incremental backup", paths[1], paths[0]),
   });
-  return await ledger.underLoad(flags.writers, takeBoth, flags.rate);
+  return await writer.underLoad(flags.writers, takeBoth, flags.rate);
 }
 
 async function run(directory: string): Promise<void> {
   const paths = [join(directory, "full"), join(directory, "incremental")] as const;
-  const { ledger, full, incremental } = await withClient({ nodes: 3, shards: 8 }, (client) =>
+  const { writer, full, incremental } = await withClient({ nodes: 3, shards: 8 }, (client) =>
     takeBackups(client, paths),
   );
   await phase("compare the full backup with the record of writes", () =>
-    ledger.compare(full, readBackup(paths[0], { encryptionKey })),
+    writer.compare(full, readBackup(paths[0], { encryptionKey })),
   );
   await withClient({ nodes: 5, shards: 5 }, async (client) => {
     const { keys } = await phase("verify and restore to 5 nodes, 5 shards", () =>
@@ -78,7 +78,7 @@ async function run(directory: string): Promise<void> {
     );
     assert.equal(keys, incremental.keys);
     await phase("compare the cluster with the manifest and the record of writes", () =>
-      ledger.compare(incremental, client.entries()),
+      writer.compare(incremental, client.entries()),
     );
     const peakMib = Math.round(process.resourceUsage().maxRSS / 1024);
     say(`all ${keys} keys are equal; this process used ${peakMib} MiB at most`);

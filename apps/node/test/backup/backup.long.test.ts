@@ -7,7 +7,7 @@ import { type BackupProgress, backup, readBackup, restore } from "@titan/client/
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { startNode } from "../../src/wiring/node.js";
-import { Ledger } from "../backup-restore/ledger.js";
+import { BatchWriter } from "../backup-restore/batch-writer.js";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 
@@ -200,14 +200,14 @@ test("a restore is refused until a node has room above its reserve", async () =>
 describe("with three nodes", () => {
   let cluster: TestCluster;
   let client: TitanClient;
-  let ledger: Ledger;
+  let writer: BatchWriter;
 
   beforeAll(async () => {
     cluster = await TestCluster.start({ shards: 2, waitTimeoutMs: 120_000 });
     const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
     client = new TitanClient({ endpoints, exactlyOnce: true, timeoutMs: 60_000 });
-    ledger = new Ledger(client.view({ values: "bytes" }), 6_000_000, 4096);
-    await ledger.fill();
+    writer = new BatchWriter(client.view({ values: "bytes" }), 6_000_000, 4096);
+    await writer.fill();
   });
   afterAll(async () => {
     await client.close();
@@ -215,9 +215,9 @@ describe("with three nodes", () => {
   });
 
   const writeMore = () => {
-    const enough = ledger.writes.length + 30;
-    return ledger.underLoad(4, () =>
-      cluster.until("more is written", () => ledger.writes.length > enough),
+    const enough = writer.writes.length + 30;
+    return writer.underLoad(4, () =>
+      cluster.until("more is written", () => writer.writes.length > enough),
     );
   };
   const begin = (name: string) =>
@@ -238,7 +238,7 @@ describe("with three nodes", () => {
     const manifest = await backup(connect(cluster, "n2"), at("torn"), { resume: true });
     expect(Date.parse(manifest.moment.to)).toBeLessThanOrEqual(interruptedMs);
     expect((await readFile(data)).indexOf(start)).toBe(0);
-    await ledger.compare(manifest, readBackup(at("torn")));
+    await writer.compare(manifest, readBackup(at("torn")));
   });
 
   test("a shard whose node crashes is read again from another replica", async () => {
@@ -248,12 +248,12 @@ describe("with three nodes", () => {
     const options = { resume: true, ...onPage("backup", 1, () => cluster.crash("n1")) };
     const manifest = await backup(connect(cluster, "n2"), at("crash"), options);
     expect(Date.parse(manifest.moment.to)).toBeLessThanOrEqual(laterMs);
-    await ledger.compare(manifest, readBackup(at("crash")));
+    await writer.compare(manifest, readBackup(at("crash")));
 
     await writeMore();
     const next = await backup(client, at("next"), { base: manifest });
     expect(next.changed).toBeLessThan(next.keys / 2);
-    await ledger.compare(next, readBackup([at("crash"), at("next")]));
+    await writer.compare(next, readBackup([at("crash"), at("next")]));
   });
 
   test("the last node gives a stale backup, also after a restart, and no other", async () => {
@@ -270,7 +270,7 @@ describe("with three nodes", () => {
     expect(manifest).toMatchObject({ stale: true, missingShards: [] });
     const target = await single();
     await restore(target, at("stale"));
-    await ledger.compare(manifest, target.view({ values: "bytes" }).entries());
+    await writer.compare(manifest, target.view({ values: "bytes" }).entries());
   });
 });
 

@@ -20,7 +20,7 @@ interface Write {
 const GROUP_KEYS = 64;
 const NOISE_BYTES = 32 * 1024 * 1024;
 
-export class Ledger {
+export class BatchWriter {
   readonly writes: Write[] = [];
   readonly #client: TitanClient<Uint8Array>;
   readonly #groups: number;
