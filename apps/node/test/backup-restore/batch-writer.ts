@@ -1,10 +1,11 @@
 /** Writes to a cluster and records each acknowledged write, to know its state at any revision. */
 import assert from "node:assert/strict";
-import { randomBytes, randomInt } from "node:crypto";
+import { hash, randomBytes, randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import type { BackupManifest } from "@titan/client/backup";
-import { underLoad } from "../harness/load.js";
+import { Ledger } from "@titan/testkit/history";
+import { assertLedger, underLoad } from "../harness/load.js";
 
 interface Write {
   readonly keys: readonly string[];
@@ -71,15 +72,13 @@ export class BatchWriter {
       const written = [...state.values()].filter((write) => write.shard === shard);
       assert.equal(keys, written.length, `the number of keys in shard ${shard}`);
     }
-    for await (const entry of entries) {
-      const key = Buffer.from(entry.key).toString();
-      const write = state.get(key);
-      assert.ok(write !== undefined, `${key} should not be there`);
-      const value = this.#value(write.version, write.keys.indexOf(key));
-      assert.ok(value.equals(entry.value), `${key} has a wrong value`);
-      state.delete(key);
-    }
-    assert.equal(state.size, 0, "keys are missing");
+    const ledger = new Ledger();
+    for (const [key, { version, keys }] of state)
+      ledger.record(key, hash("sha1", this.#value(version, keys.indexOf(key))));
+    const found: [string, string][] = [];
+    for await (const { key, value } of entries)
+      found.push([Buffer.from(key).toString(), hash("sha1", value)]);
+    assertLedger(ledger, found, "the copy");
   }
 
   #stateAt({ shards, startedAt }: BackupManifest): Map<string, Write> {

@@ -71,8 +71,13 @@ export async function scanAll(client: TitanClient, prefix: string): Promise<[str
 }
 
 /** Asserts that `found` has the acknowledged writes, once each, and nothing that was not written. */
-export function assertLedger(ledger: Ledger, found: Found, source: string): void {
-  const lines = [...ledger.violations(found)].map((one) => one.join(": ").slice(0, 200));
+export function assertLedger(
+  ledger: Ledger,
+  found: Found,
+  source: string,
+  required?: readonly string[],
+): void {
+  const lines = [...ledger.violations(found, required)].map((one) => one.join(": ").slice(0, 200));
   if (lines.length === 0) return;
   assert.fail([`${source} has ${lines.length} violations:`, ...lines.slice(0, 10)].join("\n  "));
 }

@@ -6,25 +6,17 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { restore } from "@titan/client/backup";
 import { TestAuthority, withTemporaryDirectory } from "@titan/testkit";
-import { runSuite, say } from "../harness/suite.js";
+import { readFlags, runSuite, say } from "../harness/suite.js";
 import { CHART, MANIFESTS, REPOSITORY, requirePrograms, run } from "../support/programs.js";
 import { ControlPlane, until } from "./control-plane.js";
 import { createNetwork, MISSING_TAG, PodRunner } from "./pod-runner.js";
 import { type Platform, Release } from "./release.js";
 import { Writer } from "./writer.js";
 
-const { values: flags } = parseArgs({
-  options: {
-    // operate, recover, migrate or repair
-    scenario: { type: "string", default: "operate" },
-    verbose: { type: "boolean", default: false },
-    // Set by the suite for the copy of itself that runs in the namespaces.
-    home: { type: "string" },
-  },
-});
+// The suite sets --home for the copy of itself that runs in the namespaces.
+const flags = readFlags({ scenario: "operate", home: "" });
 
 const scenario =
   new Map(Object.entries({ operate, recover, migrate, repair })).get(flags.scenario) ??
@@ -177,7 +169,7 @@ function eviction(name: string): object {
   return { apiVersion: "policy/v1", kind: "Eviction", metadata: { name } };
 }
 
-async function runIsolated(home: string): Promise<string[]> {
+async function runIsolated(home: string): Promise<void> {
   assert.equal(process.pid, 1, "--home is for the suite's own use");
   process.umask(0o022);
   await createNetwork(home);
@@ -195,11 +187,10 @@ async function runIsolated(home: string): Promise<string[]> {
   process.once("exit", (code) => (code !== 0 || flags.verbose) && printLogs());
   await Promise.race([runner.run(), scenario({ api, runner, authority, home })]);
   report(`${runner.pods.size} pods were admitted and run`);
-  return [];
 }
 
 const { home } = flags;
-if (home !== undefined) await runSuite({ success: "Nothing was lost." }, () => runIsolated(home));
+if (home !== "") await runSuite({ success: "Nothing was lost." }, () => runIsolated(home));
 requirePrograms("helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd");
 requirePrograms("ip", "unshare", "nsenter", "chroot");
 assert.equal(process.getuid?.(), 0, "this suite creates namespaces, so it needs root on Linux");
