@@ -26,6 +26,7 @@ const OUTAGE_MS = 10 * MINUTE_MS;
 const CHURN_BYTES = flags.churn * 1024;
 const IS_FULL = flags.minutes >= FULL_MINUTES;
 const SAMPLE_MS = Math.max(4_000, MINUTE_MS / 6);
+const PAUSE = /while no cut was taken: moments from (\S+) until (\S+) cannot/;
 
 class Soak {
   readonly #sites: Sites;
@@ -35,6 +36,8 @@ class Soak {
   readonly #failed: string[] = [];
   /** The sums of all accounts that were read from the standby. */
   readonly #totals: number[] = [];
+  /** When the follower or a node of the primary was down, by the wall clock. */
+  readonly #downtimes: { readonly fromMs: number; readonly toMs: number }[] = [];
   #startedMs = performance.now();
 
   constructor(sites: Sites) {
@@ -139,6 +142,7 @@ class Soak {
       sites.setTarget("up");
     }
     const toMs = Date.now();
+    this.#downtimes.push({ fromMs: toMs, toMs });
     sites.follower.start();
     this.#log("killed follower; the target is up");
     await this.#check("cuts go on in the outage", () => this.#assertCovered(fromMs, toMs), IS_FULL);
@@ -169,11 +173,7 @@ class Soak {
     });
     await sites.primary.close();
     await this.#check("the backup is intact", () => sites.verify());
-    await this.#check("there was no gap", () => {
-      // The count is stored in the backup, so it outlives followers and retention.
-      assert.equal([...follower.output.matchAll(/"gaps":(\d+)/g)].at(-1)?.[1], "0");
-      assert.equal(/.*has a gap.*/.exec(follower.output + restorer.output)?.[0], undefined);
-    });
+    await this.#check("the only gaps are pauses at kills", () => this.#assertOnlyPauses());
     await this.#check("the promotion and the restorer exit with 0", async () => {
       await sites.promote();
       assert.equal((await within(restorer.ended(), WAIT_MS, "the restorer")).code, 0);
@@ -182,6 +182,21 @@ class Soak {
     await this.#check("the promoted standby accepts writes", async () => {
       await sites.to.put("promoted", "yes");
     });
+  }
+
+  /** A cut that is five seconds late leaves a gap, but the next one must have its changes. */
+  #assertOnlyPauses(): string {
+    const { follower, restorer } = this.#sites;
+    const warnings = (follower.output + restorer.output).match(/.*has a gap.*/g) ?? [];
+    for (const warning of warnings) {
+      const [, from = "", to = ""] = PAUSE.exec(warning) ?? assert.fail(warning);
+      const [fromMs, toMs] = [Date.parse(from), Date.parse(to)];
+      const isAtKill = this.#downtimes.some((down) => down.fromMs <= toMs && fromMs <= down.toMs);
+      assert.ok(isAtKill, warning);
+    }
+    // The count is stored in the backup, so it outlives followers and retention.
+    assert.equal([...follower.output.matchAll(/"gaps":(\d+)/g)].at(-1)?.[1], `${warnings.length}`);
+    return `${warnings.length} pauses`;
   }
 
   async #sample(signal: AbortSignal): Promise<void> {
@@ -234,11 +249,14 @@ class Soak {
     const { processes, follower, restorer } = this.#sites;
     const victim = processes.get(name)!;
     await this.#at(minute);
+    const fromMs = Date.now();
     await victim.kill();
     this.#log(`killed ${name}`);
     victim.start();
     if (victim === follower || victim === restorer) await this.#caughtUp();
     else await within(victim.listening(), WAIT_MS, `${name} to serve`);
+    if (victim !== restorer && name !== "standby")
+      this.#downtimes.push({ fromMs, toMs: Date.now() });
   }
 
   async #caughtUp(): Promise<void> {
