@@ -1,5 +1,4 @@
 /** Scans that ask each node once for all its shards, over real replicas on virtual time. */
-import { SeededRandom } from "@titan/bitcask/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { ScanRequest } from "../../src/model/kv/requests.js";
@@ -7,12 +6,10 @@ import type { RequestScope } from "../../src/model/request-scope.js";
 import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import type { MergedPage } from "../../src/routing/merged-scan.js";
 import { LINEARIZABLE, type ReadLevel } from "../../src/routing/replication.js";
-import { Router } from "../../src/routing/router.js";
 import { servePeers } from "../../src/routing/shard-access.js";
 import { RowScan } from "../../src/shard/shard-scan.js";
-import { FakeCluster } from "../support/fake-cluster.js";
+import { FakeCluster, routerOf } from "../support/fake-cluster.js";
 import { fakePeers } from "../support/fake-peers.js";
-import { KV_LIMITS } from "../support/kv-limits.js";
 import { ShardWorld } from "../support/shard-world.js";
 import { finish, prepare, put } from "../support/transaction-commands.js";
 
@@ -45,14 +42,11 @@ async function open(here: number, featureLevel = 7) {
     return handlers.get(method)!(1, body, scope);
   };
   const view = {
-    nodeNumber: 1,
-    map: { ...map, shards, featureLevel },
     replica: (shard: number) => (shard < here ? replicas[shard] : undefined),
-    raiseFeatureLevel: () => Promise.resolve(),
     peers: fakePeers({ call }),
   };
   const { clock } = worlds[0]!;
-  const router = new Router({ view, clock, random: new SeededRandom(1) }, KV_LIMITS);
+  const router = routerOf(() => ({ ...map, shards, featureLevel }), view, clock);
   const worldOf = (key: string) => worlds[router.shardOf(Buffer.from(key))]!;
   for (const key of KEYS) await worldOf(key).put(key, key);
   const pages = async (

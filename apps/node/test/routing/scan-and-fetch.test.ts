@@ -1,10 +1,8 @@
 /** Scans that fetch the keys that their values refer to, over real replicas on virtual time. */
-import { SeededRandom } from "@titan/bitcask/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import type { ScanAndFetch } from "../../src/model/kv/commit.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
-import { Router } from "../../src/routing/router.js";
-import { FakeCluster } from "../support/fake-cluster.js";
+import { FakeCluster, routerOf } from "../support/fake-cluster.js";
 import { fakePeers } from "../support/fake-peers.js";
 import { KV_LIMITS } from "../support/kv-limits.js";
 import { ShardWorld } from "../support/shard-world.js";
@@ -26,14 +24,11 @@ async function open({ tag = "", here = 4, responseBytes = KV_LIMITS.responseByte
   for (const _ of map.shards) worlds.push(new ShardWorld());
   const replicas = (await Promise.all(worlds.map((world) => world.found(1)))).flat();
   const view = {
-    nodeNumber: 1,
-    map: { ...map, featureLevel: 8 },
     replica: (shard: number) => (shard < here ? replicas[shard] : undefined),
-    raiseFeatureLevel: () => Promise.resolve(),
     peers: fakePeers({}),
   };
-  const ports = { view, clock: worlds[0]!.clock, random: new SeededRandom(1) };
-  const router = new Router(ports, { ...KV_LIMITS, responseBytes });
+  const limits = { ...KV_LIMITS, responseBytes };
+  const router = routerOf(() => ({ ...map, featureLevel: 8 }), view, worlds[0]!.clock, limits);
   const bytes = (key: string) => Buffer.from(tag + key);
   const worldOf = (key: string) => worlds[router.shardOf(bytes(key))]!;
   const write = (key: string, value: string, ttlMs = 0) =>

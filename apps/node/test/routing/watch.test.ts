@@ -1,8 +1,9 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { SeededRandom } from "@titan/raft/testing";
 import { expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { WatchEvent, WatchRequest } from "../../src/routing/watch/watch.js";
-import { FakeCluster, nextTurn } from "../support/fake-cluster.js";
+import { FakeCluster } from "../support/fake-cluster.js";
 
 const NOTHING = new Uint8Array(0);
 const ALL: WatchRequest = {

@@ -3,6 +3,8 @@
  * show, and a leader that the test names. What goes wrong is up to the test.
  */
 
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { BasicClock } from "@titan/platform";
 import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
 import { KvError } from "../../src/model/kv/kv-error.js";
@@ -339,22 +341,19 @@ export class FakeCluster {
     servePeers(fakePeers({ serve: (method, handler) => handlers.set(method, handler) }), {
       replica: find,
     });
-    const currentMap = () => this.map;
-    const view: ClusterView = {
+    const view = {
       nodeNumber: node,
       concurrentRequests: this.#concurrentRequests,
-      get map() {
-        return currentMap();
-      },
       replica: find,
-      raiseFeatureLevel: () => Promise.resolve(),
       peers: fakePeers({
         isReachable: (to) => !this.cuts.has(`${node}>${to}`),
         call: (to, method, body, scope) => this.#call(node, to, { method, body, scope }),
       }),
     };
-    const random = new SeededRandom(node);
-    this.routers.set(node, new Router({ view, clock: this.clock, random }, KV_LIMITS));
+    this.routers.set(
+      node,
+      routerOf(() => this.map, view, this.clock),
+    );
   }
 
   async #call(
@@ -384,8 +383,21 @@ export class FakeCluster {
   }
 }
 
-export function nextTurn(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
+/** Unless `parts` says otherwise, the router runs on node 1, which reaches no other node. */
+export function routerOf(
+  currentMap: () => ClusterMap,
+  parts: Partial<Omit<ClusterView, "map">> & Pick<ClusterView, "replica">,
+  clock: BasicClock,
+  limits = KV_LIMITS,
+): Router {
+  const view: ClusterView = {
+    nodeNumber: 1,
+    peers: fakePeers({ isReachable: () => false }),
+    raiseFeatureLevel: () => Promise.resolve(),
+    ...parts,
+    get map() {
+      return currentMap();
+    },
+  };
+  return new Router({ view, clock, random: new SeededRandom(view.nodeNumber) }, limits);
 }

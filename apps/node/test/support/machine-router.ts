@@ -1,15 +1,12 @@
 /** A router over real shard states without Raft, whose proposals a test can count and fail. */
 
-import { SeededRandom } from "@titan/bitcask/testing";
 import { KvError, type KvErrorCode } from "../../src/model/kv/kv-error.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import type { WriteCall } from "../../src/routing/replication.js";
-import { Router } from "../../src/routing/router.js";
 import { stampCommand } from "../../src/shard/commands/command-codec.js";
 import { readPage } from "../../src/shard/shard-reads.js";
 import type { ShardReplica } from "../../src/shard/shard-replica.js";
-import { FakeCluster } from "./fake-cluster.js";
-import { KV_LIMITS } from "./kv-limits.js";
+import { FakeCluster, routerOf } from "./fake-cluster.js";
 import { MachineBench } from "./shard-machine.js";
 
 interface Controls {
@@ -37,17 +34,12 @@ export async function openMachineRouter() {
   };
   const replicas = await Promise.all(map.shards.map(({ shard }) => openReplica(shard, controls)));
   const view = {
-    nodeNumber: 1,
-    get map() {
-      return { ...map, featureLevel: controls.level };
-    },
     replica: (shard: number) => replicas[shard],
-    peers: { isReachable: () => false, call: unused },
     raiseFeatureLevel: async () => {
       controls.level = controls.commonLevel;
     },
   };
-  const router = new Router({ view, clock, random: new SeededRandom(1) }, KV_LIMITS);
+  const router = routerOf(() => ({ ...map, featureLevel: controls.level }), view, clock);
   const scope = { timeoutMs: 5_000 };
   const call: WriteCall = { keyspace: router.keyspace(""), writeId: undefined, limits: scope };
   return { router, call, controls, clock };

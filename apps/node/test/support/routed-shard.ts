@@ -1,11 +1,10 @@
 /** A router over one real shard, on one node of this process: disk and log in memory, time virtual. */
 
-import { SeededRandom } from "@titan/bitcask/testing";
 import type { KvLimits } from "../../src/model/kv/limits.js";
 import type { Entry } from "../../src/model/kv/requests.js";
 import { LINEARIZABLE, type WriteCall } from "../../src/routing/replication.js";
-import { Router } from "../../src/routing/router.js";
-import { FakeCluster } from "./fake-cluster.js";
+import type { Router } from "../../src/routing/router.js";
+import { FakeCluster, routerOf } from "./fake-cluster.js";
 import { SMALL_LIMITS } from "./kv-limits.js";
 import { ShardWorld, type ShardWorldOptions } from "./shard-world.js";
 
@@ -30,18 +29,9 @@ export class RoutedShard {
     await world.found(options.members ?? 1);
     const leader = await world.leader();
     const { map } = new FakeCluster({ nodes: 1, shards: 1 });
-    const view = {
-      nodeNumber: leader.leader ?? 1,
-      map,
-      replica: () => leader,
-      raiseFeatureLevel: () => Promise.resolve(),
-      peers: {
-        isReachable: () => false,
-        call: () => Promise.reject(new Error("there is no other node")),
-      },
-    };
-    const random = new SeededRandom(1);
-    return new RoutedShard(world, new Router({ view, clock: world.clock, random }, limits));
+    const view = { nodeNumber: leader.leader ?? 1, replica: () => leader };
+    const router = routerOf(() => map, view, world.clock, limits);
+    return new RoutedShard(world, router);
   }
 
   get call(): WriteCall {
