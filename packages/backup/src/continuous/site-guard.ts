@@ -113,6 +113,8 @@ export class SiteGuard {
     if (record === undefined || earlier === undefined) return formers;
     if (isSettledIn(site, earlier) && record === this.own) return formers;
     const hasMoved = !isSettledIn(site, earlier) && isElsewhere(site, earlier);
+    if (hasMoved && site.epoch < cut.epoch)
+      throw waiting("the responding node has an outdated list of the cluster's nodes");
     const [was, now] = [earlier.addresses.join(", "), site.record.addresses.join(", ")];
     const returned = this.#placeAmongFormer(site, record);
     if (returned >= 0) {

@@ -80,7 +80,7 @@ export function isDenial(error: unknown): boolean {
   return isBackupError(error) && ("isDenial" in error || isDenial(error.cause));
 }
 
-/** A mismatch that the cluster's next write ends, so that a follower keeps trying. */
+/** A mismatch that may pass, as with the cluster's next write, so that a follower keeps trying. */
 export function waiting(message: string): BackupError {
   return Object.assign(mismatch(message), { isWaiting: true });
 }

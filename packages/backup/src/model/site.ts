@@ -10,6 +10,7 @@ import type { BackupSite } from "./manifest.js";
 
 export interface CurrentSite {
   readonly clusterId: string;
+  readonly epoch: number;
   /** What a backup records. */
   readonly record: BackupSite;
   /** These two are not cut short. */
@@ -35,7 +36,8 @@ export async function readSite(calls: ClusterCalls): Promise<CurrentSite> {
     wallMs,
   };
   const keyspaces = `${map.keyspaces.length}/${nextKeyspaceId}`;
-  return { clusterId: map.clusterId, record, addresses, runs, uptimeMs, keyspaces };
+  const { clusterId, epoch } = map;
+  return { clusterId, epoch, record, addresses, runs, uptimeMs, keyspaces };
 }
 
 /** Whether a node has been running ever since the record, which proves that it is the same cluster. */

@@ -70,6 +70,20 @@ test("a cluster that has moved continues without a gap", async () => {
   expect(await rig.restored("latest")).toEqual(moved.state());
 });
 
+test("an outdated list of nodes is taken for neither a copy nor a move", async () => {
+  const { rig, follower } = await followed();
+  await follower.stop();
+  Object.assign(rig, { address: "former:7420", startedMs: rig.nowMs, epoch: 2, mapLag: 1 });
+  rig.reachable.add("primary:7420");
+  const next = rig.follow();
+  await rig.busy(2);
+  Object.assign(rig, { address: "primary:7420", mapLag: 0 });
+  await rig.busy(8);
+  expect([next.error, next.progress?.gaps]).toEqual([undefined, 0]);
+  expect(rig.warnings.join()).not.toContain("is now at");
+  expect(await rig.restored("latest")).toEqual(rig.state());
+});
+
 test.each(["primary:7420", "elsewhere:7420"])(
   "a cluster that is restarted from older disks at %s continues after a gap",
   async (address) => {

@@ -46,6 +46,8 @@ export class Rig {
   cuts = 0;
   openSnapshots = 0;
   epoch = 1;
+  /** The epochs by which the node that describes the cluster is behind. */
+  mapLag = 0;
   /** A rollback changes it. */
   era = 1;
   readonly reports: NonNullable<ReportBackupRequest["feed"]>[] = [];
@@ -132,6 +134,7 @@ export class Rig {
     const handlers: Record<string, Handler> = {
       getClusterMap: () => ({
         clusterId: this.clusterId,
+        epoch: this.epoch - this.mapLag,
         shards: [{}],
         nodes: [{ grpcAddr: this.address }],
         keyspaces: this.keyspaces,

@@ -18,7 +18,7 @@ import { requireTerm, STANDBY_RESTORE } from "../../cluster/admin/standby-term.j
 import { invalidField } from "../../model/kv/kv-error.js";
 import { standbyRefusal } from "../../model/kv/standby-refusal.js";
 import type { AccessState } from "../../model/map/access-state.js";
-import { presentNodes } from "../../model/map/cluster-map.js";
+import { type MapNode, presentNodes } from "../../model/map/cluster-map.js";
 import { LINEARIZABLE } from "../../routing/replication.js";
 import type { Router } from "../../routing/router.js";
 import { PROMOTED_REVISION } from "../../shard/shard-clock.js";
@@ -36,6 +36,8 @@ import {
 
 type Parts = ClusterParts & { readonly router: Router };
 
+/** Half of the time for which a backup waits for the answer to its probe. */
+const CONFIRM = { timeoutMs: 1_000 };
 const MAX_HOLDER_LENGTH = 64;
 const MAX_POSITION_BYTES = 4096;
 const MAX_REVISION_FLOOR = 8e15;
@@ -57,15 +59,32 @@ export function createStandbyService(
     promoteStandby: calls.write(ADMIN_CALL, (request) => promote(parts(), request)),
     // It only confirms a random ID that the caller knows already.
     probeCluster: calls.read(PUBLIC_CALL, async (request) => ({
-      isMember: isMember(parts(), request),
+      isMember: await isMember(parts(), request),
     })),
   };
 }
 
-function isMember({ map, self }: Parts, { clusterId, except }: ProbeClusterRequest): boolean {
+/**
+ * A node may learn late that it has left, and must not pass for a second cluster until then. If it is
+ * leaving, or shares a node with the caller's cluster, it therefore needs its majority's confirmation.
+ */
+export async function isMember(
+  { map, meta, self }: Pick<Parts, "map" | "meta" | "self">,
+  { clusterId, except }: ProbeClusterRequest,
+): Promise<boolean> {
   if (map.current.clusterId !== clusterId) return false;
-  const own = presentNodes(map.current).find(({ number }) => number === self);
-  return except === undefined || (own !== undefined && !except.split(",").includes(own.grpcAddr));
+  if (except === undefined) return true;
+  const addresses = except.split(",");
+  const isListed = ({ grpcAddr }: MapNode): boolean => addresses.includes(grpcAddr);
+  const unlistedSelf = (): MapNode | undefined =>
+    presentNodes(map.current).find((node) => node.number === self && !isListed(node));
+  const own = unlistedSelf();
+  if (own === undefined) return false;
+  if (own.state === "active" && !presentNodes(map.current).some(isListed)) return true;
+  return meta.refresh(CONFIRM).then(
+    () => unlistedSelf() !== undefined,
+    () => false,
+  );
 }
 
 async function listKeys({ router }: Parts, { keyspace, cursor }: ListStandbyKeysRequest) {
