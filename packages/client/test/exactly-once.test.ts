@@ -1,3 +1,4 @@
+import { ManualClock } from "@titan/platform/testing";
 import { ServerError, Status } from "nice-grpc";
 import { describe, expect, test, vi } from "vitest";
 import { WINDOW, WriteSession } from "../src/call/session-pool.js";
@@ -84,7 +85,7 @@ describe("a write", () => {
         release = resolve;
       });
     };
-    const slow = client.put("slow", "1");
+    const slow = client.put("slow", "1", { timeoutMs: 240_000 });
     await vi.waitUntil(() => !isFirst, 120_000);
     for (let n = 0; n < WINDOW + 10; n += 1) await client.increment("n");
     expect(node.count("openSession")).toBe(2);
@@ -110,7 +111,7 @@ describe("a write", () => {
 
 test("sessions end with the client", async () => {
   const node = await startNode();
-  const client = clientOf([node.endpoint], ONCE);
+  const client = clientOf([node.endpoint], ONCE, { clock: new ManualClock() });
   await client.put("k", "v");
   expect(node.sessions.size).toBe(1);
   await client.close();

@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers/promises";
+import { ManualClock } from "@titan/platform/testing";
 import { Status } from "nice-grpc";
 import { expect, test } from "vitest";
 import { putAll } from "../src/call/many.js";
@@ -53,8 +54,9 @@ test("a failure ends it, and says that others may have been written", async () =
 
 test("one deadline is for all", async () => {
   const node = await startNode();
-  const client = clientOf([node.endpoint], { maxConcurrentCalls: 2 });
-  node.misbehave = () => new Promise((resolve) => setTimeout(resolve, 20));
+  const clock = new ManualClock();
+  const client = clientOf([node.endpoint], { maxConcurrentCalls: 2 }, { clock });
+  node.misbehave = () => clock.advance(10);
   expect(await failureOf(client.getMany(Array(COUNT).fill("k"), { timeoutMs: 200 }))).toMatchObject(
     { code: "CLIENT_TIMEOUT", outcome: "not-applied" },
   );

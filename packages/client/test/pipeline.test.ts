@@ -5,10 +5,10 @@ import {
   type PipelineResponse,
 } from "@titan/proto";
 import { describe, expect, test, vi } from "vitest";
-import { RpcFailure } from "../src/model/ports.js";
+import { RpcFailure, systemClock } from "../src/model/ports.js";
 import { Pipeline, UseUnaryCall } from "../src/transport/pipeline.js";
 import { FakeNode } from "./fakes/fake-node.js";
-import { afterTest, clientOf, failureOf, startNode } from "./fakes/harness.js";
+import { afterTest, clientOf, FAST, failureOf, hang, startNode } from "./fakes/harness.js";
 import { NodeLikeClock, settle } from "./fakes/timers.js";
 
 /** A stream whose other end is played by the test. */
@@ -272,7 +272,7 @@ describe("a client", () => {
   test("sends what is asked at once in one frame, and each by itself when told to", async () => {
     const node = await startNode();
     const all = Array.from({ length: 50 }, (_, n) => String(n));
-    const client = clientOf([node.endpoint]);
+    const client = clientOf([node.endpoint], {}, { clock: new NodeLikeClock() });
     await client.put("warm", "up");
     await Promise.all(all.map((key) => client.put(key, key)));
     expect(node.frames).toEqual([1, 50]);
@@ -303,7 +303,11 @@ describe("a client", () => {
   test("leaves a server that is stopping for another, and no write is in doubt", async () => {
     const first = await startNode();
     const second = await startNode();
-    const client = clientOf([first.endpoint, second.endpoint]);
+    // Only the pauses between tries pass, so that no server is left for being slow.
+    const schedule = (ms: number, run: () => void) =>
+      systemClock.schedule(ms > FAST.maxDelayMs ? 600_000 : ms, run);
+    const clock = { monotonicMs: () => 0, schedule };
+    const client = clientOf([first.endpoint, second.endpoint], {}, { clock });
     for (const n of [1, 2]) await client.put("warm", String(n));
     const [stopping, other] = first.frames.length > 0 ? [first, second] : [second, first];
     let release = (): void => {};
@@ -323,10 +327,12 @@ describe("a client", () => {
 
   test("a slow call holds no other up, and ends at its deadline", async () => {
     const node = await startNode();
-    const client = clientOf([node.endpoint]);
-    node.misbehave = (method) => (method === "put" ? new Promise(() => {}) : undefined);
+    const clock = new NodeLikeClock();
+    const client = clientOf([node.endpoint], {}, { clock });
+    const arrived = hang(node);
     const slow = failureOf(client.put("slow", "1", { timeoutMs: 300 }));
-    await Promise.all(["a", "b", "c"].map((key) => client.get(key)));
+    await Promise.all([arrived, ...["a", "b", "c"].map((key) => client.get(key))]);
+    clock.advance(300);
     expect(await slow).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "unknown" });
   });
 });

@@ -87,7 +87,7 @@ test("a range of several parts adds up to the store, with no change repeated or 
   });
   const seed = Number(process.env["TITAN_SEED"] ?? Date.now());
   await fc.assert(property, { seed, numRuns: Number(process.env["TITAN_RUNS"] ?? 3) });
-}, 120_000);
+});
 
 test("a watch that stopped among the entries resumes with the remaining ones", async () => {
   await using server = createTestServer({ clock: "stopped" });

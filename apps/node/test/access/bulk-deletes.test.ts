@@ -1,3 +1,4 @@
+import { TitanClient } from "@titan/client";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../src/model/logger.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
@@ -6,7 +7,7 @@ test("range deletes and dropped keyspaces are audited with their counts", async 
   const lines: object[] = [];
   const logger = { ...silentLogger, info: (fields: object) => void lines.push(fields) };
   await using cluster = await TestCluster.start({ nodes: 1, shards: 2, logger });
-  const client = cluster.client();
+  await using client = new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs: 60_000 });
   await client.admin.createKeyspace("shop");
   const shop = client.keyspace("shop");
   await shop.putMany(["a/1", "a/2", "a/3", "b/1", "b/2"].map((key) => ({ key, value: "" })));
@@ -22,4 +23,4 @@ test("range deletes and dropped keyspaces are audited with their counts", async 
       isExact: true,
     },
   ]);
-}, 60_000);
+});

@@ -9,7 +9,9 @@ import { put, TransactionRig } from "../support/transaction-rig.js";
 let rig: TransactionRig;
 beforeAll(async () => {
   const limits = { maxBatchOperations: 50, maxResponseBytes: 2_000 };
-  rig = new TransactionRig(await TestCluster.start({ nodes: 1, ...limits }));
+  // Tests count steps, so none may be repeated because it was slow.
+  const timing = { electionTimeout: 30_000, requestTimeout: 60_000 };
+  rig = new TransactionRig(await TestCluster.start({ nodes: 1, ...limits, ...timing }), 30_000);
   // A live coordinator must release its own locks.
   rig.setRecovery(false);
   await rig.write(rig.keys(), "");

@@ -278,7 +278,7 @@ test("a trim is bounded, whether or not it finds foreign keys", async () => {
   const child = await parent.split();
   expect([await parent.trim(), await child.trim()]).toEqual([5, 2]);
   expect([parent.storedKeys, child.storedKeys]).toEqual([0, keys.length]);
-}, 60_000);
+});
 
 test.each([false, true])("a walk seeks past a foreign hash tag (reverse: %s)", async (reverse) => {
   const parent = await Replica.open("memory");

@@ -24,10 +24,13 @@ export function put(key: Uint8Array, value: string, ttlMs = 0): PutOperation {
 
 export class TransactionRig {
   readonly cluster: TestCluster;
+  readonly #electionMs: number;
   #serial = 0;
 
-  constructor(cluster: TestCluster) {
+  /** @param electionMs the least time that a coordinator waits before it repeats a step */
+  constructor(cluster: TestCluster, electionMs = 0) {
     this.cluster = cluster;
+    this.#electionMs = electionMs;
   }
 
   get router(): Router {
@@ -110,6 +113,7 @@ export class TransactionRig {
     };
     const { current } = partsOf(this.cluster.node(this.cluster.running[0]!)).cluster.map;
     const view = {
+      electionMs: this.#electionMs,
       nodeNumber: 1,
       map: { ...current, shards: current.shards.map((shard) => ({ ...shard, replicas: [1] })) },
       replica,

@@ -7,7 +7,7 @@ test("a client of one node finds the others, and goes on without that one", asyn
   await using cluster = await TestCluster.start();
   const [first = ""] = cluster.nodes;
   // Not `cluster.client(first)`: that one looks for no others.
-  await using client = new TitanClient({ endpoints: [cluster.endpoint(first)] });
+  await using client = new TitanClient({ endpoints: [cluster.endpoint(first)], timeoutMs: 60_000 });
   const keys = keysOf(24);
   await Promise.all(keys.map((key) => client.put(key, key)));
   await Promise.all(keys.map((key) => client.get(key)));

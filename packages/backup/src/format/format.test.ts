@@ -148,4 +148,4 @@ test.each([
 test("a key with further white space is refused, since what it adds could not be read", async () => {
   const { header } = await Frames.create(KEY);
   await expect(Frames.open(header, `${KEY}\n\n`, "it")).rejects.toThrow("another key");
-}, 60_000);
+});

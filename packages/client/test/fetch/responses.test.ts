@@ -168,9 +168,9 @@ test.each([
     () => ({ outcome: "applied" }),
     (error: unknown) => error,
   );
-  await vi.waitUntil(() => puts.length === 1);
+  await vi.waitUntil(() => puts.length === 1, 120_000);
   clock.advance(1_000);
-  await vi.waitUntil(() => puts.length === 2);
+  await vi.waitUntil(() => puts.length === 2, 120_000);
   puts[0]!(refusal(8, "DISK_FULL"));
   await new Promise(setImmediate);
   puts[1]!(second());

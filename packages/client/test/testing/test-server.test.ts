@@ -122,8 +122,8 @@ describe("time", () => {
   });
 
   test("that passes at once is seen step by step: keys expire in order, each told when it is due", async () => {
-    await client.put("{x}late", "1", { ttlMs: 2_000 });
-    await client.put("{x}early", "1", { ttlMs: 1_000 });
+    await client.put("{x}late", "1", { ttlMs: 2_000_000 });
+    await client.put("{x}early", "1", { ttlMs: 1_000_000 });
     await using watch = client.watch();
     await watch.next();
     await server.advance(3_600_000);

@@ -40,7 +40,8 @@ async function start() {
         freeBytes: nodeFreeBytes(directory),
         snapshots: { fileSystem: new NodeFileSystem(), directory: join(home, "snapshots") },
       },
-      { tickMs: 20, minFreeBytes: 1 },
+      // The test starts the only election, so that a slow disk cannot depose the leader.
+      { tickMs: 20, electionTicks: 6_000, quiesceTicks: 60_000, minFreeBytes: 1 },
     );
     const group = await host.openGroup({
       group: 1,
@@ -57,13 +58,10 @@ async function start() {
     }
   };
   const leader = async () => {
-    for (;;) {
-      const found = running.find(({ group }) => group.role === "leader");
-      if (found !== undefined) return found.group;
-      await new Promise((resolve) => {
-        setTimeout(resolve, 5);
-      });
-    }
+    const { group } = running[0]!;
+    group.campaign();
+    await expect.poll(() => group.role).toBe("leader");
+    return group;
   };
   return { machines, leader, close };
 }
