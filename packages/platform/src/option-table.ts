@@ -35,6 +35,15 @@ export function resolveTable<Options extends object, Table extends Rows>(
   return resolved as Options & Defaults<Options, Table>;
 }
 
+/** Reads only the options in `table`. Inherited members count, and null selects the default. */
+export function readTable<Options extends object, Table extends Rows>(
+  table: Table,
+  given: Options,
+): Defaults<Options, Table> {
+  const entries = Object.keys(table).map((name) => [name, Reflect.get(given, name) ?? undefined]);
+  return resolveTable(table, Object.fromEntries(entries) as Options);
+}
+
 export function checkTable(table: Rows, values: Readonly<Record<string, unknown>>): void {
   for (const [name, { check }] of Object.entries(table)) {
     if (values[name] !== undefined) check?.(name, values[name] as never);

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { homedir } from "node:os";
 import { isAbsolute, join, resolve, sep } from "node:path";
 import { checkOptions, onAbort, randomHex, reasonOf } from "@titan/platform";
+import { readTable } from "@titan/platform/option-table";
 import { reportFailedStart } from "../create/status-report.js";
 import { FEED_FILE } from "../format/feed-names.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
@@ -23,23 +24,14 @@ import { guardTarget } from "./target-guard.js";
 import type { FeedIdentity } from "./types.js";
 
 const HOUR_MS = 3_600_000;
-const DEFAULTS: Timing = {
-  intervalMs: 1_000,
-  baseIntervalMs: HOUR_MS,
-  fullIntervalMs: 24 * HOUR_MS,
-  retryForMs: HOUR_MS,
+const TIMING = {
+  intervalMs: { default: 1_000, check: checkInterval },
+  baseIntervalMs: { default: HOUR_MS, check: checkInterval },
+  fullIntervalMs: { default: 24 * HOUR_MS, check: checkInterval },
+  retryForMs: { default: HOUR_MS, check: checkInterval },
 };
 const { resume: _, ...SHARED_OPTIONS } = TRANSFER_OPTIONS;
-const OPTIONS = {
-  ...SHARED_OPTIONS,
-  intervalMs: true,
-  baseIntervalMs: true,
-  fullIntervalMs: true,
-  retryForMs: true,
-  keep: true,
-  spool: true,
-  spoolBytes: true,
-} as const;
+const OPTIONS = { ...SHARED_OPTIONS, ...TIMING, keep: true, spool: true, spoolBytes: true };
 /** Each cut holds the writes of the cluster, and older clusters take at most ten per second. */
 const MIN_INTERVAL_MS = 100;
 /** How long the last cut may take after the signal. Kubernetes kills a pod after 30 s. */
@@ -132,13 +124,13 @@ async function openSpool(target: BackupStorage, options: FollowOptions) {
   }
 }
 
+function checkInterval(name: string, ms: number): void {
+  if (typeof ms === "number" && ms >= MIN_INTERVAL_MS) return;
+  throw new RangeError(`${name} must be at least ${MIN_INTERVAL_MS}`);
+}
+
 function timingOf(options: FollowOptions): Timing {
-  const timing = { ...DEFAULTS };
-  for (const name of Object.keys(DEFAULTS) as (keyof Timing)[]) {
-    timing[name] = options[name] ?? DEFAULTS[name];
-    if (typeof timing[name] === "number" && timing[name] >= MIN_INTERVAL_MS) continue;
-    throw new RangeError(`${name} must be at least ${MIN_INTERVAL_MS}`);
-  }
+  const timing = readTable(TIMING, options);
   if (timing.intervalMs > HOUR_MS) throw new RangeError(`intervalMs must be at most ${HOUR_MS}`);
   const { keep = 1 } = options;
   if (!Number.isInteger(keep) || keep < 1) throw new RangeError("keep must be a positive integer");

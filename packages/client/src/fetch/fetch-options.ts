@@ -1,10 +1,12 @@
 /** The options of a client over `fetch`, and the defaults that depend on the runtime. */
 
 import type { ValuesOption } from "@titan/kv-common";
-import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
+import { checkOptions, isRecord } from "@titan/platform";
+import type { OptionTable } from "@titan/platform/option-table";
 import { toAuthorization } from "../model/credential-options.js";
 import type { KeysOption } from "../model/keys.js";
 import {
+  COMMON_OPTIONS,
   type ClientOptions as GrpcOptions,
   type ResolvedOptions,
   resolveOptions,
@@ -74,25 +76,13 @@ export interface ResolvedFetchOptions extends ResolvedOptions {
   readonly uncached: object;
 }
 
-const NAMES: OptionNames<ClientOptions> = {
-  url: true,
-  token: true,
-  values: true,
-  keys: true,
-  timeoutMs: true,
-  exactlyOnce: true,
-  fetch: true,
-  headers: true,
-  multiplexing: true,
-  maxConcurrentCalls: true,
-  maxQueuedCalls: true,
-  maxConcurrentScans: true,
-  maxConcurrentWatches: true,
-  maxMessageBytes: true,
-  retry: true,
-  interceptors: true,
-  logger: true,
-};
+const OPTIONS = {
+  url: {},
+  fetch: {},
+  headers: {},
+  multiplexing: {},
+  ...COMMON_OPTIONS,
+} satisfies OptionTable<ClientOptions>;
 const CONCURRENT_CALLS = 64;
 /** Headers that are copied from another request may include these, which only `fetch` can set. */
 const TRANSFER_HEADER = /^(content-length|transfer-encoding|keep-alive|expect|upgrade)$/;
@@ -100,7 +90,7 @@ const EXAMPLE = '"https://titan.example.com"';
 
 /** @throws TypeError, RangeError */
 export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOptions {
-  checkOptions(options, NAMES, "a fetch client");
+  checkOptions(options, OPTIONS, "a fetch client");
   // In Workers, I/O and timers belong to one request, and end with it.
   const isolatesCalls = "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis;
   const isBrowser = !isolatesCalls && "isSecureContext" in globalThis && !("Deno" in globalThis);

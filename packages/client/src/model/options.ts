@@ -2,7 +2,7 @@
 
 import { MAX_WAITING_CALLS, type ValuesOption } from "@titan/kv-common";
 import { checkOptions, guardListener, type OptionNames } from "@titan/platform";
-import { type Check, type Defaults, resolveTable } from "@titan/platform/option-table";
+import { type Check, type Defaults, readTable } from "@titan/platform/option-table";
 import {
   type CredentialOptions,
   type ResolvedCredentials,
@@ -118,19 +118,25 @@ const MAX_INTEGER = Number.MAX_SAFE_INTEGER;
 export const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, signal: true };
 export const WRITE_OPTIONS: OptionNames<WriteOptions> = { ttlMs: true, ...CALL_OPTIONS };
 
-const SETTINGS = {
+const COMMON_SETTINGS = {
   timeoutMs: { default: 5_000, check: within(1) },
-  connectTimeoutMs: { default: 2_000, check: within(1, MAX_TIMER_MS) },
   maxConcurrentCalls: { default: 1_024, check: within(1, 65_536) },
   maxQueuedCalls: { default: 65_536, check: within(0, 16_777_216) },
   maxConcurrentScans: { default: 64, check: within(1, 65_536) },
   maxConcurrentWatches: { default: 256, check: within(1, 65_536) },
   maxMessageBytes: { default: 64 * 1024 * 1024, check: within(65_536, 2 ** 31 - 1) },
+  exactlyOnce: { default: false, check: checkFlag },
+};
+const SETTINGS = {
+  ...COMMON_SETTINGS,
+  connectTimeoutMs: { default: 2_000, check: within(1, MAX_TIMER_MS) },
   keepaliveMs: { default: 10_000, check: within(1_000, MAX_TIMER_MS) },
   pipelining: { default: true, check: checkFlag },
   discovery: { default: true, check: checkFlag },
-  exactlyOnce: { default: false, check: checkFlag },
 };
+const CHECKED_APART = { values: {}, keys: {}, token: {}, retry: {}, interceptors: {}, logger: {} };
+/** The options that the fetch client has too. */
+export const COMMON_OPTIONS = { ...CHECKED_APART, ...COMMON_SETTINGS };
 
 /** The default of {@link ClientOptions.maxConcurrentCalls} without pipelining. */
 const UNARY_CONCURRENT_CALLS = 256;
@@ -150,17 +156,10 @@ export function maxWaitingCalls({ maxConcurrentCalls, maxQueuedCalls }: Resolved
 
 /** Checks options and fills in the defaults. @throws TypeError, RangeError */
 export function resolveOptions(options: ClientOptions): ResolvedOptions {
-  const others = { values: true, retry: true, interceptors: true, logger: true };
-  const credentials = { tls: true, token: true, tokenFile: true };
-  const names = { endpoints: true, keys: true, ...SETTINGS, ...others, ...credentials };
+  const names = { endpoints: {}, tls: {}, tokenFile: {}, ...CHECKED_APART, ...SETTINGS };
   checkOptions(options, names, "a client");
   const keys = checkKeysOption(options.keys ?? "string");
-  // Inherited members count, and null selects the default.
-  const given = Object.keys(SETTINGS).map((name) => [
-    name,
-    Reflect.get(options, name) ?? undefined,
-  ]);
-  const settings = resolveTable(SETTINGS, Object.fromEntries(given) as ClientOptions);
+  const settings = readTable(SETTINGS, options);
   const calls = settings.pipelining ? settings.maxConcurrentCalls : UNARY_CONCURRENT_CALLS;
   return {
     ...settings,
@@ -174,7 +173,7 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   };
 }
 
-function within(min: number, max?: number): Check<number> {
+export function within(min: number, max?: number): Check<number> {
   return (name, value) => checkInteger(value, name, min, max);
 }
 

@@ -1,9 +1,10 @@
 /** A server in memory, for unit tests of programs that use this client. */
 
 import type { InputOf, UncheckedValues, ValueOf, ValuesOption } from "@titan/kv-common";
+import { readTable } from "@titan/platform/option-table";
 import type { TitanClient as Client } from "../features/client/api.js";
 import type { KeyOf, KeysOption } from "../model/keys.js";
-import { type ClientOptions, checkInteger } from "../model/options.js";
+import { type ClientOptions, checkInteger, within } from "../model/options.js";
 import { type ClientPorts, type Clock, type Connection, systemRandom } from "../model/ports.js";
 import { TitanClient } from "../titan-client.js";
 import { FaultPlan, type QuorumTestFailure, type TestFailure } from "./fault-plan.js";
@@ -77,17 +78,16 @@ export interface TestServer extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-const DEFAULTS = {
-  shards: 16,
-  maxKeyBytes: 65_535,
-  maxValueBytes: 1024 * 1024,
-  maxBatchBytes: 2 * 1024 * 1024,
-  maxBatchOperations: 10_000,
-  maxResponseBytes: 4 * 1024 * 1024,
-  historyChanges: 16_384,
+const OPTIONS = {
+  shards: { default: 16, check: within(1, 1024) },
+  maxKeyBytes: { default: 65_535, check: within(1, 65_535) },
+  maxValueBytes: { default: 1024 * 1024, check: within(1) },
+  maxBatchBytes: { default: 2 * 1024 * 1024, check: within(1) },
+  maxBatchOperations: { default: 10_000, check: within(1) },
+  maxResponseBytes: { default: 4 * 1024 * 1024, check: within(1) },
+  historyChanges: { default: 16_384, check: within(1) },
 };
 const CLOSING_MS = 2_000;
-const MAXIMA: Partial<typeof DEFAULTS> = { shards: 1024, maxKeyBytes: DEFAULTS.maxKeyBytes };
 
 /**
  * Makes a server that behaves like a single node, without a socket or a disk.
@@ -108,7 +108,9 @@ class MemoryServer implements TestServer {
   readonly #clients = new Set<AsyncDisposable>();
 
   constructor({ clock = RUNNING, ...options }: TestServerOptions) {
-    const { shards, historyChanges, ...limits } = resolve(options);
+    const unknown = Object.keys(options).find((name) => !(name in OPTIONS));
+    if (unknown !== undefined) throw new TypeError(`there is no option "${unknown}"`);
+    const { shards, historyChanges, ...limits } = readTable(OPTIONS, options);
     this.#clock = new TestClock(clock === "stopped" ? STOPPED : clock);
     const nowMs = () => Math.floor(this.#clock.monotonicMs());
     const store = new MemoryStore({ shards, historyChanges }, nowMs);
@@ -185,15 +187,4 @@ class MemoryServer implements TestServer {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
-}
-
-function resolve(options: Omit<TestServerOptions, "clock">): typeof DEFAULTS {
-  for (const name of Object.keys(options)) {
-    if (!(name in DEFAULTS)) throw new TypeError(`there is no option "${name}"`);
-  }
-  const resolved = { ...DEFAULTS };
-  for (const name of Object.keys(DEFAULTS) as (keyof typeof DEFAULTS)[]) {
-    resolved[name] = checkInteger(options[name] ?? DEFAULTS[name], name, 1, MAXIMA[name]);
-  }
-  return resolved;
 }

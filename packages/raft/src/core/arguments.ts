@@ -111,12 +111,6 @@ export function checkObserver(name: string, observer: unknown, methods: object):
   }
 }
 
-/** Leaves out the options that are undefined, so that they get their defaults. */
-export function withoutUndefined<Options extends object>(options: Options): Options {
-  const entries = Object.entries(options).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(entries) as Options;
-}
-
 /** Other places that take options, by the way in which a caller writes them. */
 export type OptionPlaces = Readonly<Record<string, object>>;
 

@@ -1,13 +1,7 @@
 /** Settings of a host and of its groups, their defaults and their limits. */
 
 import { type OptionTable, resolveTable } from "@titan/platform/option-table";
-import {
-  atLeast,
-  type Names,
-  requireInteger,
-  requireType,
-  withoutUndefined,
-} from "../core/arguments.js";
+import { atLeast, requireBoolean, requireInteger, requireType } from "../core/arguments.js";
 import { CORE_OPTIONS, type RaftCoreOptions, resolveOptions } from "../core/options.js";
 import { ENVELOPE_BYTES } from "./envelope.js";
 import { RaftHostError } from "./errors.js";
@@ -202,50 +196,42 @@ export const COMPACTION_OPTIONS = {
 
 export type ResolvedHostOptions = Required<RaftHostOptions>;
 
-const DEFAULTS: Omit<ResolvedHostOptions, "diskStallMs"> = {
-  tickMs: 100,
-  electionTicks: 10,
-  heartbeatTicks: 1,
-  quiesceTicks: 100,
-  maxInboxBytes: 64 * MIB,
-  maxFrameBytes: MIB,
-  maxQueuedProposalBytes: 64 * MIB,
-  maxPendingProposals: 65_536,
-  maxPendingReads: 65_536,
-  maxWriteBytes: 4 * MIB,
-  minFreeBytes: 256 * MIB,
-  maxSnapshotBytesPerSecond: 128 * MIB,
-  leaderLease: false,
-  maxClockDrift: 0.1,
-  minorityAppendDelayMs: 0,
-  observer: {},
-};
+export const HOST_OPTIONS = {
+  tickMs: { default: 100, check: atLeast(1) },
+  electionTicks: { default: 10, check: atLeast(1) },
+  heartbeatTicks: { default: 1, check: atLeast(1) },
+  quiesceTicks: { default: 100, check: atLeast(1) },
+  maxInboxBytes: { default: 64 * MIB, check: atLeast(1) },
+  maxFrameBytes: { default: MIB, check: atLeast(1) },
+  maxQueuedProposalBytes: { default: 64 * MIB, check: atLeast(1) },
+  maxPendingProposals: { default: 65_536, check: atLeast(1) },
+  maxPendingReads: { default: 65_536, check: atLeast(1) },
+  maxWriteBytes: { default: 4 * MIB, check: atLeast(1) },
+  minFreeBytes: { default: 256 * MIB, check: atLeast(1) },
+  maxSnapshotBytesPerSecond: { default: 128 * MIB, check: atLeast(1) },
+  leaderLease: { default: false, check: requireBoolean },
+  maxClockDrift: { default: 0.1, check: requireDrift },
+  minorityAppendDelayMs: { default: 0, check: atLeast(1, 0) },
+  observer: { default: {} },
+  diskStallMs: {},
+} satisfies OptionTable<RaftHostOptions>;
 
-export const HOST_OPTIONS: Names<RaftHostOptions> = { ...DEFAULTS, diskStallMs: true };
-
-const NOT_COUNTS: ReadonlySet<string> = new Set(["observer", "leaderLease", "maxClockDrift"]);
-/** With more drift, no time would be left of a lease. */
-const MAX_CLOCK_DRIFT = 0.5;
+/** With a drift of 0.5, no time would be left of a lease. */
+function requireDrift(name: string, drift: number): void {
+  requireType(name, drift, "number");
+  if (!(drift > 0 && drift < 0.5))
+    throw new RangeError(`${name} must be within (0, 0.5): ${drift}`);
+}
 
 /** @throws RangeError naming the option that is out of range */
 export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOptions {
-  const merged = { ...DEFAULTS, ...withoutUndefined(options) };
+  const merged = resolveTable(HOST_OPTIONS, options);
   const { diskStallMs = merged.electionTicks * merged.tickMs } = options;
-  const resolved = { ...merged, diskStallMs, observer: guardObserver(merged.observer) };
-  for (const [name, value] of Object.entries(resolved)) {
-    if (value === 0 && name === "minorityAppendDelayMs") continue;
-    if (name in HOST_OPTIONS && !NOT_COUNTS.has(name)) requireInteger(name, value, 1);
-  }
-  const { maxClockDrift } = resolved;
-  requireType("leaderLease", resolved.leaderLease, "boolean");
-  requireType("maxClockDrift", maxClockDrift, "number");
-  if (!(maxClockDrift > 0 && maxClockDrift < MAX_CLOCK_DRIFT)) {
-    throw new RangeError(`maxClockDrift must be within (0, ${MAX_CLOCK_DRIFT}): ${maxClockDrift}`);
-  }
-  if (resolved.heartbeatTicks >= resolved.electionTicks) {
+  requireInteger("diskStallMs", diskStallMs, 1);
+  if (merged.heartbeatTicks >= merged.electionTicks) {
     throw new RangeError("heartbeatTicks must be less than electionTicks");
   }
-  return resolved;
+  return { ...merged, diskStallMs, observer: guardObserver(merged.observer) };
 }
 
 /** Version, length and code of a section, and the numbers of a message, at their largest. */

@@ -9,7 +9,9 @@ import type {
   TlsOptions,
 } from "node:tls";
 import { warnOfFailure } from "@titan/platform";
+import { defaultsOf, type OptionTable, resolveTable } from "@titan/platform/option-table";
 import {
+  atLeast,
   checkObserver,
   checkOptions,
   checkSettings,
@@ -122,32 +124,26 @@ export interface TcpTransportOptions {
   readonly observer?: TcpTransportObserver;
 }
 
-type ResolvedTcpOptions = Required<
-  Omit<TcpTransportOptions, "tls" | "security" | "listener" | "peers" | "observer" | "restMs">
->;
+export const TCP_OPTIONS = {
+  peers: {},
+  tls: {},
+  security: {},
+  listener: {},
+  maxFrameBytes: { default: 32 * MIB, check: atLeast(1) },
+  maxQueuedBytes: { default: 64 * MIB, check: atLeast(1) },
+  maxStreamsPerPeer: { default: 16, check: atLeast(1) },
+  maxGuests: { default: 64, check: atLeast(1) },
+  maxHandshakes: { default: 64, check: atLeast(1) },
+  handshakeTimeoutMs: { default: 5_000, check: atLeast(1) },
+  keepAliveMs: { default: 1_000, check: atLeast(1) },
+  maxSilentKeepAlives: { default: 4, check: atLeast(1) },
+  minRedialMs: { default: 50, check: atLeast(1) },
+  maxRedialMs: { default: 2_000, check: atLeast(1) },
+  restMs: {},
+  observer: {},
+} satisfies OptionTable<TcpTransportOptions>;
 
-export const DEFAULTS: ResolvedTcpOptions = {
-  maxFrameBytes: 32 * MIB,
-  maxQueuedBytes: 64 * MIB,
-  maxStreamsPerPeer: 16,
-  maxGuests: 64,
-  maxHandshakes: 64,
-  handshakeTimeoutMs: 5_000,
-  keepAliveMs: 1_000,
-  maxSilentKeepAlives: 4,
-  minRedialMs: 50,
-  maxRedialMs: 2_000,
-};
-
-export const TCP_OPTIONS: Names<TcpTransportOptions> = {
-  peers: true,
-  tls: true,
-  security: true,
-  listener: true,
-  ...DEFAULTS,
-  restMs: true,
-  observer: true,
-};
+export const DEFAULTS = { ...defaultsOf<TcpTransportOptions, typeof TCP_OPTIONS>(TCP_OPTIONS) };
 
 const DEPS: Names<TcpTransportDeps> = { nodeId: true, cluster: true, listen: true, ports: true };
 
@@ -171,7 +167,7 @@ export interface TcpContext {
   readonly tls: TcpTlsOptions | undefined;
   readonly security: TcpSecurity | undefined;
   readonly listener: TcpListener | undefined;
-  readonly limits: ResolvedTcpOptions;
+  readonly limits: Readonly<typeof DEFAULTS>;
   readonly restMs: NonNullable<TcpTransportOptions["restMs"]>;
   readonly faults: TcpFaults;
   readonly traffic: TcpTraffic;
@@ -197,11 +193,7 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
   if (security) requireMethods("security", security, ["dialOptions", "accept"]);
   if (listener) requireMethods("listener", listener, ["accept", "release"]);
   if (tls && security) throw new RangeError("specify tls or security, not both");
-  const set = Object.entries(given).filter(
-    ([name, value]) => name in DEFAULTS && value !== undefined,
-  );
-  const limits: ResolvedTcpOptions = { ...DEFAULTS, ...Object.fromEntries(set) };
-  for (const [name, value] of Object.entries(limits)) requireInteger(name, value, 1);
+  const limits = resolveTable(TCP_OPTIONS, given);
   if (limits.maxFrameBytes > MAX_RECORD_BYTES) {
     throw new RangeError(`maxFrameBytes must be at most ${MAX_RECORD_BYTES}`);
   }
