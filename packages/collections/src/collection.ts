@@ -1,5 +1,5 @@
 /** Assembles the methods of an open collection. */
-import type { CallOptions } from "@titan/kv-common";
+import { CALL_OPTIONS, type CallOptions } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import { indexFields } from "./format/layout.js";
 import {
@@ -21,8 +21,6 @@ import { RecordWriter } from "./records/record-writer.js";
 import { checkCall, type Scope, storeScope, transactionScope } from "./records/scopes.js";
 import { watchRecords } from "./records/watch-records.js";
 
-const OPTIONS = { timeoutMs: true, signal: true };
-
 export function createCollection(context: Context): Collection<unknown> {
   const { store, layout, definitions } = context;
   const { name } = layout;
@@ -43,7 +41,7 @@ export function createCollection(context: Context): Collection<unknown> {
     };
   };
   const checked = (options: CallOptions | undefined, call: string): CallOptions => {
-    checkOptions(options, OPTIONS, call);
+    checkOptions(options, CALL_OPTIONS, call);
     return options ?? {};
   };
   return {
@@ -69,7 +67,7 @@ export function createCollection(context: Context): Collection<unknown> {
       }));
     },
     async build(options) {
-      checkOptions(options, { ...OPTIONS, onProgress: true }, "build()");
+      checkOptions(options, { ...CALL_OPTIONS, onProgress: true }, "build()");
       const { onProgress, ...call } = options ?? {};
       await checkMigrations(context, { ...call, onProgress });
       const found = await findDefaults(context, "all", call);

@@ -5,6 +5,7 @@ export type { KeyValueStore } from "./api/key-value-store.js";
 export type * from "./api/requests.js";
 export type { TitanStore } from "./api/titan-store.js";
 export type * from "./api/watch.js";
+export * from "./call-options.js";
 export {
   boundToBytes,
   CLIENT_ERROR_MARK,

@@ -6,6 +6,7 @@ import {
   offerScanAndFetch,
   RECORD_WRITE,
   type RunOptions,
+  TRANSACTION_OPTIONS,
   type TransactionCoding,
   takeDecodable,
 } from "@titan/kv-common";
@@ -13,6 +14,7 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import {
   checkCall,
   checkDuration,
+  ENTRY_FIELDS,
   PUT_OPTIONS,
   toSyncMode,
   WRITE_OPTIONS,
@@ -45,18 +47,7 @@ import { transactionCoding } from "./atomic/transaction-backend.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch/api.js";
 
 const UPDATE_OPTIONS: OptionNames<UpdateOptions> = { ttlMs: true, ...WRITE_OPTIONS };
-const TRANSACTION_OPTIONS: OptionNames<TransactionOptions> = {
-  maxAttempts: true,
-  readOnly: true,
-  independent: true,
-  ...WRITE_OPTIONS,
-};
-const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
-  key: true,
-  value: true,
-  ttlMs: true,
-  expiresAtMs: true,
-};
+const RUN_OPTIONS: OptionNames<TransactionOptions> = { ...TRANSACTION_OPTIONS, sync: true };
 
 /**
  * The calls that read and write in one step, for embedded and shared stores alike. Each sees
@@ -132,7 +123,7 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
     options?: TransactionOptions,
   ): Promise<T> {
     return this.#backend.admit(() => {
-      checkOptions(options, TRANSACTION_OPTIONS, "transaction()");
+      checkOptions(options, RUN_OPTIONS, "transaction()");
       const sync = toSyncMode(options, this.#backend.options.sync);
       const { timeoutMs, signal, maxAttempts, readOnly, independent } = options ?? {};
       const given: RunOptions = options ?? {};

@@ -1,6 +1,6 @@
 /** Checks the options and operations that calls of a store take. Unknown names are refused. */
 
-import type { CallOptions } from "@titan/kv-common";
+import { CALL_OPTIONS, type CallOptions, ORDERED_RANGE } from "@titan/kv-common";
 import { checkOptions, isBytes, isRecord, type OptionNames, reasonOf } from "@titan/platform";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../files/format/record-format.js";
 import { checkKey, checkValue } from "../model/bytes.js";
@@ -21,7 +21,7 @@ import type { StoreParts } from "./store-parts.js";
 import { mostBytes, plainBytes } from "./write/record-buffer.js";
 import type { QueuedRecord } from "./write/write-backlog.js";
 
-export const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, signal: true };
+export { CALL_OPTIONS };
 export const WRITE_OPTIONS: OptionNames<WriteOptions> = { sync: true, ...CALL_OPTIONS };
 export const PUT_OPTIONS: OptionNames<PutOptions> = {
   ttlMs: true,
@@ -29,25 +29,17 @@ export const PUT_OPTIONS: OptionNames<PutOptions> = {
   ...WRITE_OPTIONS,
 };
 export const MERGE_OPTIONS: OptionNames<MergeOptions> = { all: true, ...CALL_OPTIONS };
-export const BOUNDS = { prefix: true, gt: true, gte: true, lt: true, lte: true } as const;
 const READ_OPTIONS: OptionNames<ReadOptions> = {
   onDamage: true,
   consistent: true,
   ...CALL_OPTIONS,
 };
-export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
-  ...BOUNDS,
-  reverse: true,
-  limit: true,
-  ...READ_OPTIONS,
-};
+export const SCAN_OPTIONS: OptionNames<ScanOptions> = { ...ORDERED_RANGE, ...READ_OPTIONS };
+export const ENTRY_FIELDS = { key: true, value: true, ttlMs: true, expiresAtMs: true } as const;
 /** The fields of a put. A deletion may have them too, and ignores the ones it does not need. */
-const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "put" }>> = {
+const OPERATION_FIELDS: OptionNames<BatchOperation & { type: "put" }> = {
   type: true,
-  key: true,
-  value: true,
-  ttlMs: true,
-  expiresAtMs: true,
+  ...ENTRY_FIELDS,
 };
 
 /** @throws TypeError for other options of `getMany`, or a wrong type */

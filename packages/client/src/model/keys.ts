@@ -3,6 +3,7 @@
 import { TextDecoder } from "node:util";
 import type { Key, KeyOf, KeysOption, RangeBounds } from "@titan/kv-common";
 import {
+  BOUNDS,
   boundToBytes,
   copyOf,
   keyAfter,
@@ -14,7 +15,7 @@ import type { KeyRange } from "@titan/proto";
 import { notApplied } from "./errors.js";
 
 export type { Key, KeyOf, KeysOption, RangeBounds };
-export { boundToBytes, copyOf, keyAfter, toLatin1 };
+export { BOUNDS, boundToBytes, copyOf, keyAfter, toLatin1 };
 
 export function checkKeysOption(keys: KeysOption): KeysOption {
   if (keys === "string" || keys === "bytes") return keys;
@@ -46,8 +47,6 @@ export function keyFromBytes(bytes: Uint8Array, option: KeysOption): Key {
     throw notApplied("CLIENT_DECODE_FAILED", message, { cause, key: bytes });
   }
 }
-
-export const BOUNDS = { prefix: true, gt: true, gte: true, lt: true, lte: true } as const;
 
 /** `scan` and `watch` also take the contract's own bounds. An empty `end` is no bound. */
 interface HalfOpenBounds {

@@ -10,8 +10,9 @@ import {
   type ResolvedCodec,
   SKIPPED,
   skippingErrors,
+  TXN_FIELDS,
 } from "@titan/kv-common";
-import { checkOptions, isBytes, type OptionNames, reasonOf } from "@titan/platform";
+import { checkOptions, isBytes, reasonOf } from "@titan/platform";
 import {
   type BatchRequest,
   type Compare,
@@ -75,7 +76,6 @@ export const ENTRY_FIELDS = {
 /** A delete may have a put's fields too, so that watch events can be written back. */
 const OPERATION_FIELDS = { type: true, ...ENTRY_FIELDS } as const;
 const GET_FIELDS = { type: true, key: true } as const;
-const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
 
 export type KeyCondition = Condition & { readonly key: Uint8Array };
 

@@ -1,6 +1,6 @@
 /** The options of a client, their defaults, and checks of arguments. */
 
-import { MAX_WAITING_CALLS, type ValuesOption } from "@titan/kv-common";
+import { CALL_OPTIONS, MAX_WAITING_CALLS, type ValuesOption } from "@titan/kv-common";
 import { checkOptions, guardListener, type OptionNames } from "@titan/platform";
 import { type Check, type Defaults, readTable } from "@titan/platform/option-table";
 import {
@@ -12,7 +12,7 @@ import { parseEndpoint } from "./endpoint-address.js";
 import type { Interceptor } from "./interceptors.js";
 import { checkKeysOption, type KeysOption } from "./keys.js";
 import type { Endpoint, Logger } from "./ports.js";
-import type { CallOptions, WriteOptions } from "./requests.js";
+import type { WriteOptions } from "./requests.js";
 
 /** When and how often a call is tried again. Only what is safe is: see docs/guide/client.md. */
 export interface RetryOptions {
@@ -115,7 +115,6 @@ export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 const MAX_INTEGER = Number.MAX_SAFE_INTEGER;
 
-export const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, signal: true };
 export const WRITE_OPTIONS: OptionNames<WriteOptions> = { ttlMs: true, ...CALL_OPTIONS };
 
 const COMMON_SETTINGS = {
@@ -246,4 +245,4 @@ function resolveEndpoints(texts: readonly string[]): readonly Endpoint[] {
   return [...byAddress.values()];
 }
 
-export { mapList } from "@titan/kv-common";
+export { CALL_OPTIONS, mapList } from "@titan/kv-common";

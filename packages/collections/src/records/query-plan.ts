@@ -2,26 +2,21 @@
  * Checks a query, and turns it into a range of *positions*. A position is a key without the prefix of
  * its index, or of the records. A cursor holds the last position and a hash of its query.
  */
+import { ORDERED_RANGE } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import type { DeclaredIndex } from "../format/definition.js";
 import type { Field } from "../format/field-paths.js";
 import { AFTER_PARTS, compareKeys, kindOf, NULL_PART } from "../format/key-values.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { CALL_OPTIONS, type Scope } from "./scopes.js";
+import { RECORD_OPTIONS, type Scope } from "./scopes.js";
 
 const NOT_ASCII = /[^ -~]/;
 export const BOUNDS = ["gt", "gte", "lt", "lte", "startsWith"] as const;
 const OPTIONS = {
-  ...CALL_OPTIONS,
-  prefix: true,
-  gt: true,
-  gte: true,
-  lt: true,
-  lte: true,
+  ...RECORD_OPTIONS,
+  ...ORDERED_RANGE,
   startsWith: true,
-  reverse: true,
-  limit: true,
   cursor: true,
   filter: true,
   onError: true,

@@ -1,5 +1,6 @@
 /** Runs operations in transactions of their own, or in the caller's. */
 import {
+  CALL_OPTIONS,
   classifyError,
   EXPECT,
   type Key,
@@ -16,14 +17,10 @@ import { type Context, type TextTransaction, textOf } from "./context.js";
 
 const SNAPSHOT_ATTEMPTS = 3;
 
-export const CALL_OPTIONS: OptionNames<RecordOptions> = {
-  timeoutMs: true,
-  signal: true,
-  independent: true,
-};
+export const RECORD_OPTIONS: OptionNames<RecordOptions> = { ...CALL_OPTIONS, independent: true };
 
 export function checkCall(options: unknown, call: string): void {
-  checkOptions(options, CALL_OPTIONS, call);
+  checkOptions(options, RECORD_OPTIONS, call);
 }
 
 export type Listed = { readonly key: string; readonly value: string };

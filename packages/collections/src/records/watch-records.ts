@@ -1,4 +1,4 @@
-import type { Watch, WatchEvent } from "@titan/kv-common";
+import { KEY_WATCH_OPTIONS, type Watch, type WatchEvent } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { SEPARATOR } from "../format/key-values.js";
 import { keyOf } from "../format/layout.js";
@@ -7,16 +7,7 @@ import type { Context } from "./context.js";
 import { readRecord } from "./generated-values.js";
 import { storeScope } from "./scopes.js";
 
-const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = {
-  key: true,
-  initial: true,
-  from: true,
-  progressIntervalMs: true,
-  giveUpAfterMs: true,
-  timeoutMs: true,
-  signal: true,
-  onError: true,
-};
+const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = KEY_WATCH_OPTIONS;
 
 type Event = CollectionEvent<unknown, string | number>;
 

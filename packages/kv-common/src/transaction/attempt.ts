@@ -1,6 +1,7 @@
 /** One run of a transaction's callback: its `tx`, what it has read, and its buffered writes. */
 
 import { checkOptions, type OptionNames, resumeInCallback } from "@titan/platform";
+import { ORDERED_RANGE, toLimit } from "../call-options.js";
 import { toLatin1 } from "../key-span.js";
 import { AFTER_ALL_KEYS, SortedMap } from "../sorted-map.js";
 import type { ValuesOption } from "../values.js";
@@ -35,15 +36,6 @@ const PUT_OPTIONS: OptionNames<TransactionPutOptions> = {
   ttlMs: true,
   keepTtl: true,
   initialTtlMs: true,
-};
-const RANGE_OPTIONS: OptionNames<TransactionRange> = {
-  prefix: true,
-  gt: true,
-  gte: true,
-  lt: true,
-  lte: true,
-  reverse: true,
-  limit: true,
 };
 /** A loop over `tx` may never let the deadline's timer run, so the clock is read this often. */
 const CALLS_PER_CHECK = 64;
@@ -224,12 +216,10 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     range: TransactionRange,
   ): AsyncIterableIterator<TransactionEntry<V, K>> {
     this.#checkOpen();
-    checkOptions(range, RANGE_OPTIONS, "tx.entries()");
-    const { reverse = false, limit = Number.POSITIVE_INFINITY } = range;
+    checkOptions(range, ORDERED_RANGE, "tx.entries()");
+    const { reverse = false } = range;
     if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
-    if (limit !== Number.POSITIVE_INFINITY && !(Number.isSafeInteger(limit) && limit >= 0)) {
-      throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
-    }
+    const limit = toLimit(range);
     const span = this.#owner.coding.spanOf(range);
     const keysOnly = this.#owner.limits === undefined && KEYS_ONLY in range;
     const page = span && { from: copyOf(span.from), to: copyOf(span.to), reverse, limit, keysOnly };

@@ -8,9 +8,9 @@ import {
   isAbortSignal,
   isError,
   isInsideCallback,
-  type OptionNames,
 } from "@titan/platform";
 import { Admission } from "../admission.js";
+import { TRANSACTION_OPTIONS } from "../call-options.js";
 import { KeyTurns } from "../key-turns.js";
 import type { FetchOptions, FetchOutcome } from "../scan-and-fetch.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
@@ -30,13 +30,6 @@ import { RecordOrder } from "./record-order.js";
 import { RECORD_WRITE, type RunOptions } from "./record-write.js";
 import { RunQueue } from "./run-queue.js";
 
-const OPTIONS: OptionNames<TransactionOptions> = {
-  timeoutMs: true,
-  signal: true,
-  maxAttempts: true,
-  readOnly: true,
-  independent: true,
-};
 /** Read-only calls have no size limit, so fewer of them start at once. */
 const FIRST_READERS = 32;
 const MAX_RECORD_BYTES = 512 * 2 ** 20;
@@ -147,7 +140,7 @@ export class TransactionRunner {
         "If it should commit by itself, give it the option { independent: true }";
       throw this.#writers.error("TRANSACTION_MISUSED", message);
     }
-    checkOptions(options, OPTIONS, "transaction()");
+    checkOptions(options, TRANSACTION_OPTIONS, "transaction()");
     const { timeoutMs, signal, maxAttempts, readOnly = false } = options;
     checkPositive(timeoutMs, "timeoutMs");
     checkPositive(maxAttempts, "maxAttempts");

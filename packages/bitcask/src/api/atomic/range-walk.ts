@@ -1,8 +1,8 @@
 /** Walks a range of the latest state in order, merging the index with the queued puts. */
 
-import { AFTER_ALL_KEYS, prefixEnd, type TextSpan } from "@titan/kv-common";
+import { AFTER_ALL_KEYS, BOUNDS, prefixEnd, type TextSpan } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
-import { BOUNDS, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
+import { toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import { limitWrites } from "../../engine/call-deadline.js";
 import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
 import { deleteInBatches } from "../../engine/write/range-deletion.js";

@@ -1,5 +1,6 @@
 /** `take`: hands the first entries of a range to one caller, and removes or holds them. */
 
+import { TAKE_OPTIONS } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
 import { checkCall, checkDuration } from "../../engine/call-arguments.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
@@ -13,19 +14,12 @@ import {
   type Version,
 } from "./latest-state.js";
 import { warmRange } from "./range-reads.js";
-import { type BoundedRange, freeVersions, RANGE_OPTIONS, toBoundedRange } from "./range-walk.js";
+import { type BoundedRange, freeVersions, toBoundedRange } from "./range-walk.js";
 import type { TakeOptions } from "./requests.js";
 import { changeWithin } from "./single-key.js";
 import { WaitingTakes } from "./waiting-takes.js";
 
-const OPTIONS: OptionNames<TakeOptions> = {
-  ...RANGE_OPTIONS,
-  reverse: true,
-  limit: true,
-  holdMs: true,
-  waitMs: true,
-  onError: true,
-};
+const OPTIONS: OptionNames<TakeOptions> = { ...TAKE_OPTIONS, sync: true };
 const MAX_LIMIT = 1000;
 
 /** @throws TypeError, RangeError */

@@ -6,8 +6,9 @@ import {
   casCondition,
   conditionTest,
   parseCondition,
+  TXN_FIELDS,
 } from "@titan/kv-common";
-import { checkOptions, type OptionNames } from "@titan/platform";
+import { checkOptions } from "@titan/platform";
 import { batchRecords, toList } from "../../engine/call-arguments.js";
 import type { Store } from "../../engine/store.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
@@ -18,12 +19,6 @@ import type { WriteOptions } from "../../model/options.js";
 import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
 import type { CasRequest, CasResult, TxnCompare, TxnOperation, TxnRequest } from "./requests.js";
 import { changeWithin } from "./single-key.js";
-
-const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = {
-  if: true,
-  then: true,
-  otherwise: true,
-};
 
 export type KeyCondition = Condition & {
   readonly key: Uint8Array;

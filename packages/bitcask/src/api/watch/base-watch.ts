@@ -6,7 +6,7 @@ import type { Key } from "../../model/entries.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { fromKeyText } from "../atomic/latest-state.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions, WatchPosition } from "./api.js";
-import { WATCH_OPTIONS, type WatchSettings } from "./watch-options.js";
+import { OPTIONS, type WatchSettings } from "./watch-options.js";
 
 type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
 export type Events<V, K extends Key> = AsyncGenerator<Event<V, K>, void>;
@@ -34,7 +34,7 @@ export abstract class BaseWatch<V, K extends Key> implements Watch<Event<V, K>> 
   #hasReturned = false;
 
   constructor(clock: Clock, coding: Coding<V, K, never>, options: WatchOptions | undefined) {
-    checkOptions(options, WATCH_OPTIONS, "watch()");
+    checkOptions(options, OPTIONS, "watch()");
     this.#clock = clock;
     this.#coding = coding;
     this.#events = this.run({ ...options });

@@ -1,7 +1,7 @@
 /** Checks the options of `watch()`. */
-import { type TextSpan } from "@titan/kv-common";
+import { type TextSpan, WATCH_OPTIONS } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
-import { BOUNDS, checkDuration, checkLimits, toList } from "../../engine/call-arguments.js";
+import { checkDuration, checkLimits, toList } from "../../engine/call-arguments.js";
 import type { Interest } from "../../engine/watch-feed.js";
 import { keyBytes } from "../../model/bytes.js";
 import { BitcaskError } from "../../model/errors.js";
@@ -9,21 +9,7 @@ import { toKeyText } from "../atomic/latest-state.js";
 import { toTextRange } from "../atomic/range-walk.js";
 import type { WatchOptions } from "./api.js";
 
-export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
-  key: true,
-  ...BOUNDS,
-  start: true,
-  end: true,
-  initial: true,
-  keysOnly: true,
-  progressIntervalMs: true,
-  maxBufferedBytes: true,
-  from: true,
-  giveUpAfterMs: true,
-  timeoutMs: true,
-  signal: true,
-  onError: true,
-};
+export const OPTIONS: OptionNames<WatchOptions> = { ...WATCH_OPTIONS, maxBufferedBytes: true };
 const DEFAULT_BUFFER_BYTES = 64 * 1024 * 1024;
 const DEFAULT_PROGRESS_MS = 5000;
 const MIN_PROGRESS_MS = 100;

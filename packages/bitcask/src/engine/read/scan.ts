@@ -1,6 +1,6 @@
 /** Ordered walks over a frozen view of the store. */
 
-import { type CallOptions, isThenable, type SKIPPED } from "@titan/kv-common";
+import { type CallOptions, isThenable, type SKIPPED, toLimit } from "@titan/kv-common";
 import { turnOfEventLoop } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import type { FileView } from "../../files/file-set.js";
@@ -367,14 +367,6 @@ function tighter(
 ): Uint8Array | undefined {
   const bound = a && b && Buffer.compare(b, a) * direction > 0 ? b : (a ?? b);
   return isTooLong(bound) ? bound?.subarray(0, MAX_KEY_BYTES) : bound;
-}
-
-export function toLimit({ limit }: ScanOptions): number {
-  if (limit === undefined || limit === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY;
-  if (!Number.isSafeInteger(limit) || limit < 0) {
-    throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
-  }
-  return limit;
 }
 
 /** The store at one moment: a snapshot of the keydir, and the files that it points into. */

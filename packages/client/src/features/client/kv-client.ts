@@ -8,6 +8,7 @@ import {
   resolveValues,
   type TransactionOptions,
   type ValuesOption,
+  WATCH_OPTIONS,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
@@ -69,7 +70,6 @@ import { LiveMirror, type Mirror, type MirrorOptions } from "../watch/mirror.js"
 import {
   EventWatch,
   type KeyWatchEvent,
-  WATCH_OPTIONS,
   type Watch,
   type WatchEvent,
   type WatchOptions,

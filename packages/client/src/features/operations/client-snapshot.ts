@@ -1,10 +1,10 @@
 /** Turns the arguments of a snapshot's methods into reads, and their answers into results. */
 
-import { resolveValues, type ValuesOption } from "@titan/kv-common";
+import { ORDERED_RANGE, resolveValues, type ValuesOption } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { DecodeOptions } from "../../model/errors.js";
-import { BOUNDS, checkKeysOption, type Key, keyToBytes } from "../../model/keys.js";
+import { checkKeysOption, type Key, keyToBytes } from "../../model/keys.js";
 import { MessageCodec } from "../../model/messages.js";
 import { CALL_OPTIONS, mapList } from "../../model/options.js";
 import type { CallOptions, Entry, WithQuorum } from "../../model/requests.js";
@@ -16,9 +16,7 @@ import type { Snapshot, SnapshotRangeOptions, SnapshotViewOptions } from "./snap
 
 const GET_MANY_OPTIONS = { ...CALL_OPTIONS, onError: true } as const;
 const RANGE_OPTIONS: OptionNames<SnapshotRangeOptions> = {
-  ...BOUNDS,
-  reverse: true,
-  limit: true,
+  ...ORDERED_RANGE,
   pageSize: true,
   ...GET_MANY_OPTIONS,
 };

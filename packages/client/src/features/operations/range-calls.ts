@@ -1,6 +1,6 @@
 /** The calls on ranges of keys: reading them, taking their first keys, deleting them. */
 import type * as kv from "@titan/kv-common";
-import { skippingErrors, takeDecodable } from "@titan/kv-common";
+import { ORDERED_RANGE, skippingErrors, TAKE_OPTIONS, takeDecodable } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue, ScanRequest } from "@titan/proto";
 import { partlyDone } from "../../call/many.js";
@@ -45,9 +45,7 @@ export interface DeleteRangeOptions extends kv.DeleteRangeOptions, QuorumOptions
 export type CountOptions = WithQuorum<Omit<RangeOptions, "onError">>;
 
 const COUNT_OPTIONS: OptionNames<CountOptions> = {
-  ...BOUNDS,
-  reverse: true,
-  limit: true,
+  ...ORDERED_RANGE,
   pageSize: true,
   consistent: true,
   consistency: true,
@@ -62,15 +60,6 @@ export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
   end: true,
   keysOnly: true,
   snapshot: true,
-};
-const TAKE_OPTIONS: OptionNames<TakeOptions> = {
-  ...BOUNDS,
-  reverse: true,
-  limit: true,
-  onError: true,
-  holdMs: true,
-  waitMs: true,
-  ...CALL_OPTIONS,
 };
 const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
   ...BOUNDS,

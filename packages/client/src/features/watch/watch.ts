@@ -1,7 +1,7 @@
 /** The options and events of `watch()`, and the position up to which the caller has taken them. */
 
 import type * as kv from "@titan/kv-common";
-import { guardListener, type OptionNames, onAbort } from "@titan/platform";
+import { guardListener, onAbort } from "@titan/platform";
 import { type Change, ChangeKind, type ShardRevision, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
 import type { Caller } from "../../call/caller.js";
@@ -9,8 +9,8 @@ import { HistoryPlaces, type WatchPosition } from "../../call/history-places.js"
 import { isDefault, type WatchBounds, type WatchSpec } from "../../call/watcher.js";
 import type { CallScope } from "../../model/call-scope.js";
 import { abortedError, type ClientError, isClientError, notApplied } from "../../model/errors.js";
-import { BOUNDS, type Key, keyAfter, keyToBytes, NO_BYTES, toKeyRange } from "../../model/keys.js";
-import { CALL_OPTIONS, checkInteger, toFlag } from "../../model/options.js";
+import { type Key, keyAfter, keyToBytes, NO_BYTES, toKeyRange } from "../../model/keys.js";
+import { checkInteger, toFlag } from "../../model/options.js";
 import type { Entry, KeyEntry } from "../../model/requests.js";
 import type { View } from "../view/view.js";
 import { initialChanges } from "./initial-changes.js";
@@ -92,20 +92,6 @@ type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? 
 type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
 /** Moves places past one change. It may modify its argument. */
 type Advance = (places: HistoryPlaces | undefined) => HistoryPlaces | undefined;
-
-export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
-  ...BOUNDS,
-  start: true,
-  end: true,
-  keysOnly: true,
-  key: true,
-  initial: true,
-  from: true,
-  progressIntervalMs: true,
-  giveUpAfterMs: true,
-  ...CALL_OPTIONS,
-  onError: true,
-};
 
 const NO_KEYS = { prefix: NO_BYTES, start: Uint8Array.of(0), end: Uint8Array.of(0) };
 const CHANGE_TYPES: Partial<Record<ChangeKind, kv.RawChange["type"]>> = {
