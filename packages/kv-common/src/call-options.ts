@@ -49,3 +49,9 @@ export function toLimit({ limit = Number.POSITIVE_INFINITY }: api.OrderedRange):
     return limit;
   throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
 }
+
+/** @throws RangeError unless `value` is left out or a positive integer */
+export function checkPositive(value: number | undefined, name: string): void {
+  if (value === undefined || (Number.isSafeInteger(value) && value > 0)) return;
+  throw new RangeError(`${name} must be a positive integer: ${value}`);
+}

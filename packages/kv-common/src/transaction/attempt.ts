@@ -1,7 +1,7 @@
 /** One run of a transaction's callback: its `tx`, what it has read, and its buffered writes. */
 
 import { checkOptions, type OptionNames, resumeInCallback } from "@titan/platform";
-import { ORDERED_RANGE, toLimit } from "../call-options.js";
+import { checkPositive, ORDERED_RANGE, toLimit } from "../call-options.js";
 import { toLatin1 } from "../key-span.js";
 import { AFTER_ALL_KEYS, SortedMap } from "../sorted-map.js";
 import type { ValuesOption } from "../values.js";
@@ -382,11 +382,6 @@ function isAscii(bytes: Uint8Array): boolean {
   let bits = 0;
   for (let at = 0; at < bytes.length; at++) bits |= bytes[at] as number;
   return bits < 0x80;
-}
-
-export function checkPositive(value: number | undefined, name: string): void {
-  if (value === undefined || (Number.isSafeInteger(value) && value > 0)) return;
-  throw new RangeError(`${name} must be a positive integer: ${value}`);
 }
 
 function copyOf(bytes: Uint8Array): Uint8Array {

@@ -10,11 +10,11 @@ import {
   isInsideCallback,
 } from "@titan/platform";
 import { Admission } from "../admission.js";
-import { TRANSACTION_OPTIONS } from "../call-options.js";
+import { checkPositive, TRANSACTION_OPTIONS } from "../call-options.js";
 import { KeyTurns } from "../key-turns.js";
 import type { FetchOptions, FetchOutcome } from "../scan-and-fetch.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
-import { Attempt, checkPositive } from "./attempt.js";
+import { Attempt } from "./attempt.js";
 import type {
   KeyRead,
   SnapshotBackend,
