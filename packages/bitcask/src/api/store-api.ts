@@ -1,6 +1,7 @@
 import {
   type ActiveTransactionCallback,
   type Change,
+  checkPositive,
   type KeyValueStore,
   listEntries,
   offerScanAndFetch,
@@ -13,7 +14,6 @@ import {
 import { checkOptions, type OptionNames } from "@titan/platform";
 import {
   checkCall,
-  checkDuration,
   ENTRY_FIELDS,
   PUT_OPTIONS,
   toSyncMode,
@@ -103,7 +103,7 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
     return this.#write("update()", options, UPDATE_OPTIONS, () => {
       if (typeof change !== "function")
         throw new TypeError("update() requires a function: old => next");
-      checkDuration(options?.ttlMs, "ttlMs");
+      checkPositive(options?.ttlMs, "ttlMs");
       return this.#backend.update(this.#coding, this.#key(key), change, options ?? undefined);
     });
   }
@@ -208,7 +208,7 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
     return this.#write("expire()", options, WRITE_OPTIONS, () => {
       if (typeof ttlMs !== "number")
         throw new TypeError("expire() requires a number of milliseconds");
-      checkDuration(ttlMs, "ttlMs");
+      checkPositive(ttlMs, "ttlMs");
       return this.#backend.setExpiry(this.#key(key), ttlMs, options);
     });
   }

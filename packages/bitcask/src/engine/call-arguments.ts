@@ -1,6 +1,6 @@
 /** Checks the options and operations that calls of a store take. Unknown names are refused. */
 
-import { CALL_OPTIONS, type CallOptions, ORDERED_RANGE } from "@titan/kv-common";
+import { CALL_OPTIONS, type CallOptions, checkPositive, ORDERED_RANGE } from "@titan/kv-common";
 import { checkOptions, isBytes, isRecord, type OptionNames, reasonOf } from "@titan/platform";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../files/format/record-format.js";
 import { checkKey, checkValue } from "../model/bytes.js";
@@ -77,7 +77,7 @@ export function toExpiry(
   if (ttlMs !== undefined && expiresAtMs !== undefined) {
     throw new TypeError("specify ttlMs or expiresAtMs, not both");
   }
-  checkDuration(ttlMs, "ttlMs");
+  checkPositive(ttlMs, "ttlMs");
   const given = expiresAtMs ?? time.now() + (ttlMs ?? 0);
   if (!Number.isSafeInteger(given) || given < 1) {
     throw new RangeError(`expiry must be an integer of at least 1 ms: ${given}`);
@@ -138,12 +138,6 @@ function hasRareFields(operation: BatchOperation): boolean {
 const isDuration = (ms: number): boolean => Number.isSafeInteger(ms) && ms > 0;
 const isSignal = (signal?: AbortSignal): boolean => typeof signal?.addEventListener === "function";
 
-/** @throws RangeError unless `ms` is left out or a positive integer */
-export function checkDuration(ms: number | undefined, name: string): void {
-  if (ms === undefined || isDuration(ms)) return;
-  throw new RangeError(`${name} must be a positive integer: ${ms}`);
-}
-
 /**
  * Reads any iterable once. A string is refused, since its characters would count as items.
  * A generator may reuse an object or a buffer, so each item is converted and copied before the next.
@@ -185,7 +179,7 @@ export function toList<T>(list: readonly T[] | undefined, name: string): readonl
 
 /** @throws TypeError, RangeError for a wrong `timeoutMs` or `signal` */
 export function checkLimits({ timeoutMs, signal }: CallOptions): void {
-  checkDuration(timeoutMs ?? undefined, "timeoutMs");
+  checkPositive(timeoutMs ?? undefined, "timeoutMs");
   if (signal !== undefined && !isSignal(signal))
     throw new TypeError("signal must be an AbortSignal");
 }

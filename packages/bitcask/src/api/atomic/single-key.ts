@@ -1,13 +1,7 @@
 /** Writes that are decided in one step. Counters are stored as decimal text, as in a cluster. */
-import { checkCounter, counterSum, type ResolvedCodec } from "@titan/kv-common";
+import { checkCounter, checkPositive, counterSum, type ResolvedCodec } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
-import {
-  checkCall,
-  checkDuration,
-  toExpiry,
-  toSyncMode,
-  WRITE_OPTIONS,
-} from "../../engine/call-arguments.js";
+import { checkCall, toExpiry, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import { hasLimits, limitWrites } from "../../engine/call-deadline.js";
 import { type StepNeeds, sizeOf } from "../../engine/write/waiting-calls.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
@@ -33,8 +27,8 @@ export function checkIncrement(delta: number, options: IncrementOptions): void {
   if (ttlMs !== undefined && initialTtlMs !== undefined) {
     throw new TypeError("specify ttlMs or initialTtlMs, not both");
   }
-  checkDuration(initialTtlMs, "initialTtlMs");
-  checkDuration(ttlMs, "ttlMs");
+  checkPositive(initialTtlMs, "initialTtlMs");
+  checkPositive(ttlMs, "ttlMs");
 }
 
 /** @returns the sum, and its stored form */

@@ -1,8 +1,8 @@
 /** `take`: hands the first entries of a range to one caller, and removes or holds them. */
 
-import { TAKE_OPTIONS } from "@titan/kv-common";
+import { checkPositive, TAKE_OPTIONS } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
-import { checkCall, checkDuration } from "../../engine/call-arguments.js";
+import { checkCall } from "../../engine/call-arguments.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { notApplied } from "../../model/errors.js";
 import { Holds } from "./holds.js";
@@ -30,7 +30,7 @@ export function checkTake(options: TakeOptions): BoundedRange {
   if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT) {
     throw new RangeError(`limit must be an integer from 1 to ${MAX_LIMIT}: ${limit}`);
   }
-  checkDuration(holdMs, "holdMs");
+  checkPositive(holdMs, "holdMs");
   if (typeof waitMs !== "number" || !(waitMs >= 0)) {
     throw new RangeError(`waitMs must be a number of 0 or more: ${waitMs}`);
   }

@@ -1,7 +1,7 @@
 /** Checks the options of `watch()`. */
-import { type TextSpan, WATCH_OPTIONS } from "@titan/kv-common";
+import { checkPositive, type TextSpan, WATCH_OPTIONS } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
-import { checkDuration, checkLimits, toList } from "../../engine/call-arguments.js";
+import { checkLimits, toList } from "../../engine/call-arguments.js";
 import type { Interest } from "../../engine/watch-feed.js";
 import { keyBytes } from "../../model/bytes.js";
 import { BitcaskError } from "../../model/errors.js";
@@ -30,8 +30,8 @@ export function toWatchSettings(options: WatchOptions, maxKeyBytes: number): Wat
   if (onError !== undefined && typeof onError !== "function")
     throw new TypeError("onError must be a function");
   checkLimits({ timeoutMs, signal });
-  checkDuration(maxBufferedBytes, "maxBufferedBytes");
-  checkDuration(progressIntervalMs, "progressIntervalMs");
+  checkPositive(maxBufferedBytes, "maxBufferedBytes");
+  checkPositive(progressIntervalMs, "progressIntervalMs");
   if (progressIntervalMs < MIN_PROGRESS_MS) {
     throw new RangeError(`progressIntervalMs must be at least ${MIN_PROGRESS_MS}`);
   }

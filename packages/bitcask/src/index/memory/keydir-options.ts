@@ -1,3 +1,5 @@
+import { checkPositive } from "@titan/kv-common";
+
 export interface KeydirOptions {
   /**
    * Keep an order over keys, for scans. Without it about 6 bytes per key, a third of the time of
@@ -41,12 +43,8 @@ export function resolveKeydirOptions(options: KeydirOptions): ResolvedKeydirOpti
   if (!(resolved.maxBytes >= MIN_BYTES)) {
     throw new RangeError(`maxBytes must be at least ${MIN_BYTES}, not ${resolved.maxBytes}`);
   }
-  if (maxVersions !== undefined && !(Number.isSafeInteger(maxVersions) && maxVersions > 0)) {
-    throw new RangeError(`maxVersions must be a positive integer, not ${maxVersions}`);
-  }
-  if (!Number.isSafeInteger(resolved.maxSnapshots) || resolved.maxSnapshots < 1) {
-    throw new RangeError(`maxSnapshots must be a positive integer, not ${resolved.maxSnapshots}`);
-  }
+  checkPositive(maxVersions, "maxVersions");
+  checkPositive(resolved.maxSnapshots, "maxSnapshots");
   return {
     ...resolved,
     maxVersions: (keys) => maxVersions ?? Math.max(LEAST_VERSIONS, VERSIONS_PER_KEY * keys),

@@ -9,6 +9,7 @@
  * Values are compressed first and encrypted after: ciphertext cannot be compressed. The stored size
  * of an encrypted value tells how well it compressed; leave compression off if that leak matters.
  */
+import { checkPositive } from "@titan/kv-common";
 import { asBuffer } from "../bytes.js";
 import { BitcaskError } from "../errors.js";
 import { brotliCodec, type Codec, deflateCodec } from "./codec.js";
@@ -39,9 +40,7 @@ export class ValuePacker {
     this.#codec = options.codec;
     this.#minBytes = options.minBytes ?? 256;
     const minGain = options.minGain ?? 0.125;
-    if (!Number.isSafeInteger(this.#minBytes) || this.#minBytes < 1) {
-      throw new RangeError(`compression.minBytes must be a positive integer: ${this.#minBytes}`);
-    }
+    checkPositive(this.#minBytes, "compression.minBytes");
     if (!(minGain > 0 && minGain < 1)) {
       throw new RangeError(`compression.minGain must be in (0, 1): ${minGain}`);
     }
