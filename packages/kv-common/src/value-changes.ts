@@ -1,6 +1,7 @@
 /** Keeps `update` and `increment` from damaging the value that they change. */
 
 import { reasonOf } from "@titan/platform";
+import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "./json-path.js";
 import { decodeJson, encodeJson } from "./json-values.js";
 import { toLatin1 } from "./key-span.js";
@@ -15,7 +16,6 @@ const MAX_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 /** A codec that reads one of these as a number is taken to be meant for counters. */
 const SAMPLE_COUNTERS = [0, 1, -1, 10, 50, 100, 1000, 1_000_000];
 const rejectsNumbers = new WeakMap<object, boolean>();
-const warnedKinds = new Set<string>();
 
 /**
  * The bytes that an `update` from `old` to `next` stores. What a schema hid from the caller's
@@ -92,9 +92,7 @@ export function checkCounter(
   const advice = `${message}; use a view with values: "json"`;
   if (samples.some((one) => attempt(() => codec.decode(codec.encode(one))) === one))
     throw new TypeError(advice);
-  if (warnedKinds.has(codec.kind)) return;
-  warnedKinds.add(codec.kind);
-  process.emitWarning(advice, "TitanValueWarning");
+  warnOnce(advice, "TitanValueWarning", `counters as ${codec.kind}`);
 }
 
 /** Whether {@link checkCounter} needs the sum. A schema for records rejects all numbers alike. */

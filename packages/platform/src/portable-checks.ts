@@ -34,10 +34,12 @@ export function isBytes(value: unknown): boolean {
   return value instanceof Uint8Array || kindOf(value).startsWith("Uint8");
 }
 
-export function warnOnce(message: string, type = "TitanOptionWarning"): void {
-  if (warnings.has(message) || warnings.size >= MAX_WARNINGS) return;
-  warnings.add(message);
-  if (typeof globalThis.process?.emitWarning === "function") {
+/** @param topic what is reported only once, if the message varies */
+export function warnOnce(message: string, type = "TitanOptionWarning", topic = message): void {
+  if (warnings.has(topic) || warnings.size >= MAX_WARNINGS) return;
+  warnings.add(topic);
+  // The fetch client's bundle replaces `process`, but not `globalThis.process`.
+  if (typeof process !== "undefined" && typeof process?.emitWarning === "function") {
     process.emitWarning(message, type);
   } else {
     // oxlint-disable-next-line no-console -- Browsers have no other channel for warnings.

@@ -2,6 +2,7 @@
 
 import { CALL_OPTIONS, type CallOptions, checkPositive, ORDERED_RANGE } from "@titan/kv-common";
 import { checkOptions, isBytes, isRecord, type OptionNames, reasonOf } from "@titan/platform";
+import { warnOnce } from "@titan/platform/portable-checks";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../files/format/record-format.js";
 import { checkKey, checkValue } from "../model/bytes.js";
 import { notApplied } from "../model/errors.js";
@@ -66,8 +67,6 @@ export function toSyncMode(options: WriteOptions | undefined, otherwise: SyncMod
 
 export type ExpiryTime = Pick<StoreTime, "now" | "fromWall">;
 
-let hasWarnedOfSeconds = false;
-
 /** The expiry of a write in the store's time, or 0 for never. @throws TypeError, RangeError */
 export function toExpiry(
   { ttlMs, expiresAtMs }: Pick<PutOptions, "ttlMs" | "expiresAtMs">,
@@ -84,10 +83,9 @@ export function toExpiry(
   }
   if (expiresAtMs === undefined) return given;
   // As seconds, these are the years 2001 to 2286.
-  if (given >= 1e9 && given < 1e10 && time.now() > 1e12 && !hasWarnedOfSeconds) {
-    hasWarnedOfSeconds = true;
+  if (given >= 1e9 && given < 1e10 && time.now() > 1e12) {
     const message = `expiresAtMs ${given} is in 1970, so the key has expired; multiply seconds by 1000`;
-    process.emitWarning(message, "TitanOptionWarning");
+    warnOnce(message, "TitanOptionWarning", "expiresAtMs");
   }
   return Math.min(Math.max(1, time.fromWall(given)), Number.MAX_SAFE_INTEGER);
 }
@@ -190,8 +188,6 @@ export function checkCall(options: CallOptions | undefined, known: object, call:
   if (options) checkLimits(options);
 }
 
-const warnedCalls = new Set<string>();
-
 /**
  * For calls that were released without options and ignored any further argument, such as the index
  * that `Array.map` passes. They keep an overload without options, so that such programs compile.
@@ -203,8 +199,7 @@ export function lenientOptions(options: CallOptions | undefined, call: string): 
     checkCall(options, CALL_OPTIONS, call);
     return options;
   } catch (error) {
-    if (!warnedCalls.has(call)) process.emitWarning(reasonOf(error), "TitanOptionWarning");
-    warnedCalls.add(call);
+    warnOnce(reasonOf(error), "TitanOptionWarning", call);
     const { timeoutMs = 0, signal } = options;
     return { ...(isDuration(timeoutMs) && { timeoutMs }), ...(isSignal(signal) && { signal }) };
   }

@@ -3,6 +3,7 @@
 import { CALL_OPTIONS, MAX_WAITING_CALLS, type ValuesOption } from "@titan/kv-common";
 import { checkOptions, guardListener, type OptionNames } from "@titan/platform";
 import { type Check, type Defaults, readTable } from "@titan/platform/option-table";
+import { warnOnce } from "@titan/platform/portable-checks";
 import {
   type CredentialOptions,
   type ResolvedCredentials,
@@ -213,14 +214,9 @@ export function checkOptional(value: number | undefined, name: string, max?: num
   return value === undefined ? 0 : checkInteger(value, name, 1, max);
 }
 
-const reportedFlags = new Set<string>();
-
 /** Earlier releases took any value for these options, so a wrong one only warns, once. */
 export function toFlag(value: unknown, name: "reverse" | "keysOnly"): boolean {
-  if (typeof value !== "boolean" && !reportedFlags.has(name)) {
-    reportedFlags.add(name);
-    process.emitWarning(`${name} should be true or false`, "TitanOptionWarning");
-  }
+  if (typeof value !== "boolean") warnOnce(`${name} should be true or false`);
   return Boolean(value);
 }
 

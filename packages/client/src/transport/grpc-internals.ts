@@ -3,8 +3,10 @@
  * The version is pinned, and test/grpc-internals.test.ts fails when one of them changes.
  * The one other workaround, static/preload-grpc.cjs, has to be a CommonJS file of its own.
  */
+
 import type { Http2Session } from "node:http2";
 import { allowPingsWhileDraining } from "@titan/platform";
+import { warnOnce } from "@titan/platform/portable-checks";
 import type { Channel } from "nice-grpc";
 import { Status } from "nice-grpc-common";
 
@@ -32,8 +34,6 @@ export const BODY_TOO_LARGE = /HTTP status code 413/;
 
 type SubchannelPool = Record<string, { subchannel?: { transport?: { session?: Http2Session } } }[]>;
 
-let hasWarned = false;
-
 /**
  * Keeps the keepalive of a ready channel from dropping the calls that a GOAWAY allows to finish.
  * grpc-js has no public way to the HTTP/2 session. If it is not found, the process gets one warning.
@@ -44,9 +44,8 @@ export function keepAliveWhileDraining(channel: Channel): void {
   const entries = Object.values(internals.internalChannel?.subchannelPool?.pool ?? {}).flat();
   const sessions = entries.flatMap(({ subchannel }) => subchannel?.transport?.session ?? []);
   for (const session of sessions) allowPingsWhileDraining(session);
-  if (sessions.length > 0 || hasWarned) return;
-  hasWarned = true;
-  process.emitWarning(
+  if (sessions.length > 0) return;
+  warnOnce(
     "this version of @grpc/grpc-js is not supported: calls in flight may fail when a server " +
       "restarts; install the version that @titan/client depends on, without an override",
     "TitanGrpcWarning",

@@ -1,5 +1,7 @@
 /** Copies a record as plain JSON data, and refuses what JSON would silently drop or change. */
+
 import { formatPath, type JsonPath } from "@titan/kv-common";
+import { kindOf } from "@titan/platform/portable-checks";
 
 const MAX_DEPTH = 256;
 
@@ -14,7 +16,7 @@ export function toJsonData(given: unknown, path: JsonPath = []): unknown {
   if (path.length > MAX_DEPTH) return refuse("a circular reference", path.slice(0, 4));
   if ("toJSON" in given && typeof given.toJSON === "function") {
     const value: unknown = given.toJSON();
-    if (value === null && tagOf(given) === "Date") return refuse("an invalid Date", path);
+    if (value === null && kindOf(given) === "Date") return refuse("an invalid Date", path);
     if (typeof value !== "object" || value === null) return toJsonData(value, path);
     return copyObject(value, path);
   }
@@ -34,7 +36,7 @@ function copyObject(value: object, path: JsonPath): unknown {
   if (prototype !== Object.prototype && prototype !== null) {
     // A plain object of another realm, such as that of Jest, has another `Object.prototype`.
     const hidesItsState = names.length === 0 && Object.getPrototypeOf(prototype) !== null;
-    if (hidesItsState || tagOf(value) !== "Object") refuse(value.constructor.name, path);
+    if (hidesItsState || kindOf(value) !== "Object") refuse(value.constructor.name, path);
   }
   let copy: Record<string, unknown> = {};
   for (const name of names) {
@@ -53,10 +55,6 @@ function copyPart(part: unknown, name: string | number, path: JsonPath): unknown
   const copy = toJsonData(part, path);
   path.pop();
   return copy;
-}
-
-function tagOf(value: object): string {
-  return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
 function refuse(what: string, path: JsonPath): never {

@@ -3,6 +3,7 @@
  * codec, or on JSON that an older cluster refuses, is evaluated here on values that were read.
  * The chosen operations are then guarded by what was read, and all is repeated after a conflict.
  */
+
 import {
   type ComparedEntry,
   ComparedValue,
@@ -10,6 +11,7 @@ import {
   isOrdering,
   needsExactNumbers,
 } from "@titan/kv-common";
+import { warnOnce } from "@titan/platform/portable-checks";
 import type { CompareAndSetRequest, TxnResponse } from "@titan/proto";
 import { isClientError, notApplied } from "../../model/errors.js";
 import { type Key, toLatin1 } from "../../model/keys.js";
@@ -27,8 +29,6 @@ type Steps = Transaction["then"];
 /** Gives the options for the next request of a call, with the time that is left. */
 type NextOptions = () => CallOptions | undefined;
 type ReadEntry = ComparedEntry & { readonly stored: ComparedValue };
-
-let hasWarned = false;
 
 export async function txn<V, K extends Key>(
   view: View<V, K>,
@@ -197,12 +197,10 @@ function isEntryValue(condition: KeyCondition): boolean {
 }
 
 function warnOfEditedEntry(): void {
-  if (hasWarned) return;
-  hasWarned = true;
   const message =
     "a condition failed because its value differs, although its revision matches; " +
     "if it is an edited copy of an entry, pass only { key, revision }";
-  process.emitWarning(message, "TitanValueWarning");
+  warnOnce(message, "TitanValueWarning");
 }
 
 function isTooLarge(error: unknown): boolean {
