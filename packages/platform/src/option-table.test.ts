@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { resolveTable } from "./option-table.js";
+import { readTable, resolveTable } from "./option-table.js";
 
 test("defaults replace only what is undefined, and unknown members stay", () => {
   const table = { a: { default: 1 }, b: { default: 2 }, c: { default: 3 }, d: {} };
@@ -14,4 +14,9 @@ test("given values and defaults are checked in the table's order, and absent opt
     ["a", 1],
     ["c", null],
   ]);
+});
+
+test("readTable takes inherited members, treats null as absent, and drops unknown members", () => {
+  const given = Object.assign(Object.create({ a: 5 }) as object, { b: null, other: "x" });
+  expect(readTable({ a: { default: 1 }, b: { default: 2 } }, given)).toStrictEqual({ a: 5, b: 2 });
 });
