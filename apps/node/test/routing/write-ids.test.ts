@@ -1,9 +1,10 @@
 import { setImmediate } from "node:timers/promises";
 import { METHODS } from "@titan/proto";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { KvCalls } from "../../src/calls/rpc/kv-calls.js";
 import { toWriteId } from "../../src/calls/rpc/kv-codec.js";
 import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
+import { Deadline } from "../../src/model/request-scope.js";
 import type { Router } from "../../src/routing/router.js";
 import { RoutingRig } from "../splits/routing-rig.js";
 import { openMachineRouter } from "../support/machine-router.js";
@@ -59,6 +60,8 @@ async function setUp() {
 
 test.each([false, true])("each kind of write keeps its ID (reserved: %s)", async (reserve) => {
   const rig = await RoutingRig.start({ shards: 2 });
+  // A write would otherwise go ahead without a reservation that takes more than a second.
+  using _ = vi.spyOn(Deadline.prototype, "scope").mockReturnValue(LIMITS);
   const send = await sessionOf(() => rig.router, 3_600_000);
   for (const [at, [method, request]] of requestsOf(1).entries()) {
     const first = await send(at + 1, method, request, reserve);

@@ -1,0 +1,3 @@
+import { preset } from "../../scripts/check/vitest-preset.js";
+
+export default preset();
