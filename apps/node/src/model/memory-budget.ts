@@ -71,7 +71,7 @@ export class MemoryBudget {
   readonly fullBytes: number;
   #limit: number;
   #total = 0;
-  readonly #held = new Map<string, number>();
+  readonly #taken = new Map<string, number>();
   /** By owner, in order of arrival. The limits on concurrent calls bound them. */
   readonly #waiting = new Map<string, Set<() => void>>();
   readonly #stallable = new Set<Stallable>();
@@ -85,7 +85,7 @@ export class MemoryBudget {
     this.clock = clock;
   }
 
-  get heldBytes(): number {
+  get takenBytes(): number {
     return this.#total;
   }
 
@@ -103,20 +103,20 @@ export class MemoryBudget {
   hasRoom(owner: string, isSmall = false): boolean {
     const reserve = isSmall ? RESERVE * this.#limit : 0;
     if (this.#total >= this.#limit + reserve) return false;
-    return this.#heldBy(owner) < this.#limit / 2 + reserve;
+    return this.#takenBy(owner) < this.#limit / 2 + reserve;
   }
 
   /** Whether an owner that holds almost nothing may take `bytes` from the reserve. */
   hasFirstRoom(owner: string, bytes: number): boolean {
     const fits = this.#total + bytes < this.#limit * (1 + FIRST_RESERVE);
-    return fits && this.#heldBy(owner) < SMALL_BYTES && this.#leastOfWaiting() >= SMALL_BYTES;
+    return fits && this.#takenBy(owner) < SMALL_BYTES && this.#leastOfWaiting() >= SMALL_BYTES;
   }
 
   /** A negative amount gives back. */
   add(owner: string, bytes: number): void {
-    const held = this.#heldBy(owner) + bytes;
-    if (held === 0) this.#held.delete(owner);
-    else this.#held.set(owner, held);
+    const taken = this.#takenBy(owner) + bytes;
+    if (taken === 0) this.#taken.delete(owner);
+    else this.#taken.set(owner, taken);
     this.#total += bytes;
     if (bytes > 0) this.onTaken?.(bytes);
     else if (this.#waiting.size > 0) this.#grant();
@@ -134,25 +134,25 @@ export class MemoryBudget {
     };
   }
 
-  /** Evicts `holder` if it stalls while its memory is needed. */
-  supervise(holder: Stallable): void {
-    this.#stallable.add(holder);
+  /** Evicts `call` if it stalls while its memory is needed. */
+  supervise(call: Stallable): void {
+    this.#stallable.add(call);
     if (this.#isChecking) return;
     this.#isChecking = true;
     this.clock.schedule(CHECK_MS, () => this.#check());
   }
 
-  forget(holder: Stallable): void {
-    this.#stallable.delete(holder);
+  forget(call: Stallable): void {
+    this.#stallable.delete(call);
   }
 
-  #heldBy(owner: string): number {
-    return this.#held.get(owner) ?? 0;
+  #takenBy(owner: string): number {
+    return this.#taken.get(owner) ?? 0;
   }
 
   #leastOfWaiting(): number {
     let least = Infinity;
-    for (const owner of this.#waiting.keys()) least = Math.min(least, this.#heldBy(owner));
+    for (const owner of this.#waiting.keys()) least = Math.min(least, this.#takenBy(owner));
     return least;
   }
 
@@ -160,14 +160,14 @@ export class MemoryBudget {
     // Small calls and streams wait outside the queue once the reserve is used up too.
     const isFull = this.#total >= this.#limit * (this.#waiting.size > 0 ? 1 : 1 + RESERVE);
     const least = this.#leastOfWaiting();
-    const victims = [...this.#stallable].filter((holder) => {
-      if (!holder.isStalled()) return false;
-      if (holder.isSlow !== true) return isFull || this.#waiting.has(holder.owner);
+    const victims = [...this.#stallable].filter((call) => {
+      if (!call.isStalled()) return false;
+      if (call.isSlow !== true) return isFull || this.#waiting.has(call.owner);
       // Its own calls, or those of an equal, would only take its place and be evicted in turn.
-      return isFull && 2 * least < this.#heldBy(holder.owner);
+      return isFull && 2 * least < this.#takenBy(call.owner);
     });
     this.#hasEvicted = victims.length > 0;
-    for (const holder of victims) holder.evict();
+    for (const call of victims) call.evict();
     this.#isChecking = this.#stallable.size > 0;
     if (this.#isChecking) this.clock.schedule(CHECK_MS, () => this.#check());
   }
@@ -195,12 +195,12 @@ export class MemoryBudget {
     let next: string | undefined;
     let least = this.#limit / 2;
     for (const owner of this.#waiting.keys()) {
-      const held = this.#heldBy(owner);
-      const isNewer = this.#hasEvicted && next !== undefined && held === least;
-      if (held >= least && !isNewer) continue;
+      const taken = this.#takenBy(owner);
+      const isNewer = this.#hasEvicted && next !== undefined && taken === least;
+      if (taken >= least && !isNewer) continue;
       next = owner;
-      least = held;
-      if (held === 0 && !this.#hasEvicted) break;
+      least = taken;
+      if (taken === 0 && !this.#hasEvicted) break;
     }
     return next;
   }

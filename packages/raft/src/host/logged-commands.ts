@@ -35,7 +35,7 @@ const BATCH_BYTES = 256 * 1024;
 const FIRST_ENTRY = 2;
 
 /**
- * Applies the commands in `(held, through]` to a state machine that has fallen behind its last
+ * Applies the commands in `(applied, through]` to a state machine that has fallen behind its last
  * checkpoint, for example because its files were removed. It gives up if the log lacks some, or at
  * a command of a session, which may be a repetition.
  * @returns the last command that the state machine holds afterwards
@@ -43,10 +43,10 @@ const FIRST_ENTRY = 2;
 export async function catchUp(
   machine: OnDiskStateMachine,
   log: LogStorage,
-  { held, through }: { readonly held: number; readonly through: number },
+  { applied, through }: { readonly applied: number; readonly through: number },
 ): Promise<number> {
-  let reached = held;
-  let next = Math.max(held + 1, FIRST_ENTRY);
+  let reached = applied;
+  let next = Math.max(applied + 1, FIRST_ENTRY);
   while (next <= through && next >= log.firstIndex()) {
     const commands: Command[] = [];
     for (const entry of log.entries(toLogIndex(next), toLogIndex(through + 1), BATCH_BYTES)) {

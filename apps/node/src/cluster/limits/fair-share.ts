@@ -8,7 +8,7 @@ const RESERVE = 0.25;
 export class FairShare {
   readonly limit: number;
   /** Only clients that hold something are listed, so the limit bounds this too. */
-  readonly #held = new Map<string, number>();
+  readonly #taken = new Map<string, number>();
   #total = 0;
 
   constructor(limit: number) {
@@ -23,24 +23,24 @@ export class FairShare {
   allows(client: string, amount: number): boolean {
     const excess = this.#total + amount - this.limit;
     if (excess <= 0 || amount === 0 || this.#total === 0) return true;
-    const held = this.#held.get(client);
+    const taken = this.#taken.get(client);
     const reserve = this.limit * RESERVE;
-    if (held === undefined) return excess <= reserve;
+    if (taken === undefined) return excess <= reserve;
     // Half of the reserve is kept for clients that hold nothing yet.
-    return excess <= reserve / 2 && held + amount <= this.limit / this.#held.size;
+    return excess <= reserve / 2 && taken + amount <= this.limit / this.#taken.size;
   }
 
   /** A negative amount gives back. */
   add(client: string, amount: number): void {
     if (amount === 0) return;
-    const held = (this.#held.get(client) ?? 0) + amount;
-    if (held < 0) throw new Error("a request was released twice");
-    if (held === 0) this.#held.delete(client);
-    else this.#held.set(client, held);
+    const taken = (this.#taken.get(client) ?? 0) + amount;
+    if (taken < 0) throw new Error("a request was released twice");
+    if (taken === 0) this.#taken.delete(client);
+    else this.#taken.set(client, taken);
     this.#total += amount;
   }
 
-  heldBy(client: string): number {
-    return this.#held.get(client) ?? 0;
+  takenBy(client: string): number {
+    return this.#taken.get(client) ?? 0;
   }
 }

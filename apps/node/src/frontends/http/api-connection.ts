@@ -102,7 +102,7 @@ export abstract class ApiConnection {
   /** Whether a current request has arrived whole, and so may have been applied. */
   abstract get isServing(): boolean;
   /** About how much Node holds of requests that are not being served yet. */
-  abstract get heldBytes(): number;
+  abstract get bufferedBytes(): number;
   /** Asks the client to stop using the connection, and closes it afterwards. Idempotent. */
   abstract drain(): void;
   /** Enforces the time limits. It is called every {@link CHECK_MS}. */

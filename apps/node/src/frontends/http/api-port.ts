@@ -235,8 +235,9 @@ export class ApiPort {
     let roomBytes = this.#deps.uploads.fullBytes;
     for (const connection of this.#listener.connections.values()) {
       connection.check();
-      const { heldBytes } = connection;
-      if (heldBytes > SMALL_BYTES && (roomBytes -= heldBytes) < 0) connection.socket.destroy();
+      const { bufferedBytes } = connection;
+      if (bufferedBytes > SMALL_BYTES && (roomBytes -= bufferedBytes) < 0)
+        connection.socket.destroy();
     }
     const { clock } = this.#deps;
     const isNeeded = this.#listener.connections.size > 0;

@@ -34,7 +34,7 @@ export class Http1Connection extends ApiConnection {
     return this.isBusy && this.#queue[0]?.isReceived === true;
   }
 
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     const unparsedBytes = Math.max(0, this.socket.bytesRead - this.#parsedBytes);
     const headBytes = Math.min(unparsedBytes, this.deps.maxHeaderBytes);
     return this.#queue.reduce((sum, one, at) => sum + sizeOf(one.input, at > 0), headBytes);
@@ -87,7 +87,7 @@ export class Http1Connection extends ApiConnection {
     const moved = phase === "unread" ? deliveredBytes(this.socket) : this.socket.bytesRead;
     if (!this.timer.isOverdue(phase, moved)) return;
     if (phase === "body") this.#queue[0]?.body?.timeOut();
-    else if (phase === "head" && this.heldBytes > 0) {
+    else if (phase === "head" && this.bufferedBytes > 0) {
       this.#cutOff(httpFailure("REQUEST_TIMED_OUT", "the headers arrived too slowly"));
     } else this.socket.destroy();
   }

@@ -92,7 +92,7 @@ export class Http2Connection extends ApiConnection {
     return false;
   }
 
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     const headBytes = this.#isInHeaders ? this.socket.bytesRead - this.#latest.bytesRead : 0;
     let bytes = Math.min(headBytes, this.deps.maxHeaderBytes);
     for (const { input } of this.#exchanges) bytes += unreadOverhead(input);

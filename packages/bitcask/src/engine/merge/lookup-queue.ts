@@ -1,6 +1,6 @@
 /**
- * Visits records whose keys are looked up in a disk index. While its disk is slow, records are held
- * back until the blocks of their keys have been read in the thread pool, several at a time.
+ * Visits records whose keys are looked up in a disk index. While its disk is slow, records
+ * wait until the blocks of their keys have been read in the thread pool, several at a time.
  */
 import type { RecordHeader } from "../../files/format/record-format.js";
 import type { RecordVisitor } from "../../files/record-scanner.js";

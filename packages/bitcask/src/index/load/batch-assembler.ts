@@ -1,5 +1,5 @@
 /**
- * Holds back the records of a batch until its end has been seen. Records that belong to no batch
+ * Buffers the records of a batch until its end has been seen. Records that belong to no batch
  * pass straight through, and so may overtake those of a batch.
  */
 import { BATCH_END, BATCH_PART } from "../../files/format/record-format.js";

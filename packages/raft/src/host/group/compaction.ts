@@ -14,7 +14,7 @@ import { checkIndex } from "../machine-results.js";
 import type { CompactionOptions } from "../options.js";
 import { encodeSessions } from "../session/session-codec.js";
 import { encodeChunks, joinState } from "../snapshot/snapshot-format.js";
-import { fileData, heldData, snapshotFile } from "../snapshot/snapshot-pointer.js";
+import { durableData, fileData, snapshotFile } from "../snapshot/snapshot-pointer.js";
 import type { OnDiskStateMachine } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
 import { StateCapture } from "./state-capture.js";
@@ -141,7 +141,7 @@ export class Compaction {
     try {
       if (checkIndex("sync", await machine.sync()) < lastCommand) return undefined;
       this.#isCheckpoint = true;
-      return this.#updateFor({ meta, data: heldData(lastCommand, undefined) });
+      return this.#updateFor({ meta, data: durableData(lastCommand, undefined) });
     } catch (error) {
       this.#reportFailure(error);
       return undefined;
@@ -224,10 +224,10 @@ export class Compaction {
     }
     const { sessions } = group;
     if (sessions.size === 0) {
-      this.#save({ meta: metaOf(group), data: heldData(lastCommand, undefined) });
+      this.#save({ meta: metaOf(group), data: durableData(lastCommand, undefined) });
       return;
     }
-    const toData = (file: string): Uint8Array => heldData(lastCommand, file);
+    const toData = (file: string): Uint8Array => durableData(lastCommand, file);
     const state = joinState(encodeSessions(sessions), []);
     this.#storing = this.#storeFile(state, toData);
   }

@@ -9,7 +9,7 @@ import { checkIndex } from "../machine-results.js";
 import { decodeSessions, encodeSessions } from "../session/session-codec.js";
 import type { SessionTable } from "../session/session-table.js";
 import { encodeChunks, joinState, splitState } from "../snapshot/snapshot-format.js";
-import { heldCommand, snapshotFile, stateFile } from "../snapshot/snapshot-pointer.js";
+import { durableCommand, snapshotFile, stateFile } from "../snapshot/snapshot-pointer.js";
 import type { StateMachine } from "../state-machine.js";
 import type { GroupHost } from "./group-host.js";
 import type { HostedGroup } from "./hosted-group.js";
@@ -39,19 +39,22 @@ export async function openState(
     return from;
   }
   const found = checkIndex("open", await machine.open(fail));
-  const held = await catchUp(machine, storage, { held: found, through: heldCommand(snapshot) });
-  if (held > storage.lastIndex()) {
+  const applied = await catchUp(machine, storage, {
+    applied: found,
+    through: durableCommand(snapshot),
+  });
+  if (applied > storage.lastIndex()) {
     throw mismatch(
-      `the state machine is at index ${held}, but the log ends at ${storage.lastIndex()}`,
+      `the state machine is at index ${applied}, but the log ends at ${storage.lastIndex()}`,
     );
   }
-  if (held < heldCommand(snapshot)) {
-    throw mismatch(`the state machine ends at ${held}, but the log starts after ${from}`);
+  if (applied < durableCommand(snapshot)) {
+    throw mismatch(`the state machine ends at ${applied}, but the log starts after ${from}`);
   }
-  if (snapshot === undefined) return held;
-  const isBehind = held < from && stateFile(snapshot) !== undefined;
+  if (snapshot === undefined) return applied;
+  const isBehind = applied < from && stateFile(snapshot) !== undefined;
   await restoreState(state, snapshot, isBehind ? "all" : "sessions");
-  return isBehind ? from : held;
+  return isBehind ? from : applied;
 }
 
 export async function restoreState(

@@ -23,7 +23,7 @@ import { GroupIdentity } from "../identity/group-identity.js";
 import type { CompactionOptions, GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
 import type { SessionTable } from "../session/session-table.js";
-import { heldCommand, stateFile } from "../snapshot/snapshot-pointer.js";
+import { durableCommand, stateFile } from "../snapshot/snapshot-pointer.js";
 import type { StateMachine } from "../state-machine.js";
 import {
   type HistoryMessage,
@@ -124,7 +124,7 @@ export class HostedGroup implements GroupState {
       onRefused: (error) => this.fail(error),
     });
     // A state machine that was restored from a snapshot stands at its index, command or not.
-    const lastCommand = stateFile(snapshot) === undefined ? heldCommand(snapshot) : index;
+    const lastCommand = stateFile(snapshot) === undefined ? durableCommand(snapshot) : index;
     this.pipeline = new ApplyPipeline(this, parts.skipThrough, lastCommand);
     this.compaction = new Compaction(this, parts.storage, parts.compaction);
     if (commitNoticeDelayMs > 0) this.#notices = new CommitNotices(this, limits);

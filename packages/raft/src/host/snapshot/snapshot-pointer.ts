@@ -16,7 +16,7 @@ export function fileData(file: string): Uint8Array {
 }
 
 /** @param file holds the sessions; undefined if there are none */
-export function heldData(lastCommand: number, file: string | undefined): Uint8Array {
+export function durableData(lastCommand: number, file: string | undefined): Uint8Array {
   return new TextEncoder().encode(`h${lastCommand}${file === undefined ? "" : `:${file}`}`);
 }
 
@@ -34,7 +34,7 @@ export function stateFile(snapshot: Snapshot | undefined): string | undefined {
 }
 
 /** The last command that a state machine on disk held at the snapshot; 0 for other snapshots. */
-export function heldCommand(snapshot: Snapshot | undefined): number {
+export function durableCommand(snapshot: Snapshot | undefined): number {
   const text = pointerText(snapshot);
   return text.startsWith("h") ? Number.parseInt(text.slice(1), 10) : 0;
 }
