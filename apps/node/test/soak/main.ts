@@ -26,6 +26,7 @@ const OUTAGE_MS = 10 * MINUTE_MS;
 const CHURN_BYTES = flags.churn * 1024;
 const IS_FULL = flags.minutes >= FULL_MINUTES;
 const SAMPLE_MS = Math.max(4_000, MINUTE_MS / 6);
+const MAX_PAUSE_MS = 60_000;
 const PAUSE = /while no cut was taken: moments from (\S+) until (\S+) cannot/;
 
 class Soak {
@@ -192,7 +193,7 @@ class Soak {
       const [, from = "", to = ""] = PAUSE.exec(warning) ?? assert.fail(warning);
       const [fromMs, toMs] = [Date.parse(from), Date.parse(to)];
       const isAtKill = this.#downtimes.some((down) => down.fromMs <= toMs && fromMs <= down.toMs);
-      assert.ok(isAtKill, warning);
+      assert.ok(isAtKill && toMs - fromMs < MAX_PAUSE_MS, warning);
     }
     // The count is stored in the backup, so it outlives followers and retention.
     assert.equal([...follower.output.matchAll(/"gaps":(\d+)/g)].at(-1)?.[1], `${warnings.length}`);
