@@ -162,7 +162,10 @@ export interface PromoteStandbyResponse {
 export interface ProbeClusterRequest {
   /** The ID of the cluster. */
   clusterId: string;
-  /** gRPC addresses, separated by commas. A node that has one of them, or has left, then answers no. */
+  /**
+   * gRPC addresses, separated by commas. A node that has one of them, or has left, then answers no.
+   * So does one that is leaving or knows a member at one of them, unless its majority responds.
+   */
   except?: string | undefined;
 }
 
