@@ -9,6 +9,6 @@ export default preset({
     "test/collections/{migration-faults,mixed-types}.test.ts",
   ],
   restoreMocks: true,
-  // These start last in `npm test`, when the other cores would be idle.
+  // In `npm test`, these start last, when the other cores would be idle.
   maxWorkers: "100%",
 });

@@ -29,7 +29,7 @@ function entryNames() {
   return types.map((file) => file.replace(/^\.\/dist\/(.*)\.d\.ts$/, "$1"));
 }
 
-/** Checks the entry points with all they import, and declares each file beside the others. */
+/** Declares the entry points and all that they import, each file beside the others. */
 function declareFiles(names) {
   const config = {
     extends: "../tsconfig.json",

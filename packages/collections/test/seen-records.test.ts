@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { yieldedRecords } from "../src/records/seen-records.js";
 
-const COUNT = process.env["MODE"] === "quick" ? 20_000 : 1_100_000;
+const COUNT = 1_100_000;
 
 test("an iteration remembers every record, and mistakes none for another", () => {
   const seen = yieldedRecords(false);
