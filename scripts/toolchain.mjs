@@ -77,14 +77,16 @@ export function execute(command, args, options) {
 /**
  * Runs Node.js in the root with this terminal. Resolves with its exit code.
  * @param {(line: string) => void} [onLine] takes the standard output instead of the terminal
- * @param {number} [priority] of the process and its descendants, as for `os.setPriority`
+ * @param {{ priority?: number, path?: string }} [options] `priority` is as for `os.setPriority`, and
+ *   `path` is a folder to search for programs first. Both apply to the descendants too.
  */
-export function runNode(args, onLine, priority) {
+export function runNode(args, onLine, { priority, path } = {}) {
+  const search = path && { PATH: `${path}${delimiter}${process.env.PATH}` };
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, {
       cwd: ROOT,
       stdio: ["inherit", onLine === undefined ? "inherit" : "pipe", "inherit"],
-      env: { ...process.env, ...QUIET },
+      env: { ...process.env, ...QUIET, ...search },
     });
     if (onLine !== undefined) readToEnd(child, onLine);
     if (priority !== undefined && child.pid !== undefined) setPriority(child.pid, priority);
@@ -133,11 +135,11 @@ export function turbo(...args) {
 /**
  * Runs tasks that check something. If one fails, the output ends with what it printed.
  * @param {string[]} args for `turbo run`
- * @param {{ priority?: number, print?: (line: string) => void }} [options] `print` takes every line
- *   instead of the terminal, also those of cached tasks
+ * @param {{ priority?: number, path?: string, print?: (line: string) => void }} [options] `print`
+ *   takes every line instead of the terminal, also those of cached tasks
  * @returns {Promise<{ code: number, causes: string[] }>} `causes` has a few lines that say what failed
  */
-export async function turboChecks(args, { priority, print } = {}) {
+export async function turboChecks(args, { print, ...options } = {}) {
   const failed = new FailedOutput(print === undefined ? undefined : HIDDEN_LINES);
   const output = [`--output-logs=${print ? "full" : "new-only"}`, "--log-order=grouped"];
   if (process.stdout.isTTY) output.push("--color");
@@ -146,7 +148,7 @@ export async function turboChecks(args, { priority, print } = {}) {
     failed.add(line);
   };
   pnpmScript();
-  const code = await runNode([TURBO, "run", ...output, ...args], onLine, priority);
+  const code = await runNode([TURBO, "run", ...output, ...args], onLine, options);
   for (const line of failed.lines()) console.log(line);
   return { code, causes: failed.causes() };
 }

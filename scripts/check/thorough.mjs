@@ -1,7 +1,8 @@
 /**
  * What CI runs beyond `npm test`: the long test files, the packages as users install and compile
  * them, random tests with many more cases, and clusters of real processes under faults.
- * `--deployment` adds the tests that need root and the programs of `.ci/install`.
+ * `--deployment` adds the tests that need root and the programs of `.ci/install`. The variable
+ * `NEWER_NODE_BIN` names the folder of a second Node.js, which runs some of the jobs.
  */
 import { availableParallelism, constants, getPriority } from "node:os";
 import { canBuildRelease } from "../../test/released/build-release.mjs";
@@ -13,24 +14,27 @@ const options = process.argv.slice(2).filter((option) => option !== "--deploymen
 const only = (task, name) => [task, `--filter=@titan/${name}`];
 const except = (task, ...names) => [task, ...names.map((name) => `--filter=!@titan/${name}`)];
 
+const onNewerNode = (job) => Object.assign(job, { path: process.env.NEWER_NODE_BIN });
+
 // Each queue has its long jobs first, so that no core is idle while the last job ends.
 /** These have no tight deadlines, so they run at a lower priority, which turbo cannot give them. */
 const background = [
   only("test:long", "bitcask"),
-  only("test:long", "sim"),
+  onNewerNode(only("test:long", "sim")),
   ["//#install-check"],
   ["//#test:frameworks"],
   ["//#test:site"],
   ["//#pack-check"],
 ].values();
 const foreground = [
-  except("test:long", "node", "bitcask", "sim"),
   only("test:thorough", "node"),
   ["//#test:released"],
-  except("test:thorough", "node"),
+  except("test:long", "node", "bitcask", "sim", "examples"),
   ...(process.argv.includes("--deployment")
     ? [["//#test:kubernetes"], ["test:browser"], ["//#test:containers"], ["//#test:runtimes"]]
     : []),
+  onNewerNode(except("test:thorough", "node")),
+  onNewerNode(only("test:long", "examples")),
   ["//#test:docs:long"],
   ["test:kills"],
 ].values();
@@ -45,7 +49,7 @@ async function run(queue, workers, priority) {
       if (failed() && !options.includes("--continue")) return;
       const start = performance.now();
       const args = [...job, "--only", "--concurrency=1", ...options];
-      const result = await turboChecks(args, { priority });
+      const result = await turboChecks(args, { priority, path: job.path });
       results.push({ job, ...result, seconds: Math.round((performance.now() - start) / 1000) });
     }
   };
@@ -55,7 +59,7 @@ async function run(queue, workers, priority) {
 /** Clusters have real deadlines, so few jobs compete with them. */
 async function runForeground() {
   // This job has a worker for each core.
-  await run([only("test:long", "node")].values(), 1);
+  await run([onNewerNode(only("test:long", "node"))].values(), 1);
   await run(foreground, Math.max(2, availableParallelism()));
   await run(background, 1);
 }
