@@ -38,7 +38,7 @@ test("reads in several steps all finish, and exceed the limit by one of them at 
     await memory.run(0, SOON, async () => {
       for (let step = 0; step < 3; step += 1) {
         takeMemory(memory, MIB);
-        peak = Math.max(peak, budget.takenBytes);
+        peak = Math.max(peak, budget.heldBytes);
         await Promise.resolve();
       }
     });
@@ -46,7 +46,7 @@ test("reads in several steps all finish, and exceed the limit by one of them at 
   };
   await Promise.all(Array.from({ length: 100 }, (_, at) => read(`client ${at % 5}`)));
   expect(peak).toBeLessThanOrEqual(12 * MIB);
-  expect(budget.takenBytes).toBe(0);
+  expect(budget.heldBytes).toBe(0);
 });
 
 test("one owner leaves half to the others, and small reads pass a full budget", () => {
@@ -83,7 +83,7 @@ test("a call that waits in vain is refused as not applied", async () => {
   pass(SOON.timeoutMs);
   await expect(turn).rejects.toMatchObject({ code: "OVERLOADED", outcome: "not-applied" });
   holder.release();
-  expect(budget.takenBytes).toBe(0);
+  expect(budget.heldBytes).toBe(0);
 });
 
 test("a write that may have been applied is not run again", async () => {
@@ -107,7 +107,7 @@ test("a stalled holder is evicted only when its memory is needed", async () => {
   const turn = hold("other").reserve(MIB, SOON);
   pass(250);
   await turn;
-  expect(budget.takenBytes).toBe(MIB);
+  expect(budget.heldBytes).toBe(MIB);
 });
 
 test("the parts of a reservation end with it", () => {
@@ -118,5 +118,5 @@ test("the parts of a reservation end with it", () => {
   whole.release();
   expect(part.take(MIB)).toBe(false);
   part.release();
-  expect(budget.takenBytes).toBe(0);
+  expect(budget.heldBytes).toBe(0);
 });

@@ -85,7 +85,7 @@ export class MemoryBudget {
     this.clock = clock;
   }
 
-  get takenBytes(): number {
+  get heldBytes(): number {
     return this.#total;
   }
 

@@ -32,7 +32,7 @@ test("scans finish in order with memory for far fewer values than there are shar
   const clock = { monotonicMs: () => 0, schedule: () => () => undefined };
   const budget = new MemoryBudget(4 * VALUE.length, clock);
   let peak = 0;
-  budget.onTaken = () => (peak = Math.max(peak, budget.takenBytes));
+  budget.onTaken = () => (peak = Math.max(peak, budget.heldBytes));
   const scan = async (owner: string, reverse: boolean) => {
     const stream = new Reservation(budget, owner);
     const pages = mergeScan(
@@ -50,5 +50,5 @@ test("scans finish in order with memory for far fewer values than there are shar
   };
   await Promise.all(["a", "a", "a", "b", "b", "c"].map((owner, at) => scan(owner, at % 2 === 1)));
   expect(peak).toBeLessThanOrEqual(4 * VALUE.length);
-  expect(budget.takenBytes).toBe(0);
+  expect(budget.heldBytes).toBe(0);
 });

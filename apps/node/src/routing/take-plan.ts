@@ -1,6 +1,6 @@
 /** The first phase of a take over several shards (see `take.ts`). */
 
-import { takenBytes } from "../model/kv/limits.js";
+import { heldBytes } from "../model/kv/limits.js";
 import type { ShardLayout } from "../model/map/shard-layout.js";
 import type { ShardTake, TakeShare } from "../shard/commands/range-commands.js";
 import type { ShardRange } from "../shard/shard-replica.js";
@@ -43,7 +43,7 @@ export async function planTake(
     // Views would keep the values in memory, of which only the sizes are needed.
     source.entries = read.entries.map((one) => ({
       key: Buffer.from(one.key),
-      bytes: takenBytes(one),
+      bytes: heldBytes(one),
       isLock: one.revision === 0,
     }));
     source.unread =

@@ -17,7 +17,7 @@
  */
 
 import { toMapKey } from "../model/kv/keyspace.js";
-import { takenBytes } from "../model/kv/limits.js";
+import { heldBytes } from "../model/kv/limits.js";
 import { layoutAt, layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
 import { lockTimeout } from "../shard/replica-errors.js";
@@ -163,7 +163,7 @@ function takeShare(
 
 function restOf(share: ShardTake, taken: ReadonlyMap<string, MergedEntry>): ShardTake {
   let { maxBytes } = share;
-  for (const entry of taken.values()) maxBytes -= takenBytes(entry);
+  for (const entry of taken.values()) maxBytes -= heldBytes(entry);
   return {
     ...share,
     limit: Math.max(0, share.limit - taken.size),

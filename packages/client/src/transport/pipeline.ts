@@ -97,7 +97,7 @@ export class Pipeline {
   readonly #waiting = new ChurnMap<number, Waiting>();
   #queue: Waiting[] = [];
   #nextId = 1;
-  #takenBytes = 0;
+  #heldBytes = 0;
   /** How many calls were sent and abandoned, and are still unanswered. */
   #givenUp = 0;
   readonly #end = new AbortController();
@@ -134,8 +134,8 @@ export class Pipeline {
       this.#cancelIdle = nothing;
       this.#waiting.set(id, waiting);
       this.#queue.push(waiting);
-      this.#takenBytes += waiting.bytes;
-      if (this.#takenBytes >= STREAM_BYTES) this.#isDraining = true;
+      this.#heldBytes += waiting.bytes;
+      if (this.#heldBytes >= STREAM_BYTES) this.#isDraining = true;
       this.#wakeSoon();
     });
   }

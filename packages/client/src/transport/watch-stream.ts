@@ -176,7 +176,7 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
   readonly #control: WatchControl;
   readonly #unlisten: () => void;
   #queue: Uint8Array[] = [];
-  #takenBytes = 0;
+  #heldBytes = 0;
   /** What follows the queued frames, once the stream carries no more of them. */
   #afterwards: (() => Promise<Result>) | undefined;
   #alone: AsyncIterator<WatchResponse, undefined> | undefined;
@@ -245,10 +245,10 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
   }
 
   #take(frame: Uint8Array): Result | Promise<never> {
-    this.#takenBytes += frame.length;
-    if (2 * this.#takenBytes >= CREDIT_BYTES) {
-      const bytes = this.#takenBytes;
-      this.#takenBytes = 0;
+    this.#heldBytes += frame.length;
+    if (2 * this.#heldBytes >= CREDIT_BYTES) {
+      const bytes = this.#heldBytes;
+      this.#heldBytes = 0;
       this.#control.credit(bytes);
     }
     try {

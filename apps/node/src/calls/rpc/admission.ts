@@ -164,7 +164,7 @@ function checkShare(share: FairShare, client: string, amount: number, what: stri
 }
 
 function checkClient(share: FairShare, client: string, limit: number | undefined, what: string) {
-  if (limit === undefined || limit === 0 || share.takenBy(client) < limit) return;
+  if (limit === undefined || limit === 0 || share.heldBy(client) < limit) return;
   throw new KvError({
     code: "RATE_LIMITED",
     message: `a client may have ${limit} ${what} in flight (--max-client-${what}): use fewer`,

@@ -40,7 +40,7 @@ export class FairShare {
     this.#total += amount;
   }
 
-  takenBy(client: string): number {
+  heldBy(client: string): number {
     return this.#taken.get(client) ?? 0;
   }
 }

@@ -23,7 +23,7 @@ test("clients get equal shares, even if the noisiest one always asks first", () 
     assert.ok(share.allows("newcomer", 1));
   }
   // The noisy one also takes the place that has just become free.
-  expect(["noisy", "second", "third"].map((client) => share.takenBy(client))).toEqual([33, 32, 32]);
+  expect(["noisy", "second", "third"].map((client) => share.heldBy(client))).toEqual([33, 32, 32]);
 });
 
 test("any number of clients exceed a limit by a quarter at most", () => {

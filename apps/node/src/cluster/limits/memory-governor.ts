@@ -70,7 +70,7 @@ export class MemoryGovernor {
   #warnedMs = -Infinity;
   #collection = { notBeforeMs: -Infinity, residentBytes: 0, writtenBytes: 0 };
   #budgets: readonly MemoryBudget[] = [];
-  readonly #burst = { takenBytes: 0, garbageBytes: 0, residentBytes: 0, notBeforeMs: -Infinity };
+  readonly #burst = { heldBytes: 0, garbageBytes: 0, residentBytes: 0, notBeforeMs: -Infinity };
   #cancel: (() => void) | undefined;
 
   constructor(deps: MemoryGovernorDeps) {
@@ -125,10 +125,10 @@ export class MemoryGovernor {
    */
   #onTaken(bytes: number): void {
     const burst = this.#burst;
-    burst.takenBytes += bytes;
+    burst.heldBytes += bytes;
     burst.garbageBytes += bytes;
-    if (burst.takenBytes < BURST_STEP * this.maxBytes) return;
-    burst.takenBytes = 0;
+    if (burst.heldBytes < BURST_STEP * this.maxBytes) return;
+    burst.heldBytes = 0;
     const residentBytes = this.#measure() ?? 0;
     burst.residentBytes = Math.min(burst.residentBytes, residentBytes);
     const used = residentBytes / this.maxBytes;

@@ -203,7 +203,7 @@ test("calls that wait for memory read nothing once their client is gone", async 
   await expect(next).rejects.toMatchObject({ name: "AbortError" });
   other.release();
   await turns(2);
-  expect([state.begun, budget.takenBytes]).toEqual([3, 0]);
+  expect([state.begun, budget.heldBytes]).toEqual([3, 0]);
 });
 
 test("a pipeline fails with a status of ours for what it cannot read", async () => {

@@ -162,12 +162,12 @@ test("a watch without credit gives up its memory only when that is needed", asyn
   watches[0]?.push(put(1), put(2, 60_000));
   await settle();
   checks.shift()?.();
-  expect(budget.takenBytes).toBe(60_000);
+  expect(budget.heldBytes).toBe(60_000);
   const onRoom = vi.fn<() => void>();
   budget.enqueue("client", onRoom);
   checks.shift()?.();
   await settle();
-  expect([client.ends, budget.takenBytes]).toEqual([[[1, undefined]], 0]);
+  expect([client.ends, budget.heldBytes]).toEqual([[[1, undefined]], 0]);
   expect(onRoom).toHaveBeenCalledOnce();
   expect(watches.map(({ isStopped }) => isStopped)).toEqual([true, false]);
 });
@@ -243,5 +243,5 @@ test.each([
   else admission.stop(new KvError({ code: "NOT_SERVING", message: "stopping" }));
   expect(await client.ended).toMatchObject(error);
   expect(watches.map(({ isStopped }) => isStopped)).toEqual([true, true]);
-  expect([budget.takenBytes, supervised.size]).toEqual([0, 0]);
+  expect([budget.heldBytes, supervised.size]).toEqual([0, 0]);
 });

@@ -138,12 +138,12 @@ test("oversized headers are refused with a reason", async () => {
 test("a body that trickles is refused, its memory is freed, and its connection closed", async () => {
   const { open, passUntil, uploads } = await openPort();
   const client = open(put(100 * KiB));
-  await until(() => uploads.takenBytes === 100 * KiB);
+  await until(() => uploads.heldBytes === 100 * KiB);
   const trickle = (): boolean => (client.socket.write("x"), false);
   const waitedMs = await passUntil(() => client.received.endsWith("}\n") || trickle());
   expect(waitedMs).toBeGreaterThanOrEqual(BODY_MS);
   expect(client.received).toMatch(/^HTTP\/1.1 408 .*"outcome":"not-applied"/s);
-  expect(uploads.takenBytes).toBe(0);
+  expect(uploads.heldBytes).toBe(0);
   expect(waitedMs + (await passUntil(() => client.socket.closed))).toBeGreaterThan(
     BODY_MS + LINGER_MS,
   );
@@ -181,7 +181,7 @@ test("a slow but steady body may take long", async () => {
 test("a body waits at its client for memory, which a silent upload must give up", async () => {
   const { open, clock, uploads, exchanges } = await openPort();
   const silent = open(put(BUDGET));
-  await until(() => uploads.takenBytes === BUDGET);
+  await until(() => uploads.heldBytes === BUDGET);
   const waiting = open(put(BUDGET, "expect: 100-continue\r\n"));
   await until(() => exchanges[1]?.body?.isWaiting === true);
   expect(exchanges[1]?.request.socket.bytesWritten).toBe(0);
@@ -189,7 +189,7 @@ test("a body waits at its client for memory, which a silent upload must give up"
   await until(() => waiting.received.includes("100 Continue") && silent.received.endsWith("}\n"));
   expect(silent.received).toMatch(/^HTTP\/1.1 429 .*OVERLOADED/s);
   waiting.socket.write(Buffer.alloc(BUDGET));
-  await until(() => waiting.received.endsWith(`length ${BUDGET}`) && uploads.takenBytes === 0);
+  await until(() => waiting.received.endsWith(`length ${BUDGET}`) && uploads.heldBytes === 0);
 });
 
 test.each([
@@ -208,7 +208,7 @@ test.each([
   const waitedMs = await rig.passUntil(() => socket?.destroyed === true);
   expect(waitedMs).toBeGreaterThanOrEqual(leastMs);
   expect(waitedMs < UNREAD_MS).toBe(isNeeded);
-  await until(() => rig.uploads.takenBytes === 0);
+  await until(() => rig.uploads.heldBytes === 0);
 });
 
 test("closing waits for a request in flight, and serves none behind it", async () => {
@@ -341,7 +341,7 @@ describe("HTTP/2", () => {
     const call = start(headers);
     if ("expect" in headers) await once(call.stream, "continue");
     if (size > 0) call.stream.end(Buffer.alloc(size));
-    await until(() => call.stream.destroyed && uploads.takenBytes === 0);
+    await until(() => call.stream.destroyed && uploads.heldBytes === 0);
     expect([call.status, call.stream.rstCode]).toEqual([status, 0]);
     expect(call.text === `length ${size}`).toBe(status === 200 && size > 0);
   });
@@ -384,9 +384,9 @@ describe("HTTP/2", () => {
   test("a stalled body ends only its own stream", async () => {
     const { start, passUntil, uploads, session } = await openSession();
     const call = start({ "content-length": BUDGET });
-    await until(() => uploads.takenBytes === BUDGET);
+    await until(() => uploads.heldBytes === BUDGET);
     expect(await passUntil(() => call.stream.closed)).toBeGreaterThan(BODY_MS + LINGER_MS);
-    expect([call.status, uploads.takenBytes, session.closed]).toEqual([408, 0, false]);
+    expect([call.status, uploads.heldBytes, session.closed]).toEqual([408, 0, false]);
   });
 
   test("many cancellations retire a connection without failing its other requests", async () => {
@@ -435,7 +435,7 @@ describe("HTTP/2", () => {
       });
       const stream = rig.start({ ":method": "GET" }).stream.pause();
       await once(stream, "response");
-      expect((await rig.passUntil(() => rig.uploads.takenBytes === 0)) < UNREAD_MS).toBe(isNeeded);
+      expect((await rig.passUntil(() => rig.uploads.heldBytes === 0)) < UNREAD_MS).toBe(isNeeded);
       await until(() => stream.closed);
       expect(stream.rstCode).toBe(constants.NGHTTP2_INTERNAL_ERROR);
     },

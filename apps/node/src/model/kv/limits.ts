@@ -91,7 +91,7 @@ export const MAX_TAKE_BYTES = 1024 * 1024;
 const ENTRY_OVERHEAD_BYTES = 32;
 
 /** The bytes that an entry counts for in an answer. */
-export function takenBytes({ key, value }: ScanEntry): number {
+export function heldBytes({ key, value }: ScanEntry): number {
   return key.length + value.length + ENTRY_OVERHEAD_BYTES;
 }
 

@@ -2,7 +2,7 @@
 
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import { checkTake, isStepFull, MAX_TAKE_BYTES, takenBytes } from "../../model/kv/limits.js";
+import { checkTake, heldBytes, isStepFull, MAX_TAKE_BYTES } from "../../model/kv/limits.js";
 import type { ScanEntry } from "../../model/kv/requests.js";
 import {
   checked,
@@ -187,7 +187,7 @@ function select(state: ShardState, { range, limit, maxBytes, phase }: ShardTake)
       continue;
     }
     const entry = { key: fromStoreKey(storeKey), ...stored };
-    roomBytes -= takenBytes(entry);
+    roomBytes -= heldBytes(entry);
     if (roomBytes < 0 && (entries.length > 0 || phase !== "whole")) break;
     entries.push(entry);
     if (entries.length === limit) break;
