@@ -59,7 +59,7 @@ async function run(queue, workers, priority) {
 /** Clusters have real deadlines, so few jobs compete with them. */
 async function runForeground() {
   // This job has a worker for each core.
-  await run([onNewerNode(only("test:long", "node"))].values(), 1);
+  await run([only("test:long", "node")].values(), 1);
   await run(foreground, Math.max(2, availableParallelism()));
   await run(background, 1);
 }

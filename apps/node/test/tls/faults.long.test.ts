@@ -145,7 +145,7 @@ describe("a node's files", () => {
 describe("a client", () => {
   test.each([
     [/has expired: renew/, wrong.expired],
-    [/not yet valid: compare/, wrong.early],
+    [/not yet valid( or the system clock is incorrect)?: compare/, wrong.early],
     [/--tls-server-name/, wrong.elsewhere],
     [/self.signed.*--tls-ca-file/, wrong.selfSigned],
     [/CA is not trusted/, wrong.foreign],
