@@ -26,7 +26,7 @@ export function keyOn(cluster: TestCluster, shard: number, prefix = "secret"): s
   )!;
 }
 
-/** Prepares a put of "new" to the first key. `decide` commits it with the second, on a higher shard. */
+/** Prepares a put of "new" to the first key. `decide` commits it with the second, on another shard. */
 export async function preparePuts(
   cluster: TestCluster,
   [first, second]: readonly [string, string],

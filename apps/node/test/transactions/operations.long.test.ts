@@ -69,7 +69,8 @@ test.concurrent("locks and decisions move with encrypted replicas that have a di
     const settings = { shards: 2, replicationFactor: 1, index: "disk", encryptionKeyFile } as const;
     await using cluster = await TestCluster.start({ nodes: 1, waitTimeoutMs: 90_000, ...settings });
     await openAccounts(cluster.client());
-    const keys = pair(cluster);
+    // A patient part delays the recovery of later ones with its home, and shard 1 is the transfers'.
+    const keys = [keyOn(cluster, 1), keyOn(cluster, 0)] as const;
     const transaction = await preparePuts(cluster, keys, { patienceMs: 120_000 });
     await transaction.decide();
     const endpoints = [cluster.endpoint(await cluster.add())];
