@@ -1,8 +1,10 @@
 /** Without faults, no call of the SDK fails or is repeated while a cluster grows. */
 
+import { setTimeout as pause } from "node:timers/promises";
 import { TitanClient } from "@titan/client";
 import { expect, onTestFinished, test } from "vitest";
 import { partsOf } from "../../src/wiring/running-node.js";
+import { text } from "../support/routed-shard.js";
 import { RoutingRig } from "./routing-rig.js";
 
 const MAX_ROUNDS = 5_000;
@@ -74,4 +76,24 @@ test("every kind of call works while one shard becomes four", { timeout: 600_000
   await Promise.all([loads, rig.split(0, 1, 0).finally(() => (splits.areDone = true))]);
   const balances = await Promise.all(ACCOUNTS.map((key) => a.get(key)));
   expect(balances.reduce((sum, one) => sum + Number(one), 0)).toBe(800);
+});
+
+test("a stale read with an age bound waits for a new shard's first leader", async () => {
+  const rig = await RoutingRig.start({ nodes: 3, requestTimeout: 60_000, electionTimeout: 3_000 });
+  const level = { consistency: "stale", maxStalenessMs: 60_000, atLeast: new Map() } as const;
+  const keys = Array.from({ length: 8 }, (_, eighth) => rig.keyIn(eighth));
+  await rig.write(keys, "v");
+  const splits = { areDone: false };
+  const read = async (id: string, key: Uint8Array): Promise<void> => {
+    const { router } = rig.cluster.node(id);
+    for (let round = 0; round < 100_000 && !splits.areDone; round += 1) {
+      const { keyspace, limits } = rig.call();
+      expect(text((await router.get(keyspace, key, level, limits)).entry?.value)).toBe("v");
+      await pause(2);
+    }
+  };
+  await Promise.all([
+    ...rig.cluster.running.flatMap((id) => keys.map((key) => read(id, key))),
+    rig.split(0, 1, 0, 2, 1, 3, 0).finally(() => (splits.areDone = true)),
+  ]);
 });
