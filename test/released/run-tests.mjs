@@ -4,8 +4,9 @@
  *
  * A test file is left out while this checkout has all of it and its support files unchanged, because
  * `npm test` or `test:long` runs it. It is also left out if it has just run unchanged for a later
- * release. Only the quick tests of the oldest release always run, to cover the build as well as the
- * source. `--all` runs everything, and `--release` selects one release.
+ * release. If only some of its tests have changed, the others are left out. The quick tests of the
+ * oldest release always run, to cover the build as well as the source. `--all` runs everything, and
+ * `--release` selects one release.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
@@ -22,6 +23,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { parseArgs } from "node:util";
+import ts from "typescript";
 import { canBuildRelease } from "./build-release.mjs";
 import { EXCLUSIONS } from "./exclusions.mjs";
 
@@ -71,20 +73,24 @@ function unpack({ folders, tools, standIns, files }, root) {
     linkMissing(join(root, part), join(ROOT, part));
 }
 
-/** Imports change when a source file moves, and the test stays the same. */
-const withoutImports = (text) => text.replaceAll(/^import [^;]* from "[^"]*";\n/gm, "");
+/** Imports change when a source file moves, and a type alias has no effect on a run. */
+const IGNORED = /^(import [^;]* from "[^"]*"|(export )?type \w+ = .*);\n/gm;
 
-/** The statements of a file and of its `describe` blocks, in groups that blank lines separate. */
+/**
+ * The statements of a file and of its `describe` blocks, in groups that blank lines separate, and
+ * the cases of its lists.
+ */
 const blocksOf = (text) =>
-  withoutImports(text)
+  text
+    .replaceAll(IGNORED, "")
     .trim()
-    .split(/\n\n+(?= {0,2}\S)/);
+    .split(/\n\n+(?= {0,2}\S)|\n(?= {2}\{\n {4}title: )/);
 
 function readToday(path) {
   return existsSync(join(ROOT, path)) ? readFileSync(join(ROOT, path), "latin1") : undefined;
 }
 
-/** Tests and functions that were added to a file do not count as a change. */
+/** Tests, cases and functions that were added to a file do not count as a change. */
 function isUnchanged(paths, files, readLater) {
   return paths.every((path) => {
     const text = readLater(path);
@@ -97,11 +103,44 @@ function isUnchanged(paths, files, readLater) {
 /** The later releases that were checked, each with its files and the test files that ran. */
 const checked = [];
 
-function isCovered(test, { tests, files }) {
-  const readers = checked
-    .filter(({ ran }) => ran.has(test))
-    .map((later) => (path) => later.files[path]);
-  return [readToday, ...readers].some((read) => isUnchanged(tests[test], files, read));
+/** Readers of the versions in which a test file runs: today's, and those of later releases. */
+function readersOf(test) {
+  const releases = checked.filter(({ ran }) => ran.has(test));
+  return [readToday, ...releases.map((later) => (path) => later.files[path])];
+}
+
+const isCovered = (test, { tests, files }) =>
+  readersOf(test).some((read) => isUnchanged(tests[test], files, read));
+
+/** The statements that declare tests, at any depth. */
+function declarationsIn(text) {
+  const file = ts.createSourceFile("test.ts", text, ts.ScriptTarget.Latest);
+  const found = [];
+  const visit = (node) => {
+    const code = ts.isExpressionStatement(node) ? node.getText(file) : "";
+    if (/^(test|it)[(.]/.test(code)) found.push(code);
+    else ts.forEachChild(node, visit);
+  };
+  visit(file);
+  return found;
+}
+
+const without = (text, tests) =>
+  tests.reduce((rest, test) => rest.replace(test, ""), text).replaceAll(/^ +$/gm, "");
+
+/** The text of a test file, without the tests that run elsewhere in the same surroundings. */
+function uncoveredPart(test, { tests, files }) {
+  const own = declarationsIn(files[test]);
+  const surroundings = { ...files, [test]: without(files[test], own) };
+  const covered = readersOf(test).flatMap((read) => {
+    const later = declarationsIn(read(test) ?? "");
+    const readAround = (path) => (path === test ? without(read(test) ?? "", later) : read(path));
+    return isUnchanged(tests[test], surroundings, readAround) ? later : [];
+  });
+  return without(
+    files[test],
+    own.filter((one) => covered.includes(one)),
+  );
 }
 
 function testsOf(release) {
@@ -135,7 +174,11 @@ function check(release, root) {
     const own = selected.filter((test) => test.startsWith(`${folder}/`));
     const changed = own.filter((test) => flags.all || !isCovered(test, packed));
     const exclusions = (EXCLUSIONS[release] ?? []).filter((one) => own.includes(one.file));
-    for (const test of changed) ran.add(test);
+    for (const test of changed) {
+      ran.add(test);
+      if (flags.all || release === RELEASES[0]) continue;
+      write(join(root, test), Buffer.from(uncoveredPart(test, packed), "latin1"));
+    }
     const hasModes = packed.files[`${folder}/vitest.config.ts`].includes("preset(");
     const quick = release === RELEASES[0] ? own : changed;
     for (const [mode, tests] of Object.entries({ quick, long: hasModes ? changed : [] })) {
