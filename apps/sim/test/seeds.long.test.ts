@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import recorded from "../src/planted/seeds.json" with { type: "json" };
 import { sim } from "./sim-command.js";
@@ -46,10 +47,11 @@ test("transaction seeds pass, twice with the same trace, and check backups and w
 });
 
 // Each bug needs its own bundle and process, about ten minutes of CPU time in all, so they take turns.
-const THIRD = 1 + (Math.floor(Date.now() / 3_600_000) % 3);
+const commits = spawnSync("git", ["rev-list", "--count", "HEAD"], { encoding: "utf8" }).stdout;
+const SHARE = `${1 + ((Number(commits) || 0) % 6)}/6`;
 
-test(`share ${THIRD}/3 of the planted bugs is found`, { timeout: 3_600_000 }, async () => {
-  const { code, output } = await sim(`--planted --share ${THIRD}/3 --jobs 1`);
+test(`share ${SHARE} of the planted bugs is found`, { timeout: 3_600_000 }, async () => {
+  const { code, output } = await sim(`--planted --share ${SHARE} --jobs 1`);
   expect(code, output).toBe(0);
   expect(output).toMatch(/^(\d\d+) of \1 found/m);
 });

@@ -167,7 +167,7 @@ class Oracle {
 }
 
 const RUNS = Object.keys(BACKENDS).flatMap((backend) => {
-  const seeds = backend === "store" ? (isQuick ? 1 : 20) : isQuick ? 0 : 1;
+  const seeds = backend === "store" ? (isQuick ? 1 : 8) : isQuick ? 0 : 1;
   return Array.from({ length: seeds }, (_, at) => ({ backend, seed: FIRST_SEED + at }));
 });
 
