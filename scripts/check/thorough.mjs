@@ -19,7 +19,7 @@ const onNewerNode = (job) => Object.assign(job, { path: process.env.NEWER_NODE_B
 // Each queue has its long jobs first, so that no core is idle while the last job ends.
 /** These have no tight deadlines, so they run at a lower priority, which turbo cannot give them. */
 const background = [
-  only("test:long", "bitcask"),
+  onNewerNode(only("test:long", "bitcask")),
   onNewerNode(only("test:long", "sim")),
   ["//#install-check"],
   ["//#test:frameworks"],
@@ -28,13 +28,13 @@ const background = [
 ].values();
 const foreground = [
   only("test:thorough", "node"),
-  ["//#test:released"],
+  onNewerNode(["//#test:released"]),
   except("test:long", "node", "bitcask", "sim", "examples"),
+  onNewerNode(only("test:long", "examples")),
+  onNewerNode(except("test:thorough", "node")),
   ...(process.argv.includes("--deployment")
     ? [["//#test:kubernetes"], ["test:browser"], ["//#test:containers"], ["//#test:runtimes"]]
     : []),
-  onNewerNode(except("test:thorough", "node")),
-  onNewerNode(only("test:long", "examples")),
   ["//#test:docs:long"],
   ["test:kills"],
 ].values();
@@ -59,7 +59,7 @@ async function run(queue, workers, priority) {
 /** Clusters have real deadlines, so few jobs compete with them. */
 async function runForeground() {
   // This job has a worker for each core.
-  await run([only("test:long", "node")].values(), 1);
+  await run([onNewerNode(only("test:long", "node"))].values(), 1);
   await run(foreground, Math.max(2, availableParallelism()));
   await run(background, 1);
 }

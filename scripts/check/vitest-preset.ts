@@ -16,6 +16,17 @@ interface PresetOptions extends TestUserConfig {
 const XDG_STATE_HOME = join(import.meta.dirname, "../../node_modules/.cache/test-state");
 export const ENV = { AWS_EC2_METADATA_DISABLED: "true", XDG_STATE_HOME };
 
+/** These spare most full collections, which stores cause with their large buffers. */
+const NODE_24_FLAGS = [
+  "--external-memory-accounted-in-global-limit",
+  "--initial-old-space-size=1000",
+  "--min-semi-space-size=16",
+  "--retain-maps-for-n-gc=50",
+  "--no-flush-bytecode",
+  "--no-memory-reducer",
+  "--single-threaded-gc",
+];
+
 const ALL = ["src/**/*.test.ts", "test/**/*.test.ts"];
 
 export function preset({ long: listed = [], isolated = [], ...overrides }: PresetOptions = {}) {
@@ -44,6 +55,7 @@ export function preset({ long: listed = [], isolated = [], ...overrides }: Prese
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },
       env: ENV,
+      execArgv: mode !== "quick" && process.version.startsWith("v24.") ? NODE_24_FLAGS : [],
       // Machines that run tests are busy, and no test measures time.
       testTimeout: mode === "long" ? 1_800_000 : 300_000,
       hookTimeout: 300_000,
