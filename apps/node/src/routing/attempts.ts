@@ -52,6 +52,8 @@ interface Progress {
   last: KvError | undefined;
   /** The answer of a replica that cannot prove to be as fresh as the read asks for. */
   stale: KvError | undefined;
+  /** The nodes of this round that respond, but know no leader or have no replica yet. */
+  leaderless: number;
   /** The latest refusal because of a split in this round. */
   split: { readonly node: number; readonly error: KvError } | undefined;
 }
@@ -107,6 +109,7 @@ export async function runAttempts<Answer>(
     mayBeApplied: false,
     last: undefined,
     stale: undefined,
+    leaderless: 0,
     split: undefined,
   };
   if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
@@ -121,7 +124,7 @@ export async function runAttempts<Answer>(
         const isSplitting = state.split !== undefined;
         if (isSplitting) state.stale = undefined;
         // Waiting does not help a read that no replica can serve, or not freshly enough.
-        if (state.stale !== undefined) throw state.stale;
+        if (state.stale !== undefined && !isElecting(view, shard, state)) throw state.stale;
         if (isDamage(state.last)) throw state.last;
         const nowMs = clock.monotonicMs();
         endWait ??= routes.waits.begin(shard, request.calls ?? 1, nowMs);
@@ -135,6 +138,7 @@ export async function runAttempts<Answer>(
         tried.nodes.clear();
         tried.hint = undefined;
         state.split = undefined;
+        state.leaderless = 0;
         continue;
       }
       const isFinal = kind === "write" && !request.isRepeatable;
@@ -152,6 +156,11 @@ export async function runAttempts<Answer>(
   } finally {
     endWait?.();
   }
+}
+
+/** A majority that responds will soon have a leader, as after a split or a leadership transfer. */
+function isElecting(view: ClusterView, shard: number, { leaderless }: Progress): boolean {
+  return 2 * leaderless > (view.map.shards[shard]?.replicas.length ?? Infinity);
 }
 
 function splitReserveMs({ timeoutMs }: Deadline): number {
@@ -209,6 +218,7 @@ function recordFailure(
   if (!mayRetry || !isTransient) throw state.mayBeApplied ? withUnknownOutcome(error) : error;
   state.last = error;
   if (error.code === "TOO_STALE") state.stale = error;
+  if (error.code === "NOT_LEADER" || error.metadata["leaderless"] === "true") state.leaderless += 1;
   state.tried.nodes.add(node);
   if (isWrongShard(error)) state.split = { node, error };
   else routes.forget(request.shard, node);

@@ -8,7 +8,7 @@ import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import { KvError } from "../model/kv/kv-error.js";
 import { checkScope, type RequestScope, unlessCancelled } from "../model/request-scope.js";
-import { forkedReplica, toShardError, wrongShard } from "./replica-errors.js";
+import { forkedReplica, toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";
 
@@ -55,8 +55,7 @@ export class ReadBarrier {
 
   /**
    * Resolves when a read in the same turn is as fresh as asked.
-   * @throws KvError `NO_LEADER`, `TIMED_OUT`, `OVERLOADED`, …; `TOO_STALE` or `WRONG_SHARD` for a
-   *   stale read
+   * @throws KvError `NO_LEADER`, `TIMED_OUT`, `OVERLOADED`, …; `TOO_STALE` for a stale read
    */
   async pass(freshness: Freshness, scope: RequestScope): Promise<void> {
     checkScope(scope);
@@ -102,10 +101,6 @@ export class ReadBarrier {
       await unlessCancelled(done, scope, "not-applied");
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      const { layout, revision, generation } = this.#machine;
-      // A split lasts until the child has elected its first leader, and the router waits for that.
-      const isNewChild = revision > 0 && revision === layout?.startRevision;
-      if (isNewChild && error.code === "NO_LEADER") throw wrongShard(generation);
       throw tooStale(`could not confirm that it is at most ${maxStalenessMs} ms old`, error);
     }
     if (this.stalenessMs <= maxStalenessMs) return;
@@ -134,7 +129,8 @@ export class ReadBarrier {
   }
 }
 
-function tooStale(why: string, cause?: unknown): KvError {
+function tooStale(why: string, cause?: KvError): KvError {
   const message = `the state of this replica is too old: ${why}`;
-  return new KvError({ code: "TOO_STALE", message }, { cause });
+  const metadata = cause?.code === "NO_LEADER" ? { leaderless: "true" } : undefined;
+  return new KvError({ code: "TOO_STALE", message, ...(metadata && { metadata }) }, { cause });
 }

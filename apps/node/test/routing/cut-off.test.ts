@@ -15,3 +15,30 @@ test("a replica that is cut off says at once that it is too stale, not that othe
   await expect(cluster.settled(read)).rejects.toMatchObject({ code: "TOO_STALE" });
   expect(cluster.clock.monotonicMs()).toBeLessThan(100);
 });
+
+const BOUNDED = { consistency: "stale", maxStalenessMs: 50, atLeast: new Map() } as const;
+
+/** Starts a bounded read while the given nodes know no leader and the others are cut off. */
+function readWithoutLeader(nodes: number[]) {
+  const cluster = new FakeCluster({ shards: 1 });
+  const replicas = [1, 2, 3].map((node) => cluster.replica(0, node));
+  for (const [at, replica] of replicas.entries()) {
+    replica.readFailure = nodes.includes(at + 1)
+      ? new KvError({ code: "TOO_STALE", message: "old", metadata: { leaderless: "true" } })
+      : new KvError({ code: "PEER_UNREACHABLE", message: "cut off" });
+  }
+  cluster.clock.schedule(1_000, () => {
+    for (const replica of replicas) replica.readFailure = undefined;
+  });
+  const router = cluster.router(2);
+  return (timeoutMs: number) =>
+    cluster.settled(router.get(router.keyspace(""), Buffer.from("a"), BOUNDED, { timeoutMs }));
+}
+
+test("a read with an age bound waits for an election only if a majority responds", async () => {
+  const tooStale = { code: "TOO_STALE" };
+  await expect(readWithoutLeader([1, 2, 3])(5_000)).resolves.toMatchObject({ shard: 0 });
+  await expect(readWithoutLeader([1, 2])(5_000)).resolves.toMatchObject({ shard: 0 });
+  await expect(readWithoutLeader([1, 2])(500)).rejects.toMatchObject(tooStale);
+  await expect(readWithoutLeader([2])(5_000)).rejects.toMatchObject(tooStale);
+});

@@ -69,7 +69,7 @@ test.concurrent("locks and decisions move with encrypted replicas that have a di
     const settings = { shards: 2, replicationFactor: 1, index: "disk", encryptionKeyFile } as const;
     await using cluster = await TestCluster.start({ nodes: 1, waitTimeoutMs: 90_000, ...settings });
     await openAccounts(cluster.client());
-    // A patient part delays the recovery of later ones with its home, and shard 1 is the transfers'.
+    // Recovery waits for older parts with the same home. The transfers use shard 1, so this uses 0.
     const keys = [keyOn(cluster, 1), keyOn(cluster, 0)] as const;
     const transaction = await preparePuts(cluster, keys, { patienceMs: 120_000 });
     await transaction.decide();
