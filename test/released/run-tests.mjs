@@ -103,44 +103,41 @@ function isUnchanged(paths, files, readLater) {
 /** The later releases that were checked, each with its files and the test files that ran. */
 const checked = [];
 
-/** Readers of the versions in which a test file runs: today's, and those of later releases. */
-function readersOf(test) {
-  const releases = checked.filter(({ ran }) => ran.has(test));
-  return [readToday, ...releases.map((later) => (path) => later.files[path])];
+function isCovered(test, { tests, files }) {
+  const readers = checked
+    .filter(({ ran }) => ran.has(test))
+    .map((later) => (path) => later.files[path]);
+  return [readToday, ...readers].some((read) => isUnchanged(tests[test], files, read));
 }
 
-const isCovered = (test, { tests, files }) =>
-  readersOf(test).some((read) => isUnchanged(tests[test], files, read));
-
-/** The statements that declare tests, at any depth. */
+/** The statements that declare tests. A key also has the first line of each enclosing statement. */
 function declarationsIn(text) {
   const file = ts.createSourceFile("test.ts", text, ts.ScriptTarget.Latest);
   const found = [];
-  const visit = (node) => {
+  const visit = (node, context) => {
     const code = ts.isExpressionStatement(node) ? node.getText(file) : "";
-    if (/^(test|it)[(.]/.test(code)) found.push(code);
-    else ts.forEachChild(node, visit);
+    if (/^(test|it)[(.]/.test(code))
+      found.push({ key: context + code, start: node.getStart(file), end: node.end });
+    else ts.forEachChild(node, (child) => visit(child, context + code.split("\n", 1)[0]));
   };
-  visit(file);
+  visit(file, "");
   return found;
 }
 
-const without = (text, tests) =>
-  tests.reduce((rest, test) => rest.replace(test, ""), text).replaceAll(/^ +$/gm, "");
+const without = (text, declarations) =>
+  declarations
+    .reduceRight((rest, { start, end }) => rest.slice(0, start) + rest.slice(end), text)
+    .replaceAll(/^ +$/gm, "");
 
-/** The text of a test file, without the tests that run elsewhere in the same surroundings. */
+/** The text of a test file, without the tests that today's copy runs in the same surroundings. */
 function uncoveredPart(test, { tests, files }) {
-  const own = declarationsIn(files[test]);
-  const surroundings = { ...files, [test]: without(files[test], own) };
-  const covered = readersOf(test).flatMap((read) => {
-    const later = declarationsIn(read(test) ?? "");
-    const readAround = (path) => (path === test ? without(read(test) ?? "", later) : read(path));
-    return isUnchanged(tests[test], surroundings, readAround) ? later : [];
-  });
-  return without(
-    files[test],
-    own.filter((one) => covered.includes(one)),
-  );
+  const [released, today] = [files[test], readToday(test) ?? ""];
+  const [own, todays] = [declarationsIn(released), declarationsIn(today)];
+  const around = { ...files, [test]: without(released, own) };
+  const readAround = (path) => (path === test ? without(today, todays) : readToday(path));
+  if (!isUnchanged(tests[test], around, readAround)) return released;
+  const covered = own.filter(({ key }) => todays.some((one) => one.key === key));
+  return without(released, covered);
 }
 
 function testsOf(release) {
