@@ -16,7 +16,7 @@ interface PresetOptions extends TestUserConfig {
 const XDG_STATE_HOME = join(import.meta.dirname, "../../node_modules/.cache/test-state");
 export const ENV = { AWS_EC2_METADATA_DISABLED: "true", XDG_STATE_HOME };
 
-/** These spare most full collections, which stores cause with their large buffers. */
+/** These avoid most full collections, which stores cause with their large buffers. */
 const NODE_24_FLAGS = [
   "--external-memory-accounted-in-global-limit",
   "--initial-old-space-size=1000",

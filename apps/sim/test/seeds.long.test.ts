@@ -47,8 +47,8 @@ test("transaction seeds pass, twice with the same trace, and check backups and w
 });
 
 // Each bug needs its own bundle and process, about ten minutes of CPU time in all, so they take turns.
-const commits = spawnSync("git", ["rev-list", "--count", "HEAD"], { encoding: "utf8" }).stdout;
-const SHARE = `${1 + ((Number(commits) || 0) % 6)}/6`;
+const commit = spawnSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).stdout;
+const SHARE = `${1 + ((Number.parseInt(commit, 16) || Date.now()) % 6)}/6`;
 
 test(`share ${SHARE} of the planted bugs is found`, { timeout: 3_600_000 }, async () => {
   const { code, output } = await sim(`--planted --share ${SHARE} --jobs 1`);
