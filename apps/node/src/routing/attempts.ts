@@ -53,7 +53,7 @@ interface Progress {
   /** The answer of a replica that cannot prove to be as fresh as the read asks for. */
   stale: KvError | undefined;
   /** The nodes of this round that respond, but know no leader or have no replica yet. */
-  leaderless: number;
+  readonly leaderless: Set<number>;
   /** The latest refusal because of a split in this round. */
   split: { readonly node: number; readonly error: KvError } | undefined;
 }
@@ -109,7 +109,7 @@ export async function runAttempts<Answer>(
     mayBeApplied: false,
     last: undefined,
     stale: undefined,
-    leaderless: 0,
+    leaderless: new Set(),
     split: undefined,
   };
   if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
@@ -125,12 +125,12 @@ export async function runAttempts<Answer>(
         if (isSplitting) state.stale = undefined;
         // Waiting does not help a read that no replica can serve, or not freshly enough.
         if (state.stale !== undefined && !isElecting(view, shard, state)) throw state.stale;
-        if (isDamage(state.last)) throw state.last;
+        if (isDamage(state.last)) throw state.stale ?? state.last;
         const nowMs = clock.monotonicMs();
         endWait ??= routes.waits.begin(shard, request.calls ?? 1, nowMs);
         const blocksOthers = deadline.memory?.isContended === true;
         if (routes.waits.isExcessive(shard, nowMs, blocksOthers))
-          throw tooManyWaiting(shard, state);
+          throw state.stale ?? tooManyWaiting(shard, state);
         const backoff = isSplitting && round < SPLIT_BACKOFF.rounds ? SPLIT_BACKOFF : BACKOFF;
         const pauseMs = equalJitterMs(random, round + 1, backoff);
         if (!(await deadline.pause(pauseMs))) throw outOfTime(shard, state);
@@ -138,7 +138,7 @@ export async function runAttempts<Answer>(
         tried.nodes.clear();
         tried.hint = undefined;
         state.split = undefined;
-        state.leaderless = 0;
+        state.leaderless.clear();
         continue;
       }
       const isFinal = kind === "write" && !request.isRepeatable;
@@ -160,7 +160,8 @@ export async function runAttempts<Answer>(
 
 /** A majority that responds will soon have a leader, as after a split or a leadership transfer. */
 function isElecting(view: ClusterView, shard: number, { leaderless }: Progress): boolean {
-  return 2 * leaderless > (view.map.shards[shard]?.replicas.length ?? Infinity);
+  const voters = view.map.shards[shard]?.replicas ?? [];
+  return 2 * voters.filter((node) => leaderless.has(node)).length > voters.length;
 }
 
 function splitReserveMs({ timeoutMs }: Deadline): number {
@@ -218,7 +219,8 @@ function recordFailure(
   if (!mayRetry || !isTransient) throw state.mayBeApplied ? withUnknownOutcome(error) : error;
   state.last = error;
   if (error.code === "TOO_STALE") state.stale = error;
-  if (error.code === "NOT_LEADER" || error.metadata["leaderless"] === "true") state.leaderless += 1;
+  if (error.code === "NOT_LEADER" || error.metadata["leaderless"] === "true")
+    state.leaderless.add(node);
   state.tried.nodes.add(node);
   if (isWrongShard(error)) state.split = { node, error };
   else routes.forget(request.shard, node);

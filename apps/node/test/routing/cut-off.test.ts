@@ -42,3 +42,16 @@ test("a read with an age bound waits for an election only if a majority responds
   await expect(readWithoutLeader([1, 2])(500)).rejects.toMatchObject(tooStale);
   await expect(readWithoutLeader([2])(5_000)).rejects.toMatchObject(tooStale);
 });
+
+test("bounded reads that crowd a shard without a leader are refused as too stale", async () => {
+  const cluster = new FakeCluster({ shards: 1, concurrentRequests: 4 });
+  const metadata = { leaderless: "true" };
+  const failure = new KvError({ code: "TOO_STALE", message: "old", metadata });
+  for (const node of [1, 2, 3]) cluster.replica(0, node).readFailure = failure;
+  const router = cluster.router(2);
+  const reads = ["a", "b", "c", "d"].map((key) =>
+    router.get(router.keyspace(""), Buffer.from(key), BOUNDED, { timeoutMs: 9_000 }),
+  );
+  const refused = { status: "rejected", reason: { code: "TOO_STALE" } };
+  expect(await cluster.settled(Promise.allSettled(reads))).toMatchObject(reads.map(() => refused));
+});
