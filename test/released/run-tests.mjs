@@ -115,7 +115,7 @@ function declarationsIn(text) {
   const file = ts.createSourceFile("test.ts", text, ts.ScriptTarget.Latest);
   const found = [];
   const visit = (node, context) => {
-    const code = ts.isExpressionStatement(node) ? node.getText(file) : "";
+    const code = ts.isStatement(node) ? node.getText(file) : "";
     if (/^(test|it)[(.]/.test(code))
       found.push({ key: context + code, start: node.getStart(file), end: node.end });
     else ts.forEachChild(node, (child) => visit(child, context + code.split("\n", 1)[0]));
