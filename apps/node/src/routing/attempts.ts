@@ -123,7 +123,7 @@ export async function runAttempts<Answer>(
       if (node === undefined) {
         const isSplitting = state.split !== undefined;
         if (isSplitting) state.stale = undefined;
-        // Waiting does not help a read that no replica can serve, or not freshly enough.
+        // If every replica is too stale or damaged, waiting helps only during an election.
         if (state.stale !== undefined && !isElecting(view, shard, state)) throw state.stale;
         if (isDamage(state.last)) throw state.stale ?? state.last;
         const nowMs = clock.monotonicMs();
