@@ -52,8 +52,10 @@ interface Progress {
   last: KvError | undefined;
   /** The answer of a replica that cannot prove to be as fresh as the read asks for. */
   stale: KvError | undefined;
-  /** The nodes of this round that respond, but know no leader or have no replica yet. */
+  /** The nodes of this round that respond, but reach no leader or have no replica yet. */
   readonly leaderless: Set<number>;
+  /** The nodes of this round whose attempts timed out. */
+  readonly timedOut: Set<number>;
   /** The latest refusal because of a split in this round. */
   split: { readonly node: number; readonly error: KvError } | undefined;
 }
@@ -110,6 +112,7 @@ export async function runAttempts<Answer>(
     last: undefined,
     stale: undefined,
     leaderless: new Set(),
+    timedOut: new Set(),
     split: undefined,
   };
   if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
@@ -139,6 +142,7 @@ export async function runAttempts<Answer>(
         tried.hint = undefined;
         state.split = undefined;
         state.leaderless.clear();
+        state.timedOut.clear();
         continue;
       }
       const isFinal = kind === "write" && !request.isRepeatable;
@@ -158,10 +162,16 @@ export async function runAttempts<Answer>(
   }
 }
 
-/** A majority that responds will soon have a leader, as after a split or a leadership transfer. */
-function isElecting(view: ClusterView, shard: number, { leaderless }: Progress): boolean {
+/**
+ * A majority that responds will soon have a leader. A peer that waits for a dead leader does not
+ * answer within its attempt, so it counts if it is reachable and another node lacks a leader too.
+ */
+function isElecting(view: ClusterView, shard: number, { leaderless, timedOut }: Progress): boolean {
   const voters = view.map.shards[shard]?.replicas ?? [];
-  return 2 * voters.filter((node) => leaderless.has(node)).length > voters.length;
+  const waiting = voters.filter(
+    (node) => leaderless.has(node) || (timedOut.has(node) && view.peers.isReachable(node)),
+  );
+  return leaderless.size > 0 && 2 * waiting.length > voters.length;
 }
 
 function splitReserveMs({ timeoutMs }: Deadline): number {
@@ -221,6 +231,7 @@ function recordFailure(
   if (error.code === "TOO_STALE") state.stale = error;
   if (error.code === "NOT_LEADER" || error.metadata["leaderless"] === "true")
     state.leaderless.add(node);
+  if (error.code === "TIMED_OUT") state.timedOut.add(node);
   state.tried.nodes.add(node);
   if (isWrongShard(error)) state.split = { node, error };
   else routes.forget(request.shard, node);

@@ -131,6 +131,7 @@ export class ReadBarrier {
 
 function tooStale(why: string, cause?: KvError): KvError {
   const message = `the state of this replica is too old: ${why}`;
-  const metadata = cause?.code === "NO_LEADER" ? { leaderless: "true" } : undefined;
+  const isLeaderless = cause?.code === "NO_LEADER" || cause?.code === "TIMED_OUT";
+  const metadata = isLeaderless ? { leaderless: "true" } : undefined;
   return new KvError({ code: "TOO_STALE", message, ...(metadata && { metadata }) }, { cause });
 }

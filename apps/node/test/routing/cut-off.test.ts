@@ -19,11 +19,10 @@ test("a replica that is cut off says at once that it is too stale, not that othe
 const BOUNDED = { consistency: "stale", maxStalenessMs: 50, atLeast: new Map() } as const;
 
 /** Starts a bounded read while the given nodes know no leader and the others are cut off. */
-function readWithoutLeader(nodes: number[]) {
-  const cluster = new FakeCluster({ shards: 1 });
-  const replicas = [1, 2, 3].map((node) => cluster.replica(0, node));
-  for (const [at, replica] of replicas.entries()) {
-    replica.readFailure = nodes.includes(at + 1)
+function readWithoutLeader(nodes: number[], cluster = new FakeCluster({ shards: 1 })) {
+  const replicas = [...cluster.shard(0).replicas.values()];
+  for (const replica of replicas) {
+    replica.readFailure = nodes.includes(replica.node)
       ? new KvError({ code: "TOO_STALE", message: "old", metadata: { leaderless: "true" } })
       : new KvError({ code: "PEER_UNREACHABLE", message: "cut off" });
   }
@@ -41,6 +40,37 @@ test("a read with an age bound waits for an election only if a majority responds
   await expect(readWithoutLeader([1, 2])(5_000)).resolves.toMatchObject({ shard: 0 });
   await expect(readWithoutLeader([1, 2])(500)).rejects.toMatchObject(tooStale);
   await expect(readWithoutLeader([2])(5_000)).rejects.toMatchObject(tooStale);
+});
+
+test("a replica that is still being added does not count towards that majority", async () => {
+  const readWhileAdding = (nodes: number[]) => {
+    const cluster = new FakeCluster({ shards: 1, nodes: 4 });
+    const shard = { ...cluster.map.shards[0]!, replicas: [1, 2, 3], move: { add: 4, remove: 1 } };
+    cluster.map = { ...cluster.map, shards: [shard] };
+    return readWithoutLeader(nodes, cluster)(5_000);
+  };
+  await expect(readWhileAdding([2, 3])).resolves.toMatchObject({ shard: 0 });
+  await expect(readWhileAdding([2, 4])).rejects.toMatchObject({ code: "TOO_STALE" });
+});
+
+/** Node 2 refuses a bounded read at first, and the attempts at both peers time out. */
+function readBesideSlowPeers(metadata: Record<string, string>, arePeersLost = false) {
+  const cluster = new FakeCluster({ shards: 1 });
+  const replica = cluster.replica(0, 2);
+  replica.readFailure = new KvError({ code: "TOO_STALE", message: "old", metadata });
+  cluster.silent.add(1).add(3);
+  if (arePeersLost) cluster.clock.schedule(1_000, () => cluster.cuts.add("2>1").add("2>3"));
+  cluster.clock.schedule(200, () => (replica.readFailure = undefined));
+  const router = cluster.router(2);
+  const limits = { timeoutMs: 5_000 };
+  return cluster.settled(router.get(router.keyspace(""), Buffer.from("a"), BOUNDED, limits));
+}
+
+test("a peer that times out counts only if it is reachable and a leader is missing", async () => {
+  const [leaderless, tooStale] = [{ leaderless: "true" }, { code: "TOO_STALE" }];
+  await expect(readBesideSlowPeers(leaderless)).resolves.toMatchObject({ shard: 0 });
+  await expect(readBesideSlowPeers(leaderless, true)).rejects.toMatchObject(tooStale);
+  await expect(readBesideSlowPeers({})).rejects.toMatchObject(tooStale);
 });
 
 test("bounded reads that crowd a shard without a leader are refused as too stale", async () => {
