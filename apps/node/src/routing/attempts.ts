@@ -52,6 +52,8 @@ interface Progress {
   last: KvError | undefined;
   /** The answer of a replica that cannot prove to be as fresh as the read asks for. */
   stale: KvError | undefined;
+  /** Whether the read has put off that answer to wait for an election. */
+  awaitsElection: boolean;
   /** The nodes of this round that respond, but reach no leader or have no replica yet. */
   readonly leaderless: Set<number>;
   /** The nodes of this round whose attempts timed out. */
@@ -111,6 +113,7 @@ export async function runAttempts<Answer>(
     mayBeApplied: false,
     last: undefined,
     stale: undefined,
+    awaitsElection: false,
     leaderless: new Set(),
     timedOut: new Set(),
     split: undefined,
@@ -128,7 +131,8 @@ export async function runAttempts<Answer>(
         if (isSplitting) state.stale = undefined;
         // If every replica is too stale or damaged, waiting helps only during an election.
         if (state.stale !== undefined && !isElecting(view, shard, state)) throw state.stale;
-        if (isDamage(state.last)) throw state.stale ?? state.last;
+        state.awaitsElection = state.stale !== undefined;
+        if (!state.awaitsElection && isDamage(state.last)) throw state.last;
         const nowMs = clock.monotonicMs();
         endWait ??= routes.waits.begin(shard, request.calls ?? 1, nowMs);
         const blocksOthers = deadline.memory?.isContended === true;
@@ -164,7 +168,7 @@ export async function runAttempts<Answer>(
 
 /**
  * A majority that responds will soon have a leader. A peer that waits for a dead leader does not
- * answer within its attempt, so it counts if it is reachable and another node lacks a leader too.
+ * answer in time, so it counts if it is reachable and some node has reported a missing leader.
  */
 function isElecting(view: ClusterView, shard: number, { leaderless, timedOut }: Progress): boolean {
   const voters = view.map.shards[shard]?.replicas ?? [];
@@ -222,6 +226,8 @@ function recordFailure(
     (error.code === "TIMED_OUT" && state.deadline.leftMs > 0) ||
     (request.kind === "stale-read" && error.code === "TOO_STALE") ||
     (request.kind !== "write" && isDamage(error));
+  if (state.awaitsElection && error.code === "TIMED_OUT" && !isTransient)
+    throw outOfTime(request.shard, state);
   if (isOutcomeUnknown) {
     state.mayBeApplied = true;
     request.onUnknownOutcome?.();

@@ -93,22 +93,31 @@ export class ReadBarrier {
     return Math.max(now.monotonicMs - moment.monotonicMs, now.wallMs - moment.wallMs);
   }
 
-  /** Joins an index read under way when it will prove enough. */
+  /** A proof that had to wait for an election may be too old already, so a second one is tried. */
   async #refresh(maxStalenessMs: number, scope: RequestScope): Promise<void> {
+    const endMs = this.#clock.monotonicMs() + scope.timeoutMs;
+    for (let proofs = 0, leftMs = scope.timeoutMs; proofs < 2 && leftMs > 0; proofs += 1) {
+      await this.#confirm(maxStalenessMs, scope, leftMs);
+      if (this.stalenessMs <= maxStalenessMs) return;
+      leftMs = endMs - this.#clock.monotonicMs();
+    }
+    throw tooStale(`confirming its age took longer than the ${maxStalenessMs} ms allowed`);
+  }
+
+  /** Joins an index read under way when it will prove enough. */
+  async #confirm(maxStalenessMs: number, scope: RequestScope, leftMs: number): Promise<void> {
     try {
       const isEnough = this.#msSince(this.#proof?.began) <= maxStalenessMs;
-      const { done } = isEnough && this.#proof !== undefined ? this.#proof : this.#begin(scope);
+      const { done } = isEnough && this.#proof !== undefined ? this.#proof : this.#begin(leftMs);
       await unlessCancelled(done, scope, "not-applied");
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       throw tooStale(`could not confirm that it is at most ${maxStalenessMs} ms old`, error);
     }
-    if (this.stalenessMs <= maxStalenessMs) return;
-    throw tooStale(`confirming its age took longer than the ${maxStalenessMs} ms allowed`);
   }
 
-  #begin(scope: RequestScope): Proof {
-    const done = this.#prove(scope.timeoutMs);
+  #begin(timeoutMs: number): Proof {
+    const done = this.#prove(timeoutMs);
     const proof = { began: this.#now(), done };
     this.#proof = proof;
     const end = (): void => {

@@ -54,13 +54,16 @@ test("a replica that is still being added does not count towards that majority",
 });
 
 /** Node 2 refuses a bounded read at first, and the attempts at both peers time out. */
-function readBesideSlowPeers(metadata: Record<string, string>, arePeersLost = false) {
+function readBesideSlowPeers(
+  metadata: Record<string, string>,
+  { lost = false, recovers = true } = {},
+) {
   const cluster = new FakeCluster({ shards: 1 });
   const replica = cluster.replica(0, 2);
   replica.readFailure = new KvError({ code: "TOO_STALE", message: "old", metadata });
   cluster.silent.add(1).add(3);
-  if (arePeersLost) cluster.clock.schedule(1_000, () => cluster.cuts.add("2>1").add("2>3"));
-  cluster.clock.schedule(200, () => (replica.readFailure = undefined));
+  if (lost) cluster.clock.schedule(1_000, () => cluster.cuts.add("2>1").add("2>3"));
+  if (recovers) cluster.clock.schedule(200, () => (replica.readFailure = undefined));
   const router = cluster.router(2);
   const limits = { timeoutMs: 5_000 };
   return cluster.settled(router.get(router.keyspace(""), Buffer.from("a"), BOUNDED, limits));
@@ -69,9 +72,24 @@ function readBesideSlowPeers(metadata: Record<string, string>, arePeersLost = fa
 test("a peer that times out counts only if it is reachable and a leader is missing", async () => {
   const [leaderless, tooStale] = [{ leaderless: "true" }, { code: "TOO_STALE" }];
   await expect(readBesideSlowPeers(leaderless)).resolves.toMatchObject({ shard: 0 });
-  await expect(readBesideSlowPeers(leaderless, true)).rejects.toMatchObject(tooStale);
+  await expect(readBesideSlowPeers(leaderless, { lost: true })).rejects.toMatchObject(tooStale);
   await expect(readBesideSlowPeers({})).rejects.toMatchObject(tooStale);
 });
+
+test("a bounded read that waits for an election until its deadline is refused as too stale", async () => {
+  const read = readBesideSlowPeers({ leaderless: "true" }, { recovers: false });
+  await expect(read).rejects.toMatchObject({ code: "TOO_STALE", outcome: "not-applied" });
+});
+
+test.each([1, 3])(
+  "a damaged replica on node %i does not end the wait for an election",
+  async (node) => {
+    const cluster = new FakeCluster({ shards: 1 });
+    const read = readWithoutLeader([1, 2, 3], cluster);
+    cluster.replica(0, node).readFailure = new KvError({ code: "CORRUPT", message: "damaged" });
+    await expect(read(5_000)).resolves.toMatchObject({ shard: 0 });
+  },
+);
 
 test("bounded reads that crowd a shard without a leader are refused as too stale", async () => {
   const cluster = new FakeCluster({ shards: 1, concurrentRequests: 4 });
@@ -82,6 +100,8 @@ test("bounded reads that crowd a shard without a leader are refused as too stale
   const reads = ["a", "b", "c", "d"].map((key) =>
     router.get(router.keyspace(""), Buffer.from(key), BOUNDED, { timeoutMs: 9_000 }),
   );
+  await expect(cluster.settled(Promise.race(reads))).rejects.toMatchObject({ code: "TOO_STALE" });
+  expect(cluster.clock.monotonicMs()).toBeLessThan(9_000);
   const refused = { status: "rejected", reason: { code: "TOO_STALE" } };
   expect(await cluster.settled(Promise.allSettled(reads))).toMatchObject(reads.map(() => refused));
 });

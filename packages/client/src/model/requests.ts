@@ -14,7 +14,8 @@ export interface ReadOptions extends CallOptions {
   readonly consistency?: "linearizable" | "stale" | undefined;
   /**
    * Makes a stale read fail with `CLIENT_FAILED_PRECONDITION` (reason `TOO_STALE`) unless the
-   * replica's state is provably younger than this; at least 1. @default any age
+   * replica's state is provably younger than this; at least 1. The read may wait for an election.
+   * @default any age
    */
   readonly maxStalenessMs?: number | undefined;
   /**
