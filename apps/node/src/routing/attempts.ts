@@ -52,7 +52,7 @@ interface Progress {
   last: KvError | undefined;
   /** The answer of a replica that cannot prove to be as fresh as the read asks for. */
   stale: KvError | undefined;
-  /** Whether the read has put off that answer to wait for an election. */
+  /** Whether the read is waiting for an election instead of failing with `stale`. */
   awaitsElection: boolean;
   /** The nodes of this round that respond, but reach no leader or have no replica yet. */
   readonly leaderless: Set<number>;
