@@ -18,6 +18,7 @@ test("the end of each failed task is kept, and nothing of the tasks that were en
 test("the titles and errors of failed tests are kept, however much is printed after them", () => {
   const output = new FailedOutput();
   const lines = [" FAIL  a.test.ts > puts", "ClientError: timed out", ...Array(100).fill("  at x")];
+  lines.push(...Array(5).fill("ClientError: timed out"));
   for (const line of lines) output.add(`@titan/node:test: ${line}`);
   output.add("@titan/raft:test: Error: ended");
   output.add("Failed:    @titan/node#test");
