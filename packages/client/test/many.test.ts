@@ -2,7 +2,8 @@ import { setImmediate } from "node:timers/promises";
 import { ManualClock } from "@titan/platform/testing";
 import { Status } from "nice-grpc";
 import { expect, test } from "vitest";
-import { putAll } from "../src/call/many.js";
+import { forMany, putAll } from "../src/call/many.js";
+import { ClientError } from "../src/index.js";
 import { KeyvTitan } from "../src/keyv/index.js";
 import { createTestServer } from "../src/testing/index.js";
 import titanDriver from "../src/unstorage/index.js";
@@ -81,6 +82,30 @@ test("the client's timeout starts again after 5,000 puts, but the call's own doe
   await putAll(caller as never, puts as never, { timeoutMs: 6_000 });
   expect(timeouts.slice(-2)).toEqual([1_001, 1_000]);
 });
+
+test.each([
+  { answered: 1, attempts: 0, code: "CLIENT_TIMEOUT" },
+  { answered: 0, attempts: 0, code: "CLIENT_UNAVAILABLE" },
+  { answered: 1, attempts: 1, code: "CLIENT_UNAVAILABLE" },
+])(
+  "no connection after $answered answers and $attempts attempts is $code",
+  async ({ answered, attempts, code }) => {
+    const options = { timeoutMs: 200, maxConcurrentCalls: 1 };
+    const caller = { context: { clock: new ManualClock() }, options, checkCallable() {} };
+    const outcome = "not-applied";
+    const error = new ClientError({
+      code: "CLIENT_UNAVAILABLE",
+      outcome,
+      message: "none",
+      attempts,
+    });
+    const call = (item: number) => (item < answered ? Promise.resolve() : Promise.reject(error));
+    await expect(forMany(caller as never, [0, 1], call, {})).rejects.toMatchObject({
+      code,
+      outcome,
+    });
+  },
+);
 
 test("the last entry of a key wins, however slow earlier puts are", async () => {
   const node = await startNode();

@@ -2,6 +2,7 @@
 
 import type { PutRequest } from "@titan/proto";
 import { wholeMs } from "../model/call-scope.js";
+import { ClientError, isClientError } from "../model/errors.js";
 import { type Key, keyToBytes, toLatin1 } from "../model/keys.js";
 import { asUncertain, isUncertain } from "../model/outcomes.js";
 import type { CallOptions } from "../model/requests.js";
@@ -48,8 +49,14 @@ export async function forMany<Item, Result, Options extends CallOptions>(
     }
   };
   await Promise.all(Array.from({ length: Math.min(width, items.length) }, lane));
-  if (failures.length > 0) throw failures[0];
-  return results;
+  if (failures.length === 0) return results;
+  const [first] = failures;
+  // One of the last calls may have too little time to connect, although the server has answered.
+  const isUnsent =
+    isClientError(first) && first.code === "CLIENT_UNAVAILABLE" && first.attempts === 0;
+  if (!isUnsent || results.length === 0) throw first;
+  const message = `not all calls were completed within ${timeoutMs} ms`;
+  throw new ClientError({ code: "CLIENT_TIMEOUT", outcome: first.outcome, message, cause: first });
 }
 
 /**
