@@ -34,8 +34,8 @@ export class FailedOutput {
     const text = plain.slice(task.length + 2);
     if (!CAUSE.test(text)) return;
     const cause = text.trim().slice(0, CAUSE_LENGTH);
-    const causes = new Set(this.#causes.get(task)).add(cause);
-    this.#causes.set(task, [...causes].slice(-KEPT_CAUSES));
+    const others = (this.#causes.get(task) ?? []).filter((one) => one !== cause);
+    this.#causes.set(task, [...others, cause].slice(-KEPT_CAUSES));
   }
 
   /** @returns {string[]} the last lines of each task that failed */

@@ -83,29 +83,36 @@ test("the client's timeout starts again after 5,000 puts, but the call's own doe
   expect(timeouts.slice(-2)).toEqual([1_001, 1_000]);
 });
 
+/** Within 200 ms, answers a first call after `answerMs`, and fails the next after `failMs`. */
+function failLastCall({ answerMs = 195, failMs = 5, ...init }) {
+  const clock = new ManualClock();
+  const options = { timeoutMs: 200, maxConcurrentCalls: 1 };
+  const caller = { context: { clock }, options, checkCallable() {} };
+  const error = { code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "none" } as const;
+  const call = async (item: number) => {
+    clock.advance(item === 0 ? answerMs : failMs);
+    if (item === 1) throw new ClientError({ ...error, ...init });
+  };
+  return failureOf(forMany(caller as never, [0, 1], call, {}));
+}
+
+test("a last call that has no time to connect makes the operation time out", async () => {
+  expect(await failLastCall({})).toMatchObject({
+    code: "CLIENT_TIMEOUT",
+    outcome: "not-applied",
+    message: "not all calls were completed within 200 ms; last call: none",
+    cause: { code: "CLIENT_UNAVAILABLE" },
+  });
+});
+
 test.each([
-  { answered: 1, attempts: 0, code: "CLIENT_TIMEOUT" },
-  { answered: 0, attempts: 0, code: "CLIENT_UNAVAILABLE" },
-  { answered: 1, attempts: 1, code: "CLIENT_UNAVAILABLE" },
-])(
-  "no connection after $answered answers and $attempts attempts is $code",
-  async ({ answered, attempts, code }) => {
-    const options = { timeoutMs: 200, maxConcurrentCalls: 1 };
-    const caller = { context: { clock: new ManualClock() }, options, checkCallable() {} };
-    const outcome = "not-applied";
-    const error = new ClientError({
-      code: "CLIENT_UNAVAILABLE",
-      outcome,
-      message: "none",
-      attempts,
-    });
-    const call = (item: number) => (item < answered ? Promise.resolve() : Promise.reject(error));
-    await expect(forMany(caller as never, [0, 1], call, {})).rejects.toMatchObject({
-      code,
-      outcome,
-    });
-  },
-);
+  ["tried to connect", { attempts: 1 }],
+  ["had enough time", { answerMs: 10, failMs: 190 }],
+  ["failed before the deadline", { failMs: 0 }],
+  ["failed for another reason", { code: "CLIENT_ABORTED" }],
+])("a last call that %s keeps its error", async (_title, changes) => {
+  expect((await failLastCall(changes)).message).toBe("none");
+});
 
 test("the last entry of a key wins, however slow earlier puts are", async () => {
   const node = await startNode();

@@ -12,10 +12,12 @@ import { REPEATABLE_WRITE } from "./retry-policies.js";
 const DELETED_AT_ONCE = 256;
 /** A `putMany` without its own timeout has the client's timeout for this many puts at a time. */
 const PUTS_PER_TIMEOUT = 5_000;
+/** With at most this share of the timeout, a call that finds no connection indicates no outage. */
+const LATE_SHARE = 0.25;
 
 /**
  * Returns the results in the order of the items. After a failure it begins no more calls, lets the
- * running ones settle, and throws the first error.
+ * running ones settle, and reports the first failure.
  * @param itemsPerTimeout the deadline starts again whenever this many calls have begun
  */
 export async function forMany<Item, Result, Options extends CallOptions>(
@@ -44,19 +46,23 @@ export async function forMany<Item, Result, Options extends CallOptions>(
       try {
         results[at] = await call(items[at] as Item, { ...options, timeoutMs: leftMs });
       } catch (error) {
-        failures.push(error);
+        const isOver = wholeMs(deadlineMs - clock.monotonicMs()) === 1;
+        const wasCutShort = isOver && leftMs <= LATE_SHARE * timeoutMs;
+        failures.push(wasCutShort ? asTimeout(error, timeoutMs) : error);
       }
     }
   };
   await Promise.all(Array.from({ length: Math.min(width, items.length) }, lane));
-  if (failures.length === 0) return results;
-  const [first] = failures;
-  // One of the last calls may have too little time to connect, although the server has answered.
-  const isUnsent =
-    isClientError(first) && first.code === "CLIENT_UNAVAILABLE" && first.attempts === 0;
-  if (!isUnsent || results.length === 0) throw first;
-  const message = `not all calls were completed within ${timeoutMs} ms`;
-  throw new ClientError({ code: "CLIENT_TIMEOUT", outcome: first.outcome, message, cause: first });
+  if (failures.length > 0) throw failures[0];
+  return results;
+}
+
+/** A call that began just before the deadline may not have had the time to connect. */
+function asTimeout(error: unknown, timeoutMs: number): unknown {
+  if (!isClientError(error) || error.code !== "CLIENT_UNAVAILABLE" || error.attempts > 0)
+    return error;
+  const message = `not all calls were completed within ${timeoutMs} ms; last call: ${error.message}`;
+  return new ClientError({ code: "CLIENT_TIMEOUT", outcome: error.outcome, message, cause: error });
 }
 
 /**

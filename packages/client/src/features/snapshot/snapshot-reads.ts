@@ -94,7 +94,7 @@ export async function readKeys(
   if (keys.length <= KEYS_PER_CALL) return readPart(keys);
   const size = Math.ceil(keys.length / LANES);
   const parts = Array.from({ length: LANES }, (_, at) => keys.slice(at * size, (at + 1) * size));
-  return (await forMany(caller, parts, readPart, {})).flat();
+  return (await forMany(caller, parts, readPart, { timeoutMs })).flat();
 }
 
 function firstKeys(keys: readonly Uint8Array[], from: number): Uint8Array[] {
