@@ -54,10 +54,8 @@ interface Progress {
   stale: KvError | undefined;
   /** Whether the read is waiting for an election instead of failing with `stale`. */
   awaitsElection: boolean;
-  /** The nodes of this round that respond, but reach no leader or have no replica yet. */
+  /** The nodes of this round that respond, but know no leader or have no replica yet. */
   readonly leaderless: Set<number>;
-  /** The nodes of this round whose attempts timed out. */
-  readonly timedOut: Set<number>;
   /** The latest refusal because of a split in this round. */
   split: { readonly node: number; readonly error: KvError } | undefined;
 }
@@ -115,7 +113,6 @@ export async function runAttempts<Answer>(
     stale: undefined,
     awaitsElection: false,
     leaderless: new Set(),
-    timedOut: new Set(),
     split: undefined,
   };
   if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
@@ -146,7 +143,6 @@ export async function runAttempts<Answer>(
         tried.hint = undefined;
         state.split = undefined;
         state.leaderless.clear();
-        state.timedOut.clear();
         continue;
       }
       const isFinal = kind === "write" && !request.isRepeatable;
@@ -166,16 +162,10 @@ export async function runAttempts<Answer>(
   }
 }
 
-/**
- * A majority that responds will soon have a leader. A peer that waits for a dead leader does not
- * answer in time, so it counts if it is reachable and some node has reported a missing leader.
- */
-function isElecting(view: ClusterView, shard: number, { leaderless, timedOut }: Progress): boolean {
+/** A majority that responds will soon have a leader, as after a split or a leadership transfer. */
+function isElecting(view: ClusterView, shard: number, { leaderless }: Progress): boolean {
   const voters = view.map.shards[shard]?.replicas ?? [];
-  const waiting = voters.filter(
-    (node) => leaderless.has(node) || (timedOut.has(node) && view.peers.isReachable(node)),
-  );
-  return leaderless.size > 0 && 2 * waiting.length > voters.length;
+  return 2 * voters.filter((node) => leaderless.has(node)).length > voters.length;
 }
 
 function splitReserveMs({ timeoutMs }: Deadline): number {
@@ -237,7 +227,6 @@ function recordFailure(
   if (error.code === "TOO_STALE") state.stale = error;
   if (error.code === "NOT_LEADER" || error.metadata["leaderless"] === "true")
     state.leaderless.add(node);
-  if (error.code === "TIMED_OUT") state.timedOut.add(node);
   state.tried.nodes.add(node);
   if (isWrongShard(error)) state.split = { node, error };
   else routes.forget(request.shard, node);

@@ -24,6 +24,8 @@ interface Moment {
 /** An index read that others may share: what it proves counts from when it began. */
 interface Proof {
   readonly began: Moment;
+  /** The leader that was asked. Once there is another, the answer may never come. */
+  readonly leader: number | undefined;
   readonly done: Promise<unknown>;
 }
 
@@ -93,32 +95,24 @@ export class ReadBarrier {
     return Math.max(now.monotonicMs - moment.monotonicMs, now.wallMs - moment.wallMs);
   }
 
-  /** A proof that had to wait for an election may be too old already, so a second one is tried. */
-  async #refresh(maxStalenessMs: number, scope: RequestScope): Promise<void> {
-    const endMs = this.#clock.monotonicMs() + scope.timeoutMs;
-    for (let proofs = 0, leftMs = scope.timeoutMs; proofs < 2 && leftMs > 0; proofs += 1) {
-      await this.#confirm(maxStalenessMs, scope, leftMs);
-      if (this.stalenessMs <= maxStalenessMs) return;
-      leftMs = endMs - this.#clock.monotonicMs();
-    }
-    throw tooStale(`confirming its age took longer than the ${maxStalenessMs} ms allowed`);
-  }
-
   /** Joins an index read under way when it will prove enough. */
-  async #confirm(maxStalenessMs: number, scope: RequestScope, leftMs: number): Promise<void> {
+  async #refresh(maxStalenessMs: number, scope: RequestScope): Promise<void> {
     try {
-      const isEnough = this.#msSince(this.#proof?.began) <= maxStalenessMs;
-      const { done } = isEnough && this.#proof !== undefined ? this.#proof : this.#begin(leftMs);
+      const proof = this.#proof?.leader === this.#group.leader ? this.#proof : undefined;
+      const isEnough = proof !== undefined && this.#msSince(proof.began) <= maxStalenessMs;
+      const { done } = isEnough ? proof : this.#begin(scope);
       await unlessCancelled(done, scope, "not-applied");
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       throw tooStale(`could not confirm that it is at most ${maxStalenessMs} ms old`, error);
     }
+    if (this.stalenessMs <= maxStalenessMs) return;
+    throw tooStale(`confirming its age took longer than the ${maxStalenessMs} ms allowed`);
   }
 
-  #begin(timeoutMs: number): Proof {
-    const done = this.#prove(timeoutMs);
-    const proof = { began: this.#now(), done };
+  #begin(scope: RequestScope): Proof {
+    const done = this.#prove(scope.timeoutMs);
+    const proof = { began: this.#now(), leader: this.#group.leader, done };
     this.#proof = proof;
     const end = (): void => {
       if (this.#proof === proof) this.#proof = undefined;
@@ -140,7 +134,6 @@ export class ReadBarrier {
 
 function tooStale(why: string, cause?: KvError): KvError {
   const message = `the state of this replica is too old: ${why}`;
-  const isLeaderless = cause?.code === "NO_LEADER" || cause?.code === "TIMED_OUT";
-  const metadata = isLeaderless ? { leaderless: "true" } : undefined;
+  const metadata = cause?.code === "NO_LEADER" ? { leaderless: "true" } : undefined;
   return new KvError({ code: "TOO_STALE", message, ...(metadata && { metadata }) }, { cause });
 }

@@ -1,4 +1,4 @@
-/** A replica confirms its age at its first bounded read, so each test reads a shard only once. */
+/** A replica confirms its age at its first bounded read, so the test reads each shard only once. */
 
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
@@ -21,8 +21,8 @@ async function writeKeys(cluster: TestCluster): Promise<string[]> {
 }
 
 /** Calls the routers directly, because the SDK's retries could hide a refusal. */
-async function expectReads(cluster: TestCluster, key: string, ids = cluster.running) {
-  const reads = ids.map(async (id) => {
+async function expectReads(cluster: TestCluster, key: string): Promise<void> {
+  const reads = cluster.running.map(async (id) => {
     const { router } = cluster.node(id);
     const limits = { timeoutMs: 60_000 };
     const { entry } = await router.get(router.keyspace(""), Buffer.from(key), BOUNDED, limits);
@@ -43,15 +43,3 @@ test("bounded stale reads succeed during a leadership transfer", async () => {
     ]);
   }
 });
-
-test.each([1, 2])(
-  "bounded stale reads on %i of the nodes succeed during a failover",
-  async (count) => {
-    await using cluster = await TestCluster.start({ shards: SHARDS });
-    const keys = await writeKeys(cluster);
-    await cluster.crash(await cluster.leaderOf(0));
-    await Promise.all(
-      keys.map((key) => expectReads(cluster, key, cluster.running.slice(0, count))),
-    );
-  },
-);

@@ -53,32 +53,17 @@ test("a replica that is still being added does not count towards that majority",
   await expect(readWhileAdding([2, 4])).rejects.toMatchObject({ code: "TOO_STALE" });
 });
 
-/** Node 2 refuses a bounded read at first, and the attempts at both peers time out. */
-function readBesideSlowPeers(
-  metadata: Record<string, string>,
-  { lost = false, recovers = true } = {},
-) {
+test("a bounded read does not wait for peers that time out", async () => {
   const cluster = new FakeCluster({ shards: 1 });
-  const replica = cluster.replica(0, 2);
-  replica.readFailure = new KvError({ code: "TOO_STALE", message: "old", metadata });
   cluster.silent.add(1).add(3);
-  if (lost) cluster.clock.schedule(1_000, () => cluster.cuts.add("2>1").add("2>3"));
-  if (recovers) cluster.clock.schedule(200, () => (replica.readFailure = undefined));
-  const router = cluster.router(2);
-  const limits = { timeoutMs: 5_000 };
-  return cluster.settled(router.get(router.keyspace(""), Buffer.from("a"), BOUNDED, limits));
-}
-
-test("a peer that times out counts only if it is reachable and a leader is missing", async () => {
-  const [leaderless, tooStale] = [{ leaderless: "true" }, { code: "TOO_STALE" }];
-  await expect(readBesideSlowPeers(leaderless)).resolves.toMatchObject({ shard: 0 });
-  await expect(readBesideSlowPeers(leaderless, { lost: true })).rejects.toMatchObject(tooStale);
-  await expect(readBesideSlowPeers({})).rejects.toMatchObject(tooStale);
+  await expect(readWithoutLeader([2], cluster)(5_000)).rejects.toMatchObject({ code: "TOO_STALE" });
 });
 
 test("a bounded read that waits for an election until its deadline is refused as too stale", async () => {
-  const read = readBesideSlowPeers({ leaderless: "true" }, { recovers: false });
-  await expect(read).rejects.toMatchObject({ code: "TOO_STALE", outcome: "not-applied" });
+  const cluster = new FakeCluster({ shards: 1 });
+  cluster.clock.schedule(100, () => cluster.silent.add(1).add(3));
+  const read = readWithoutLeader([1, 2, 3], cluster);
+  await expect(read(900)).rejects.toMatchObject({ code: "TOO_STALE", outcome: "not-applied" });
 });
 
 test.each([1, 3])(
