@@ -1,4 +1,3 @@
-export { Admission, MAX_WAITING_CALLS, type Ticket, TRANSACTION_SLOTS } from "./admission.js";
 export { continuingScan } from "./api/continuing-scan.js";
 export { classifyError, type ErrorKind } from "./api/errors.js";
 export type { KeyValueStore } from "./api/key-value-store.js";
@@ -40,6 +39,7 @@ export {
   type KeyBounds,
   type KeySpan,
   keyAfter,
+  nameInKeyspace,
   prefixEnd,
   spanOf,
   toLatin1,
@@ -54,6 +54,7 @@ export {
 } from "./kv-messages.js";
 export { mapList } from "./map-list.js";
 export { mergeUpdate, type Update } from "./merge-update.js";
+export { PART_OF, type PartOptions, statedTimeoutMs, type WholeCall } from "./partial-call.js";
 export { listEntries } from "./put-entries.js";
 export {
   type FetchedPage,
@@ -67,12 +68,17 @@ export {
   type ScanAndFetch,
   scanAndFetchOf,
 } from "./scan-and-fetch.js";
+export { type Admission, MAX_WAITING_CALLS } from "./scheduling/admission.js";
+export { Lines } from "./scheduling/lines.js";
+export { TRANSACTION_SLOTS } from "./scheduling/slot-limit.js";
+export type { Applicant, Ticket } from "./scheduling/ticket.js";
 export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
 export { SpanTree } from "./span-tree.js";
 export { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
 export type {
   ActiveTransaction,
   ActiveTransactionCallback,
+  SchedulingOptions,
   Transaction,
   TransactionCallback,
   TransactionEntry,
@@ -96,6 +102,7 @@ export type {
 } from "./transaction/backend.js";
 export { Priority } from "./transaction/priority.js";
 export {
+  COLLECTION,
   EXPECT,
   type Expectation,
   type Expecting,

@@ -53,3 +53,11 @@ export function toLatin1(key: Uint8Array): string {
   // Copying a short array is faster than asking for its `buffer`, which moves it off the heap.
   return (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString("latin1");
 }
+
+/** No name of a keyspace contains this character, and no key does when it is read as Latin-1. */
+const KEYSPACE_SEPARATOR = "\u0100";
+
+/** One string for a name within a keyspace, to be used as the key of a map. */
+export function nameInKeyspace(keyspace: string, name: string): string {
+  return keyspace === "" ? name : keyspace + KEYSPACE_SEPARATOR + name;
+}

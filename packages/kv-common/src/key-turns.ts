@@ -53,8 +53,6 @@ export class Turn {
   readonly expectedMs: number;
   /** Whether the turn was requested before it was known which keys would be written. */
   isSpeculative = false;
-  /** How many turns in a row have failed, up to this one. Its user counts them; it passes them on. */
-  failures = 0;
   onEnd: (() => void) | undefined;
   /** Also resolves if the turn is given up. */
   readonly begun = new Promise<void>((resolve) => {
@@ -95,12 +93,6 @@ export class Turn {
 
   get hasBegun(): boolean {
     return this.#blockedKeys === 0;
-  }
-
-  /** Whether another turn waits for this one. */
-  get hasFollowers(): boolean {
-    for (const { behind } of this.#places.values()) if (behind !== undefined) return true;
-    return false;
   }
 
   get hasEnded(): boolean {
@@ -162,7 +154,6 @@ export class Turn {
       if (ahead !== undefined) ahead.behind = behind;
       if (behind !== undefined) {
         behind.ahead = ahead;
-        if (hasBegun) behind.turn.failures = Math.max(behind.turn.failures, this.failures);
         if (ahead === undefined && --behind.turn.#blockedKeys === 0) behind.turn.renew();
       } else if (ahead === undefined) this.#last.delete(key);
       else this.#last.set(key, ahead);

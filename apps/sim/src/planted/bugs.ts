@@ -199,7 +199,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...inPart("client", [
     {
       name: "stream-repeats-the-pipelined-page",
-      file: "packages/client/src/call/scanner.ts",
+      file: "packages/client/src/call/scan-run.ts",
       before: "this.#cursor = page.cursor;",
       after: "",
       needs: ["ledger"],

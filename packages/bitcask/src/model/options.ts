@@ -3,7 +3,7 @@
  * that no inner code meets an optional or a nonsense value.
  */
 
-import type { CallOptions, OrderedRange } from "@titan/kv-common";
+import type { CallOptions, OrderedRange, SchedulingOptions } from "@titan/kv-common";
 import {
   type Clock,
   checkOptions,
@@ -55,7 +55,7 @@ export type OptionalPorts = {
   readonly [Name in keyof BitcaskPorts]?: BitcaskPorts[Name] | undefined;
 };
 
-export interface BitcaskOptions {
+export interface BitcaskOptions extends SchedulingOptions {
   /** When writes are acknowledged, unless a write says otherwise. @default "always" */
   readonly sync?: SyncMode | undefined;
   /** Longest time that an `"interval"` write stays unsynced, in ms. @default 100 */
@@ -272,6 +272,7 @@ export type BatchOperation =
 
 export interface ResolvedOptions
   extends BitcaskPorts,
+    SchedulingOptions,
     Readonly<Omit<typeof DEFAULTS, "valueCacheBytes">>,
     Pick<InternalOptions, "valueCacheBytes" | "cacheGroup" | "onEvent" | "encryption" | "index"> {
   readonly indexMemory: IndexMemory;
@@ -298,6 +299,8 @@ export const STORE_OPTIONS = {
   maxQueuedBytes: { default: 64 * MIB, check: within(1, 1024 * MIB) },
   maxWaitingBytes: { default: 256 * MIB, check: within(1, 2 ** 40) },
   maxQueuedWrites: { default: 1_000_000, check: within(1, 2 ** 31) },
+  maxWaitMs: { check: within(1, 2 ** 31 - 1) },
+  maxConcurrentTransactions: { check: within(1, 2 ** 31) },
   maxOpenFiles: { default: 256, check: within(1, 1_000_000) },
   indexMemoryBytes: { default: 128 * MIB },
   indexMemtableBytes: { default: 20 * MIB, check: within(65_536, 1024 * MIB) },
@@ -375,6 +378,12 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
       throw new TypeError(`option ${name} must be a ${expected}, got ${typeof value}`);
     }
     merged[name] = value;
+  }
+  for (const name of ["maxWaitMs", "maxConcurrentTransactions"] as const) {
+    const value: unknown = options[name];
+    if (typeof value === "number") merged[name] = value;
+    else if (value !== undefined)
+      throw new TypeError(`option ${name} must be a number, got ${typeof value}`);
   }
   checkTable(OPTIONS, merged);
   const resolved = merged as typeof DEFAULTS;

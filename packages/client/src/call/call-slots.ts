@@ -29,7 +29,13 @@ interface Share extends Slot {
 
 export class CallSlots {
   readonly #max: number;
+  readonly #maxWaiting: number;
   readonly #common: CallLimiter;
+  /**
+   * Calls that pause for a quota have no slots. So that a burst does not flood its quota, a keyspace with
+   * such calls has a limit of its own, which counts them too.
+   */
+  readonly #throttles = new Map<string, CallLimiter>();
   #ranges: TokenRanges | undefined;
   /** The shards' numbers, in token order. */
   #numbers: readonly number[] = [];
@@ -47,6 +53,7 @@ export class CallSlots {
 
   constructor(maxRunning: number, maxWaiting: number) {
     this.#max = maxRunning;
+    this.#maxWaiting = maxWaiting;
     this.#common = new CallLimiter(maxRunning, maxWaiting);
   }
 
@@ -87,9 +94,32 @@ export class CallSlots {
     return granted.then((line) => (line === share.line ? share : line));
   }
 
-  #shareOf(key: Uint8Array | undefined): Share | undefined {
+  /** The limit of a keyspace that has run into its quota. It lasts until its last call leaves. */
+  throttle(keyspace: string): CallLimiter {
+    const limiter = this.#throttles.get(keyspace) ?? new CallLimiter(this.#max, this.#maxWaiting);
+    this.#throttles.set(keyspace, limiter);
+    return limiter;
+  }
+
+  throttleOf(keyspace: string): CallLimiter | undefined {
+    return this.#throttles.size === 0 ? undefined : this.#throttles.get(keyspace);
+  }
+
+  leaveThrottle(keyspace: string): void {
+    const limiter = this.throttle(keyspace);
+    limiter.release();
+    if (limiter.load().running === 0) this.#throttles.delete(keyspace);
+  }
+
+  /** @returns undefined without a key, and until a map with several shards is known */
+  shardOf(key: Uint8Array | undefined): number | undefined {
     const position = key && this.#ranges?.rangeOf(key);
-    return this.#shares[position === undefined ? 0 : 1 + (this.#numbers[position] ?? position)];
+    return position === undefined ? undefined : (this.#numbers[position] ?? position);
+  }
+
+  #shareOf(key: Uint8Array | undefined): Share | undefined {
+    const shard = this.shardOf(key);
+    return this.#shares[shard === undefined ? 0 : 1 + shard];
   }
 
   #createShare(): Share {

@@ -49,7 +49,7 @@ export class Caller {
   readonly holdings = new Set<HeldLease>();
   onClose: (() => void) | undefined;
   readonly #kinds: KeyspaceKinds;
-  readonly #slots: CallSlots;
+  readonly slots: CallSlots;
   readonly #scopes = new ChurnSet<CallScope>();
   readonly #sessions: Sessions;
   #closing: Promise<void> | undefined;
@@ -62,7 +62,7 @@ export class Caller {
     const { clock, random } = ports;
     const { isolatesCalls = false } = options;
     const slots = isolatesCalls ? Number.MAX_SAFE_INTEGER : options.maxConcurrentCalls;
-    this.#slots = new CallSlots(slots, options.maxQueuedCalls);
+    this.slots = new CallSlots(slots, options.maxQueuedCalls);
     const identity = new ClusterIdentity(options.endpoints, ports);
     const pool = new EndpointPool(options.endpoints, ports, {
       check: async (address, connection, signal) => {
@@ -84,7 +84,7 @@ export class Caller {
     });
     routes.onMap = (map) => {
       this.#kinds.learn(map);
-      this.#slots.learn(map);
+      this.slots.learn(map);
     };
     routes.health.onUnfit = ({ endpoint }) => {
       for (const scope of [...this.#scopes.values()]) scope.suspect(endpoint.address);
@@ -182,7 +182,7 @@ export class Caller {
     let hasFailed = false;
     try {
       if (scope.end !== undefined) throw attempts.ended("queued");
-      slot = this.#slots.tryAcquire(slotKey) ?? (await this.#queue(slotKey, scope, attempts));
+      slot = this.slots.tryAcquire(slotKey) ?? (await this.#queue(slotKey, scope, attempts));
       // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
       const sending = new Sending(method, request, scope, attempts);
@@ -250,12 +250,12 @@ export class Caller {
   }
 
   async #queue(key: Uint8Array | undefined, scope: CallScope, attempts: Attempts) {
-    if (!this.#slots.hasRoom()) {
+    if (!this.slots.hasRoom()) {
       const message = `${this.options.maxQueuedCalls} calls are already queued (maxQueuedCalls)`;
       throw notApplied("CLIENT_OVERLOADED", message);
     }
     try {
-      return await this.#slots.wait(key, scope);
+      return await this.slots.wait(key, scope);
     } catch {
       throw attempts.ended("queued");
     }

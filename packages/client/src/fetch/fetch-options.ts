@@ -26,6 +26,8 @@ export interface ClientOptions<
     | "timeoutMs"
     | "maxQueuedCalls"
     | "maxConcurrentScans"
+    | "maxConcurrentTransactions"
+    | "maxWaitMs"
     | "maxConcurrentWatches"
     | "maxMessageBytes"
     | "retry"

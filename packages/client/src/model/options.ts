@@ -1,6 +1,11 @@
 /** The options of a client, their defaults, and checks of arguments. */
 
-import { CALL_OPTIONS, MAX_WAITING_CALLS, type ValuesOption } from "@titan/kv-common";
+import {
+  CALL_OPTIONS,
+  MAX_WAITING_CALLS,
+  type SchedulingOptions,
+  type ValuesOption,
+} from "@titan/kv-common";
 import { checkOptions, guardListener, type OptionNames } from "@titan/platform";
 import { type Check, type Defaults, readTable } from "@titan/platform/option-table";
 import { warnOnce } from "@titan/platform/portable-checks";
@@ -35,7 +40,8 @@ export interface RetryOptions {
 export interface ClientOptions<
   Values extends ValuesOption = ValuesOption,
   Keys extends KeysOption = KeysOption,
-> extends CredentialOptions {
+> extends CredentialOptions,
+    SchedulingOptions {
   /**
    * Addresses of nodes: `host:port`, `host` (port 7420) or `http(s)://host:port`, with IPv6 in
    * brackets. Any node takes any request, so one is enough while it is up.
@@ -60,7 +66,7 @@ export interface ClientOptions<
    * million transactions may wait. @default 65_536
    */
   readonly maxQueuedCalls?: number | undefined;
-  /** Scans open at once. Further ones wait for as long as these advance. @default 64 */
+  /** Scans that read at once. Further ones wait for as long as these advance. @default 64 */
   readonly maxConcurrentScans?: number | undefined;
   /** Watches open at once; one more is refused with `CLIENT_OVERLOADED`. @default 256 */
   readonly maxConcurrentWatches?: number | undefined;
@@ -92,7 +98,9 @@ export interface ClientOptions<
 }
 
 /** Options that have been checked, with the defaults in place. */
-export interface ResolvedOptions extends Readonly<Defaults<ClientOptions, typeof SETTINGS>> {
+export interface ResolvedOptions
+  extends Readonly<Defaults<ClientOptions, typeof SETTINGS>>,
+    SchedulingOptions {
   readonly endpoints: readonly Endpoint[];
   readonly credentials: ResolvedCredentials | undefined;
   readonly keys: KeysOption;
@@ -125,6 +133,8 @@ const COMMON_SETTINGS = {
   maxConcurrentScans: { default: 64, check: within(1, 65_536) },
   maxConcurrentWatches: { default: 256, check: within(1, 65_536) },
   maxMessageBytes: { default: 64 * 1024 * 1024, check: within(65_536, 2 ** 31 - 1) },
+  maxWaitMs: { check: within(1, MAX_TIMER_MS) },
+  maxConcurrentTransactions: { check: within(1) },
   exactlyOnce: { default: false, check: checkFlag },
 };
 const SETTINGS = {

@@ -1,185 +1,251 @@
 /**
- * A call that runs once it is admitted. Its default deadline begins then, and stands still while it
+ * A call that runs once its line admits it. Its default deadline begins then, and stands still while it
  * waits for other calls that make progress. A deadline that the caller gave covers all waits.
  */
 
 import { Deadline, onAbort, reasonOf } from "@titan/platform";
-import type { Admission, Applicant, Ticket } from "../admission.js";
 import { classifyError } from "../api/errors.js";
 import type { CallOptions } from "../api/requests.js";
+import { statedTimeoutMs } from "../partial-call.js";
+import type { Admission } from "../scheduling/admission.js";
+import type { Applicant, Ticket } from "../scheduling/ticket.js";
 import type { TransactionErrorFactory, TransactionHost } from "./backend.js";
+
+const TOO_MANY_CALLS = "the program has too many calls in flight";
 
 export abstract class AdmittedCall extends Deadline implements Applicant {
   readonly error: TransactionErrorFactory;
   readonly signal: AbortSignal | undefined;
   readonly ownTimeoutMs: number | undefined;
-  protected readonly admission: Admission;
+  readonly statedTimeoutMs: number;
   protected ended: { readonly error: Error } | undefined;
   /** Fails the call while its work is still running. */
   protected reject: ((error: unknown) => void) | undefined;
-  readonly #hasDefaultDeadline: boolean;
+  /** The option of that name, unless this call is exempt from it. */
+  protected maxWaitMs: number | undefined;
+  readonly #line: Admission;
+  readonly #madeMs: number;
   #ticket: Ticket | undefined;
-  #hasRun = false;
+  #hasStarted = false;
+  #isThrottled = false;
   #slot: Promise<void> | undefined;
   #wake: (() => void) | undefined;
-  /** The admission's `blockedMs` when the deadline began. */
-  #blockedMs = 0;
+  /** The lines' `busyMs` when the deadline began. */
+  #busyMs = 0;
+  /** Set while it waits for other calls. */
   #waitingSinceMs: number | undefined;
-  #isSuspended = false;
+  /** The duration of its earlier waits, which counts toward `maxWaitMs`. */
+  #waitedMs = 0;
   #cancelTimer: (() => void) | undefined;
+  #cancelRefusal: (() => void) | undefined;
   #cancelAbort: (() => void) | undefined;
 
-  constructor(host: TransactionHost, admission: Admission, { timeoutMs, signal }: CallOptions) {
+  constructor(host: TransactionHost, line: Admission, options: CallOptions) {
+    const { timeoutMs, signal } = options;
     super(host.clock, timeoutMs ?? host.timeoutMs, signal);
     this.error = host.error;
     this.signal = signal;
     this.ownTimeoutMs = timeoutMs;
-    this.admission = admission;
-    this.#hasDefaultDeadline = timeoutMs === undefined;
+    this.statedTimeoutMs = statedTimeoutMs(options) ?? host.timeoutMs;
+    this.maxWaitMs = host.maxWaitMs;
+    this.#line = line;
+    this.#madeMs = this.endMs - this.timeoutMs;
   }
 
-  abstract readonly isIdle: boolean;
+  /** What it waits for, if that is not a request. */
+  protected abstract readonly idleReason: "callback" | "keys" | undefined;
   /** Fails the call. Unless it has ended, it must set `ended` and call `leave`. */
   abstract end(error: Error): void;
-  /** The error of a call that ran out of time after it was admitted. */
+  /** The error of a call that ran out of time, other than while it waited for its first slot. */
   protected abstract timeoutError(): Error;
 
-  /** Whether this call or a later one has had to wait. */
-  protected get isInBurst(): boolean {
-    return this.admission.lastQueued >= (this.#ticket as Ticket).number;
+  get waitsFor(): Applicant["waitsFor"] {
+    return this.idleReason ?? (this.#isThrottled ? "line" : "request");
   }
 
-  /** Calls are admitted in the order in which they were made. */
-  protected onAdmitted(): void {}
+  /** Whether its line has had more calls than slots since this call was made. */
+  protected get isCrowded(): boolean {
+    return this.#line.isCrowded(this.#ticket as Ticket);
+  }
+
+  /** Whether it waits for earlier writes of its records. */
+  protected get isBlocked(): boolean {
+    return this.#ticket?.state === "blocked";
+  }
+
+  protected get ageMs(): number {
+    return this.clock.monotonicMs() - this.#madeMs;
+  }
 
   override remainingMs(): number {
-    const blockedMs = this.#hasDefaultDeadline ? this.admission.blockedMs - this.#blockedMs : 0;
-    return Math.max(0, this.endMs + blockedMs + this.#waitedMs() - this.clock.monotonicMs());
+    if (this.ownTimeoutMs !== undefined || !this.#hasStarted) return super.remainingMs();
+    const movedMs = this.#line.outsideQueue.movedMs(this.#ticket as Ticket);
+    if (movedMs !== undefined && this.#waitingSinceMs === undefined) this.#restartAt(movedMs);
+    const busyMs = this.#line.group.busyMs - this.#busyMs;
+    const latestMs = this.#madeMs + (this.maxWaitMs ?? Number.POSITIVE_INFINITY) + this.timeoutMs;
+    const endMs = Math.min(this.endMs + this.#stoodStillMs(), latestMs) + busyMs;
+    return Math.max(0, endMs - this.clock.monotonicMs());
   }
 
   /** @throws if the call has ended */
   check(): void {
-    // A loop over rows that it has already read is not idle either.
-    if (this.#ticket !== undefined) this.#ticket.idleTicks = 0;
     if (this.ended === undefined && this.remainingMs() === 0) this.#expire();
     if (this.ended !== undefined) throw this.ended.error;
   }
 
   /** Call it before each request. @returns a promise if the call must wait, and `check` afterwards */
   resume(isAwaited = false): Promise<void> | undefined {
-    if (this.admission.resume(this.#ticket as Ticket, isAwaited)) return undefined;
-    if (this.#slot === undefined) this.beginWait();
+    if (this.#line.resume(this.#ticket as Ticket, isAwaited)) return undefined;
     return this.#waitForSlot();
   }
 
+  /** Call it when the store has answered all requests that were in progress. */
+  onAnswer(): void {
+    this.#isThrottled = false;
+    this.#line.noteAnswer(this.#ticket as Ticket);
+  }
+
+  /** In a crowded line, the other calls use up the quota, so the call waits for as long as they succeed. */
+  onThrottled(): void {
+    this.#isThrottled = true;
+    if (this.ownTimeoutMs === undefined && this.ended === undefined && this.isCrowded)
+      this.#restartAt(this.#line.movedMs);
+  }
+
   onSlot(): void {
-    if (this.#hasRun) this.endWait();
-    else this.#begin();
+    this.endWait();
+    if (!this.#hasStarted) this.#start();
     this.#slot = undefined;
     this.#wake?.();
   }
 
   onStall(): void {
-    if (this.#hasDefaultDeadline) this.#expire();
+    if (this.ownTimeoutMs === undefined) this.#expire();
+  }
+
+  /** Notes that the call begins to wait for other calls. */
+  beginWait(): void {
+    if (this.#waitingSinceMs !== undefined || this.ended !== undefined) return;
+    this.#waitingSinceMs = this.#hasStarted ? this.clock.monotonicMs() : this.#madeMs;
+    if (this.maxWaitMs === undefined) return;
+    const leftMs = Math.max(0, Math.ceil(this.maxWaitMs - this.#waitedMs));
+    this.#cancelRefusal = this.clock.schedule(leftMs, () => this.#refuse(), true);
+  }
+
+  endWait(): void {
+    if (this.#waitingSinceMs === undefined) return;
+    if (this.ownTimeoutMs === undefined) this.endMs += this.#stoodStillMs();
+    if (this.maxWaitMs !== undefined)
+      this.#waitedMs += this.clock.monotonicMs() - this.#waitingSinceMs;
+    this.#waitingSinceMs = undefined;
+    this.#cancelRefusal?.();
   }
 
   /**
-   * Starts `work` when the call is admitted or has ended. A burst keeps many waiting calls in memory,
-   * so none of them holds a suspended function.
+   * Starts `work` when the call is admitted or has ended, in the async context of the caller. A burst
+   * keeps many waiting calls in memory, so none of them holds a suspended function.
+   * @param isBlocked whether the call must not start before `unblock`
    */
-  protected whenAdmitted<T>(work: () => Promise<T>, isAwaited = false): Promise<T> {
+  protected whenAdmitted<T>(work: () => Promise<T>, isBlocked = false): Promise<T> {
     const start = (): Promise<T> =>
       new Promise((resolve, reject) => {
         this.reject = reject;
         work().then(resolve, reject);
       });
-    return this.#enter(isAwaited)?.then(start) ?? start();
+    return this.#enter(isBlocked)?.then(start) ?? start();
   }
 
-  #enter(isAwaited: boolean): Promise<void> | undefined {
-    const { signal, timeoutMs } = this;
-    if (signal !== undefined) this.#cancelAbort = onAbort(signal, () => this.#expire());
-    if (this.ended !== undefined) return undefined;
-    if (!this.#hasDefaultDeadline) this.#arm(timeoutMs);
-    this.#ticket = this.admission.enter(this, this.endMs - timeoutMs, isAwaited);
-    if (this.#ticket.state === "queued") return this.#waitForSlot();
-    this.#begin();
-    return undefined;
+  protected unblock(): void {
+    if (this.isBlocked) this.#line.unblock(this.#ticket as Ticket);
   }
 
   /** Idempotent. @param error that of the store or of the call's deadline, if it failed */
   protected leave(error?: unknown): void {
     this.#cancelTimer?.();
+    this.#cancelRefusal?.();
     this.#cancelAbort?.();
     this.#wake?.();
     // A call that has waited is in the old generation, where it would keep young garbage alive.
-    this.#cancelTimer = this.#cancelAbort = this.reject = undefined;
-    if (this.#ticket !== undefined) this.admission.leave(this.#ticket, error);
-  }
-
-  /** @param isSuspended whether the wait is bounded otherwise, so that none of it is counted */
-  protected beginWait(isSuspended = false): void {
-    this.#isSuspended = isSuspended;
-    this.#waitingSinceMs ??= this.clock.monotonicMs();
-  }
-
-  protected endWait(): void {
-    this.endMs += this.#waitedMs();
-    this.#waitingSinceMs = undefined;
+    this.#cancelTimer = this.#cancelRefusal = this.#cancelAbort = this.reject = undefined;
+    if (this.#ticket !== undefined) this.#line.leave(this.#ticket, error);
   }
 
   /** Whether a request has timed out only because the program was busy queueing calls. */
   protected isEarlyTimeout(error: unknown): boolean {
+    const busyMs = this.#line.group.busyMs - this.#busyMs;
+    const wasBusy = busyMs > this.timeoutMs / 2;
+    if (!wasBusy || this.ownTimeoutMs !== undefined || this.ended !== undefined) return false;
+    this.endMs += busyMs;
+    this.#busyMs += busyMs;
     const { kind } = classifyError(error);
-    const wasBlocked = this.admission.blockedMs - this.#blockedMs > this.timeoutMs / 2;
-    if (!wasBlocked || !this.#hasDefaultDeadline || this.ended !== undefined) return false;
-    this.endMs += this.admission.blockedMs - this.#blockedMs;
-    this.#blockedMs = this.admission.blockedMs;
     return kind === "timeout" || kind === "unavailable";
   }
 
-  #waitedMs(): number {
-    if (this.#waitingSinceMs === undefined || !this.#hasDefaultDeadline) return 0;
-    const untilMs = this.#isSuspended ? this.clock.monotonicMs() : this.admission.movedMs;
-    return Math.max(0, untilMs - this.#waitingSinceMs);
+  #enter(isBlocked: boolean): Promise<void> | undefined {
+    const { signal, ownTimeoutMs } = this;
+    if (signal !== undefined) this.#cancelAbort = onAbort(signal, () => this.#expire());
+    if (this.ended !== undefined) return undefined;
+    if (ownTimeoutMs !== undefined) this.#arm(ownTimeoutMs);
+    this.#ticket = this.#line.enter(this, this.#madeMs, isBlocked);
+    if (this.#ticket.state !== "running") return this.#waitForSlot();
+    this.#start();
+    return undefined;
   }
 
   #waitForSlot(): Promise<void> {
+    this.beginWait();
     this.#slot ??= new Promise((resolve) => {
       this.#wake = resolve;
     });
     return this.#slot;
   }
 
-  #begin(): void {
-    this.#hasRun = true;
-    if (this.#hasDefaultDeadline) {
-      this.endMs = (this.#ticket as Ticket).sinceMs + this.timeoutMs;
-      this.#blockedMs = this.admission.blockedMs;
-      this.#arm(this.timeoutMs);
-    }
-    this.onAdmitted();
+  #start(): void {
+    this.#hasStarted = true;
+    if (this.ownTimeoutMs !== undefined) return;
+    this.endMs = (this.#ticket as Ticket).sinceMs + this.timeoutMs;
+    this.#busyMs = this.#line.group.busyMs;
+    this.#arm(this.timeoutMs);
+  }
+
+  /** The part of the current wait during which the line has moved. */
+  #stoodStillMs(): number {
+    const sinceMs = this.#waitingSinceMs;
+    if (sinceMs === undefined || (this.idleReason === "keys" && !this.isCrowded)) return 0;
+    return Math.max(0, this.#line.movedMs - sinceMs);
+  }
+
+  #restartAt(startMs: number): void {
+    this.endMs = Math.max(this.endMs, startMs + this.timeoutMs);
   }
 
   #arm(delayMs: number): void {
     const onTimer = (): void => {
-      const leftMs = this.#hasDefaultDeadline ? this.remainingMs() : 0;
+      const leftMs = this.ownTimeoutMs === undefined ? this.remainingMs() : 0;
       if (leftMs >= 1) this.#arm(Math.ceil(leftMs));
       else this.#expire();
     };
     this.#cancelTimer = this.clock.schedule(delayMs, onTimer, true);
   }
 
+  #refuse(): void {
+    let awaited = this.#line.isFull ? "others to end (maxConcurrentTransactions)" : "other calls";
+    if (this.isBlocked) awaited = "earlier writes of its record";
+    else if (this.idleReason === "keys") awaited = "others on the same keys";
+    const message = `the call waited ${this.maxWaitMs} ms (maxWaitMs) for ${awaited}: ${TOO_MANY_CALLS}`;
+    this.end(this.error("OVERLOADED", message, { cause: this.#line.failure }));
+  }
+
   #expire(): void {
-    const isQueued = this.#ticket?.state === "queued";
-    const advice = "the program has too many calls in flight";
+    const isQueued = this.#ticket !== undefined && !this.#hasStarted && !this.isBlocked;
+    const reason = TOO_MANY_CALLS + (this.#line.isFull ? " (maxConcurrentTransactions)" : "");
     if (this.isAborted) {
-      const message = `the transaction was aborted${isQueued ? ` before it could start: ${advice}` : ""}`;
+      const message = `the transaction was aborted${isQueued ? ` before it could start: ${reason}` : ""}`;
       this.end(this.error("ABORTED", message, { cause: this.signal?.reason }));
     } else if (isQueued) {
-      const cause = this.admission.failure;
+      const cause = this.#line.failure;
       const earlier = cause === undefined ? "" : `, and earlier ones fail (${reasonOf(cause)})`;
-      const message = `the transaction did not start within ${this.timeoutMs} ms: ${advice}${earlier}`;
+      const message = `the transaction did not start within ${this.statedTimeoutMs} ms: ${reason}${earlier}`;
       this.end(this.error("TIMEOUT", message, { cause }));
     } else {
       this.end(this.timeoutError());

@@ -93,3 +93,18 @@ export type ActiveTransactionCallback<
 export type TransactionCallback<T, V = string, K extends Key = string, W = V> = (
   tx: Transaction<V, K, W>,
 ) => T | PromiseLike<T>;
+
+/** The options of a store or client that limit how calls wait. See docs/guide/transactions.md. */
+export interface SchedulingOptions {
+  /**
+   * Refuses a transaction, or a write or query of a collection, that has waited this many milliseconds
+   * for other calls. Its error is of the kind `overloaded`, and nothing is applied. Set it in servers,
+   * whose requests keep coming. @default no limit, so that a queue that moves finishes
+   */
+  readonly maxWaitMs?: number | undefined;
+  /**
+   * The most calls of `transaction` and of a collection's `update` that are in progress at once. Set it
+   * if their callbacks use a pool of connections. @default no limit
+   */
+  readonly maxConcurrentTransactions?: number | undefined;
+}

@@ -54,6 +54,8 @@ export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends
   check(): void;
   /** Waits for a slot, if the call has lost its own. */
   resume(): Promise<void> | undefined;
+  /** Called when no read is in progress any more. */
+  onAnswer(): void;
   /** As `resume`, and also waits for contended keys. */
   beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined;
 }
@@ -156,7 +158,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   readonly #onRead = (): void => {
-    this.#pendingReads -= 1;
+    if (--this.#pendingReads === 0 && this.failure === undefined) this.#owner.onAnswer();
   };
 
   async #read<T>(

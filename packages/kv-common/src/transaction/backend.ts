@@ -1,10 +1,11 @@
 /** What the transaction loop needs from a store or a client. */
 
 import type { Random } from "@titan/platform";
-import type { AdmissionOptions } from "../admission.js";
 import type { KeySpan } from "../key-span.js";
+import type { WholeCall } from "../partial-call.js";
+import type { AdmissionOptions } from "../scheduling/admission.js";
 import type { ValuesOption } from "../values.js";
-import type { Key, TransactionRange } from "./api.js";
+import type { Key, SchedulingOptions, TransactionRange } from "./api.js";
 import type { Expectation } from "./record-write.js";
 
 /** Error codes without their `BITCASK_` or `CLIENT_`. All have the outcome "not-applied". */
@@ -73,7 +74,7 @@ export interface RangePage<Read> {
 }
 
 /** One call of `transaction()`, over all its attempts. */
-export interface TransactionCall {
+export interface TransactionCall extends WholeCall {
   readonly attempt: number;
   readonly signal: AbortSignal | undefined;
   /** Whether it may report a conflict that is only likely, since its attempts are not counted. */
@@ -138,13 +139,15 @@ export interface TransactionBackend<Read extends KeyRead> {
 /** Serves one read-only transaction. All reads show one moment. */
 export interface SnapshotBackend<Read extends KeyRead>
   extends Pick<TransactionBackend<Read>, "read" | "scan"> {
+  /** Only a cluster has keyspaces. */
+  readonly keyspace?: string;
   /** Takes the snapshot, before the callback starts. */
   open?(call: TransactionCall): Promise<unknown>;
   /** Called when the call has ended, which may be before or during `open`. */
   release(): void;
 }
 
-export interface TransactionHost extends AdmissionOptions {
+export interface TransactionHost extends AdmissionOptions, SchedulingOptions {
   readonly random: Random;
   /** The most calls that run or wait, and the option that sets it. Stores count their calls themselves. */
   readonly maxCalls?: { readonly count: number; readonly option: string };

@@ -1,13 +1,15 @@
 /** One `ScanAndFetch`. It is admitted as a read-only transaction, but has no snapshot or callback. */
 
-import type { Admission } from "../admission.js";
 import type { CallOptions } from "../api/requests.js";
 import type { FetchedPage, FetchOutcome } from "../scan-and-fetch.js";
+import type { Admission } from "../scheduling/admission.js";
 import { AdmittedCall } from "./admitted-call.js";
 import type { TransactionCall } from "./backend.js";
 import type { Readers } from "./read-only.js";
 
 export interface FetchBackend {
+  /** Only a cluster has keyspaces. */
+  readonly keyspace?: string;
   /** @returns undefined if the caller has to read in a transaction instead */
   readonly read: (call: TransactionCall) => Promise<FetchedPage | undefined>;
   /** Called if the call fails, which may be before or during `read`. */
@@ -16,13 +18,13 @@ export interface FetchBackend {
 
 export class FetchCall extends AdmittedCall implements TransactionCall {
   readonly attempt = 1;
-  readonly isIdle = false;
+  protected readonly idleReason = undefined;
   onEndInCommit: undefined;
   readonly #backend: FetchBackend;
   readonly #running: Readers["running"];
 
-  constructor(readers: Readers, admission: Admission, backend: FetchBackend, options: CallOptions) {
-    super(readers, admission, options);
+  constructor(readers: Readers, line: Admission, backend: FetchBackend, options: CallOptions) {
+    super(readers, line, options);
     this.#running = readers.running;
     this.#backend = backend;
   }
@@ -37,6 +39,7 @@ export class FetchCall extends AdmittedCall implements TransactionCall {
       this.check();
       try {
         const page = await this.#backend.read(this);
+        this.onAnswer();
         this.#running.delete(this);
         this.leave();
         return { page, leftMs: Math.max(1, Math.floor(this.remainingMs())) };
@@ -56,7 +59,7 @@ export class FetchCall extends AdmittedCall implements TransactionCall {
   }
 
   protected timeoutError(): Error {
-    const late = `the read-only transaction did not finish within ${this.timeoutMs} ms; raise timeoutMs`;
+    const late = `the read-only transaction did not finish within ${this.statedTimeoutMs} ms; raise timeoutMs`;
     return this.error("TIMEOUT", late);
   }
 }

@@ -1,8 +1,8 @@
 /** `transaction(fn, { readOnly: true })`: one run on a snapshot, with nothing to validate. */
 
 import { type ChurnSet, runCallback, type Settled, sleep } from "@titan/platform";
-import type { Admission } from "../admission.js";
 import { classifyError } from "../api/errors.js";
+import type { Admission } from "../scheduling/admission.js";
 import { AdmittedCall } from "./admitted-call.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
 import { Attempt, type AttemptOwner } from "./attempt.js";
@@ -38,19 +38,19 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
 
   constructor(
     readers: Readers,
-    admission: Admission,
+    line: Admission,
     backend: SnapshotBackend<Read>,
     coding: TransactionCoding<V, K, W>,
     options: TransactionOptions,
   ) {
-    super(readers, admission, options);
+    super(readers, line, options);
     this.#readers = readers;
     this.backend = backend;
     this.coding = coding;
   }
 
-  get isIdle(): boolean {
-    return this.#current?.isIdle === true;
+  protected get idleReason(): "callback" | undefined {
+    return this.#current?.isIdle === true ? "callback" : undefined;
   }
 
   run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
@@ -72,6 +72,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
           await this.#beforeReopening(error);
         }
       }
+      this.onAnswer();
       this.endWait();
       this.check();
       const attempt = new Attempt(this);
@@ -132,7 +133,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   }
 
   protected timeoutError(): Error {
-    const late = `the read-only transaction did not finish within ${this.timeoutMs} ms; raise timeoutMs`;
+    const late = `the read-only transaction did not finish within ${this.statedTimeoutMs} ms; raise timeoutMs`;
     return this.error("TIMEOUT", late);
   }
 }

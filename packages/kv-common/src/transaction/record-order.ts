@@ -1,38 +1,85 @@
-/** Orders the writes of each record as they were called. */
-import { Line } from "../admission.js";
-import { classifyError } from "../api/errors.js";
-import { KeyTurns, type Turn } from "../key-turns.js";
-import type { RecordWrite } from "./record-write.js";
+/**
+ * Orders the writes of each record as they were called. A write joins the queues of all its records
+ * at the moment of its call, so it only ever waits for earlier calls, and writes cannot deadlock.
+ *
+ * Every waiting write of a burst has a turn here, so it is much smaller than a turn of `KeyTurns`.
+ */
+import { ChurnMap } from "@titan/platform";
+import { nameInKeyspace } from "../key-span.js";
 
-const NO_TIME_LIMIT = { schedule: () => () => undefined };
+/** A write's place in the queue of one record, which is a doubly linked list. */
+interface Place {
+  readonly turn: RecordTurn;
+  readonly name: string;
+  /** The place of the same write in the queue of another record. */
+  readonly sibling: Place | undefined;
+  ahead: Place | undefined;
+  behind: Place | undefined;
+}
 
 export class RecordOrder {
-  readonly #turns = new KeyTurns(NO_TIME_LIMIT);
-  /** A turn takes much memory, so a queued write gets it only when it or a later one is admitted. */
-  readonly #withoutTurn = new Line<RecordWrite>();
+  readonly #last = new ChurnMap<string, Place>();
 
-  add(write: RecordWrite, keyspace: string): void {
-    write.keyspace = keyspace;
-    this.#withoutTurn.items.add(write);
+  join(keyspace: string, keys: readonly string[]): RecordTurn {
+    return new RecordTurn(this.#last, keyspace, keys);
   }
+}
 
-  turnOf(write: RecordWrite): Turn {
-    while (write.turn === undefined) {
-      const first = this.#withoutTurn.shift() as RecordWrite;
-      first.turn = this.#turns.join(
-        first.keys.map((key) => `${first.keyspace}\u0100${key}`),
-        0,
-      );
+export class RecordTurn {
+  readonly #last: ChurnMap<string, Place>;
+  #places: Place | undefined;
+  /** The number of its records for which an earlier write has not ended. */
+  #blockedRecords = 0;
+  hasEnded = false;
+  /** How many writes in a row have failed, up to this one. Its call counts them, and it passes them on. */
+  failures = 0;
+  /** The call that is told when the turn begins. */
+  waiter: { onRecords(turn: RecordTurn): void } | undefined;
+
+  constructor(last: ChurnMap<string, Place>, keyspace: string, keys: readonly string[]) {
+    this.#last = last;
+    for (const key of keys) {
+      const name = nameInKeyspace(keyspace, key);
+      const ahead = last.get(name);
+      if (ahead?.turn === this) continue;
+      this.#places = { turn: this, name, sibling: this.#places, ahead, behind: undefined };
+      last.set(name, this.#places);
+      if (ahead === undefined) continue;
+      ahead.behind = this.#places;
+      this.#blockedRecords += 1;
     }
-    return write.turn as Turn;
   }
 
-  /** Notes the end of a transaction. A caller's abort or short deadline says nothing about the record. */
-  finish(write: RecordWrite, error: unknown, hasDefaultDeadline: boolean): void {
-    const { turn } = write;
-    if (turn === undefined) this.#withoutTurn.items.delete(write);
-    else if (error === undefined) turn.failures = 0;
-    else if (hasDefaultDeadline && ["timeout", "unavailable"].includes(classifyError(error).kind))
-      turn.failures += 1;
+  get hasBegun(): boolean {
+    return this.#blockedRecords === 0;
+  }
+
+  /** Whether another write waits for this one. */
+  get hasFollowers(): boolean {
+    for (let place = this.#places; place !== undefined; place = place.sibling)
+      if (place.behind !== undefined) return true;
+    return false;
+  }
+
+  /** Ends the turn, or gives up waiting for it. Idempotent. */
+  end(): void {
+    const places = this.#places;
+    this.#places = undefined;
+    this.hasEnded = true;
+    for (let place = places; place !== undefined; place = place.sibling) {
+      const { name, ahead, behind } = place;
+      place.ahead = place.behind = undefined;
+      if (ahead !== undefined) ahead.behind = behind;
+      if (behind !== undefined) {
+        behind.ahead = ahead;
+        if (ahead === undefined) behind.turn.#advance(this.hasBegun ? this.failures : 0);
+      } else if (ahead === undefined) this.#last.delete(name);
+      else this.#last.set(name, ahead);
+    }
+  }
+
+  #advance(failuresAhead: number): void {
+    this.failures = Math.max(this.failures, failuresAhead);
+    if (--this.#blockedRecords === 0) this.waiter?.onRecords(this);
   }
 }

@@ -8,7 +8,7 @@ export const RECORD_WRITE: unique symbol = Symbol.for("titan.recordWrite");
 
 /** One call of a collection, which may take several transactions. */
 export interface RecordWrite {
-  /** Writes of one group may share a commit. */
+  /** The name of the collection. */
   readonly group: string;
   /** The call starts after the earlier calls on any of these. */
   readonly keys: readonly string[];
@@ -16,18 +16,21 @@ export interface RecordWrite {
   readonly bytes: number;
   /** Whether a commit completes the call, so that later calls need not wait until it is synced. */
   readonly isOneStep: boolean;
-  /** Set by the runner. */
-  keyspace?: string;
+  /** Whether it runs a function of the program, and so counts toward `maxConcurrentTransactions`. */
+  readonly hasCallback?: boolean;
   /** Set by the runner. The collection ends it when the call is over. */
   turn?: {
     readonly hasEnded: boolean;
     readonly hasFollowers: boolean;
-    failures: number;
     end(): void;
   };
 }
 
+/** In the options of a transaction or a query, the name of the collection in whose line it waits. */
+export const COLLECTION: unique symbol = Symbol.for("titan.collection");
+
 export interface RunOptions extends TransactionOptions {
+  readonly [COLLECTION]?: string | undefined;
   readonly [RECORD_WRITE]?: RecordWrite | undefined;
 }
 

@@ -9,10 +9,11 @@ import {
   isError,
   isInsideCallback,
 } from "@titan/platform";
-import { Admission } from "../admission.js";
 import { checkPositive, TRANSACTION_OPTIONS } from "../call-options.js";
+import { nameInKeyspace } from "../key-span.js";
 import { KeyTurns } from "../key-turns.js";
 import type { FetchOptions, FetchOutcome } from "../scan-and-fetch.js";
+import { Lines } from "../scheduling/lines.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
 import { Attempt } from "./attempt.js";
 import type {
@@ -27,7 +28,7 @@ import { type FetchBackend, FetchCall } from "./fetch-call.js";
 import { Priority } from "./priority.js";
 import { type Readers, ReadOnlyCall } from "./read-only.js";
 import { RecordOrder } from "./record-order.js";
-import { RECORD_WRITE, type RunOptions } from "./record-write.js";
+import { COLLECTION, RECORD_WRITE, type RunOptions } from "./record-write.js";
 import { RunQueue } from "./run-queue.js";
 
 /** Read-only calls have no size limit, so fewer of them start at once. */
@@ -40,7 +41,13 @@ const CLOSE_PATIENCE_MS = 250;
 export class TransactionRunner {
   readonly #writers: Writers;
   readonly #readers: Readers;
-  readonly #lanes: Record<"writes" | "reads" | "inner" | "inUpdate", Lane>;
+  /** A call that a callback makes must not wait behind that callback, so it has an "inner" line. */
+  readonly #lines: Record<"writes" | "reads" | "inner" | "inUpdate", Lines>;
+  /** With `maxConcurrentTransactions`, all calls that count toward it share one line. */
+  readonly #counted: Lines | undefined;
+  readonly #records = new RecordOrder();
+  /** A write that the function of an `update` makes must not wait for the record of that update. */
+  readonly #recordsInUpdate = new RecordOrder();
 
   constructor(host: TransactionHost) {
     const owner = host.owner ?? this;
@@ -54,12 +61,14 @@ export class TransactionRunner {
       running: new ChurnSet(),
       recordBytes: 0,
     };
-    const records = new RecordOrder();
-    const lane = (order = records): Lane => ({ admission: new Admission(host), records: order });
-    const inUpdate = lane(new RecordOrder());
-    const slots = { ...host.slots, first: FIRST_READERS };
-    const reads = { admission: new Admission({ ...host, slots }), records };
-    this.#lanes = { writes: lane(), reads, inner: lane(), inUpdate };
+    this.#lines = {
+      writes: new Lines(host),
+      reads: new Lines({ ...host, slots: { ...host.slots, first: FIRST_READERS } }),
+      inner: new Lines(host),
+      inUpdate: new Lines(host),
+    };
+    const maxInProgress = host.maxConcurrentTransactions;
+    this.#counted = maxInProgress === undefined ? undefined : new Lines({ ...host, maxInProgress });
   }
 
   /** The number of read-write transactions that have neither committed nor failed. */
@@ -73,7 +82,7 @@ export class TransactionRunner {
     callback: ActiveTransactionCallback<T, V, K, W>,
     options: RunOptions = {},
   ): Promise<T> {
-    return this.#start("writes", callback, options, (lane) =>
+    return this.#start("writes", backend, callback, options, (lane) =>
       new Call(this.#writers, lane, backend, coding, options).run(callback),
     );
   }
@@ -84,34 +93,54 @@ export class TransactionRunner {
     callback: ActiveTransactionCallback<T, V, K, W>,
     options: TransactionOptions = {},
   ): Promise<T> {
-    return this.#start("reads", callback, options, ({ admission }) =>
-      new ReadOnlyCall(this.#readers, admission, backend, coding, options).run(callback),
+    return this.#start("reads", backend, callback, options, ({ line }) =>
+      new ReadOnlyCall(this.#readers, line, backend, coding, options).run(callback),
     );
   }
 
   scanAndFetch(backend: FetchBackend, options: FetchOptions): Promise<FetchOutcome> {
-    return this.#start("reads", backend.read, options, ({ admission }) =>
-      new FetchCall(this.#readers, admission, backend, options).run(),
+    return this.#start("reads", backend, backend.read, options, ({ line }) =>
+      new FetchCall(this.#readers, line, backend, options).run(),
     );
   }
 
   #start<T>(
     kind: "writes" | "reads",
+    { keyspace = "" }: { readonly keyspace?: string },
     callback: unknown,
     options: RunOptions,
     run: (lane: Lane) => Promise<T>,
   ): Promise<T> {
     try {
-      return run(this.#laneFor(kind, callback, options));
+      this.#checkCall(callback, options);
+      this.#checkRoom(options);
+      return run(this.#laneFor(kind, keyspace, options));
     } catch (error) {
       return Promise.reject(isError(error) ? error : new Error(String(error)));
     }
   }
 
-  /** A call that a callback makes must not wait behind that callback. @throws if it is refused */
-  #laneFor(kind: "writes" | "reads", callback: unknown, options: RunOptions): Lane {
-    const { owner, error, maxCalls, recordBytes } = this.#writers;
-    this.#checkCall(callback, options);
+  #laneFor(kind: "writes" | "reads", keyspace: string, options: RunOptions): Lane {
+    const { owner } = this.#writers;
+    const write = options[RECORD_WRITE];
+    const collection = options[COLLECTION] ?? write?.group;
+    const name = nameInKeyspace(keyspace, collection ?? "");
+    if (options.independent === true && isInsideCallback(owner)) {
+      const isInUpdate = enclosingAttempts(owner).some(
+        (one) => one instanceof Attempt && one.writesRecords,
+      );
+      return isInUpdate
+        ? { line: this.#lines.inUpdate.of(name), records: this.#recordsInUpdate }
+        : { line: this.#lines.inner.of(name), records: this.#records };
+    }
+    const hasCallback = collection === undefined || write?.hasCallback === true;
+    const counted = hasCallback ? this.#counted?.of("") : undefined;
+    return { line: counted ?? this.#lines[kind].of(name), records: this.#records };
+  }
+
+  /** @throws if too many calls are waiting already */
+  #checkRoom(options: RunOptions): void {
+    const { error, maxCalls, recordBytes } = this.#writers;
     const calls = this.size + this.#readers.running.size;
     const isFull = recordBytes > MAX_RECORD_BYTES && options[RECORD_WRITE] !== undefined;
     if (isFull || calls >= (maxCalls?.count ?? Number.POSITIVE_INFINITY)) {
@@ -120,11 +149,6 @@ export class TransactionRunner {
         : `${calls} transactions are already running or waiting (${maxCalls?.option})`;
       throw error("OVERLOADED", `the program has too many calls in flight: ${load}`);
     }
-    if (options.independent !== true || !isInsideCallback(owner)) return this.#lanes[kind];
-    const isInUpdate = enclosingAttempts(owner).some(
-      (one) => one instanceof Attempt && one.writesRecords,
-    );
-    return this.#lanes[isInUpdate ? "inUpdate" : "inner"];
   }
 
   #checkCall(callback: unknown, options: TransactionOptions): void {
@@ -168,7 +192,8 @@ export class TransactionRunner {
       };
       ended.then(() => (isRefused ? undefined : close())).then(resolve, reject);
     });
-    // With another constructor, `await` calls `then` too.
+    // A callback that awaits the closing is detected in `then`. `await` bypasses the `then` of a promise
+    // whose constructor is `Promise`, so the constructor is hidden below.
     const then: Promise<void>["then"] = (...handlers) => {
       if (isInsideCallback(owner)) void ended.then(clock.schedule(CLOSE_PATIENCE_MS, refuse, true));
       return Promise.prototype.then.apply(closing, handlers) as never;

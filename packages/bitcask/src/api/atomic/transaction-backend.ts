@@ -50,6 +50,8 @@ const PAGE_BYTES = 1024 * 1024;
 const FIRST_PAGE_ROWS = 32;
 /** More transactions at once would gain nothing, since they share one thread. */
 const MOST_SLOTS = 128;
+/** A store has no part that can fail alone, so a slow request seldom means that others would be quick. */
+const OVERDUE_MS = 1_000;
 const DEFAULT_QUEUED_WRITES = 1_000_000;
 const NO_BYTES = new Uint8Array(0);
 const NOT_APPLIED = { outcome: "not-applied" } as const;
@@ -64,13 +66,16 @@ export interface StoreRead extends KeyRead {
 }
 
 export function createRunner(
-  { clock, random }: ResolvedOptions,
+  { clock, random, maxWaitMs, maxConcurrentTransactions }: ResolvedOptions,
   timeoutMs = DEFAULT_TIMEOUT_MS,
 ): TransactionRunner {
   return new TransactionRunner({
     clock,
     random,
     timeoutMs,
+    overdueMs: OVERDUE_MS,
+    maxWaitMs,
+    maxConcurrentTransactions,
     slots: { ...TRANSACTION_SLOTS, most: MOST_SLOTS },
     turnOfEventLoop,
     error: (code, message, details) =>

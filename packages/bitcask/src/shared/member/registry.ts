@@ -63,6 +63,8 @@ async function nameOf({ directory, identity, settings, keys }: Target): Promise<
     options.lockTimeoutMs,
     options.maxQueuedWrites,
     options.maxWaitingBytes,
+    options.maxWaitMs,
+    options.maxConcurrentTransactions,
     options.readOnly,
   ];
   return JSON.stringify([directory, identity, termsOf(settings), limits, keyId, key, apart]);

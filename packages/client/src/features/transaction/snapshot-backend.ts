@@ -18,18 +18,18 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
   /** The time that was left when the cluster turned out to have no snapshots. */
   fallbackMs: number | undefined;
   readonly #opener: SnapshotOpener;
-  readonly #keyspace: string;
+  readonly keyspace: string;
   #handle: SnapshotHandle | undefined;
   #isReleased = false;
 
   constructor(opener: SnapshotOpener, keyspace: string) {
     this.#opener = opener;
-    this.#keyspace = keyspace;
+    this.keyspace = keyspace;
   }
 
   async open(call: TransactionCall): Promise<void> {
     try {
-      this.#handle = await this.#opener.open(this.#keyspace, boundsOf(call));
+      this.#handle = await this.#opener.open(this.keyspace, boundsOf(call));
     } catch (error) {
       if (isClientError(error) && error.code === "CLIENT_UNIMPLEMENTED")
         this.fallbackMs = wholeMs(call.remainingMs());
@@ -39,14 +39,14 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
   }
 
   async read(keys: readonly Uint8Array[], call: TransactionCall): Promise<Read[]> {
-    const request = { keyspace: this.#keyspace, keys: [...keys], keysOnly: false };
+    const request = { keyspace: this.keyspace, keys: [...keys], keysOnly: false };
     const results = await readKeys(this.#handle as SnapshotHandle, request, boundsOf(call));
     return keys.map((key, at) => toRead(key, results[at] as GetResponse));
   }
 
   async scan(page: PageRequest, call: TransactionCall): Promise<RangePage<Read>> {
     const request = {
-      keyspace: this.#keyspace,
+      keyspace: this.keyspace,
       range: toRange(page),
       reverse: page.reverse,
       pageSize: page.limit,

@@ -26,6 +26,9 @@ import { PageFetcher } from "./page-fetcher.js";
 import { RecentReads } from "./recent-reads.js";
 import { ClusterSnapshotBackend } from "./snapshot-backend.js";
 
+/** A request that is this much slower than others is probably waiting for a failed shard. */
+const OVERDUE_MS = 100;
+
 export class Transactions {
   readonly #deps: BackendDeps;
   readonly #snapshots: SnapshotOpener;
@@ -36,7 +39,7 @@ export class Transactions {
     this.#snapshots = snapshots;
     this.#pages = new PageFetcher(caller);
     const { clock, random } = caller.context;
-    const { timeoutMs, maxConcurrentCalls } = caller.options;
+    const { timeoutMs, maxConcurrentCalls, maxWaitMs, maxConcurrentTransactions } = caller.options;
     this.#deps = {
       caller,
       scanner,
@@ -47,6 +50,9 @@ export class Transactions {
       clock,
       random,
       timeoutMs,
+      overdueMs: OVERDUE_MS,
+      maxWaitMs,
+      maxConcurrentTransactions,
       slots: { ...TRANSACTION_SLOTS, most: Math.max(TRANSACTION_SLOTS.first, maxConcurrentCalls) },
       maxCalls: { count: maxWaitingCalls(caller.options), option: "maxQueuedCalls" },
       error: transactionError,
@@ -90,7 +96,7 @@ export class Transactions {
   ): Promise<FetchOutcome> {
     if (this.#deps.caller.isClosed) return Promise.reject(closedError());
     return this.#runner.scanAndFetch(
-      { read: (call) => this.#pages.fetch(keyspace, request, call) },
+      { keyspace, read: (call) => this.#pages.fetch(keyspace, request, call) },
       options,
     );
   }

@@ -1,0 +1,83 @@
+/**
+ * Enforces `maxConcurrentScans`. A scan has a slot only while it has a request or a stream open.
+ *
+ * A stream stays open while the program handles a page, and the program may itself be waiting for
+ * another scan. So a scan that finds no slot takes that of such a stream, which is opened again at its
+ * cursor when it is needed.
+ */
+import type { CallScope } from "../model/call-scope.js";
+import type { Clock } from "../model/ports.js";
+import { CallLimiter } from "./call-limiter.js";
+
+/** A scan first waits this long for a slot to become free by itself. */
+const PATIENCE_MS = 50;
+/** Slots count as scarce for this long after a scan has had to take one from another. */
+const SCARCE_MS = 5_000;
+
+export interface SlotHolder {
+  /** Closes its stream, and calls `release`. */
+  giveUpSlot(): void;
+}
+
+export class ScanSlots {
+  readonly #clock: Clock;
+  /** The lines of the `Scanner` bound the number of scans that wait here. */
+  readonly #limiter: CallLimiter;
+  /** The holders whose readers are busy with a page, longest first. */
+  readonly #idle = new Set<SlotHolder>();
+  /** The number of scans whose patience has run out. */
+  #impatient = 0;
+  #scarceUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock, count: number) {
+    this.#clock = clock;
+    this.#limiter = new CallLimiter(count, Number.POSITIVE_INFINITY);
+  }
+
+  /** Whether a new stream would probably be cancelled before its end. */
+  get areScarce(): boolean {
+    return this.#clock.monotonicMs() < this.#scarceUntilMs;
+  }
+
+  tryAcquire(): boolean {
+    return this.#limiter.tryAcquire();
+  }
+
+  /** Resolves with a slot, or rejects when the scope ends. */
+  async wait(scope: CallScope): Promise<void> {
+    let isImpatient = false;
+    const cancel = this.#clock.schedule(PATIENCE_MS, () => {
+      isImpatient = true;
+      this.#impatient += 1;
+      this.#takeFromIdle();
+    });
+    try {
+      await this.#limiter.wait(scope);
+    } finally {
+      cancel();
+      this.#impatient -= Number(isImpatient);
+    }
+  }
+
+  /** Notes that the holder's reader has a page. The holder may lose its slot at once. */
+  noteIdle(holder: SlotHolder): void {
+    this.#idle.add(holder);
+    if (this.#impatient > 0) this.#takeFromIdle();
+  }
+
+  noteBusy(holder: SlotHolder): void {
+    this.#idle.delete(holder);
+  }
+
+  release(holder: SlotHolder): void {
+    this.#idle.delete(holder);
+    this.#limiter.release();
+  }
+
+  #takeFromIdle(): void {
+    const [longest] = this.#idle;
+    if (longest === undefined) return;
+    this.#scarceUntilMs = this.#clock.monotonicMs() + SCARCE_MS;
+    longest.giveUpSlot();
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * One call's use of the `CallSlots`. A call that a rate quota has refused gives up its slot until it
+ * tries again, so that the calls of other keyspaces can use it.
+ */
+import type { CallScope } from "../model/call-scope.js";
+import { notApplied } from "../model/errors.js";
+import type { ResolvedOptions } from "../model/options.js";
+import type { CallLimiter } from "./call-limiter.js";
+import type { CallSlots, Slot } from "./call-slots.js";
+
+export class SlotClaim {
+  readonly #slots: CallSlots;
+  readonly #options: ResolvedOptions;
+  readonly #keyspace: string;
+  readonly #key: Uint8Array | undefined;
+  #slot: Slot | undefined;
+  /** Whether it counts toward the limit of its throttled keyspace. */
+  #isCounted = false;
+
+  constructor(
+    slots: CallSlots,
+    options: ResolvedOptions,
+    keyspace: string,
+    key: Uint8Array | undefined,
+  ) {
+    this.#slots = slots;
+    this.#options = options;
+    this.#keyspace = keyspace;
+    this.#key = key;
+  }
+
+  tryAcquire(): boolean {
+    if (this.#throttle === undefined) this.#slot = this.#slots.tryAcquire(this.#key);
+    return this.#slot !== undefined;
+  }
+
+  /** @throws the scope's end, or ClientError `CLIENT_OVERLOADED` if too many calls wait */
+  async acquire(scope: CallScope): Promise<void> {
+    const slots = this.#slots;
+    while (!this.tryAcquire()) {
+      const throttle = this.#throttle;
+      if (throttle !== undefined) {
+        if (!throttle.tryAcquire()) await this.#withRoom(throttle).wait(scope);
+        this.#isCounted = true;
+        continue;
+      }
+      this.#slot = await this.#withRoom(slots).wait(this.#key, scope);
+      if (this.#throttle === undefined) return;
+      // The keyspace has run into its quota during the wait.
+      this.#releaseSlot(true);
+    }
+  }
+
+  /** Gives up the slot after a quota has refused the call. It must `acquire` one before its next try. */
+  pause(): void {
+    this.#isCounted ||= this.#slots.throttle(this.#keyspace).tryAcquire();
+    this.#releaseSlot(true);
+  }
+
+  /** @param isAnswered whether the call has succeeded */
+  release(isAnswered: boolean): void {
+    this.#releaseSlot(isAnswered);
+    if (this.#isCounted) this.#slots.leaveThrottle(this.#keyspace);
+  }
+
+  /** The limit of its keyspace, if there is one that the call has yet to pass. */
+  get #throttle(): CallLimiter | undefined {
+    return this.#isCounted ? undefined : this.#slots.throttleOf(this.#keyspace);
+  }
+
+  #withRoom<Queue extends { hasRoom(): boolean }>(queue: Queue): Queue {
+    if (queue.hasRoom()) return queue;
+    const message = `${this.#options.maxQueuedCalls} calls are already queued (maxQueuedCalls)`;
+    throw notApplied("CLIENT_OVERLOADED", message);
+  }
+
+  #releaseSlot(isAnswered: boolean): void {
+    this.#slot?.release(isAnswered);
+    this.#slot = undefined;
+  }
+}

@@ -1,0 +1,344 @@
+/**
+ * One line of calls. It lets a bounded number of them use the store while the others wait in order, so
+ * that the deadlines of a burst do not all run at once. See docs/internals/scheduling.md for the rules,
+ * and `ticket.ts` for the states.
+ *
+ * A call may wait for anything, even for a call that is behind it. So while any call waits for a slot,
+ * the line inspects its running calls, and parks those that do not need theirs.
+ */
+
+import { ChurnSet, type Timers } from "@titan/platform";
+import { classifyError } from "../api/errors.js";
+import { BurstLimit } from "./burst-limit.js";
+import { Fifo } from "./fifo.js";
+import { OutsideQueue } from "./outside-queue.js";
+import { SlotLimit, type Slots } from "./slot-limit.js";
+import { type Applicant, Ticket, type TicketState } from "./ticket.js";
+
+/** The most calls that one store or client queues by default. */
+export const MAX_WAITING_CALLS: number = 2 ** 20;
+
+/** While calls wait, the running ones are inspected at this interval. */
+const TICK_MS = 10;
+/** Each idle call admits two more, since those are probably idle too. This bounds one such wave. */
+const MAX_WAVE = 1_024;
+/** Calls that need no I/O are admitted for this long before timers and sockets get their turn. */
+const SLICE_MS = 2 * TICK_MS;
+/** A late tick shows that this process was blocked, which does not count as a stalled queue. */
+const LONGEST_TICK_MS = 100;
+/** Held calls are likely to get stuck as well, so they take only this share of the slots. */
+const HELD_SHARE = 0.75;
+/** These errors do not show that the store works. */
+const NO_PROGRESS = ["timeout", "unavailable", "overloaded", "aborted", "closed"];
+
+export interface AdmissionOptions {
+  readonly clock: Timers;
+  /** The default deadline of a call. The line has stalled if it does not move for this long. */
+  readonly timeoutMs: number;
+  /** A request is overdue after this time, plus twice that of the slowest recent answer. */
+  readonly overdueMs: number;
+  readonly slots: Slots;
+  /** The most calls that may be in progress, including the parked ones. */
+  readonly maxInProgress?: number | undefined;
+  /** Given where calls can finish without returning to the event loop. */
+  readonly turnOfEventLoop?: (() => Promise<void>) | undefined;
+}
+
+/** What the lines for one kind of call have in common. */
+export interface LineGroup {
+  /** The number of unfinished calls, and of the lines that have any. */
+  calls: number;
+  linesInUse: number;
+  /** The total time that the program has spent making bursts, during which no call could proceed. */
+  readonly busyMs: number;
+  noteArrival(nowMs: number): void;
+}
+
+export class Admission {
+  readonly group: LineGroup;
+  readonly outsideQueue: OutsideQueue;
+  /** The number of unfinished calls. */
+  size = 0;
+  /** When a call last finished in a way that shows that the store works. */
+  movedMs = Number.NEGATIVE_INFINITY;
+  /** The error of the last call that did not, unless the line has moved since. */
+  failure: unknown;
+  readonly #options: AdmissionOptions;
+  readonly #slots: SlotLimit;
+  readonly #burst = new BurstLimit();
+  readonly #running = new ChurnSet<Ticket>();
+  readonly #queues = {
+    returning: new Fifo<Ticket>(),
+    unblocked: new Fifo<Ticket>(),
+    queued: new Fifo<Ticket>(),
+    held: new Fifo<Ticket>(),
+  };
+  /** Invariant: the sum of the sizes of the queues. A tick is scheduled while it is above 0. */
+  #waiting = 0;
+  /** Invariant: the sum of the weights of the running calls. */
+  #load = 0;
+  /** Invariant: the number of calls that are running, parked or returning. */
+  #inProgress = 0;
+  #entered = 0;
+  #started = 0;
+  /** The number of the last call that found more calls in the line than it has slots. */
+  #lastCrowded = 0;
+  /** For how long calls have waited while the line did not move. */
+  #quietMs = 0;
+  #tickedMs = 0;
+  /** Undefined while timers and sockets have their turn. */
+  #sliceEndMs: number | undefined = 0;
+  #cancelTick: (() => void) | undefined;
+
+  constructor(options: AdmissionOptions, group: LineGroup) {
+    this.#options = options;
+    this.group = group;
+    this.#slots = new SlotLimit(options.slots, options.timeoutMs);
+    this.outsideQueue = new OutsideQueue(options.timeoutMs);
+  }
+
+  /** Whether `maxInProgress` keeps further calls from starting. */
+  get isFull(): boolean {
+    return this.#inProgress >= (this.#options.maxInProgress ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Whether the line has had more calls than slots since this call entered it. */
+  isCrowded(ticket: Ticket): boolean {
+    return this.#lastCrowded >= ticket.number;
+  }
+
+  /**
+   * @param isBlocked whether the call must not start before `unblock`
+   * @returns a ticket that must be passed to `leave` in the end. Unless it is "running", the call
+   *   has to wait for `onSlot`.
+   */
+  enter(applicant: Applicant, nowMs: number, isBlocked = false): Ticket {
+    const ticket = new Ticket(applicant, ++this.#entered, nowMs);
+    this.group.calls += 1;
+    if (++this.size === 1) {
+      this.group.linesInUse += 1;
+      this.#sliceEndMs = nowMs + SLICE_MS;
+    }
+    this.group.noteArrival(nowMs);
+    if (this.size > this.#limit) this.#lastCrowded = ticket.number;
+    if (isBlocked) {
+      this.#move(ticket, "blocked");
+      return ticket;
+    }
+    this.#burst.arrive(ticket, nowMs, this.group.busyMs, this.#running);
+    const isFirst = this.#waiting === this.#queues.held.size;
+    if (isFirst && this.#load < this.#limit && !this.isFull && !this.#mustHold(ticket)) {
+      this.#run(ticket, nowMs);
+    } else {
+      this.#lastCrowded = ticket.number;
+      this.#move(ticket, "queued");
+      this.#tickWhileCallsWait(nowMs);
+    }
+    return ticket;
+  }
+
+  /** Lets a blocked call take the next slot. It may get its `onSlot` before this returns. */
+  unblock(ticket: Ticket): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    ticket.sinceMs = nowMs;
+    this.#burst.arrive(ticket, nowMs, this.group.busyMs, this.#running);
+    this.#move(ticket, "unblocked");
+    this.#admit(nowMs);
+  }
+
+  /**
+   * Notes that a call is about to make a request.
+   * @param isAwaited whether others wait for this call, which then runs even beyond the limit
+   * @returns false if it has to wait for `onSlot`
+   */
+  resume(ticket: Ticket, isAwaited = false): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    ticket.requestMs = nowMs;
+    if (ticket.state !== "parked") return ticket.state !== "returning";
+    if (isAwaited || (this.#queues.returning.size === 0 && this.#load < this.#limit)) {
+      this.#run(ticket, nowMs);
+      return true;
+    }
+    this.#move(ticket, "returning");
+    this.#tickWhileCallsWait(nowMs);
+    return false;
+  }
+
+  /** Notes that a call has the answers to all its requests. */
+  noteAnswer(ticket: Ticket): void {
+    if (ticket.requestMs === undefined || ticket.state === "ended") return;
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#slots.noteAnswer(ticket, nowMs - ticket.requestMs, nowMs);
+    ticket.requestMs = undefined;
+  }
+
+  noteProgress(nowMs: number): void {
+    this.movedMs = nowMs;
+    this.#quietMs = 0;
+  }
+
+  /** Idempotent. @param error that of the store or of the call's deadline, if it failed */
+  leave(ticket: Ticket, error?: unknown): void {
+    if (ticket.state === "ended") return;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (ticket.startNumber > 0) this.#finish(ticket, error, nowMs);
+    this.#move(ticket, "ended");
+    this.#burst.leave(ticket);
+    if (this.#cancelTick !== undefined) this.#admit(nowMs);
+    this.group.calls -= 1;
+    if (--this.size > 0) return;
+    this.group.linesInUse -= 1;
+    this.#slots.reset();
+    if (this.#load !== 0 || this.#inProgress !== 0 || this.#waiting !== 0)
+      throw new Error("internal error: a line without calls still has a slot or a place in use");
+  }
+
+  get #limit(): number {
+    return this.#slots.among(this.group.linesInUse);
+  }
+
+  #finish(ticket: Ticket, error: unknown, nowMs: number): void {
+    this.#inProgress -= 1;
+    const hasFailed = error !== undefined && NO_PROGRESS.includes(classifyError(error).kind);
+    this.failure = hasFailed ? error : undefined;
+    if (!hasFailed) {
+      this.noteProgress(nowMs);
+      this.outsideQueue.noteSuccess(ticket, nowMs);
+      if (this.#queues.held.size > 0) this.#burst.noteSuccess(ticket, nowMs);
+    }
+    // The limit is put to the test only while calls wait for it, and only by calls that have used it.
+    const isAtLimit = this.#waiting > 0 && this.#load >= HELD_SHARE * this.#limit;
+    if (isAtLimit && (ticket.state === "running" || !hasFailed))
+      this.#slots.adapt(ticket, hasFailed, this.group.linesInUse);
+  }
+
+  /** The only place that changes a ticket's state, and with it the sets and sums of that state. */
+  #move(ticket: Ticket, to: TicketState): void {
+    const from = ticket.state;
+    ticket.moveTo(to);
+    if (from === "running") {
+      this.#running.delete(ticket);
+      this.#load -= ticket.weight;
+    } else if (from === "parked") {
+      this.#burst.unpark(ticket);
+    } else if (waitsForSlot(from)) {
+      this.#queues[from].items.delete(ticket);
+      this.#waiting -= 1;
+    }
+    if (to === "running") {
+      this.#running.add(ticket);
+      this.#load += ticket.weight;
+    } else if (waitsForSlot(to)) {
+      this.#queues[to].items.add(ticket);
+      this.#waiting += 1;
+    }
+  }
+
+  #run(ticket: Ticket, nowMs: number): void {
+    this.#move(ticket, "running");
+    ticket.requestMs = nowMs;
+    if (ticket.startNumber > 0) return;
+    ticket.startNumber = ++this.#started;
+    ticket.sinceMs = nowMs;
+    this.outsideQueue.noteStart(ticket, ++this.#inProgress);
+  }
+
+  #mustHold({ isInBurst }: Ticket): boolean {
+    return isInBurst && (this.#queues.held.size > 0 || !this.#burst.hasRoom(this.#running.size));
+  }
+
+  /** Hands out the free slots. @param wave a higher limit, for this time only */
+  #admit(nowMs: number, wave = 0): void {
+    const { turnOfEventLoop } = this.#options;
+    if (turnOfEventLoop !== undefined && nowMs > (this.#sliceEndMs ?? nowMs)) {
+      this.#sliceEndMs = undefined;
+      void turnOfEventLoop().then(this.#onTurn);
+    }
+    const isSliceOver = this.#sliceEndMs === undefined;
+    const limit = isSliceOver ? 0 : Math.max(this.#limit, wave);
+    while (this.#load < limit) {
+      const ticket = this.#queues.returning.shift() ?? this.#nextToStart(limit);
+      if (ticket === undefined) break;
+      this.#run(ticket, nowMs);
+      ticket.applicant.onSlot();
+    }
+    this.#tickWhileCallsWait(nowMs);
+  }
+
+  #nextToStart(limit: number): Ticket | undefined {
+    if (this.isFull) return undefined;
+    const { unblocked, queued, held } = this.#queues;
+    while (unblocked.size + queued.size > 0) {
+      const ticket = (unblocked.shift() ?? queued.shift()) as Ticket;
+      if (!this.#mustHold(ticket)) return ticket;
+      this.#move(ticket, "held");
+    }
+    const hasRoom = this.#load < HELD_SHARE * limit && this.#burst.hasRoom(this.#running.size);
+    return hasRoom ? held.shift() : undefined;
+  }
+
+  #tickWhileCallsWait(nowMs: number): void {
+    if (this.#waiting === 0) {
+      this.#cancelTick?.();
+      this.#cancelTick = undefined;
+    } else if (this.#cancelTick === undefined) {
+      this.#quietMs = 0;
+      this.#scheduleTick(nowMs);
+    }
+  }
+
+  #scheduleTick(nowMs: number): void {
+    this.#tickedMs = nowMs;
+    this.#cancelTick = this.#options.clock.schedule(TICK_MS, this.#tick, true);
+  }
+
+  readonly #onTurn = (): void => {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#sliceEndMs = nowMs + SLICE_MS;
+    if (this.#waiting > 0) this.#admit(nowMs);
+  };
+
+  readonly #tick = (): void => {
+    const nowMs = this.#options.clock.monotonicMs();
+    const passedMs = Math.min(nowMs - this.#tickedMs, LONGEST_TICK_MS);
+    this.#scheduleTick(nowMs);
+    this.#sliceEndMs = nowMs + SLICE_MS;
+    // One slow call can fill `maxInProgress`, so such a line stalls only once a call has failed.
+    if (!this.isFull || this.failure !== undefined) this.#quietMs += passedMs;
+    const idleCalls = this.#parkCalls(nowMs);
+    if (this.#queues.held.size > 0 && !this.#burst.hasRoom(this.#running.size))
+      this.#burst.noteHolding(passedMs, this.#quietMs);
+    if (this.#quietMs >= this.#options.timeoutMs) this.#reportStall(nowMs);
+    if (this.#waiting > 0) this.#admit(nowMs, Math.min(2 * idleCalls, MAX_WAVE));
+  };
+
+  /** @returns how many of the calls that it has parked have no request in progress */
+  #parkCalls(nowMs: number): number {
+    const overdueMs = this.#options.overdueMs + 2 * this.#slots.slowestAnswerMs(nowMs);
+    let idleCalls = 0;
+    for (const ticket of this.#running.values()) {
+      const { waitsFor } = ticket.applicant;
+      const isIdle = waitsFor === "callback" || waitsFor === "keys";
+      const isOverdue = waitsFor === "request" && nowMs - (ticket.requestMs ?? nowMs) > overdueMs;
+      if (!isIdle && !isOverdue) continue;
+      this.#move(ticket, "parked");
+      if (waitsFor !== "keys") this.#burst.park(ticket);
+      if (isIdle) idleCalls += 1;
+    }
+    return idleCalls;
+  }
+
+  #reportStall(nowMs: number): void {
+    const { unblocked, queued, held } = this.#queues;
+    for (const { items } of [unblocked, queued, held]) {
+      for (const { sinceMs, applicant } of items) {
+        if (nowMs - sinceMs < this.#options.timeoutMs) break;
+        applicant.onStall();
+      }
+    }
+  }
+}
+
+function waitsForSlot(state: TicketState): state is "returning" | "unblocked" | "queued" | "held" {
+  return state === "queued" || state === "returning" || state === "unblocked" || state === "held";
+}

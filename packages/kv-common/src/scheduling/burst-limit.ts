@@ -1,0 +1,106 @@
+/**
+ * How many calls of a burst may be parked at once. Parked calls have no slots, so without this limit
+ * one `Promise.all` would start all of its callbacks, and flood a pool of connections that they use.
+ *
+ * A burst consists of the calls that arrive faster than a token bucket allows. Other calls are steady
+ * load: they neither count toward this limit nor wait for it.
+ */
+import { ChurnSet } from "@titan/platform";
+import type { Ticket } from "./ticket.js";
+
+const STEADY_CALLS = { atOnce: 64, perMs: 2 };
+const FIRST_LIMIT = 64;
+/** A call that finishes in this time cannot have queued for long in a pool. */
+const HARMLESS_MS = 500;
+/** The burst stands still if none of its calls finishes for twice the usual gap, within these bounds. */
+const STANDSTILL_MS = { least: 250, most: 1_000 };
+/** If the store answers nothing, this many more calls try their shards after each standstill. */
+const TRIAL_CALLS = 16;
+
+export class BurstLimit {
+  readonly #parked = new ChurnSet<Ticket>();
+  #tokens = STEADY_CALLS.atOnce;
+  #refilledMs = 0;
+  /** The number of the burst's calls that have not ended. */
+  #size = 0;
+  #limit = FIRST_LIMIT;
+  #lastArrivalMs = 0;
+  #standstillMs = 0;
+  #patienceMs = STANDSTILL_MS.least;
+
+  /**
+   * Decides whether a call belongs to a burst.
+   * @param busyMs the time that the program has spent making calls without yielding, which earns no tokens
+   * @param running the line's running calls. If a burst begins now, they were its first calls.
+   */
+  arrive(ticket: Ticket, nowMs: number, busyMs: number, running: ChurnSet<Ticket>): void {
+    this.#refill(STEADY_CALLS.perMs * Math.max(0, nowMs - busyMs - this.#refilledMs));
+    this.#refilledMs = nowMs - busyMs;
+    if (this.#tokens >= 1) {
+      this.#tokens -= 1;
+      return;
+    }
+    if (this.#size === 0) for (const earlier of running.values()) this.#include(earlier);
+    this.#include(ticket);
+    this.#lastArrivalMs = nowMs;
+  }
+
+  /** Whether another call of the burst may start. If some are parked, the running ones may follow them. */
+  hasRoom(runningCalls: number): boolean {
+    const parked = this.#parked.size;
+    return parked + Math.min(parked, runningCalls) < this.#limit;
+  }
+
+  /** A call with a deadline of its own does not count, since the deadlines of its burst already run. */
+  park(ticket: Ticket): void {
+    ticket.wasSlow = true;
+    if (ticket.isInBurst && ticket.applicant.ownTimeoutMs === undefined) this.#parked.add(ticket);
+  }
+
+  unpark(ticket: Ticket): void {
+    this.#parked.delete(ticket);
+  }
+
+  /** Notes a success while calls are held. The limit rises if it was quick, or if calls keep coming. */
+  noteSuccess({ isInBurst, wasSlow, sinceMs }: Ticket, nowMs: number): void {
+    if (!isInBurst || !wasSlow) return;
+    const tookMs = nowMs - sinceMs;
+    if (tookMs < HARMLESS_MS || nowMs - this.#lastArrivalMs < tookMs / 2) this.#limit += 1;
+    const patienceMs = Math.max(this.#patienceMs, 2 * this.#standstillMs);
+    this.#patienceMs = Math.min(patienceMs, STANDSTILL_MS.most);
+    this.#standstillMs = 0;
+  }
+
+  /**
+   * Counts time during which calls are held. The limit doubles after a standstill, because the parked
+   * callbacks may hang, or may be waiting for calls that are held.
+   * @param quietMs how long ago any call of the line has succeeded
+   */
+  noteHolding(passedMs: number, quietMs: number): void {
+    this.#standstillMs += passedMs;
+    if (this.#standstillMs < this.#patienceMs) return;
+    const isOutage =
+      quietMs >= this.#standstillMs &&
+      this.#parked.values().every(({ applicant }) => applicant.waitsFor === "request");
+    this.#limit += isOutage ? TRIAL_CALLS : this.#parked.size;
+    this.#standstillMs = 0;
+  }
+
+  /** A call that was never slow returns its token, so that quick calls alone do not make a burst. */
+  leave({ isInBurst, wasSlow }: Ticket): void {
+    if (!wasSlow) this.#refill(1);
+    if (!isInBurst || --this.#size > 0) return;
+    this.#limit = FIRST_LIMIT;
+    this.#standstillMs = 0;
+    this.#patienceMs = STANDSTILL_MS.least;
+  }
+
+  #include(ticket: Ticket): void {
+    ticket.isInBurst = true;
+    this.#size += 1;
+  }
+
+  #refill(tokens: number): void {
+    this.#tokens = Math.min(STEADY_CALLS.atOnce, this.#tokens + tokens);
+  }
+}

@@ -1,0 +1,50 @@
+/** The lines for one kind of call, such as one line for the writes of each collection. */
+import { Admission, type AdmissionOptions, type LineGroup } from "./admission.js";
+
+/** Each line has slots of its own, so their number is bounded. Further names share the unnamed line. */
+const MAX_LINES = 128;
+/** With fewer unfinished calls than this, the program is not in a loop that makes a burst. */
+const FEW_CALLS = 16;
+
+export class Lines implements LineGroup {
+  readonly #options: AdmissionOptions;
+  readonly #unnamed: Admission;
+  readonly #named = new Map<string, Admission>();
+  /** The time of the last call of a burst, until the program yields. */
+  #arrivedMs: number | undefined;
+  calls = 0;
+  linesInUse = 0;
+  busyMs = 0;
+
+  constructor(options: AdmissionOptions) {
+    this.#options = options;
+    this.#unnamed = new Admission(options, this);
+  }
+
+  /** The caller must enter the line at once, because an empty line may be forgotten. */
+  of(name: string): Admission {
+    if (name === "") return this.#unnamed;
+    return this.#named.get(name) ?? this.#create(name);
+  }
+
+  noteArrival(nowMs: number): void {
+    if (this.calls <= FEW_CALLS) return;
+    if (this.#arrivedMs === undefined) void Promise.resolve().then(this.#onYield);
+    else this.busyMs += nowMs - this.#arrivedMs;
+    this.#arrivedMs = nowMs;
+  }
+
+  #create(name: string): Admission {
+    if (this.linesInUse >= MAX_LINES) return this.#unnamed;
+    if (this.#named.size >= MAX_LINES) {
+      for (const [other, { size }] of this.#named) if (size === 0) this.#named.delete(other);
+    }
+    const line = new Admission(this.#options, this);
+    this.#named.set(name, line);
+    return line;
+  }
+
+  readonly #onYield = (): void => {
+    this.#arrivedMs = undefined;
+  };
+}

@@ -1,0 +1,44 @@
+/**
+ * Follows a queue that has formed outside Titan. A line starts any number of steady calls, so their
+ * callbacks may queue for a pool of connections, where they would run out of time. Such a queue shows
+ * in calls that succeed late while many others have started. As long as it moves, the calls behind
+ * those get a new deadline.
+ */
+import type { Ticket } from "./ticket.js";
+
+/** With no more calls than this in progress, a slow callback is not taken to wait for others. */
+const FEW_CALLS = 64;
+/** Successes this close together are kept as one, which bounds the list. */
+const RESOLUTION_SHARE = 0.01;
+
+export class OutsideQueue {
+  readonly #timeoutMs: number;
+  /** The late successes within the last deadline, ascending in both fields. */
+  readonly #successes: { readonly startNumber: number; readonly atMs: number }[] = [];
+  /** The `startNumber` of the last call that started beside many others. */
+  #lastOfMany = 0;
+
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs;
+  }
+
+  noteStart({ startNumber }: Ticket, callsInProgress: number): void {
+    if (callsInProgress > FEW_CALLS) this.#lastOfMany = startNumber;
+  }
+
+  noteSuccess({ startNumber, sinceMs, wasSlow }: Ticket, nowMs: number): void {
+    if (!wasSlow || nowMs - sinceMs < this.#timeoutMs / 2) return;
+    const successes = this.#successes;
+    while ((successes.at(-1)?.startNumber ?? 0) > startNumber) successes.pop();
+    while ((successes[0]?.atMs ?? nowMs) < nowMs - this.#timeoutMs) successes.shift();
+    const lastMs = successes.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - lastMs >= RESOLUTION_SHARE * this.#timeoutMs)
+      successes.push({ startNumber, atMs: nowMs });
+  }
+
+  /** When a call ahead of this one last left the queue, if one did. */
+  movedMs({ startNumber }: Ticket): number | undefined {
+    if (this.#successes.length === 0 || startNumber > this.#lastOfMany) return undefined;
+    return this.#successes.findLast((success) => success.startNumber < startNumber)?.atMs;
+  }
+}

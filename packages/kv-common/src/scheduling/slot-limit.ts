@@ -1,0 +1,78 @@
+/**
+ * How many calls of a line may use the store at once. The limit follows the time that the store takes
+ * to answer requests. The time that calls spend in their callbacks has no part in it.
+ */
+import type { Ticket } from "./ticket.js";
+
+/** The limit starts at `first`. The lines that are in use divide `first` and `least` among them. */
+export type Slots = Readonly<Record<"first" | "least" | "most", number>>;
+
+/** The slots for transactions, except for the most, which depends on the backend. */
+export const TRANSACTION_SLOTS = { first: 64, least: 16 } as const;
+
+/** A line has this many slots however many other lines are in use. */
+const LEAST_PER_LINE = 2;
+/** A request is quick if it takes less than a share of the deadline between these two. */
+const QUICK_SHARE = { least: 0.05, most: 0.25 };
+/** Twice as many calls may take twice as long, so the limit stops rising at this share of the deadline. */
+const ALL_REQUESTS_SHARE = 0.25;
+/** A slow answer shows for this long that the store is busy or far away. */
+const RECENT_MS = 1_000;
+
+export class SlotLimit {
+  readonly #slots: Slots;
+  readonly #timeoutMs: number;
+  /** The slots that the line has gained, or lost if the number is negative. */
+  #gained = 0;
+  #fastestMs = Number.POSITIVE_INFINITY;
+  #slowestMs = 0;
+  #slowestUntilMs = 0;
+
+  constructor(slots: Slots, timeoutMs: number) {
+    this.#slots = slots;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** The limit while `lines` lines are in use. */
+  among(lines: number): number {
+    const { first, least, most } = this.#slots;
+    const wanted = Math.ceil(first / lines) + this.#gained;
+    return Math.min(most, Math.max(wanted, Math.ceil(least / lines), LEAST_PER_LINE));
+  }
+
+  /** The duration of the slowest request that the store has answered lately. */
+  slowestAnswerMs(nowMs: number): number {
+    return nowMs < this.#slowestUntilMs ? this.#slowestMs : 0;
+  }
+
+  noteAnswer(ticket: Ticket, tookMs: number, nowMs: number): void {
+    ticket.slowestRequestMs = Math.max(ticket.slowestRequestMs, tookMs);
+    ticket.allRequestsMs += tookMs;
+    if (tookMs < this.slowestAnswerMs(nowMs)) return;
+    this.#slowestMs = tookMs;
+    this.#slowestUntilMs = nowMs + RECENT_MS;
+  }
+
+  /** Adds the slots of a finished call to the limit if its requests were quick, or else removes them. */
+  adapt(ticket: Ticket, hasFailed: boolean, lines: number): void {
+    const { first, least, most } = this.#slots;
+    if (least === most) return;
+    if (hasFailed || !this.#isQuick(ticket.slowestRequestMs)) this.#gained -= ticket.weight;
+    else if (ticket.allRequestsMs <= ALL_REQUESTS_SHARE * this.#timeoutMs)
+      this.#gained += ticket.weight;
+    this.#gained = this.among(lines) - Math.ceil(first / lines);
+  }
+
+  /** Forgets the limit, because the next burst may have much slower calls. */
+  reset(): void {
+    this.#gained = 0;
+    this.#fastestMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** On a slow network even the fastest call takes long, and fewer calls would not be faster. */
+  #isQuick(tookMs: number): boolean {
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    const wantedMs = Math.max(2 * this.#fastestMs, QUICK_SHARE.least * this.#timeoutMs);
+    return tookMs <= Math.min(wantedMs, QUICK_SHARE.most * this.#timeoutMs);
+  }
+}

@@ -1,0 +1,93 @@
+/** A call's place in its line, and the states through which it passes. */
+
+/** What a line needs to know about a call. */
+export interface Applicant {
+  /**
+   * What the call is waiting for, now that it has started.
+   * - `"request"`: an answer of the store. The call keeps its slot until that answer is overdue.
+   * - `"callback"`: the program. The call gives up its slot.
+   * - `"keys"`: other calls that use the same keys. The call gives up its slot.
+   * - `"line"`: something that all calls of its line need, such as a quota. The call keeps its slot,
+   *   since starting more calls would not help.
+   */
+  readonly waitsFor: "request" | "callback" | "keys" | "line";
+  /** The deadline that its caller gave, if any. */
+  readonly ownTimeoutMs?: number | undefined;
+  /** The number of slots that it takes. @default 1 */
+  readonly weight?: number;
+  /** Called when its wait for a slot is over. It must not call the line before it returns. */
+  onSlot(): void;
+  /** Called while it waits to start in a line that has stalled. */
+  onStall(): void;
+}
+
+export type TicketState =
+  /** The call has just been made. */
+  | "new"
+  /** It waits for earlier writes of its records, and is in nobody's way. */
+  | "blocked"
+  /** It has its records, and waits for a slot ahead of the queued calls. */
+  | "unblocked"
+  /** It waits for its first slot. */
+  | "queued"
+  /** It belongs to a burst of which enough calls are parked. Calls outside the burst pass it. */
+  | "held"
+  /** It has a slot. No other state has one. */
+  | "running"
+  /** It has started, and has given up its slot while it waits for something else. */
+  | "parked"
+  /** It was parked, and waits for a slot for its next request, ahead of all other calls. */
+  | "returning"
+  /** It has succeeded or failed. This can follow any other state. */
+  | "ended";
+
+const NEXT_STATES: Readonly<Record<TicketState, readonly TicketState[]>> = {
+  new: ["running", "queued", "blocked"],
+  blocked: ["unblocked", "ended"],
+  unblocked: ["running", "held", "ended"],
+  queued: ["running", "held", "ended"],
+  held: ["running", "ended"],
+  running: ["ended", "parked"],
+  parked: ["running", "returning", "ended"],
+  returning: ["running", "ended"],
+  ended: [],
+};
+
+export class Ticket {
+  #state: TicketState = "new";
+  /** Its position among the calls that its line has started, from 1. It is 0 until the call starts. */
+  startNumber = 0;
+  /** Whether it arrived in a burst. See `burst-limit.ts`. */
+  isInBurst = false;
+  /** Whether it has ever been parked for its callback or for an overdue request. */
+  wasSlow = false;
+  /** When its current request began, or undefined between requests. */
+  requestMs: number | undefined;
+  /** The duration of its slowest request, and of all its requests together. */
+  slowestRequestMs = 0;
+  allRequestsMs = 0;
+
+  /**
+   * @param number its position among the calls that have entered its line, from 1
+   * @param sinceMs when it began to wait for its first slot, and later when it started
+   */
+  constructor(
+    readonly applicant: Applicant,
+    readonly number: number,
+    public sinceMs: number,
+  ) {}
+
+  get state(): TicketState {
+    return this.#state;
+  }
+
+  get weight(): number {
+    return this.applicant.weight ?? 1;
+  }
+
+  moveTo(state: TicketState): void {
+    if (!NEXT_STATES[this.#state].includes(state))
+      throw new Error(`internal error: a call cannot go from "${this.#state}" to "${state}"`);
+    this.#state = state;
+  }
+}

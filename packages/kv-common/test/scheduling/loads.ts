@@ -1,0 +1,113 @@
+/** The loads that a seed of the model mixes. */
+import type { Plan, World } from "./world.js";
+
+/** Loads and probes arrive during this time. */
+const ARRIVALS_MS = 3_000;
+const PROBE_INTERVAL_MS = 50;
+
+type Place = Pick<Plan, "kind" | "keyspace" | "collection">;
+type Load = (world: World, name: string) => (index: number) => Omit<Plan, "load">;
+
+const TRANSACTIONS: Place = { kind: "write" };
+const RECORDS: Place = { kind: "write", collection: "posts" };
+const READERS: Place = { kind: "read-only" };
+const QUERIES: Place = { kind: "query", collection: "posts" };
+const WITH_CALLBACKS = [TRANSACTIONS, RECORDS, READERS];
+const PLACES = [...WITH_CALLBACKS, QUERIES];
+/** No load uses these lines. */
+const OTHER_PLACES: Place[] = [
+  { kind: "write", collection: "users" },
+  { kind: "query", collection: "users" },
+  { kind: "write", keyspace: "quiet" },
+  { kind: "read-only", keyspace: "quiet" },
+];
+
+const pick = <T>({ random }: World, items: readonly T[]) =>
+  items[random.nextInt(items.length)] as T;
+
+/** Calls in one line, each on a key of its own. */
+const distinct = (name: string, plan: Omit<Plan, "load" | "keys">) => (index: number) => ({
+  ...plan,
+  keys: [`${name}:${index}`],
+});
+
+/** A pool of connections, which serves its callers in order. */
+export function pool(world: World, size: number, useMs: number) {
+  const connections = Array.from({ length: size }, () => Promise.resolve());
+  let uses = 0;
+  return () => {
+    const at = uses++ % size;
+    connections[at] = (connections[at] as Promise<void>).then(() => world.sleep(useMs));
+    return connections[at];
+  };
+}
+
+const LOADS: Record<string, Load> = {
+  import: (_, name) => distinct(name, { kind: "write", collection: "import", isHealthy: true }),
+  "slow callbacks"(world, name) {
+    const ms = pick(world, [30, 500, 3_000]);
+    const work = () => world.sleep(ms);
+    return distinct(name, { ...pick(world, WITH_CALLBACKS), work, isHealthy: true });
+  },
+  "hung callbacks"(world, name) {
+    const work = () => new Promise(() => {});
+    return distinct(name, { ...pick(world, WITH_CALLBACKS), work, isHealthy: false });
+  },
+  "external pool"(world, name) {
+    const work = pool(world, 2, 60);
+    return distinct(name, { ...pick(world, WITH_CALLBACKS), work, isHealthy: true });
+  },
+  "hot key": (_, name) => () => ({ ...TRANSACTIONS, keys: [name], isHealthy: true }),
+  "hot records": (world) => () => ({
+    ...RECORDS,
+    keys: pick(world, [["a"], ["a"], ["a"], ["b"], ["b", "a"], ["c", "b", "c"]]),
+    work: pick(world, [undefined, () => world.sleep(20)]),
+    isHealthy: true,
+  }),
+  // All of its calls share a line, because a call outlasts a quota only in a queue of its own line.
+  quota: (world, name) =>
+    distinct(name, {
+      ...(PLACES[world.settings.latencyMs % PLACES.length] as Place),
+      keyspace: "limited",
+      isHealthy: true,
+    }),
+  "dead shard": (world, name) => distinct(name, { ...pick(world, PLACES), isHealthy: false }),
+};
+
+/** One call in twenty is aborted, and another has a short deadline of its own. */
+function impatience(world: World): Partial<Plan> {
+  const ms = 1 + world.random.nextInt(500);
+  const choice = world.random.nextInt(20);
+  if (choice === 0) return { timeoutMs: ms, isHealthy: false };
+  if (choice > 1) return {};
+  const stop = new AbortController();
+  world.clock.schedule(ms, () => stop.abort());
+  return { signal: stop.signal, isHealthy: false };
+}
+
+/** Schedules one to three loads, each as a burst or as steady arrivals. */
+export function scheduleLoads(world: World) {
+  const { clock, random } = world;
+  for (let left = 1 + random.nextInt(3); left > 0; left--) {
+    const [load, prepare] = pick(world, Object.entries(LOADS));
+    const planOf = prepare(world, `${load} ${left}`);
+    const make = (index: number) => world.call({ ...planOf(index), ...impatience(world), load });
+    const indexes = [...Array(100 + random.nextInt(300)).keys()];
+    if (random.nextInt(2) === 0) {
+      clock.schedule(random.nextInt(ARRIVALS_MS), () => indexes.forEach(make));
+    } else {
+      for (const index of indexes) clock.schedule(random.nextInt(ARRIVALS_MS), () => make(index));
+    }
+  }
+}
+
+/** Schedules quick calls on keys of their own: neighbours in the loads' lines, and strangers in others. */
+export function scheduleProbes(world: World) {
+  for (let atMs = 0; atMs < 2 * ARRIVALS_MS; atMs += PROBE_INTERVAL_MS) {
+    world.clock.schedule(atMs, () => {
+      const probe = { keys: [`probe:${atMs}`], isHealthy: true };
+      world.call({ ...pick(world, PLACES), ...probe, load: "neighbour" });
+      world.call({ ...pick(world, OTHER_PLACES), ...probe, load: "stranger" });
+    });
+  }
+}
