@@ -322,7 +322,8 @@ export class Admission {
       const isOverdue = waitsFor === "request" && nowMs - (ticket.requestMs ?? nowMs) > overdueMs;
       if (!isIdle && !isOverdue) continue;
       this.#move(ticket, "parked");
-      if (waitsFor !== "keys") this.#burst.park(ticket);
+      if (waitsFor === "keys") ticket.wasContended = true;
+      else this.#burst.park(ticket);
       if (isIdle) idleCalls += 1;
     }
     return idleCalls;

@@ -26,8 +26,8 @@ export class OutsideQueue {
     if (callsInProgress > FEW_CALLS) this.#lastOfMany = startNumber;
   }
 
-  noteSuccess({ startNumber, sinceMs, wasSlow }: Ticket, nowMs: number): void {
-    if (!wasSlow || nowMs - sinceMs < this.#timeoutMs / 2) return;
+  noteSuccess({ startNumber, sinceMs, wasContended }: Ticket, nowMs: number): void {
+    if (wasContended || nowMs - sinceMs < this.#timeoutMs / 2) return;
     const successes = this.#successes;
     while ((successes.at(-1)?.startNumber ?? 0) > startNumber) successes.pop();
     while ((successes[0]?.atMs ?? nowMs) < nowMs - this.#timeoutMs) successes.shift();

@@ -61,6 +61,8 @@ export class Ticket {
   isInBurst = false;
   /** Whether it has ever been parked for its callback or for an overdue request. */
   wasSlow = false;
+  /** Whether it has ever been parked for contended keys. */
+  wasContended = false;
   /** When its current request began, or undefined between requests. */
   requestMs: number | undefined;
   /** The duration of its slowest request, and of all its requests together. */

@@ -1,0 +1,136 @@
+/** Single situations on the model's virtual clock, with loads too large for each of its seeds. */
+import { expect, test } from "vitest";
+import { pool } from "./loads.js";
+import { type Made, type Plan, type Settings, TIMEOUT_MS, World } from "./world.js";
+
+const never = () => new Promise(() => {});
+const durationOf = ({ madeMs, settledMs = Infinity }: Made) => settledMs - madeMs;
+const failuresOf = (calls: Made[]) => calls.flatMap(({ error }) => error?.message ?? []);
+const medianOf = (calls: Made[]) => calls.map(durationOf).sort((a, b) => a - b)[calls.length >> 1];
+
+function setUp(settings: Partial<Settings> = {}) {
+  const world = new World(1, { latencyMs: 1, ...settings });
+  const call = (plan: Partial<Plan> = {}) =>
+    world.call({ load: "", kind: "write", keys: [`${world.calls.length}`], isHealthy: true, ...plan });
+  const burst = (length: number, plan?: Partial<Plan>) => Array.from({ length }, () => call(plan));
+  /** Makes `count` calls every 20 ms. The list fills as the clock moves. */
+  const steady = (count: number, forMs: number, plan?: Partial<Plan>) => {
+    const calls: Made[] = [];
+    for (let atMs = 0; atMs < forMs; atMs += 20)
+      world.clock.schedule(atMs, () => calls.push(...burst(count, plan)));
+    return calls;
+  };
+  return { world, call, burst, steady };
+}
+
+test("a burst does not flood the pool that its callbacks use, and later calls pass it", async () => {
+  const { world, burst, steady } = setUp();
+  const use = pool(world, 4, 20);
+  let longestMs = 0;
+  const work = async () => {
+    const startMs = world.nowMs;
+    await use();
+    longestMs = Math.max(longestMs, world.nowMs - startMs);
+  };
+  burst(2_000, { work });
+  const quick = steady(1, 5_000);
+  await world.finish();
+  expect(failuresOf(world.calls)).toEqual([]);
+  expect(longestMs).toBeLessThan(1_300);
+  expect(medianOf(quick)).toBe(2);
+});
+
+test.each([
+  { calls: 500, size: 5, useMs: 100, uses: 2 },
+  { calls: 1_000, size: 10, useMs: 20, uses: 3 },
+  { calls: 300, size: 1, useMs: 300, uses: 1 },
+])("a burst on a pool finishes: %o", async ({ calls, size, useMs, uses }) => {
+  const { world, burst } = setUp();
+  const use = pool(world, size, useMs);
+  const work = async () => {
+    for (let left = uses; left > 0; left--) await use();
+  };
+  burst(calls, { work });
+  await world.finish();
+  expect(failuresOf(world.calls)).toEqual([]);
+});
+
+test("steady calls on an overloaded pool finish, and delay no other", async () => {
+  const { world, steady } = setUp();
+  const slow = steady(3, 6_000, { work: pool(world, 5, 100) });
+  const quick = steady(1, 6_000);
+  await world.finish();
+  expect(durationOf(slow.at(-1) as Made)).toBeGreaterThan(2 * TIMEOUT_MS);
+  expect(failuresOf(slow)).toEqual([]);
+  expect(medianOf(quick)).toBe(2);
+});
+
+test("slow callbacks that keep coming faster than 2,000 a second are soon not held back", async () => {
+  const { world, steady } = setUp();
+  steady(60, 3_000, { work: () => world.sleep(600) });
+  const quick = steady(1, 3_000);
+  await world.finish();
+  expect(medianOf(quick.slice(-50))).toBeLessThan(50);
+});
+
+test("a hung callback times out on time while others succeed around it", async () => {
+  const { world, steady } = setUp();
+  steady(4, 7_000, { work: () => world.sleep(500) });
+  const hung = steady(1, 1_000, { work: never });
+  await world.finish();
+  const spans = hung.map(({ startedMs = 0, settledMs = 0 }) => settledMs - startedMs);
+  expect(new Set(spans)).toEqual(new Set([TIMEOUT_MS]));
+});
+
+test("a slow network carries a steady load", async () => {
+  const { world, steady } = setUp({ latencyMs: 200 });
+  const calls = steady(10, 4_000);
+  await world.finish();
+  const waits = calls.slice(-500).map(({ madeMs, startedMs = Infinity }) => startedMs - madeMs);
+  expect(Math.max(...waits)).toBeLessThan(50);
+});
+
+test("the healthy calls of a burst finish behind those for a dead shard", async () => {
+  const { world, burst } = setUp();
+  burst(150, { keys: ["dead"] });
+  const healthy = burst(150);
+  await world.finish();
+  expect(failuresOf(healthy)).toEqual([]);
+  expect(durationOf(healthy.at(-1) as Made)).toBeLessThan(TIMEOUT_MS);
+});
+
+test("a burst over many collections starts a bounded number of calls", async () => {
+  const { world, call } = setUp();
+  for (let at = 0; at < 2_000; at++) call({ collection: `tenant ${at % 400}` });
+  expect(world.calls.filter(({ startedMs }) => startedMs === 0)).toHaveLength(2 * 129);
+  await world.finish();
+  expect(failuresOf(world.calls)).toEqual([]);
+});
+
+test("maxWaitMs refuses the excess of a hot record, which still takes all the writes that it can", async () => {
+  const { world, steady } = setUp({ maxWaitMs: 200 });
+  const likes = steady(30, 1_000, { collection: "posts", keys: ["hot"] });
+  await world.finish();
+  expect(likes.filter(({ commits }) => commits === 1).length).toBeGreaterThan(500);
+  expect(likes.at(-1)?.error).toMatchObject({
+    code: "CLIENT_OVERLOADED",
+    message: expect.stringContaining("200 ms (maxWaitMs) for earlier writes of its record"),
+  });
+});
+
+test("updates that wait for their record take none of maxConcurrentTransactions", async () => {
+  const { world, call, burst } = setUp({ maxConcurrentTransactions: 2 });
+  burst(50, { collection: "posts", keys: ["hot"], work: () => world.sleep(100) });
+  const other = call();
+  await world.finish();
+  expect(durationOf(other)).toBe(2);
+});
+
+test("one hung or patient call that fills maxConcurrentTransactions fails no other", async () => {
+  const { world, call, burst } = setUp({ maxConcurrentTransactions: 1 });
+  call({ work: () => world.sleep(20_000), timeoutMs: 60_000 });
+  call({ work: never });
+  const others = burst(5, { work: () => world.sleep(100) });
+  await world.finish();
+  expect(failuresOf(others)).toEqual([]);
+});
