@@ -221,8 +221,9 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
   }
 
   /**
-   * Deletes the keys of a range, in batches. It is not atomic as a whole: keys that are written
-   * meanwhile may stay or go, and a failure after the first batch has the outcome "unknown".
+   * Deletes the keys of a range, in batches. It is not atomic as a whole: a failure after the
+   * first batch has the outcome "unknown". A later write into the range waits for the deletion,
+   * and holds back only the writes that share a key with it.
    * @returns how many keys it deleted
    * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
    *   `BITCASK_TOO_MANY_SNAPSHOTS`

@@ -1,8 +1,10 @@
 import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
 import { pinDirectory } from "../api/adapter-directory.js";
+import { toTextRange } from "../api/atomic/range-walk.js";
 import { Bitcask } from "../api/bitcask.js";
 import { Clears, deleteKeys } from "../api/delete-keys.js";
 import type { MergeResult } from "../engine/merge/merge.js";
+import { Fences, type Scope } from "../engine/write/fences.js";
 import { isBitcaskError } from "../model/errors.js";
 import type { BatchOperation, BitcaskOptions } from "../model/options.js";
 import type { BitcaskStats } from "../model/stats.js";
@@ -93,7 +95,9 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   readonly #directory: () => string;
   readonly #isShared: boolean;
   #store: LevelStore | undefined;
+  /** Clears run one at a time, because each has a scan open. */
   readonly #clears = new Clears();
+  readonly #fences = new Fences<() => void>();
   #options: BitcaskOptions = {};
 
   /**
@@ -197,7 +201,9 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected async _close(): Promise<void> {
-    await this.#write((store) => {
+    // The end of one clear may start another that was held.
+    while (this.#clears.pending) await this.#clears.pending;
+    await this.#use((store) => {
       this.#store = undefined;
       return store.close();
     });
@@ -250,30 +256,39 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected _put(key: LevelKey, value: LevelKey, options: WriteRequest): Promise<void> {
-    return this.#write((store) => store.put(toStoredKey(key), value, toPutOptions(options)));
+    return this.#write([{ key }], (store) =>
+      store.put(toStoredKey(key), value, toPutOptions(options)),
+    );
   }
 
   protected _del(key: LevelKey, options: WriteRequest): Promise<void> {
-    return this.#write(async (store) => {
+    return this.#write([{ key }], async (store) => {
       await store.delete(toStoredKey(key), { sync: toSyncMode(options.sync) });
     });
   }
 
   protected _batch(operations: readonly LevelOperation[], options: WriteRequest): Promise<void> {
-    return this.#write((store) =>
+    return this.#write(operations, (store) =>
       store.batch(operations.map(toBatchOperation), { sync: toSyncMode(options.sync) }),
     );
   }
 
-  protected _clear(options: ClearRequest): Promise<void> {
+  protected async _clear(options: ClearRequest): Promise<void> {
     const limit = options.limit < 0 ? undefined : options.limit;
-    const scan = { limit, consistent: false };
+    const scan = { ...toScanOptions(options), limit, consistent: false };
+    const fence = this.#useSync(() => toTextRange(scan));
     const clear = (store: LevelStore): Promise<void> =>
-      deleteKeys(store, sourceOf(store, options).keys({ ...toScanOptions(options), ...scan }), {
+      deleteKeys(store, sourceOf(store, options).keys(scan), {
         sync: toSyncMode(options.sync),
         maxBatchBytes: this.#options.maxBatchBytes,
       });
-    return this.#clears.run(() => this.#use(clear));
+    const release = (): void => {
+      for (const offer of this.#fences.remove(fence)) offer();
+    };
+    return this.#inOrder(fence, () => {
+      this.#fences.ranges.add(fence);
+      return this.#clears.run(() => this.#use(clear).finally(release));
+    });
   }
 
   protected _iterator(request: IteratorRequest): object {
@@ -304,8 +319,24 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     throw new BitcaskLevelError({ code: "LEVEL_NOT_SUPPORTED", message });
   }
 
-  #write(work: (store: LevelStore) => Promise<void>): Promise<void> {
-    return this.#clears.pending?.then(() => this.#use(work)) ?? this.#use(work);
+  #write(
+    keys: readonly { readonly key: LevelKey }[],
+    work: (store: LevelStore) => Promise<void>,
+  ): Promise<void> {
+    if (this.#fences.ranges.size === 0) return this.#use(work);
+    const scope = keys.map(({ key }) => ({ key: toStoredKey(key) }));
+    return this.#inOrder(scope, () => this.#use(work));
+  }
+
+  /** Starts a write after the clears and the held writes that share a key with it. */
+  #inOrder(scope: Scope, start: () => Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const offer = (): void => {
+        if (this.#fences.stops(scope)) this.#fences.hold(offer, scope);
+        else resolve(start());
+      };
+      offer();
+    });
   }
 
   /** Runs `work` on the open store, and translates its errors. */

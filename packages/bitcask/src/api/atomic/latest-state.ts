@@ -12,6 +12,7 @@ import { SortedMap, toLatin1 as toKeyText } from "@titan/kv-common";
 import { ChurnMap, turnOfEventLoop } from "@titan/platform";
 import type { FrozenView } from "../../engine/read/scan.js";
 import type { Store } from "../../engine/store.js";
+import type { Scope } from "../../engine/write/fences.js";
 import type { RecordBuffer } from "../../engine/write/record-buffer.js";
 import type { StepNeeds } from "../../engine/write/waiting-calls.js";
 import type { QueuedRecord, WriteBacklog, WriteCohort } from "../../engine/write/write-backlog.js";
@@ -108,9 +109,14 @@ export class LatestState {
   }
 
   /** Runs `step` at the call's place in the order of writes: at once, unless the queue is full. */
-  inTurn<T>(bytes: number, step: () => T, scope: StepNeeds["scope"] = []): T | Promise<Awaited<T>> {
+  inTurn<T>(
+    bytes: number,
+    step: () => T,
+    scope: Scope = [],
+    validated?: Scope,
+  ): T | Promise<Awaited<T>> {
     this.store.queue.hurry();
-    return this.#inTurn(bytes, step, { scope });
+    return this.#inTurn(bytes, step, { scope, validated });
   }
 
   #inTurn<T>(bytes: number, step: () => T, needs: StepNeeds): T | Promise<Awaited<T>> {

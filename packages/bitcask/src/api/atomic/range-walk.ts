@@ -136,19 +136,19 @@ export async function deleteRange(
       const end = endOfStep(state, rest);
       const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
       const { records, result } = nextBatch(versions, { maxBytes, maxKeys }, end);
-      if (result.next !== undefined) queue.fences.add(rest);
+      if (result.next !== undefined) queue.fences.ranges.add(rest);
       // With the total and the next key, another owner of a shared store can continue.
       return { records, result: { count: deleted + result.count, next: result.next } };
     };
     const reads = warmRange(state, rest, { rows: host.maxKeys + 1, hiddenKeys: MAX_HIDDEN_KEYS });
-    if (reads && queue.fences.has(rest)) await limit(() => reads);
+    if (reads && queue.fences.ranges.has(rest)) await limit(() => reads);
     const needs = { scope: rest, reads };
     const { count, next } = await limit((begin) =>
       queue.backlog.observed(onDecided, () => state.change(0, sync, () => decide(begin), needs)),
     );
     const added = count - deleted;
     [rest.from, isDone, deleted] = [next ?? rest.to, next === undefined, count];
-    queue.resume();
+    queue.readmit(queue.fences.advance(rest));
     return added;
   };
   return deleteInBatches(host, async (write) => {
@@ -159,8 +159,7 @@ export async function deleteRange(
         await slices.pause();
       }
     } finally {
-      queue.fences.delete(rest);
-      queue.resume();
+      queue.readmit(queue.fences.remove(rest));
     }
   });
 }

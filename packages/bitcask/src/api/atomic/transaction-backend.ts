@@ -263,7 +263,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     request: CommitRequest<StoreRead>,
     call: TransactionCall,
   ): CommitResult | Promise<CommitResult> {
-    const { writes } = request;
+    const { reads, ranges, writes } = request;
     if (this.#state.store.isReadOnly) {
       if (writes.length > 0) throw storeReadOnly();
       return this.#reading(() => this.#decide(request));
@@ -277,10 +277,10 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       call.onEndInCommit = undefined;
       return hasEnded ? { committed: false, keys: [] } : this.#decide(request);
     };
-    const scope = (request.reads as readonly KeyRead[]).concat(writes);
-    const result = this.#state.inTurn(bytes, step, scope);
+    const validated = ranges.length === 0 ? reads : [...reads, ...ranges.map(toTextSpan)];
+    const result = this.#state.inTurn(bytes, step, writes, validated);
     if ("committed" in result) return result;
-    // The queue is full. Until the step runs, the call can still end without having written.
+    // The step has to wait. Until it runs, the call can still end without having written.
     return new Promise((resolve, reject) => {
       call.onEndInCommit = (error) => {
         hasEnded = true;

@@ -1,18 +1,18 @@
 /**
  * The writes that wait for admission while the backlog is full, or behind a call that waits for a
- * slow disk or at a fence, in the order of the calls.
+ * slow disk, in the order of the calls.
  * `maxBytes` bounds them, though a single write of any size may wait; the write queue bounds their
  * number. Adjacent syncs share one entry.
  *
- * A **fence** is the part of its range that a `deleteRange` has yet to delete. A later write with a
- * key in it waits until the deletion has passed that key.
+ * A call that a fence stops leaves the line when it reaches the front, and returns to the front
+ * later. Held calls are therefore older than all calls in the line. The bounds count both.
  */
 
-import type { TextSpan } from "@titan/kv-common";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
 import type { SyncMode } from "../../model/options.js";
+import type { Fences, Scope } from "./fences.js";
 import { mostBytes } from "./record-buffer.js";
 import type { CohortKind, OnDecided, QueuedRecord, WriteBacklog } from "./write-backlog.js";
 
@@ -23,14 +23,13 @@ export interface WriteSize {
   readonly keyBytes: number;
 }
 
-/** The keys of a call, or its range. */
-type Scope = readonly Pick<QueuedRecord, "key">[] | TextSpan;
-
-/** What a step may have to wait for. Later writes then wait too. */
+/** What a step may have to wait for. */
 export interface StepNeeds {
   /** If it is itself a fence, the step continues that deletion, ahead of the waiting calls. */
   readonly scope: Scope;
-  /** They bring data from a slow disk into the caches, and never reject. */
+  /** What the step only validates. It waits at a fence for these, but later writes of them pass. */
+  readonly validated?: Scope | undefined;
+  /** They bring data from a slow disk into the caches, and never reject. Later writes wait too. */
   readonly reads?: Promise<void> | undefined;
 }
 
@@ -42,7 +41,8 @@ export interface WaitingCall {
   readonly size: WriteSize;
   /** The work of a call that reads before it writes. On admission it queues its own records. */
   readonly step?: () => unknown;
-  readonly scope?: Scope;
+  readonly scope: Scope;
+  readonly validated?: Scope | undefined;
   readonly onDecided: OnDecided | undefined;
   readonly answer: Promise<unknown>;
   readonly resolve: (answer: unknown) => void;
@@ -52,7 +52,7 @@ export interface WaitingCall {
 export class WaitingCalls {
   readonly #maxBytes: number;
   readonly #backlog: WriteBacklog;
-  readonly #fences: ReadonlySet<TextSpan>;
+  readonly #fences: Fences<WaitingCall>;
   #calls: WaitingCall[] = [];
   /** The steps that wait for their reads. */
   readonly #blocked = new Set<WaitingCall>();
@@ -62,39 +62,41 @@ export class WaitingCalls {
   /** Bytes that the records of all calls take up. */
   bytes = 0;
 
-  constructor(maxBytes: number, backlog: WriteBacklog, fences: ReadonlySet<TextSpan>) {
+  constructor(maxBytes: number, backlog: WriteBacklog, fences: Fences<WaitingCall>) {
     this.#fences = fences;
     this.#backlog = backlog;
     this.#maxBytes = maxBytes;
   }
 
   get count(): number {
-    return this.#calls.length;
+    return this.#calls.length + this.#fences.heldCount;
   }
 
   /** Whether the first call waits only for room. */
   get isNextReady(): boolean {
     const next = this.#calls[0];
-    return next !== undefined && !this.#isBlocked(next);
+    return next !== undefined && !this.#blocked.has(next);
   }
 
   /** Whether a new call has to wait even if the backlog has room. */
-  mustWait(scope: Scope): boolean {
-    return this.#calls.length > 0 || this.#isFenced(scope);
+  mustWait(scope: Scope, validated?: Scope): boolean {
+    return this.#calls.length > 0 || this.#isFenced(scope, validated);
   }
 
-  #isBlocked(call: WaitingCall): boolean {
-    return this.#blocked.has(call) || this.#isFenced(call.scope ?? call.records);
+  #isFenced(scope: Scope, validated: Scope | undefined): boolean {
+    return this.#fences.stops(scope) || this.#fences.stops(validated);
   }
 
-  #isFenced(scope: Scope): boolean {
-    if (this.#fences.size === 0) return false;
-    const fences = [...this.#fences];
-    if ("from" in scope) return fences.some(({ from, to }) => from < scope.to && scope.from < to);
-    return scope.some(({ key }) => {
-      const text = Buffer.from(key).toString("latin1");
-      return fences.some(({ from, to }) => from <= text && text < to);
-    });
+  /** @returns whether the call is now held at a fence */
+  #holdIfFenced(call: WaitingCall): boolean {
+    const isFenced = this.#isFenced(call.scope, call.validated);
+    if (isFenced) this.#fences.hold(call, call.scope);
+    return isFenced;
+  }
+
+  /** Returns calls that were held at a fence to the front of the line. */
+  putBack(calls: readonly WaitingCall[]): void {
+    this.#calls = calls.concat(this.#calls);
   }
 
   /** Whether a call of this size would be refused. */
@@ -102,9 +104,8 @@ export class WaitingCalls {
     return bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes;
   }
 
-  /** Keeps the last call from being admitted. @returns what ends that */
-  blockLast(): () => void {
-    const call = this.#calls.at(-1) as WaitingCall;
+  /** Keeps a call from being admitted. @returns what ends that */
+  block(call: WaitingCall): () => void {
     this.#blocked.add(call);
     this.#wasBlocked = true;
     return () => void this.#blocked.delete(call);
@@ -133,16 +134,17 @@ export class WaitingCalls {
     if (kind === "sync" && last?.kind === "sync") return last.answer;
     const encoded = records.map(toEncoded);
     const { bytes } = sizeOf(encoded);
-    return this.#push({ kind, sync, records: encoded, size: { ...size, bytes } });
+    const call = { kind, sync, records: encoded, scope: encoded, size: { ...size, bytes } };
+    return this.#push(call).answer;
   }
 
   /** As {@link WaitingCalls.add}, for a call whose records are not known until it is admitted. */
-  addStep(bytes: number, step: () => unknown, scope: Scope): Promise<unknown> {
+  addStep(bytes: number, step: () => unknown, { scope, validated }: StepNeeds): WaitingCall {
     const size = { bytes, keys: 0, keyBytes: 0 };
-    return this.#push({ kind: "write", sync: "never", records: [], size, step, scope });
+    return this.#push({ kind: "write", sync: "never", records: [], size, step, scope, validated });
   }
 
-  #push(call: Omit<WaitingCall, "onDecided" | "answer" | "resolve" | "reject">): Promise<unknown> {
+  #push(call: Omit<WaitingCall, "onDecided" | "answer" | "resolve" | "reject">): WaitingCall {
     const { bytes } = call.size;
     if (this.isFullFor(bytes)) {
       const message = `${this.bytes} bytes of writes are waiting to be queued (maxWaitingBytes); await earlier ones`;
@@ -153,28 +155,31 @@ export class WaitingCalls {
     const answer = new Promise<unknown>((...settlers) => {
       [resolve, reject] = settlers;
     });
-    this.#calls.push({ ...call, onDecided: this.#backlog.onDecided, answer, resolve, reject });
+    const waiting = { ...call, onDecided: this.#backlog.onDecided, answer, resolve, reject };
+    if (this.#calls.length > 0 || !this.#holdIfFenced(waiting)) this.#calls.push(waiting);
     this.bytes += bytes;
-    return answer;
+    return waiting;
   }
 
-  /** Hands calls to `admit`, in order, for as long as their bytes fit. */
-  admitWhile(fits: (bytes: number) => boolean, admit: (call: WaitingCall) => void): void {
-    let admitted = 0;
+  /** Hands calls to `enqueue`, in order, for as long as their bytes fit. */
+  admit(enqueue: (call: WaitingCall) => void): void {
+    let removed = 0;
     this.#isAdmitting = true;
     for (const call of this.#calls) {
-      if (this.#isBlocked(call) || !fits(call.size.bytes)) break;
-      this.#backlog.observed(call.onDecided, () => admit(call));
-      this.bytes -= call.size.bytes;
-      admitted += 1;
+      if (!this.#holdIfFenced(call)) {
+        if (this.#blocked.has(call) || !this.#backlog.fits(call.size.bytes)) break;
+        this.#backlog.observed(call.onDecided, () => enqueue(call));
+        this.bytes -= call.size.bytes;
+      }
+      removed += 1;
     }
     this.#isAdmitting = false;
-    if (admitted > 0) this.#calls.splice(0, admitted);
+    if (removed > 0) this.#calls.splice(0, removed);
   }
 
   /** Removes and returns all calls. */
   drain(): WaitingCall[] {
-    const calls = this.#calls;
+    const calls = this.#fences.drain().concat(this.#calls);
     this.#calls = [];
     this.#blocked.clear();
     this.bytes = 0;

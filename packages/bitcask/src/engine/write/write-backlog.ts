@@ -29,6 +29,7 @@ export type OnDecided = (result?: unknown, error?: unknown) => void;
 
 export class WriteBacklog {
   readonly #log: ActiveLog;
+  readonly #maxBytes: number;
   readonly #dataFileMaxBytes: number;
   readonly #encoding: RecordEncoding;
   /** The segments in order. The last one takes new writes until a group has taken some of it. */
@@ -50,9 +51,15 @@ export class WriteBacklog {
 
   constructor(log: ActiveLog, options: ResolvedOptions) {
     this.#log = log;
+    this.#maxBytes = options.maxQueuedBytes;
     this.#dataFileMaxBytes = options.dataFileMaxBytes;
     this.#encoding = options.encoding;
     this.end = log.upcomingSequence;
+  }
+
+  /** Whether there is room for a call. An empty backlog takes one of any size. */
+  fits(bytes: number): boolean {
+    return this.bytes === 0 || this.bytes + bytes <= this.#maxBytes;
   }
 
   /** Runs `call`, and tells `onDecided` of the write that it queues before it returns. */

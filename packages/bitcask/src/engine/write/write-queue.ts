@@ -2,14 +2,13 @@
  * Group commit. Writes take their place at the call; those that are waiting when the log is free go
  * to disk in one contiguous write and share one fdatasync. Very many are split into two halves. A
  * group becomes visible, and its promises settle, once it is as durable as its most demanding
- * member asked. What is applied is always a prefix of what was called: when a group is refused,
- * everything called after it is refused as well.
+ * member asked. What is applied is always a prefix of what was queued: when a group is refused,
+ * everything behind it is refused as well. Only a call that is held at a fence is overtaken.
  *
  * Beyond `maxQueuedBytes`, writes wait for admission, in order. Beyond `maxWaitingBytes` or
  * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
  */
 
-import type { TextSpan } from "@titan/kv-common";
 import { turnOfEventLoop } from "@titan/platform";
 import type { KeyIndex } from "../../index/key-index.js";
 import type { WriteGate } from "../../index/persistent-index.js";
@@ -25,6 +24,7 @@ import type { ResolvedOptions, SyncMode } from "../../model/options.js";
 import { FLOOR_DELAY_MS, type StoreTime } from "../../model/time/store-time.js";
 import type { StoreParts } from "../store-parts.js";
 import type { ActiveLog } from "./active-log.js";
+import { Fences } from "./fences.js";
 import { GroupCommitter } from "./group-committer.js";
 import { mostBytes } from "./record-buffer.js";
 import {
@@ -56,8 +56,7 @@ export class WriteQueue {
   readonly #health: Health;
   readonly #options: ResolvedOptions;
   readonly backlog: WriteBacklog;
-  /** See `waiting-calls.ts`. Call `resume` after one has shrunk or gone. */
-  readonly fences = new Set<TextSpan>();
+  readonly fences = new Fences<WaitingCall>();
   /** The calls that wait for admission because of `maxQueuedBytes`. */
   readonly #waiting: WaitingCalls;
   /** The writes that wait in `first`. */
@@ -160,15 +159,24 @@ export class WriteQueue {
    * Runs `step` when every earlier write is in the backlog or answered, and no later one is. That
    * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
    */
-  inTurn<T>(bytes: number, step: () => T, { scope, reads }: StepNeeds): T | Promise<Awaited<T>> {
-    if ("from" in scope && this.fences.has(scope)) return step();
+  inTurn<T>(bytes: number, step: () => T, needs: StepNeeds): T | Promise<Awaited<T>> {
+    const { scope, validated, reads } = needs;
+    if ("from" in scope && this.fences.ranges.has(scope)) return step();
     const refusal = this.#refusalOf("write");
     if (refusal !== undefined) throw refusal;
     if (this.#waiting.isFullFor(bytes)) this.hurry();
-    if (reads === undefined && !this.#waiting.mustWait(scope) && this.#fits(bytes)) return step();
-    const answer = this.#waiting.addStep(bytes, step, scope) as Promise<Awaited<T>>;
-    void reads?.then(this.#waiting.blockLast()).then(() => this.resume());
-    return answer;
+    const isReady = reads === undefined && !this.#waiting.mustWait(scope, validated);
+    if (isReady && this.backlog.fits(bytes)) return step();
+    const call = this.#waiting.addStep(bytes, step, needs);
+    void reads?.then(this.#waiting.block(call)).then(() => this.resume());
+    return call.answer as Promise<Awaited<T>>;
+  }
+
+  /** Takes the calls that {@link WriteQueue.fences} has handed back. */
+  readmit(calls: readonly WaitingCall[]): void {
+    if (calls.length > 0) this.#waiting.putBack(calls);
+    if (!this.#health.isPoisoned) this.#admitWaiting();
+    this.resume();
   }
 
   /** Runs the steps that wait for their reads now, although they block. */
@@ -226,17 +234,16 @@ export class WriteQueue {
     void turnOfEventLoop().then(this.#begin);
   }
 
-  /** Resolves when everything submitted before is durable, except waiting calls if it overtakes. */
-  sync(overtakes = false): Promise<void> {
+  /** Resolves when everything submitted before is durable, except the calls held at a fence. */
+  sync(): Promise<void> {
     if (this.queuedWrites === 0 && !this.#log.hasUnsynced) return Promise.resolve();
-    return this.#submit("sync", NO_RECORDS, "always", overtakes) as Promise<void>;
+    return this.#submit("sync", NO_RECORDS, "always") as Promise<void>;
   }
 
   /** Writes the time floor if one is wanted, and syncs everything. */
   async settle(): Promise<void> {
     if (this.#time.wantsFloor) this.#enqueueFloor();
-    // Calls at a fence wait for a deletion, which may in turn wait for the merge that settles.
-    await this.#submit("sync", NO_RECORDS, "always", this.fences.size > 0);
+    await this.#submit("sync", NO_RECORDS, "always");
   }
 
   /** Settles, then refuses all further records, for closing. */
@@ -281,7 +288,7 @@ export class WriteQueue {
     }
   }
 
-  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode, overtakes = false) {
+  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode) {
     const size = sizeOf(records);
     const refusal = this.#refusalOf(kind) ?? this.#indexRefusal(records, size);
     if (refusal !== undefined) return Promise.reject(refusal);
@@ -289,7 +296,7 @@ export class WriteQueue {
     let answer: Promise<unknown>;
     try {
       answer =
-        !overtakes && (this.#waiting.mustWait(records) || !this.#fits(size.bytes))
+        this.#waiting.mustWait(records) || !this.backlog.fits(size.bytes)
           ? this.#waiting.add(kind, records, size, sync)
           : this.#enqueue(kind, records, size, sync);
     } catch (error) {
@@ -305,9 +312,9 @@ export class WriteQueue {
   #takesAtOnce(bytes: number, keyBytes: number): boolean {
     return (
       !this.#isStopped &&
-      this.#waiting.count + this.fences.size === 0 &&
+      this.#waiting.count + this.fences.ranges.size === 0 &&
       this.backlog.calls < this.#options.maxQueuedWrites &&
-      this.#fits(bytes) &&
+      this.backlog.fits(bytes) &&
       !this.#time.wantsFloor &&
       this.#hasIndexRoom(1, keyBytes)
     );
@@ -346,11 +353,6 @@ export class WriteQueue {
   #releaseKeys({ keys, keyBytes }: WriteSize): void {
     this.#reservedKeys -= keys;
     this.#reservedKeyBytes -= keyBytes;
-  }
-
-  #fits(bytes: number): boolean {
-    const { bytes: queued } = this.backlog;
-    return queued === 0 || queued + bytes <= this.#options.maxQueuedBytes;
   }
 
   /**
@@ -426,10 +428,7 @@ export class WriteQueue {
 
   #admitWaiting(): void {
     if (this.#waiting.count === 0) return;
-    this.#waiting.admitWhile(
-      (bytes) => this.#fits(bytes),
-      (call) => this.#admit(call),
-    );
+    this.#waiting.admit((call) => this.#admit(call));
   }
 
   /** A call that cannot be encoded is refused as it would have been without waiting. */
@@ -445,7 +444,7 @@ export class WriteQueue {
 
   /**
    * Refuses all that no group has taken. Writes may build on a refused group before them, and what
-   * is applied must be a prefix of what was called. Syncs stay, unless the store is poisoned.
+   * is applied must be a prefix of what was queued. Syncs stay, unless the store is poisoned.
    */
   #refuseQueued(error: unknown): void {
     const keepsSyncs = !this.#health.isPoisoned;
@@ -480,7 +479,7 @@ export class WriteQueue {
   #timedSync(): void {
     this.#cancelTimedSync = undefined;
     // A failure poisons the store, so that every later call reports it.
-    if (!this.#health.isPoisoned) this.sync(this.fences.size > 0).catch(() => undefined);
+    if (!this.#health.isPoisoned) this.sync().catch(() => undefined);
   }
 
   #cancelFloor(): void {

@@ -1,0 +1,92 @@
+/**
+ * A **fence** is the part of its range that a deletion has yet to delete. A later call that touches
+ * it is held, and so is a call that touches a key of a held call. All other calls pass, so calls
+ * with a common key keep their order and no others wait.
+ *
+ * When a fence has moved, all held calls are handed back in order. The owner offers them again
+ * before any later call, and those that still have to wait are held again.
+ */
+import { SortedMap, SpanTree, type TextSpan, toLatin1 } from "@titan/kv-common";
+
+/** A review takes time for each held call, so many of them are reviewed after more batches. */
+const REVIEWED_CALLS_PER_BATCH = 128;
+
+/** A call's range, or its keys and ranges. */
+export type Scope = TextSpan | readonly (TextSpan | { readonly key: Uint8Array | string })[];
+
+export class Fences<Call> {
+  /** A deletion adds its range, and advances `from`. It ends with {@link Fences.remove}. */
+  readonly ranges = new Set<TextSpan>();
+  /** In call order. Invariant: empty if there is no fence. */
+  #held: Call[] = [];
+  readonly #heldKeys = new SortedMap<string, undefined>();
+  #heldRanges = new SpanTree<undefined>();
+  /** The fences that a call has touched since the last review. No other can free a call. */
+  readonly #touched = new Set<TextSpan>();
+  #batchesSinceReview = 0;
+
+  get heldCount(): number {
+    return this.#held.length;
+  }
+
+  /** Whether a call with this scope has to be held. */
+  stops(scope: Scope | undefined): boolean {
+    if (this.ranges.size === 0 || scope === undefined) return false;
+    if ("from" in scope) return this.#stopsSpan(scope);
+    return scope.some((part) => this.#stopsSpan("key" in part ? spanOf(part.key) : part));
+  }
+
+  /** Holds a call that was stopped. Later calls that touch `scope` are then stopped too. */
+  hold(call: Call, scope: Scope): void {
+    this.#held.push(call);
+    for (const part of "from" in scope ? [scope] : scope) {
+      if ("key" in part) this.#heldKeys.set(textOf(part.key), undefined);
+      else this.#heldRanges.add(part, undefined);
+    }
+  }
+
+  /** Notes that a batch has shortened `fence`. @returns the calls to offer again */
+  advance(fence: TextSpan): Call[] {
+    if (!this.#touched.has(fence)) return [];
+    this.#batchesSinceReview += 1;
+    const isDue = this.#batchesSinceReview * REVIEWED_CALLS_PER_BATCH >= this.#held.length;
+    return isDue ? this.drain() : [];
+  }
+
+  /** @returns the calls to offer again */
+  remove(fence: TextSpan): Call[] {
+    this.ranges.delete(fence);
+    return this.#touched.has(fence) ? this.drain() : [];
+  }
+
+  /** Removes and returns all held calls. */
+  drain(): Call[] {
+    const held = this.#held;
+    this.#held = [];
+    this.#heldKeys.clear();
+    this.#heldRanges = new SpanTree();
+    this.#touched.clear();
+    this.#batchesSinceReview = 0;
+    return held;
+  }
+
+  #stopsSpan(span: TextSpan): boolean {
+    if (span.from >= span.to) return false;
+    for (const fence of this.ranges) {
+      if (span.to <= fence.from || fence.to <= span.from) continue;
+      this.#touched.add(fence);
+      return true;
+    }
+    const heldKey = this.#heldKeys.ceiling(span.from)?.[0];
+    return (heldKey !== undefined && heldKey < span.to) || this.#heldRanges.some(span, () => true);
+  }
+}
+
+function textOf(key: Uint8Array | string): string {
+  return toLatin1(typeof key === "string" ? Buffer.from(key) : key);
+}
+
+function spanOf(key: Uint8Array | string): TextSpan {
+  const from = textOf(key);
+  return { from, to: `${from}\0` };
+}

@@ -1,0 +1,98 @@
+/** A write that waits for a deletion holds back only the writes that share a key with it. */
+import { expect, test } from "vitest";
+import type { TypedBitcask } from "../../src/index.js";
+import { BitcaskLevel } from "../../src/level/index.js";
+import { Bench } from "../behaviour/bench-store.js";
+import { newDirectory, range } from "../shared/rig.js";
+
+/** Two of these fill a batch, and "k9" comes after all of them. */
+const longKeys = (prefix: string, count: number): string[] =>
+  range(count).map((at) => `${prefix}0${at}`.padEnd(400, "-"));
+const KEYS = [...longKeys("k", 119), "k9"];
+
+async function filled(bench = new Bench()): Promise<TypedBitcask> {
+  const db = (await bench.open({ maxBatchBytes: 1024 })).view();
+  await Promise.all([...KEYS, ...longKeys("m", 6)].map((key) => db.put(key, "5")));
+  return db;
+}
+
+test.each(
+  Object.entries<(db: TypedBitcask) => Promise<unknown>>({
+    put: (db) => db.put("k9", "1"),
+    delete: (db) => db.delete("k9"),
+    batch: (db) => db.batch(["k9", "x"].map((key) => ({ type: "delete", key }))),
+    cas: (db) => db.cas("k9", { expected: "absent", value: "1" }),
+    update: (db) => db.update("k9", () => "1"),
+    take: (db) => db.take({ prefix: "k" }),
+    transaction: (db) => db.transaction(async (tx) => tx.put("k9", (await tx.get("a")) ?? "")),
+    deleteRange: (db) => db.deleteRange({ gt: "k1", lt: "m" }),
+  }),
+)("a waiting %s delays no call on other keys", async (_, write) => {
+  await using db = await filled();
+  const waiting = Promise.all([db.deleteRange({ prefix: "k" }), write(db)]);
+
+  await db.put("a", "1");
+  await db.update("a", (old) => `${old}2`);
+  await db.transaction(async (tx) => tx.put("a", `${await tx.get("a")}3`));
+  await db.sync();
+  const others = await Promise.all([db.deleteRange({ prefix: "m" }), db.increment("m9")]);
+  const seen = await db.transaction((tx) => tx.getMany(["a", "k9"]), { readOnly: true });
+
+  expect([others, seen]).toEqual([
+    [6, { value: 1 }],
+    ["123", "5"],
+  ]);
+  expect((await waiting)[0]).toBe(KEYS.length);
+});
+
+test("a write continues once the deletion has passed its key", async () => {
+  await using db = await filled();
+  const waiting = Promise.all([db.deleteRange({ prefix: "k" }), db.put("k9", "1")]);
+  await db.put("k02", "1");
+  expect(db.getSync("k9")).toBe("5");
+  await waiting;
+  expect([...db.keysSync({ prefix: "k" })]).toEqual(["k02", "k9"]);
+});
+
+test("a transaction's scan sees an earlier write that waits for a deletion", async () => {
+  await using db = await filled();
+  await Promise.all([
+    db.deleteRange({ prefix: "k" }),
+    db.batch(["k9", "x1"].map((key) => ({ type: "put", key, value: "1" }))),
+    db.transaction(async (tx) => {
+      for await (const { key } of tx.entries({ prefix: "x" })) tx.put("found", key);
+    }),
+  ]);
+  expect(await db.get("found")).toBe("x1");
+});
+
+test("a full disk refuses the waiting writes, and frees their keys", async () => {
+  const bench = new Bench();
+  await using db = await filled(bench);
+  const fault = { type: "error", code: "ENOSPC" } as const;
+  bench.fileSystem.faults.add({ fault, kind: "write", path: /\.data$/ });
+  const first = db.put("a", "1");
+  const deletion = db.deleteRange({ prefix: "k" });
+  const waiting = db.batch(["k9", "x"].map((key) => ({ type: "put", key, value: "1" })));
+
+  const refused = { reason: { code: "BITCASK_DISK_FULL" } };
+  expect(await Promise.allSettled([first, waiting])).toMatchObject([refused, refused]);
+  expect([await db.delete("x"), db.getSync("k9")]).toEqual([false, "5"]);
+  expect(await deletion).toBe(KEYS.length);
+  expect(db.stats().writes).toMatchObject({ queuedWrites: 0, queuedBytes: 0 });
+});
+
+test.each([false, true])("Level's clear() delays no other key (shared: %s)", async (shared) => {
+  await using db = new BitcaskLevel(newDirectory(), { shared, maxBatchBytes: 1024 });
+  await Promise.all(KEYS.map((key) => db.put(key, "old")));
+  const waiting = Promise.all([
+    db.clear({ gte: "k", lt: "l" }),
+    db.batch(["k9", "x"].map((key) => ({ type: "put", key, value: "first" }))),
+    db.put("x", "second"),
+  ]);
+  await db.put("a", "unrelated");
+  expect(await db.get("k9")).toBe("old");
+  await Promise.all([waiting, db.close()]);
+  await db.open();
+  expect(await db.values().all()).toEqual(["unrelated", "first", "second"]);
+});
