@@ -1,9 +1,10 @@
 /** A write that waits for a deletion holds back only the writes that share a key with it. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { TypedBitcask } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
+import { WorkSlices } from "../../src/model/work-slices.js";
 import { Bench } from "../behaviour/bench-store.js";
-import { newDirectory, range } from "../shared/rig.js";
+import { newDirectory, openPair, range } from "../shared/rig.js";
 
 /** Two of these fill a batch, and "k9" comes after all of them. */
 const longKeys = (prefix: string, count: number): string[] =>
@@ -95,4 +96,26 @@ test.each([false, true])("Level's clear() delays no other key (shared: %s)", asy
   await Promise.all([waiting, db.close()]);
   await db.open();
   expect(await db.values().all()).toEqual(["unrelated", "first", "second"]);
+});
+
+test("calls that wait at a shared store's owner delay no other call of their member", async () => {
+  const { owner, follower } = await openPair({ maxBatchBytes: 1024 });
+  await Promise.all(KEYS.map((key) => owner.put(key, "5")));
+  let resume!: () => void;
+  const paused = new Promise<void>((resolve) => (resume = resolve));
+  const pause = vi.spyOn(WorkSlices.prototype, "pause").mockReturnValue(paused);
+  const waiting = Promise.all([
+    follower.deleteRange({ prefix: "k" }),
+    follower.increment("k9"),
+    // These write nothing, and outnumber the reads that an owner runs at once for a member.
+    ...range(40).map((at) => follower.update(`k8${at}`, () => undefined)),
+  ]);
+  try {
+    for (const value of [1, 2, 3]) expect(await follower.increment("a")).toEqual({ value });
+    expect(await follower.get("k9")).toBe("5");
+  } finally {
+    pause.mockRestore();
+    resume();
+  }
+  expect((await waiting).slice(0, 2)).toEqual([KEYS.length, { value: 1 }]);
 });
