@@ -1,10 +1,12 @@
 import {
   type ActiveTransactionCallback,
   type Change,
+  COLLECTION,
   checkPositive,
   type KeyValueStore,
   listEntries,
   offerScanAndFetch,
+  PART_OF,
   RECORD_WRITE,
   type RunOptions,
   TRANSACTION_OPTIONS,
@@ -127,14 +129,15 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
       const sync = toSyncMode(options, this.#backend.options.sync);
       const { timeoutMs, signal, maxAttempts, readOnly, independent } = options ?? {};
       const given: RunOptions = options ?? {};
-      const write = given[RECORD_WRITE];
       const limits = {
         timeoutMs,
         signal,
         maxAttempts,
         readOnly,
         independent,
-        [RECORD_WRITE]: write,
+        [RECORD_WRITE]: given[RECORD_WRITE],
+        [COLLECTION]: given[COLLECTION],
+        [PART_OF]: given[PART_OF],
       };
       return this.#backend.transaction(this.#transactionCoding, callback, limits, sync);
     }, "read");

@@ -42,8 +42,8 @@ export type BitcaskErrorCode =
   /** A read failed in the operating system. Nothing is known to be damaged. */
   | "BITCASK_READ_FAILED"
   /**
-   * The write queue holds `maxQueuedWrites` or `maxWaitingBytes`, or `take` holds 100,000 keys.
-   * Nothing happened; await earlier writes, or delete the keys that are done.
+   * The write queue holds `maxQueuedWrites` or `maxWaitingBytes`, a call has waited `maxWaitMs`, or
+   * `take` holds 100,000 keys. Nothing happened; await earlier writes, or delete the keys that are done.
    */
   | "BITCASK_OVERLOADED"
   /** The store was opened for reading only. Nothing happened. */

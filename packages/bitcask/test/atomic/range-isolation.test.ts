@@ -1,4 +1,5 @@
 /** A write that waits for a deletion holds back only the writes that share a key with it. */
+import { COLLECTION } from "@titan/kv-common";
 import { expect, test, vi } from "vitest";
 import type { TypedBitcask } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
@@ -10,6 +11,7 @@ import { newDirectory, openPair, range } from "../shared/rig.js";
 const longKeys = (prefix: string, count: number): string[] =>
   range(count).map((at) => `${prefix}0${at}`.padEnd(400, "-"));
 const KEYS = [...longKeys("k", 119), "k9"];
+const QUERY = { readOnly: true, [COLLECTION]: "users" };
 
 async function filled(bench = new Bench()): Promise<TypedBitcask> {
   const db = (await bench.open({ maxBatchBytes: 1024 })).view();
@@ -35,9 +37,8 @@ test.each(
   await db.put("a", "1");
   await db.update("a", (old) => `${old}2`);
   await db.transaction(async (tx) => tx.put("a", `${await tx.get("a")}3`));
-  await db.sync();
   const others = await Promise.all([db.deleteRange({ prefix: "m" }), db.increment("m9")]);
-  const seen = await db.transaction((tx) => tx.getMany(["a", "k9"]), { readOnly: true });
+  const seen = await db.transaction((tx) => tx.getMany(["a", "k9"]), QUERY);
 
   expect([others, seen]).toEqual([
     [6, { value: 1 }],
@@ -118,4 +119,31 @@ test("calls that wait at a shared store's owner delay no other call of their mem
     resume();
   }
   expect((await waiting).slice(0, 2)).toEqual([KEYS.length, { value: 1 }]);
+});
+
+test("sync() and a read-only transaction follow a waiting write, and hold back no other", async () => {
+  await using db = await filled();
+  const waiting = Promise.all([db.deleteRange({ prefix: "k" }), db.put("k9", "1")]);
+  const synced = db.sync().then(() => db.getSync("k9"));
+  const seen = db.transaction((tx) => tx.get("k9"), { readOnly: true });
+
+  await db.put("a", "1");
+
+  expect(db.getSync("k9")).toBe("5");
+  expect(await Promise.all([synced, seen])).toEqual(["1", "1"]);
+  await waiting;
+});
+
+test("transactions that wait for a deletion give up their slots", async () => {
+  const bench = new Bench();
+  await using db = await filled(bench);
+  const deleted = db.deleteRange({ prefix: "k" });
+  const waiting = range(64).map((at) => db.transaction((tx) => tx.put(`k9${at}`, "1")));
+  const other = db.transaction((tx) => tx.put("a", "1"));
+
+  await bench.clock.advanceAsync(10);
+  await other;
+
+  expect(db.getSync("k9")).toBe("5");
+  await Promise.all([deleted, ...waiting]);
 });

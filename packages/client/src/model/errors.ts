@@ -16,7 +16,10 @@ export const CLIENT_ERROR_CODES = Object.freeze([
   "CLIENT_ABORTED",
   /** The client was closed before or during the call. */
   "CLIENT_CLOSED",
-  /** The server or the client's queue is full. Wait `retryAfterMs` or reduce concurrency. */
+  /**
+   * The server or the client's queue is full, or a call has waited `maxWaitMs`. Wait `retryAfterMs` or
+   * reduce concurrency.
+   */
   "CLIENT_OVERLOADED",
   /** A disk, memory, quota or response size limit was reached; see `reason`. */
   "CLIENT_RESOURCE_EXHAUSTED",

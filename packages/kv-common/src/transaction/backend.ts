@@ -76,6 +76,8 @@ export interface RangePage<Read> {
 /** One call of `transaction()`, over all its attempts. */
 export interface TransactionCall extends WholeCall {
   readonly attempt: number;
+  /** Whether it is a read-only transaction that a collection has begun. */
+  readonly isQuery?: boolean;
   readonly signal: AbortSignal | undefined;
   /** Whether it may report a conflict that is only likely, since its attempts are not counted. */
   readonly mayGiveWay?: boolean;
@@ -113,6 +115,8 @@ export interface TransactionBackend<Read extends KeyRead> {
   readonly limits: TransactionLimits;
   /** Whether reads and commits normally return at once, without a promise. */
   readonly isImmediate?: boolean;
+  /** Whether its request waits for other work on the same keys, such as a deletion of their range. */
+  readonly waitsForKeys?: boolean;
   /**
    * One result for each key, in order. They need not be from one moment.
    * @param names the same keys as Latin-1 strings

@@ -93,7 +93,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   }
 
   protected get idleReason(): "callback" | "keys" | undefined {
-    if (this.#contention?.isWaiting === true) return "keys";
+    if (this.#contention?.isWaiting === true || this.backend.waitsForKeys === true) return "keys";
     return this.#current?.isIdle === true ? "callback" : undefined;
   }
 

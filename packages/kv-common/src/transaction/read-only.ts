@@ -4,9 +4,10 @@ import { type ChurnSet, runCallback, type Settled, sleep } from "@titan/platform
 import { classifyError } from "../api/errors.js";
 import type { Admission } from "../scheduling/admission.js";
 import { AdmittedCall } from "./admitted-call.js";
-import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
+import type { ActiveTransactionCallback, Key } from "./api.js";
 import { Attempt, type AttemptOwner } from "./attempt.js";
 import type { KeyRead, SnapshotBackend, TransactionCoding, TransactionHost } from "./backend.js";
+import { COLLECTION, type RunOptions } from "./record-write.js";
 
 /** The pause before a call asks again for a snapshot, when too many are open. */
 const REOPEN_MS = 50;
@@ -30,6 +31,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   readonly attempt = 1;
   readonly limits = undefined;
   readonly isReadOnly = true;
+  readonly isQuery: boolean;
   readonly writesRecords = false;
   onEndInCommit: undefined;
   readonly #readers: Readers;
@@ -41,12 +43,13 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
     line: Admission,
     backend: SnapshotBackend<Read>,
     coding: TransactionCoding<V, K, W>,
-    options: TransactionOptions,
+    options: RunOptions,
   ) {
     super(readers, line, options);
     this.#readers = readers;
     this.backend = backend;
     this.coding = coding;
+    this.isQuery = options[COLLECTION] !== undefined;
   }
 
   protected get idleReason(): "callback" | undefined {

@@ -2,6 +2,7 @@
  * What a collection tells the runner about its transactions. The packages are versioned separately,
  * so this is a contract. A store or client that does not know a symbol ignores it.
  */
+import type { PartOptions } from "../partial-call.js";
 import type { TransactionOptions } from "./api.js";
 
 export const RECORD_WRITE: unique symbol = Symbol.for("titan.recordWrite");
@@ -29,7 +30,7 @@ export interface RecordWrite {
 /** In the options of a transaction or a query, the name of the collection in whose line it waits. */
 export const COLLECTION: unique symbol = Symbol.for("titan.collection");
 
-export interface RunOptions extends TransactionOptions {
+export interface RunOptions extends TransactionOptions, PartOptions {
   readonly [COLLECTION]?: string | undefined;
   readonly [RECORD_WRITE]?: RecordWrite | undefined;
 }

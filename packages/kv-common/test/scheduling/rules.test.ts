@@ -11,7 +11,13 @@ const medianOf = (calls: Made[]) => calls.map(durationOf).sort((a, b) => a - b)[
 function setUp(settings: Partial<Settings> = {}) {
   const world = new World(1, { latencyMs: 1, ...settings });
   const call = (plan: Partial<Plan> = {}) =>
-    world.call({ load: "", kind: "write", keys: [`${world.calls.length}`], isHealthy: true, ...plan });
+    world.call({
+      load: "",
+      kind: "write",
+      keys: [`${world.calls.length}`],
+      isHealthy: true,
+      ...plan,
+    });
   const burst = (length: number, plan?: Partial<Plan>) => Array.from({ length }, () => call(plan));
   /** Makes `count` calls every 20 ms. The list fills as the clock moves. */
   const steady = (count: number, forMs: number, plan?: Partial<Plan>) => {

@@ -15,8 +15,8 @@ export class FrozenBackend implements SnapshotBackend<StoreRead> {
     this.#store = store;
   }
 
-  open(): Promise<void> {
-    return this.#store.freeze();
+  open({ isQuery = false }: Pick<TransactionCall, "isQuery">): Promise<void> {
+    return this.#store.freeze(isQuery);
   }
 
   read(

@@ -24,6 +24,7 @@ import {
 import { turnOfEventLoop } from "@titan/platform";
 import { ScanProgress } from "../../engine/read/read-ahead.js";
 import { FrozenView, toRange } from "../../engine/read/scan.js";
+import { AFTER_HELD_CALLS } from "../../engine/write/fences.js";
 import { plainBytes } from "../../engine/write/record-buffer.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { createLocation } from "../../index/key-index.js";
@@ -132,6 +133,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   readonly keyspace = "";
   readonly isImmediate = true;
   readonly limits: TransactionLimits;
+  waitsForKeys = false;
   readonly #state: LatestState;
   readonly #runner: Pick<TransactionRunner, "size">;
   readonly #sync: SyncMode;
@@ -215,11 +217,14 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     });
   }
 
-  /** Makes all later reads show one moment, which has the writes that were called before. */
-  async freeze(): Promise<void> {
+  /**
+   * Makes all later reads show one moment, which has the writes that were called before.
+   * @param isQuery whether it is for a collection, which need not see writes that wait for a deletion
+   */
+  async freeze(isQuery: boolean): Promise<void> {
     const { store } = this.#state;
     const earlier = () => store.queue.backlog.lastCohort?.promise.catch(() => undefined);
-    if (!store.isReadOnly) await this.#state.inTurn(0, earlier);
+    if (!store.isReadOnly) await this.#state.inTurn(0, earlier, isQuery ? [] : AFTER_HELD_CALLS);
     if (!this.#isReleased) this.#view = this.#reading(() => new FrozenView(store));
     this.#groupCountOfView = store.queue.written.groupCount;
   }
@@ -275,11 +280,14 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     let hasEnded = false;
     const step = (): CommitResult => {
       call.onEndInCommit = undefined;
+      this.waitsForKeys = false;
       return hasEnded ? { committed: false, keys: [] } : this.#decide(request);
     };
     const validated = ranges.length === 0 ? reads : [...reads, ...ranges.map(toTextSpan)];
     const result = this.#state.inTurn(bytes, step, writes, validated);
     if ("committed" in result) return result;
+    const { fences } = this.#state.store.queue;
+    this.waitsForKeys = fences.stops(writes) || fences.stops(validated);
     // The step has to wait. Until it runs, the call can still end without having written.
     return new Promise((resolve, reject) => {
       call.onEndInCommit = (error) => {

@@ -14,6 +14,9 @@ const REVIEWED_CALLS_PER_BATCH = 128;
 /** A call's range, or its keys and ranges. */
 export type Scope = TextSpan | readonly (TextSpan | { readonly key: Uint8Array | string })[];
 
+/** The scope of a call that follows all held calls and holds back none, such as a sync. */
+export const AFTER_HELD_CALLS: Scope = [];
+
 export class Fences<Call> {
   /** A deletion adds its range, and advances `from`. It ends with {@link Fences.remove}. */
   readonly ranges = new Set<TextSpan>();
@@ -29,9 +32,14 @@ export class Fences<Call> {
     return this.#held.length;
   }
 
+  get lastHeld(): Call | undefined {
+    return this.#held.at(-1);
+  }
+
   /** Whether a call with this scope has to be held. */
   stops(scope: Scope | undefined): boolean {
     if (this.ranges.size === 0 || scope === undefined) return false;
+    if (scope === AFTER_HELD_CALLS) return this.#held.length > 0;
     if ("from" in scope) return this.#stopsSpan(scope);
     return scope.some((part) => this.#stopsSpan("key" in part ? spanOf(part.key) : part));
   }

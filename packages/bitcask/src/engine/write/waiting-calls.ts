@@ -12,7 +12,7 @@ import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../../files/format/record-for
 import { toBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
 import type { SyncMode } from "../../model/options.js";
-import type { Fences, Scope } from "./fences.js";
+import { AFTER_HELD_CALLS, type Fences, type Scope } from "./fences.js";
 import { mostBytes } from "./record-buffer.js";
 import type { CohortKind, OnDecided, QueuedRecord, WriteBacklog } from "./write-backlog.js";
 
@@ -130,11 +130,17 @@ export class WaitingCalls {
     size: WriteSize,
     sync: SyncMode,
   ): Promise<unknown> {
-    const last = this.#calls.at(-1);
+    const last = this.#calls.at(-1) ?? this.#fences.lastHeld;
     if (kind === "sync" && last?.kind === "sync") return last.answer;
     const encoded = records.map(toEncoded);
     const { bytes } = sizeOf(encoded);
-    const call = { kind, sync, records: encoded, scope: encoded, size: { ...size, bytes } };
+    const call = {
+      kind,
+      sync,
+      records: encoded,
+      scope: scopeOf(kind, encoded),
+      size: { ...size, bytes },
+    };
     return this.#push(call).answer;
   }
 
@@ -185,6 +191,10 @@ export class WaitingCalls {
     this.bytes = 0;
     return calls;
   }
+}
+
+export function scopeOf(kind: CohortKind, records: readonly QueuedRecord[]): Scope {
+  return kind === "sync" ? AFTER_HELD_CALLS : records;
 }
 
 export function sizeOf(records: readonly QueuedRecord[]): WriteSize {

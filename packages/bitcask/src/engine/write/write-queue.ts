@@ -30,6 +30,7 @@ import { mostBytes } from "./record-buffer.js";
 import {
   mostRecordBytes,
   type StepNeeds,
+  scopeOf,
   sizeOf,
   type WaitingCall,
   WaitingCalls,
@@ -234,16 +235,17 @@ export class WriteQueue {
     void turnOfEventLoop().then(this.#begin);
   }
 
-  /** Resolves when everything submitted before is durable, except the calls held at a fence. */
-  sync(): Promise<void> {
+  /** Resolves when everything submitted before is durable, except waiting calls if it overtakes. */
+  sync(overtakes = false): Promise<void> {
     if (this.queuedWrites === 0 && !this.#log.hasUnsynced) return Promise.resolve();
-    return this.#submit("sync", NO_RECORDS, "always") as Promise<void>;
+    return this.#submit("sync", NO_RECORDS, "always", overtakes) as Promise<void>;
   }
 
   /** Writes the time floor if one is wanted, and syncs everything. */
   async settle(): Promise<void> {
     if (this.#time.wantsFloor) this.#enqueueFloor();
-    await this.#submit("sync", NO_RECORDS, "always");
+    // Calls at a fence wait for a deletion, which may in turn wait for the merge that settles.
+    await this.#submit("sync", NO_RECORDS, "always", this.fences.ranges.size > 0);
   }
 
   /** Settles, then refuses all further records, for closing. */
@@ -288,17 +290,16 @@ export class WriteQueue {
     }
   }
 
-  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode) {
+  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode, overtakes = false) {
     const size = sizeOf(records);
     const refusal = this.#refusalOf(kind) ?? this.#indexRefusal(records, size);
     if (refusal !== undefined) return Promise.reject(refusal);
     if (this.#waiting.isFullFor(size.bytes)) this.hurry();
+    const waits = this.#waiting.mustWait(scopeOf(kind, records)) || !this.backlog.fits(size.bytes);
     let answer: Promise<unknown>;
     try {
-      answer =
-        this.#waiting.mustWait(records) || !this.backlog.fits(size.bytes)
-          ? this.#waiting.add(kind, records, size, sync)
-          : this.#enqueue(kind, records, size, sync);
+      if (waits && !overtakes) answer = this.#waiting.add(kind, records, size, sync);
+      else answer = this.#enqueue(kind, records, size, sync);
     } catch (error) {
       // Nothing was queued: a string is not valid, a codec threw, or too many bytes are waiting.
       return rejection(error);
@@ -479,7 +480,7 @@ export class WriteQueue {
   #timedSync(): void {
     this.#cancelTimedSync = undefined;
     // A failure poisons the store, so that every later call reports it.
-    if (!this.#health.isPoisoned) this.sync().catch(() => undefined);
+    if (!this.#health.isPoisoned) this.sync(this.fences.ranges.size > 0).catch(() => undefined);
   }
 
   #cancelFloor(): void {

@@ -75,7 +75,8 @@ interface Calls {
       keysOnly?: boolean,
     ]
   ): readonly [entries: WireRead[], hasMore: boolean, page?: WirePage | undefined];
-  freeze(id: number): void;
+  /** Owners before 0.5.0 ignore `isQuery`. */
+  freeze(id: number, isQuery: boolean): void;
   /** @returns the keys in conflict, if any */
   validate(id: number, reads: WireRead[], ranges: WireRange[]): Keys | undefined;
   awaitTurn(
