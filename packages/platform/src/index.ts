@@ -7,6 +7,7 @@ export {
   posixCode,
   reasonOf,
 } from "./any-realm.js";
+export { bindContext, captureContext, type InContext } from "./async-context.js";
 export { type BackoffBounds, backoffMs, equalJitterMs, fullJitterMs } from "./backoff.js";
 export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";

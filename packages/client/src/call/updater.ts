@@ -6,11 +6,13 @@
  * instead of n² tries. Nobody is answered before that write, since a function may have seen a value
  * that is never stored. There is no back-off: each conflict is another client's success, and its
  * answer brings the value to try with.
+ *
+ * A queue outlives the call that started it. Each function therefore runs in the async context of its
+ * own call, and each request in that of an update which it serves.
  */
 
-import { AsyncResource } from "node:async_hooks";
 import { REMOVE, type Remove, retryConflicts } from "@titan/kv-common";
-import { ChurnMap } from "@titan/platform";
+import { ChurnMap, captureContext, type InContext } from "@titan/platform";
 import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
 import type { CallScope } from "../model/call-scope.js";
 import {
@@ -71,6 +73,7 @@ type Proposal = { readonly old: Value } & (
 
 interface Update extends UpdateRequest {
   readonly scope: CallScope;
+  readonly inContext: InContext;
   phase: "waiting" | "changing" | "writing";
   /** The proposal is reused, without calling the function again, while the value is the same. */
   proposal?: Proposal;
@@ -87,7 +90,8 @@ interface Round {
   /** If this is undefined, the key keeps its expiry. */
   ttlMs: number | undefined;
   skipDefaultTtl?: true | undefined;
-  hasChanged: boolean;
+  /** The first update that changed the value. Without one, nothing is written. */
+  writer: Update | undefined;
 }
 
 export class Updater {
@@ -115,9 +119,8 @@ export class Updater {
     queue.users += 1;
     try {
       return await new Promise<Value>((resolve, reject) => {
-        // Otherwise it would see the AsyncLocalStorage of the caller who started the queue.
-        const change = AsyncResource.bind(request.change);
-        queue.add({ ...request, change, scope, phase: "waiting", resolve, reject });
+        const inContext = captureContext();
+        queue.add({ ...request, scope, inContext, phase: "waiting", resolve, reject });
       });
     } finally {
       scope.finish();
@@ -177,10 +180,10 @@ class KeyQueue {
     await Promise.resolve();
     while (this.#waiting.size > 0) {
       // Updates join before the read, so that none sees a value older than its call.
-      const [first] = this.#waiting;
-      const updates = first?.goesAlone === true ? [first] : [...this.#waiting];
+      const first = this.#waiting.values().next().value as Update;
+      const updates = first.goesAlone === true ? [first] : [...this.#waiting];
       for (const update of updates) this.#waiting.delete(update);
-      await this.#serve(updates);
+      await first.inContext(() => this.#serve(updates));
     }
     this.#isRunning = false;
   }
@@ -196,7 +199,8 @@ class KeyQueue {
         open = round.members.map(({ update }) => update);
         // One that has ended meanwhile was told "not-applied", so its change must not be written.
         if (!open.every(isLive)) return undefined;
-        const result = round.hasChanged ? await this.#write(round, stored) : undefined;
+        const result =
+          round.writer && (await round.writer.inContext(() => this.#write(round, stored)));
         if (result?.applied !== false) {
           const isTtlFinal = Boolean(round.ttlMs || result?.skippedDefaultTtl);
           if (result) for (const update of open) update.onWritten?.(result.revision, isTtlFinal);
@@ -219,7 +223,7 @@ class KeyQueue {
   }
 
   async #propose(updates: readonly Update[], value: Value): Promise<Round> {
-    const round: Round = { members: [], value, ttlMs: undefined, hasChanged: false };
+    const round: Round = { members: [], value, ttlMs: undefined, writer: undefined };
     let cancel: (() => void) | undefined;
     const late = new Promise<undefined>((resolve) => {
       cancel = this.#caller.context.clock.schedule(this.#roundWaitMs, () => resolve(undefined));
@@ -290,7 +294,8 @@ function isLive({ scope }: Update): boolean {
 async function propose(update: Update, old: Value): Promise<Proposal> {
   if (update.proposal !== undefined && isSame(update.proposal.old, old)) return update.proposal;
   update.phase = "changing";
-  update.proposal = await update.change(old).then(
+  const changing = update.inContext(() => update.change(old));
+  update.proposal = await changing.then(
     (next) => ({ old, next }),
     (error: unknown) => ({ old, error }),
   );
@@ -315,7 +320,7 @@ function join(round: Round, update: Update, proposal: Proposal): void {
     round.value = next as Uint8Array;
     if (update.ttlMs > 0) round.ttlMs = update.ttlMs;
   }
-  round.hasChanged ||= next !== undefined;
+  if (next !== undefined) round.writer ??= update;
   const { value } = round;
   round.members.push({ update, answer: () => update.resolve(value) });
 }

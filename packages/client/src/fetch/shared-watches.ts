@@ -7,7 +7,7 @@
  * caught up, so its queue stays bounded and it holds up nobody else.
  */
 
-import { onAbort, throwIfAborted } from "@titan/platform";
+import { captureContext, type InContext, onAbort, throwIfAborted } from "@titan/platform";
 import {
   type WatchManyRequest,
   type WatchManyResponse,
@@ -64,6 +64,8 @@ export class SharedWatches {
   isUsable = true;
   readonly #deps: SharedWatchesDeps;
   readonly #watches = new Set<Watch>();
+  /** The request belongs to the client, and not to the watch whose start or end has replaced it. */
+  readonly #inClientContext: InContext = captureContext();
   #stream: Stream | undefined;
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
 
@@ -125,7 +127,8 @@ export class SharedWatches {
     const atMs = clock.monotonicMs() + delayMs;
     if (this.#timer !== undefined && this.#timer.atMs <= atMs) return;
     this.#timer?.cancel();
-    this.#timer = { atMs, cancel: clock.schedule(delayMs, () => this.#replace()) };
+    const replace = (): void => this.#inClientContext(() => this.#replace());
+    this.#timer = { atMs, cancel: clock.schedule(delayMs, replace) };
   }
 
   #replace(): void {

@@ -6,10 +6,7 @@ interface Storage<Store> {
   disable(): void;
 }
 
-interface StorageClass {
-  new <Store>(): Storage<Store>;
-  bind<Callback>(callback: Callback): Callback;
-}
+type StorageClass = new <Store>() => Storage<Store>;
 
 interface BuiltIns {
   readonly async_hooks: { readonly AsyncLocalStorage: StorageClass };
@@ -21,7 +18,7 @@ interface BuiltIns {
 export function builtIn<Name extends keyof BuiltIns>(name: Name): BuiltIns[Name] | undefined {
   const host = Reflect.get(globalThis, "process") as Partial<NodeJS.Process> | undefined;
   try {
-    return host?.getBuiltinModule?.(name) as BuiltIns[Name] | undefined;
+    return host?.getBuiltinModule?.(name);
   } catch {
     // Some edge runtimes have the function only to refuse it.
     return undefined;
@@ -79,9 +76,3 @@ export class AsyncLocalStorage<Store> implements Storage<Store> {
     }
   }
 }
-
-export const AsyncResource = {
-  bind: <Callback>(callback: Callback): Callback =>
-    // Without a static `bind` of its own, a class has that of all functions.
-    Native !== undefined && Object.hasOwn(Native, "bind") ? Native.bind(callback) : callback,
-};

@@ -3,6 +3,7 @@
  * no conflicts. Within it, each record is read and deleted only if it still matches.
  */
 import { classifyError } from "@titan/kv-common";
+import { captureContext, type InContext } from "@titan/platform";
 import { dataOf } from "../format/layout.js";
 import { CollectionError, messageOf } from "../model/errors.js";
 import { BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
@@ -96,6 +97,8 @@ class Deletion implements RunningDeletion {
   /** `onError` may write, so it receives these between steps. */
   readonly #unread: Error[];
   readonly #reader = new BoundedReader();
+  /** A later write calls `decide`, but the filter and the schema serve the deletion's caller. */
+  readonly #inContext: InContext = captureContext();
   readonly #earlier = new Map<string, Promise<unknown>>();
   readonly #decided = new SeenRecords((limit) => {
     throw new RangeError(`over ${limit} writes were called meanwhile`);
@@ -142,7 +145,7 @@ class Deletion implements RunningDeletion {
     const isTrial = Number.isFinite(plan.limit);
     try {
       // An earlier write may have stored the first record that shows a bound to be mistaken.
-      if ((await this.#first).length === 0) await this.#listFirst(plan);
+      if ((await this.#first).length === 0) await this.#inContext(() => this.#listFirst(plan));
       const decision = this.#delete(ids, plan, isTrial);
       this.#decisions.add(decision);
       const matches = await decision.finally(() => this.#decisions.delete(decision));
@@ -225,9 +228,13 @@ class Deletion implements RunningDeletion {
     do {
       const ids = scope.isShared ? all : all.slice(at, at + this.#size);
       const wanted = { ids, limit: limit - this.written, isSpared, isTrial };
+      // Only the step changes its context. The transaction of a decision has to start within the
+      // later write's callback, or it would queue behind the write that waits for it.
       const work = (tx: TextTransaction): Promise<Step> =>
         scope.exclusively(tx, (own) =>
-          deleteStep(this.#querying, this.#source, own, this.#reader, wanted),
+          this.#inContext(() =>
+            deleteStep(this.#querying, this.#source, own, this.#reader, wanted),
+          ),
         );
       try {
         const { examined, deleted, errors } = await scope.transaction(work, options);

@@ -6,7 +6,7 @@
  * leased key and let the others refer to it.
  */
 import { setMaxListeners } from "node:events";
-import { outsideTransactions } from "@titan/platform";
+import { captureContext, type InContext, outsideTransactions } from "@titan/platform";
 import type { HeldLease } from "../../call/caller.js";
 import { nothing, wholeMs } from "../../model/call-scope.js";
 import { isClientError, notApplied } from "../../model/errors.js";
@@ -106,6 +106,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
   readonly #deps: LeaseDeps<V>;
   readonly #held = new Map<string, LeasedKey>();
   readonly #over = new AbortController();
+  readonly #inHolderContext: InContext = captureContext();
   readonly #validity: LeaseTimer;
   #revoking: Promise<void> | undefined;
 
@@ -266,7 +267,8 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     leased.cancelRenewal();
     if (this.#over.signal.aborted || this.#held.get(leased.name) !== leased) return;
     leased.cancelRenewal = this.#deps.clock.schedule(delayMs, () => {
-      this.#inTurn(leased, () => this.#renew(leased)).catch((error: unknown) => {
+      const renew = (): Promise<void> => this.#inHolderContext(() => this.#renew(leased));
+      this.#inTurn(leased, renew).catch((error: unknown) => {
         const isClosed = isClientError(error) && error.code === "CLIENT_CLOSED";
         if (isClosed) this.#end("the client is closed");
         else this.#renewIn(leased, RETRY_MS);
@@ -353,7 +355,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     for (const { cancelRenewal } of this.#held.values()) cancelRenewal();
     this.#validity.stop();
     this.#deps.holdings.delete(this);
-    outsideTransactions(() => this.#over.abort(new Error(why)));
+    this.#inHolderContext(() => outsideTransactions(() => this.#over.abort(new Error(why))));
   }
 }
 

@@ -6,7 +6,13 @@
  */
 
 import { OWNER_DIGITS, OWNER_MARK } from "@titan/kv-common";
-import { outsideTransactions, randomHex, waitFor } from "@titan/platform";
+import {
+  captureContext,
+  type InContext,
+  outsideTransactions,
+  randomHex,
+  waitFor,
+} from "@titan/platform";
 import type { HeldLease } from "../../call/caller.js";
 import { type CallScope, nothing, wholeMs } from "../../model/call-scope.js";
 import { ClientError, closedError, isClientError } from "../../model/errors.js";
@@ -209,6 +215,7 @@ export class HeldLock implements Lock, HeldLease {
   readonly #deps: LockDeps;
   readonly token: number;
   readonly #lost = new AbortController();
+  readonly #inHolderContext: InContext = captureContext();
   readonly #validity: LeaseTimer;
   #cancelRenewal: () => void = nothing;
   #onRenewal: () => void = nothing;
@@ -302,7 +309,8 @@ export class HeldLock implements Lock, HeldLease {
     this.#cancelRenewal();
     this.#validity.stop();
     this.#deps.holdings.delete(this);
-    outsideTransactions(() => this.#lost.abort(new Error(`the lock is no longer held: ${why}`)));
+    const reason = new Error(`the lock is no longer held: ${why}`);
+    this.#inHolderContext(() => outsideTransactions(() => this.#lost.abort(reason)));
   }
 }
 

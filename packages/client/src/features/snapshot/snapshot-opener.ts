@@ -3,6 +3,7 @@
  * one. It is sent after all of them have called, so it has every write that they may expect.
  */
 
+import { captureContext, type InContext } from "@titan/platform";
 import { Attempts } from "../../call/attempts.js";
 import type { Caller } from "../../call/caller.js";
 import { type CallScope, nothing, ScopeEnd, wholeMs } from "../../model/call-scope.js";
@@ -14,6 +15,7 @@ import { type SnapshotHandle, SnapshotLease } from "./snapshot-lease.js";
 
 interface Waiter {
   readonly scope: CallScope;
+  readonly inContext: InContext;
   readonly resolve: (handle: SnapshotHandle) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -45,7 +47,7 @@ export class SnapshotOpener {
     const line = this.#waiting.get(keyspace) ?? new Set();
     let waiter: Waiter | undefined;
     const handle = new Promise<SnapshotHandle>((resolve, reject) => {
-      waiter = { scope, resolve, reject };
+      waiter = { scope, inContext: captureContext(), resolve, reject };
       this.#waiting.set(keyspace, line.add(waiter));
     });
     this.#waiters += 1;
@@ -84,7 +86,9 @@ export class SnapshotOpener {
       if (line.size === 0) continue;
       const waiters = [...line];
       const timeoutMs = waiters.reduce((most, { scope }) => Math.max(most, scope.remainingMs()), 0);
-      void this.#send(keyspace, { timeoutMs: wholeMs(timeoutMs) }).then(
+      // Interceptors must not attribute the request to the call that has just made room for it.
+      const { inContext } = waiters[0] as Waiter;
+      void inContext(() => this.#send(keyspace, { timeoutMs: wholeMs(timeoutMs) })).then(
         (lease) => {
           for (const { resolve } of waiters) resolve(lease.newHandle());
         },

@@ -1,6 +1,7 @@
 /** A read-only map in memory that follows a range of keys. */
 import { inspect } from "node:util";
 import {
+  bindContext,
   checkOptions,
   type OptionNames,
   onAbort,
@@ -92,7 +93,7 @@ export class LiveMirror<V> implements Mirror<V> {
   readonly #caller: Caller;
   readonly #contents: MirrorContents<V>;
   readonly #updater: MirrorUpdater<V>;
-  readonly #listeners = new Set<(change: MirrorChange<V>) => unknown>();
+  readonly #listeners = new Set<(change: MirrorChange<V>) => Promise<void>>();
   readonly #onError: (error: unknown) => unknown;
   /** Ends when the mirror or its client is closed, or the mirror fails. */
   readonly #life: CallScope;
@@ -205,7 +206,7 @@ export class LiveMirror<V> implements Mirror<V> {
   onChange(listener: (change: MirrorChange<V>) => unknown): () => void {
     if (typeof listener !== "function") throw new TypeError("onChange() takes a function");
     // The same function may be added more than once.
-    const own = (change: MirrorChange<V>): unknown => listener(change);
+    const own = bindContext((change: MirrorChange<V>) => callAsync(listener, change));
     this.#listeners.add(own);
     return () => void this.#listeners.delete(own);
   }
@@ -259,7 +260,7 @@ export class LiveMirror<V> implements Mirror<V> {
         continue;
       }
       for (const listener of [...this.#listeners]) {
-        callAsync(listener, notice).catch((error: unknown) => this.#report(error));
+        listener(notice).catch((error: unknown) => this.#report(error));
       }
     }
   }
