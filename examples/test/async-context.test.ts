@@ -3,7 +3,9 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Bitcask, type BitcaskOptions } from "@titan/bitcask";
 import { openShared } from "@titan/bitcask/shared";
+import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { openCollection } from "@titan/collections";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { BACKENDS, type Db, type ViewOf } from "./backends.js";
@@ -42,6 +44,10 @@ function collectionOf(caller: Caller, db = caller.view("string")) {
     key: "id",
     indexes: { n: { fields: ["n"] } },
   });
+}
+
+function openStore(options: BitcaskOptions): Promise<Bitcask> {
+  return Bitcask.open("/db", { ...options, ports: { fileSystem: new MemoryFileSystem() } });
 }
 
 /** All callers run a row at the same time, mostly on the same keys. */
@@ -148,6 +154,17 @@ describe.each(
     };
     expect(await Promise.all(CALLERS.map(contextsOf))).toEqual(CALLERS.map((id) => [id]));
   });
+});
+
+test("onEvent runs in the context that opened the store", async () => {
+  const seen = new Set<unknown>();
+  const onEvent = () => void seen.add(context.getStore());
+  await using db = await context.run("opener", () => openStore({ onEvent }));
+  await context.run("request", async () => {
+    for (const value of ["old", "new"]) await db.put("key", value);
+    await db.merge();
+  });
+  expect([...seen]).toEqual(["opener"]);
 });
 
 test("a shared store takes over in the context that opened it", async () => {

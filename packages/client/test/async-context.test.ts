@@ -74,6 +74,14 @@ test("a snapshot that has to wait is opened in its caller's context", async () =
   expect(seenBy("openSnapshot")).toEqual(callers);
 });
 
+test("the logger sees a call's context for its retry, and the opener's for a connection", async () => {
+  const { server, client, seenBy } = start();
+  server.failNext();
+  await Promise.all([context.run("ada", () => client.get("k")), server.advance(1_000)]);
+  expect(seenBy("retry")).toEqual(["ada"]);
+  expect(seenBy("connected")).toEqual(["opener", "opener"]);
+});
+
 test("a mirror's listener runs in the context that added it", async () => {
   const { client, note, seenBy } = start();
   const mirror = await context.run("ada", () => client.mirror({ prefix: "k" }));

@@ -1,5 +1,4 @@
 /** The events that a store reports to its option `onEvent`. */
-import { guardListener } from "@titan/platform";
 
 /** Progress of merges, and warnings about the file system. Sizes are bytes. */
 export type BitcaskEvent =
@@ -32,8 +31,3 @@ export type BitcaskEvent =
 
 /** Called within the store's own work: it must be short. A failure only causes a warning. */
 export type BitcaskObserver = (event: BitcaskEvent) => void;
-
-/** Calls `observer`, which cannot disturb the store by throwing or rejecting. */
-export function notify(observer: BitcaskObserver | undefined, event: BitcaskEvent): void {
-  if (observer !== undefined) guardListener("onEvent", observer)(event);
-}

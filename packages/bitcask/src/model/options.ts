@@ -5,9 +5,11 @@
 
 import type { CallOptions, OrderedRange, SchedulingOptions } from "@titan/kv-common";
 import {
+  bindContext,
   type Clock,
   checkOptions,
   type FileSystem,
+  guardListener,
   guardRejection,
   NodeFileSystem,
   NodeProcessTable,
@@ -391,10 +393,13 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   if (options.indexMemtableBytes !== undefined && options.memtableEntries === undefined) {
     resolved.memtableEntries = Math.floor(options.indexMemtableBytes / MEMTABLE_ENTRY_BYTES);
   }
-  const { onEvent, valueCacheBytes, cacheGroup } = options;
-  if (onEvent !== undefined && typeof onEvent !== "function") {
-    throw new TypeError(`option onEvent must be a function, got ${typeof onEvent}`);
+  const { valueCacheBytes, cacheGroup } = options;
+  if (options.onEvent !== undefined && typeof options.onEvent !== "function") {
+    throw new TypeError(`option onEvent must be a function, got ${typeof options.onEvent}`);
   }
+  // These report on the whole store, so they must not see the call that happens to trigger them.
+  const onEvent = options.onEvent && bindContext(guardListener("onEvent", options.onEvent));
+  resolved.onIndexDamage = bindContext(guardListener("onIndexDamage", resolved.onIndexDamage));
   const encoding = resolveEncoding(options);
   const ports = resolvePorts(options.ports);
   const index = resolveIndex(options, resolved.indexMemoryBytes);

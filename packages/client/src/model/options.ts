@@ -6,7 +6,7 @@ import {
   type SchedulingOptions,
   type ValuesOption,
 } from "@titan/kv-common";
-import { checkOptions, guardListener, type OptionNames } from "@titan/platform";
+import { bindContext, checkOptions, guardListener, type OptionNames } from "@titan/platform";
 import { type Check, type Defaults, readTable } from "@titan/platform/option-table";
 import { warnOnce } from "@titan/platform/portable-checks";
 import {
@@ -240,7 +240,10 @@ function resolveInterceptors(interceptors: readonly Interceptor[]): readonly Int
 
 function resolveLogger(logger: Logger = () => {}): Logger {
   if (typeof logger !== "function") throw new TypeError("logger must be a function");
-  return guardListener("the logger", logger);
+  const log = guardListener("the logger", logger);
+  const logForClient = bindContext(log);
+  // Only a retry belongs to one call.
+  return (entry) => (entry.event === "retry" ? log(entry) : logForClient(entry));
 }
 
 function resolveEndpoints(texts: readonly string[]): readonly Endpoint[] {

@@ -6,6 +6,7 @@
  * the poll pauses after a few failures until a call succeeds again.
  */
 
+import { captureContext, type InContext } from "@titan/platform";
 import { nothing } from "../model/call-scope.js";
 import type { Clock } from "../model/ports.js";
 import type { EndpointPool } from "./endpoint-pool.js";
@@ -21,6 +22,8 @@ export class MapPoll {
   readonly #pool: EndpointPool;
   readonly #health: NodeHealth;
   readonly #clock: Clock;
+  /** A poll may ask for a token, long after the call that started polling has ended. */
+  readonly #inClientContext: InContext = captureContext();
   #isRunning = false;
   #isActive = false;
   #idleMs = 0;
@@ -39,7 +42,7 @@ export class MapPoll {
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#failures = 0;
-    this.#schedule(SHORTEST_MS);
+    this.#inClientContext(() => this.#schedule(SHORTEST_MS));
   }
 
   /** Call it when the pool closes. */

@@ -42,7 +42,6 @@ import { createLocation } from "../../index/key-index.js";
 import { KeySlice } from "../../index/keys/key-probe.js";
 import type { Flusher, PersistentIndex } from "../../index/persistent-index.js";
 import { corruption, storeClosed } from "../../model/errors.js";
-import { notify } from "../../model/events.js";
 import { isOutOfSpace } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import type { ValueCache } from "../read/value-cache.js";
@@ -212,7 +211,7 @@ export class MergeStep implements ScanPauses {
     const { doneBytes, totalBytes } = this;
     if (doneBytes - this.#reportedBytes >= PROGRESS_BYTES) {
       this.#reportedBytes = doneBytes;
-      notify(this.#parts.options.onEvent, { type: "merge-progress", doneBytes, totalBytes });
+      this.#parts.options.onEvent?.({ type: "merge-progress", doneBytes, totalBytes });
     }
     await this.#pace.pause(bytes);
   }

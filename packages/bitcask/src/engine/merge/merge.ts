@@ -12,7 +12,6 @@ import { writeHintOf } from "../../files/hint-file.js";
 import type { ScanPauses } from "../../files/record-scanner.js";
 import type { Flusher } from "../../index/persistent-index.js";
 import { type BitcaskError, isBitcaskError } from "../../model/errors.js";
-import { notify } from "../../model/events.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import type { MergeStats } from "../../model/stats.js";
 import { isDamage, isOutOfSpace, isShortage, writeFailure } from "../../model/system/io-errors.js";
@@ -399,7 +398,7 @@ export class Merger {
     const fileIds = inputs.map(({ id }) => id);
     const { totalBytes } = step;
     this.#parts.keydir.persistent?.trackChanges(totalBytes);
-    notify(observer, { type: "merge-begun", fileIds, totalBytes });
+    observer?.({ type: "merge-begun", fileIds, totalBytes });
     this.#throttle.enter("reading");
     try {
       const created = await step.run();
@@ -407,7 +406,7 @@ export class Merger {
       this.#total.filesRemoved += inputs.length;
       const bytesReclaimed = totalBytes - (created?.size ?? 0);
       this.#total.bytesReclaimed += bytesReclaimed;
-      notify(observer, {
+      observer?.({
         type: "merge-ended",
         fileIds,
         createdFileId: created?.id,
@@ -421,7 +420,7 @@ export class Merger {
     } catch (error) {
       this.#total.failedSteps += 1;
       const failure = this.#failure(error);
-      notify(observer, { type: "merge-failed", fileIds, error: failure });
+      observer?.({ type: "merge-failed", fileIds, error: failure });
       throw failure;
     } finally {
       this.#throttle.enter("idle");

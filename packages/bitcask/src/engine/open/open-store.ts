@@ -9,7 +9,6 @@ import { ManifestStore, withFiles, withTime } from "../../files/manifest-store.j
 import { SpareSpace } from "../../files/spare-space.js";
 import type { LoadTarget } from "../../index/load/record-sink.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
-import { notify } from "../../model/events.js";
 import { Health } from "../../model/health.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import type { OpenReport } from "../../model/stats.js";
@@ -105,7 +104,7 @@ async function openLocked(
   }));
   const hasSameIndex = mode.index === found.index && mode.indexState === found.indexState;
   await (hasSameIndex ? unlessFull(replaced, () => manifest.renew()) : replaced);
-  if (!manifest.hasDurableNames) notify(options.onEvent, { type: "names-not-durable", directory });
+  if (!manifest.hasDurableNames) options.onEvent?.({ type: "names-not-durable", directory });
   await removeLeftovers(context, manifest, leftovers.removed);
   await disk?.removeUnnamedRuns();
   if (keptImage === undefined) await image.remove();

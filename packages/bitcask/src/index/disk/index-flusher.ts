@@ -8,7 +8,6 @@
  * Only step 1 needs the log, so a writer can wait for the others while it holds the log. After a lack
  * of space or descriptors the memtable stays frozen, and whoever needs its place tries again.
  */
-import { guardListener } from "@titan/platform";
 import type { IndexState } from "../../files/format/manifest.js";
 import type { RunInfo, RunLayout } from "../../files/format/run-format.js";
 import { indexedFileOf, withIndexState, withProgress } from "../../files/manifest-store.js";
@@ -193,7 +192,7 @@ export class IndexFlusher implements Flusher {
 
   onDamage(error: BitcaskError): void {
     void this.#discardState();
-    guardListener("onIndexDamage", this.#parts.options.onIndexDamage)(error);
+    this.#parts.options.onIndexDamage(error);
   }
 
   /** How full the memtable is by the work of replaying it; 1 is full. */
