@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Bitcask, type BitcaskOptions } from "@titan/bitcask";
+import { Bitcask, type BitcaskOptions, deflateCodec } from "@titan/bitcask";
 import { openShared } from "@titan/bitcask/shared";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { openCollection } from "@titan/collections";
@@ -131,8 +131,16 @@ const FUNCTIONS: Record<string, (caller: Caller) => Promise<unknown>> = {
   },
 };
 
+const backends: typeof BACKENDS = {
+  ...BACKENDS,
+  async "store with a full queue"() {
+    const db = await openStore({ maxQueuedBytes: 1 });
+    return { view: (values) => db.view({ values }), close: () => db.close() };
+  },
+};
+
 describe.each(
-  Object.entries(BACKENDS).filter(([name]) => !isQuick || /^(store|shared|test)/.test(name)),
+  Object.entries(backends).filter(([name]) => !isQuick || /^(store|shared|test)/.test(name)),
 )("on the %s", (_, start) => {
   let view: ViewOf;
   beforeAll(async () => {
@@ -154,6 +162,18 @@ describe.each(
     };
     expect(await Promise.all(CALLERS.map(contextsOf))).toEqual(CALLERS.map((id) => [id]));
   });
+});
+
+test("a write that waits for room is compressed in its caller's context", async () => {
+  const seen: unknown[] = [];
+  const compress = (value: Uint8Array): Uint8Array => {
+    seen.push(context.getStore());
+    return value;
+  };
+  const codec = { ...deflateCodec(), id: 64, compress };
+  await using db = await openStore({ maxQueuedBytes: 1, compression: { codec, minBytes: 1 } });
+  await Promise.all(CALLERS.map((id) => context.run(id, () => db.put("key", "value"))));
+  expect(seen).toEqual(CALLERS);
 });
 
 test("onEvent runs in the context that opened the store", async () => {

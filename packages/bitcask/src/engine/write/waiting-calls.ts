@@ -1,17 +1,18 @@
 /**
  * The writes that wait for admission while the backlog is full, or behind a call that waits for a
  * slow disk, in the order of the calls.
- * `maxBytes` bounds them, though a single write of any size may wait; the write queue bounds their
- * number. Adjacent syncs share one entry.
+ * `maxWaitingBytes` bounds them, though a single write of any size may wait; the write queue bounds
+ * their number. Adjacent syncs share one entry.
  *
  * A call that a fence stops leaves the line when it reaches the front, and returns to the front
  * later. Held calls are therefore older than all calls in the line. The bounds count both.
  */
 
+import { captureContext, type InContext } from "@titan/platform";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
-import type { SyncMode } from "../../model/options.js";
+import type { ResolvedOptions, SyncMode } from "../../model/options.js";
 import { AFTER_HELD_CALLS, type Fences, type Scope } from "./fences.js";
 import { mostBytes } from "./record-buffer.js";
 import type { CohortKind, OnDecided, QueuedRecord, WriteBacklog } from "./write-backlog.js";
@@ -44,6 +45,8 @@ export interface WaitingCall {
   readonly scope: Scope;
   readonly validated?: Scope | undefined;
   readonly onDecided: OnDecided | undefined;
+  /** The caller's async context, if admitting the call may run its schema or a codec. */
+  readonly inContext?: InContext;
   readonly answer: Promise<unknown>;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -51,6 +54,7 @@ export interface WaitingCall {
 
 export class WaitingCalls {
   readonly #maxBytes: number;
+  readonly #isCompressing: boolean;
   readonly #backlog: WriteBacklog;
   readonly #fences: Fences<WaitingCall>;
   #calls: WaitingCall[] = [];
@@ -62,10 +66,11 @@ export class WaitingCalls {
   /** Bytes that the records of all calls take up. */
   bytes = 0;
 
-  constructor(maxBytes: number, backlog: WriteBacklog, fences: Fences<WaitingCall>) {
+  constructor(options: ResolvedOptions, backlog: WriteBacklog, fences: Fences<WaitingCall>) {
     this.#fences = fences;
     this.#backlog = backlog;
-    this.#maxBytes = maxBytes;
+    this.#maxBytes = options.maxWaitingBytes;
+    this.#isCompressing = options.encoding.packer !== undefined;
   }
 
   get count(): number {
@@ -134,20 +139,26 @@ export class WaitingCalls {
     if (kind === "sync" && last?.kind === "sync") return last.answer;
     const encoded = records.map(toEncoded);
     const { bytes } = sizeOf(encoded);
-    const call = {
-      kind,
-      sync,
-      records: encoded,
-      scope: scopeOf(kind, encoded),
-      size: { ...size, bytes },
-    };
-    return this.#push(call).answer;
+    const scope = scopeOf(kind, encoded);
+    const call = { kind, sync, records: encoded, scope, size: { ...size, bytes } };
+    const kept = this.#isCompressing ? { ...call, inContext: captureContext() } : call;
+    return this.#push(kept).answer;
   }
 
   /** As {@link WaitingCalls.add}, for a call whose records are not known until it is admitted. */
   addStep(bytes: number, step: () => unknown, { scope, validated }: StepNeeds): WaitingCall {
     const size = { bytes, keys: 0, keyBytes: 0 };
-    return this.#push({ kind: "write", sync: "never", records: [], size, step, scope, validated });
+    const inContext = captureContext();
+    return this.#push({
+      kind: "write",
+      sync: "never",
+      records: [],
+      size,
+      step,
+      scope,
+      validated,
+      inContext,
+    });
   }
 
   #push(call: Omit<WaitingCall, "onDecided" | "answer" | "resolve" | "reject">): WaitingCall {
@@ -174,7 +185,9 @@ export class WaitingCalls {
     for (const call of this.#calls) {
       if (!this.#holdIfFenced(call)) {
         if (this.#blocked.has(call) || !this.#backlog.fits(call.size.bytes)) break;
-        this.#backlog.observed(call.onDecided, () => enqueue(call));
+        const { onDecided, inContext } = call;
+        const run = (): void => enqueue(call);
+        this.#backlog.observed(onDecided, inContext ? () => inContext(run) : run);
         this.bytes -= call.size.bytes;
       }
       removed += 1;

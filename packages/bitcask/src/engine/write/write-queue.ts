@@ -91,7 +91,7 @@ export class WriteQueue {
     this.#health = health;
     this.#options = options;
     this.backlog = new WriteBacklog(log, options);
-    this.#waiting = new WaitingCalls(options.maxWaitingBytes, this.backlog, this.fences);
+    this.#waiting = new WaitingCalls(options, this.backlog, this.fences);
     this.#committer = new GroupCommitter(parts, applier);
     this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
     this.#committer.isMerging = () => this.throttle?.isMerging === true;
