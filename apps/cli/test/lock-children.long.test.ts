@@ -1,4 +1,4 @@
-/** However the lock of `titan lock` ends, the children of its command end too. */
+/** The children of the command of `titan lock` end with the lock, unless the command exits by itself. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -90,11 +90,11 @@ describe.runIf(process.platform === "linux")("lock", { timeout: 120_000 }, () =>
     expect([await exit, running()]).toEqual([143, []]);
   });
 
-  test("spares only detached services when the command ends by itself", async () => {
+  test("spares all children when the command ends by itself", async () => {
     const { service, nohup, plain, orphan } = CHILDREN;
     const { titan, exit, running, pids } = await start("done", [service, nohup, plain, orphan]);
     titan.stdin?.end("7\n");
-    expect([await exit, running()]).toEqual([7, pids.slice(0, 2)]);
+    expect([await exit, running()]).toEqual([7, pids]);
   });
 
   test.each(["SIGKILL", "SIGHUP"] as const)("ends them when %s kills titan", async (signal) => {

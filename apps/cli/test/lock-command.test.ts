@@ -130,20 +130,47 @@ describe("lock", () => {
     expect(system.signal).toBeUndefined();
   });
 
-  test("holds the lock while it ends the children that outlive the command", async () => {
+  test("holds the lock briefly for children that outlive the command, and then only warns", async () => {
     const { system, release, ended } = await locking(["k", "--", "cmd"]);
     system.pids.push(2);
     system.end({ code: 3 });
     await system.advance(1_999);
-    expect(system.kills).toEqual([]);
+    expect(release).not.toHaveBeenCalled();
     await system.advance(1);
+    expect(system.kills).toEqual([]);
+    const { code, stderr } = await ended;
+    expect(code).toBe(3);
+    expect(stderr).toContain("left processes running (2), which continue without the lock");
+  });
+
+  test.each(["a signal", "the loss of the lock"])(
+    "spares them if %s follows the command's exit",
+    async (event) => {
+      const { system, lose, ended } = await locking(["k", "--", "cmd"]);
+      system.pids.push(2);
+      system.end({ code: 0 });
+      await system.advance(100);
+      if (event === "a signal") system.signal?.("SIGINT");
+      else await lose();
+      await system.advance(100);
+      expect(system.kills).not.toContain("SIGTERM");
+      expect(await ended).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining("running (2)"),
+      });
+    },
+  );
+
+  test("holds the lock while it ends the children of a command that was killed", async () => {
+    const { system, release, ended } = await locking(["k", "--", "cmd"]);
+    system.pids.push(2);
+    system.end({ signal: "SIGKILL" });
     await system.advance(GRACE_MS);
     expect(system.kills).toEqual(["SIGTERM", "SIGKILL"]);
     expect(release).not.toHaveBeenCalled();
     await system.advance(1_000);
     const { code, stderr } = await ended;
-    expect(code).toBe(3);
-    expect(stderr).toContain("left processes running (2)");
+    expect(code).toBe(137);
     expect(stderr).toContain("could not be terminated: 2");
   });
 

@@ -16,7 +16,7 @@ import { endProcesses, KILL_SHARE, type KillAll, untilNone } from "../system/end
 
 const DEFAULT_TTL_MS = 10_000;
 const MIN_TTL_MS = 1_000;
-/** How long processes that outlive the command may take to finish, such as a `tee` of its output. */
+/** How long the lock is kept for processes that outlive the command, such as a `tee` of its output. */
 const LINGER_MS = 2_000;
 /** An internal method of the SDK's locks. The SDK is bundled, so it always has it. */
 const LEASE_TERM: unique symbol = Symbol.for("titan.leaseTerm");
@@ -116,8 +116,8 @@ function isTimeout(error: unknown): boolean {
 }
 
 /**
- * Starts the command and passes signals on to it. When it ends or `lost` fires, ends all that is left
- * of its work, so that nothing runs beside the next holder.
+ * Starts the command and passes signals on to it. After a signal or the loss of the lock, it ends all
+ * that is left of the command's work, so that nothing runs beside the next holder.
  */
 async function supervise(
   start: () => RunningProcess,
@@ -133,27 +133,19 @@ async function supervise(
   const running = start();
   try {
     const end = await Promise.race([running.ended, lost.aborted || once(lost, "abort")]);
-    // A command that ends by itself may have started a service on purpose.
-    const isOwnEnd = typeof end === "object" && "code" in end && !isSignalled;
-    const killAll: KillAll = (signal) => running.killAll(signal, isOwnEnd);
-    const lingering = () => (lost.aborted || isSignalled ? [] : killAll(0));
-    const late = isOwnEnd ? await untilNone(lingering, ports.clock, LINGER_MS) : [];
+    const isInterrupted = (): boolean => lost.aborted || isSignalled;
+    if (typeof end === "object" && "code" in end && !isInterrupted()) {
+      // A command that ends by itself may have started a service on purpose.
+      running.stopWatchdog();
+      const lingering = () => (isInterrupted() ? [] : running.killAll(0, true));
+      await untilNone(lingering, ports.clock, LINGER_MS);
+      await warnOfRemaining(running, print);
+      return toChildExitCode(end.code);
+    }
     const isLost = lost.aborted;
+    const killAll: KillAll = (signal) => running.killAll(signal, false);
     const survivors = await endProcesses(killAll, ports.clock, () => lease.leftMs(KILL_SHARE));
     const result = await running.ended;
-    const detached = running.killAll(0, false).filter((pid) => !survivors.includes(pid));
-    if (late.length > 0) {
-      await print.warn(
-        `the command left processes running (${late.join(", ")}), which were terminated; ` +
-          "wait for them in the command, or start a service with setsid",
-      );
-    }
-    if (isOwnEnd && detached.length > 0) {
-      await print.warn(
-        "the command left processes that have their own session or ignore SIGHUP, as after " +
-          `setsid or nohup (${detached.join(", ")}), which keep running without the lock`,
-      );
-    }
     if (survivors.length > 0) {
       await print.warn(`these processes could not be terminated: ${survivors.join(", ")}`);
     }
@@ -165,6 +157,26 @@ async function supervise(
   } finally {
     running.stopWatchdog();
     stopPassing();
+  }
+}
+
+async function warnOfRemaining(
+  running: RunningProcess,
+  print: CommandContext["print"],
+): Promise<void> {
+  const attached = running.killAll(0, true);
+  const detached = running.killAll(0, false).filter((pid) => !attached.includes(pid));
+  if (attached.length > 0) {
+    await print.warn(
+      `the command left processes running (${attached.join(", ")}), which continue without the lock; ` +
+        "if they need it, wait for them in the command",
+    );
+  }
+  if (detached.length > 0) {
+    await print.warn(
+      "the command left processes that have their own session or ignore SIGHUP, as after " +
+        `setsid or nohup (${detached.join(", ")}), which keep running without the lock`,
+    );
   }
 }
 
@@ -209,9 +221,9 @@ Exits with the command's exit code, or 128 plus the signal number. Other exit co
   126  the command could not be run
   127  the command was not found
 
-The command's child processes end with the lock too, even if titan is killed or suspended. Those that
-outlive the command get 2s to finish. If the command exits by itself, processes that it has detached with
-setsid or, on Linux, nohup keep running without the lock, and titan prints a warning.
+After a signal or the loss of the lock, the command's child processes are terminated too, even if titan
+is killed or suspended. If the command exits by itself, they keep running, and titan prints a warning.
+It first holds the lock for up to 2s, unless they were detached with setsid or, on Linux, nohup.
 
 Examples:
   titan lock jobs/report -- ./report.sh --daily
