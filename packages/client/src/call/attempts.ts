@@ -24,6 +24,8 @@ import type { RetryBudget } from "./backoff.js";
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
+/** An answer that is less late than this may only have met a pause, such as a garbage collection. */
+export const BRIEF_SILENCE_MS = 250;
 /** A node that has not been heard for this long is probed before it gets a call. */
 const TRUST_MS = 1_000;
 /** Quorum writes that cannot move to another node risk more, since no election ends their wait. */
@@ -75,6 +77,8 @@ export class Attempts {
   #lastEndpoint: string | undefined;
   /** Where the try that is in flight was sent; undefined when there is none. */
   #inFlight: Route | undefined;
+  /** Whether {@link leaveSilent} has given up on the latest try. */
+  #hasLeft = false;
 
   constructor(
     context: CallContext,
@@ -145,13 +149,17 @@ export class Attempts {
     if (!(error instanceof RpcFailure)) throw this.#defect(error, endpoint);
 
     const verdict = judge(error, this.#policy);
-    if (verdict.endpoint === "broken") route.link.broke(route.connection, error.message);
-    else route.link.heard();
+    // A scan cancels the try that it leaves, and that failure is not the connection's.
+    const mayBeCancelled = this.#hasLeft && error.info === undefined && route.connection.isUp();
+    if (verdict.endpoint !== "broken") route.link.heard();
+    else if (!mayBeCancelled || !this.#dropUnlessBusy(route, error.message))
+      this.#dropConnection(route, error.message);
     if (verdict.endpoint !== "fine") {
       context.pool.turnFrom(route.link);
       context.routes.skipScanTurn(endpoint);
-      if (verdict.endpoint === "broken") context.routes.failed(route);
-      else if (this.isQuorum) context.routes.replicas.avoid(route, route.link.heardAtMs);
+    }
+    if (verdict.endpoint === "elsewhere") {
+      if (this.isQuorum) context.routes.replicas.avoid(route, route.link.heardAtMs);
       else context.routes.turnedAway(this.#destination.key);
     }
     const outcome = this.#outcomeWith(verdict.outcome);
@@ -199,6 +207,7 @@ export class Attempts {
     if (route.link.isBalanced) this.#copies += Number(this.#policy.writes);
     else this.#uncertain ||= this.#policy.writes;
     if (isOnlyEndpoint) this.#dropConnection(route, problem);
+    this.#hasLeft = true;
     return true;
   }
 
@@ -240,17 +249,16 @@ export class Attempts {
   }
 
   /**
-   * Calls may all be waiting for locks, so a probe decides whether the connection is dropped.
-   * @returns false if the server cannot be probed
+   * Calls may all be waiting for locks or have short timeouts, so a probe decides whether the
+   * connection is dropped. A server that reports no health is only probed after a brief silence.
+   * @returns false if no probe was sent
    */
   #dropUnlessBusy(route: Route, problem: string): boolean {
     const { clock, routes } = this.#context;
-    const { link } = route;
-    if (!routes.health.isReported || link.isBalanced) return false;
-    const sinceMs = clock.monotonicMs();
-    void routes.health.probe(route).then(() => {
-      if (Math.max(link.heardAtMs, link.checkedAtMs) < sinceMs)
-        this.#dropConnection(route, problem);
+    const isBrief = clock.monotonicMs() - this.#sentAtMs < BRIEF_SILENCE_MS;
+    if (route.link.isBalanced || !(routes.health.isReported || isBrief)) return false;
+    void routes.health.isAlive(route).then((isAlive) => {
+      if (!isAlive) this.#dropConnection(route, problem);
     });
     return true;
   }
@@ -341,6 +349,7 @@ export class Attempts {
   #begin(route: Route): void {
     this.#count += 1;
     this.#inFlight = route;
+    this.#hasLeft = false;
     this.#lastEndpoint = route.link.endpoint.address;
     this.#scope.sentTo = this.#lastEndpoint;
     this.awaits(route);

@@ -8,7 +8,7 @@ import { type CallScope, nothing, takesScopes } from "../model/call-scope.js";
 import { type ClientError, isClientError, notApplied } from "../model/errors.js";
 import { tracedStream } from "../model/interceptors.js";
 import type { Route } from "../routing/endpoint-pool.js";
-import { Attempts } from "./attempts.js";
+import { Attempts, BRIEF_SILENCE_MS } from "./attempts.js";
 import { CallLimiter } from "./call-limiter.js";
 import type { Caller } from "./caller.js";
 import type { HistoryPlaces, Repeats } from "./history-places.js";
@@ -258,12 +258,14 @@ class WatchAttempt {
   readonly #bounds: WatchBounds;
   readonly #scope: CallScope;
   readonly #attempts: Attempts;
+  readonly #timeoutMs: number;
   #open: { readonly route: Route; readonly frames: AsyncIterator<WatchResponse> } | undefined;
   #hasTurn = false;
   #hasLeft = false;
 
   constructor(caller: Caller, { turns }: StartQueue, bounds: WatchBounds) {
     this.#turns = turns;
+    this.#timeoutMs = caller.options.timeoutMs;
     this.#bounds = bounds;
     this.#scope = caller.openScope({ timeoutMs: bounds.silenceMs, signal: bounds.signal });
     this.#attempts = new Attempts(caller.context, this.#scope, READ, { maxAttempts: TRIES });
@@ -316,7 +318,9 @@ class WatchAttempt {
     if (this.#hasLeft) return;
     const { route } = this.#opened;
     const { end } = this.#scope;
-    if (end?.kind === "timeout") {
+    // The first frame, which ends the turn, is due at once. Later ones are due after an interval.
+    const lateMs = this.#hasTurn ? this.#bounds.silenceMs : this.#timeoutMs;
+    if (end?.kind === "timeout" && lateMs >= BRIEF_SILENCE_MS) {
       route.link.broke(route.connection, `no response for ${this.#bounds.silenceMs} ms on a watch`);
     }
     // Recovering may wait, and the stream is already gone.

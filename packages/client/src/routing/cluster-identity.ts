@@ -38,7 +38,11 @@ export const MAP_TIMEOUT_MS = 2_000;
 /** How long a new client waits for endpoints that the first node's map does not list. */
 const COMPARE_TIMEOUT_MS = 500;
 /** A node or gateway that answers with these will not show its map, and is taken on trust. */
-const WITHHELD = new Set([STATUS.PERMISSION_DENIED, STATUS.UNIMPLEMENTED, STATUS.UNAUTHENTICATED]);
+export const WITHHELD: ReadonlySet<number> = new Set([
+  STATUS.PERMISSION_DENIED,
+  STATUS.UNIMPLEMENTED,
+  STATUS.UNAUTHENTICATED,
+]);
 /** Asks for the cluster map as it is, without waiting for a newer one. */
 export const WITHOUT_WAITING = { knownEpoch: 0, waitMs: 0 };
 

@@ -11,6 +11,7 @@ import type { ClusterHealth } from "@titan/proto";
 import { nothing } from "../model/call-scope.js";
 import { type Clock, RpcFailure } from "../model/ports.js";
 import { judge } from "../transport/failure-mapping.js";
+import { WITHHELD } from "./cluster-identity.js";
 import type { EndpointLink, Health } from "./endpoint-link.js";
 import type { EndpointPool, Route } from "./endpoint-pool.js";
 
@@ -69,6 +70,17 @@ export class NodeHealth {
   /** Probes a node. @returns whether it has answered and is fit */
   async probe(route: Route): Promise<boolean> {
     return (await this.#probe(route).ended) && route.link.health === "fit";
+  }
+
+  /** Probes a node. @returns whether it was found fit, or has answered a call in the meantime */
+  async isAlive(route: Route): Promise<boolean> {
+    const { link } = route;
+    const sinceMs = this.#clock.monotonicMs();
+    await this.#probe(route).ended;
+    if (Math.max(link.heardAtMs, link.checkedAtMs) < sinceMs) return false;
+    // Without health reports, no later probe would clear the mark that a late one has left.
+    if (!this.isReported) this.#mark(link, "fit");
+    return true;
   }
 
   get hasFailedNodes(): boolean {
@@ -154,6 +166,7 @@ export class NodeHealth {
       if (endpoint === "broken") link.broke(connection, error.message);
       // A refusal is an answer too.
       else if (error.info !== undefined) this.#mark(link, endpoint === "fine" ? "fit" : "cut-off");
+      else if (WITHHELD.has(error.status)) this.#mark(link, "fit");
       return false;
     }
   }

@@ -18,7 +18,7 @@ import type {
   ScanRequest,
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { type CallEnd, listenTo, nothing, wholeMs } from "../model/call-scope.js";
+import { type CallEnd, listenTo, nothing, ScopeEnd, wholeMs } from "../model/call-scope.js";
 import { traceparentOf } from "../model/interceptors.js";
 import { type Clock, type OnLeader, RpcFailure } from "../model/ports.js";
 import { connectionLost, STATUS } from "./failure-mapping.js";
@@ -77,6 +77,8 @@ const STREAM_BYTES = 640 * 1024;
 const SPARE_ENTRIES = 1024;
 /** A stream without calls is ended after so many milliseconds. */
 const IDLE_MS = 100;
+/** A call with a shorter timeout may end before even a healthy new stream can answer it. */
+const FIRST_ANSWER_MS = 50;
 /** How long a server may take to end its side. Cancelling at once would count as a reset. */
 const END_MS = 1_000;
 /** Deadlines travel as 32 bits. */
@@ -151,6 +153,10 @@ export class Pipeline {
     if (waiting.isSent) this.#givenUp += 1;
     this.#settled(waiting);
     waiting.reject(reason);
+    // Cancelling a stream that has never answered frees the server, and keeps the connection.
+    const isUnused = !this.#hasHeard && this.#waiting.size === 0;
+    const isTimeout = reason instanceof ScopeEnd && reason.kind === "timeout";
+    if (isUnused && isTimeout && waiting.timeoutMs >= FIRST_ANSWER_MS) this.close();
   }
 
   #settled({ id, unlisten }: Waiting): void {
