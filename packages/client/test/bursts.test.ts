@@ -63,7 +63,7 @@ test("a burst on a hot key commits in full, with about one request each", async 
   expect(sent.commits).toBeLessThan(330);
 });
 
-test("waiting writes share commits, and each keeps its own result", async () => {
+test("each write of a burst has its own commit and result", async () => {
   const { client, sent, write } = counting();
   server.delay(5);
   const tooLarge = "x".repeat(2 ** 20 + 1);
@@ -77,11 +77,11 @@ test("waiting writes share commits, and each keeps its own result", async () => 
   expect(ends.filter((end) => end === true)).toHaveLength(489);
   expect(ends.filter((end) => end === false)).toHaveLength(10);
   expect(ends[200]).toBe("not-applied");
-  expect(sent.commits).toBeLessThan(100);
+  expect(sent.commits).toBe(500);
   expect(await finish(client.getMany(["k199", "k200"]))).toEqual(["v", undefined]);
 });
 
-test("a conflict in a shared commit repeats only the call that has it", async () => {
+test("a conflict in a burst repeats only the call that has it", async () => {
   const { write } = counting();
   const other = server.client();
   let arrived = 0;
@@ -99,22 +99,23 @@ test("a conflict in a shared commit repeats only the call that has it", async ()
   expect(await other.getMany(["k19", "k20"])).toEqual(["v", "other"]);
 });
 
-test("an aborted call says whether its shared commit had been sent", async () => {
+test("an aborted call says whether its commit had been sent", async () => {
   const { client, write } = counting();
   await client.transaction(create("session"));
   server.delay(100);
   const stops = Array.from({ length: 20 }, () => new AbortController());
-  const put = (index: number) => async (tx: Transaction) => tx.put(`k${index}`, "v");
+  // The last call reads the key of the first, so its commit waits for that one.
+  const copy = (index: number) => async (tx: Transaction) =>
+    tx.put(`k${index}`, (await tx.get(`k${index % 19}`)) ?? "v");
   const burst = times(20, (index) =>
-    write(put(index), stops[index]?.signal).catch(({ outcome }) => outcome),
+    write(copy(index), stops[index]?.signal).catch(({ outcome }) => outcome),
   );
-  await server.advance(50);
-  stops[10]?.abort();
-  await server.advance(100);
-  stops[11]?.abort();
+  await server.advance(150);
+  stops[18]?.abort();
+  stops[19]?.abort();
   const ends = await finish(burst);
-  expect(ends.slice(9, 13)).toEqual([undefined, "not-applied", "unknown", undefined]);
-  expect(await finish(client.getMany(["k10", "k11", "k12"]))).toEqual([undefined, "v", "v"]);
+  expect(ends.slice(17)).toEqual([undefined, "unknown", "not-applied"]);
+  expect(await finish(client.getMany(["k17", "k19"]))).toEqual(["v", undefined]);
 });
 
 test("writes that are stuck on a failed shard do not hold back the others of their group", async () => {

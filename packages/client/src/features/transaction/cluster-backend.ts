@@ -225,8 +225,8 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     return result;
   }
 
-  send(attempt: CommitRequest<Read>, leftMs: number, signal?: AbortSignal): Promise<CommitResult> {
-    return this.#call(attempt, { timeoutMs: wholeMs(leftMs), signal });
+  send(attempt: CommitRequest<Read>, call: TransactionCall): Promise<CommitResult> {
+    return this.#call(attempt, { timeoutMs: wholeMs(call.remainingMs()), signal: call.signal });
   }
 
   async #call(attempt: CommitRequest<Read>, bounds: CallOptions): Promise<CommitResult> {
