@@ -22,6 +22,14 @@ export interface Entry {
   readonly index: IndexLayout;
 }
 
+/** The error names one owner, but a write of many values can have met many. */
+const ownersByError = new WeakMap<object, readonly string[]>();
+
+/** The records that have the unique values which a write needs, if that is why it has failed. */
+export function ownersIn(failure: unknown): readonly string[] {
+  return ownersByError.get(failure as object) ?? [];
+}
+
 /**
  * @param changes with distinct IDs
  * @param isWanted decides from the stored records whether to write
@@ -67,7 +75,14 @@ export async function applyChanges(
   }
   for (const { key, id, index } of added) {
     const owner = owners?.get(key) ?? id;
-    if (owner !== id) throw index.duplicate(key, id, owner);
+    if (owner !== id) {
+      const error = index.duplicate(key, id, owner);
+      const contested = added.filter((one) => (owners?.get(one.key) ?? one.id) !== one.id);
+      ownersByError.set(error, [
+        ...new Set(contested.map((one) => owners?.get(one.key) as string)),
+      ]);
+      throw error;
+    }
     owners?.set(key, id);
     writes.push([key, undefined, id]);
   }

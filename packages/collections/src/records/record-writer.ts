@@ -1,12 +1,18 @@
-/** Runs the transactions that write records, in the order of the calls. */
+/**
+ * Runs the transactions that write records, in the order of the calls. The store orders the calls that
+ * name the same record or unique value. Which call frees a value is known only once its owner has been
+ * read, so a write that meets a duplicate lets the earlier calls on the owner finish, and tries again.
+ * A call waits only for earlier calls, so these waits form no cycle.
+ */
 import { EXPECT, type RecordWrite } from "@titan/kv-common";
-import { ChurnMap, ChurnSet } from "@titan/platform";
 import { keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
-import { CollectionError, isCollectionError } from "../model/errors.js";
+import { CollectionError } from "../model/errors.js";
 import { type BoundedReader, LARGEST_STEP } from "./bounded-reads.js";
 import type { Invoke } from "./call-order.js";
+import { ownersIn } from "./changes.js";
 import type { Context, TextTransaction } from "./context.js";
+import { PendingWrite, PendingWrites } from "./pending-writes.js";
 import type { EncodedRecord } from "./record-codec.js";
 import { type Scope, waitFor } from "./scopes.js";
 import { type RecordChange, type Replaced, writeRecords } from "./writes.js";
@@ -20,6 +26,10 @@ export type Transact = <R>(
 /** Each write consults all deletions that run, so further ones wait, and with them all later calls. */
 const MAX_DELETIONS = 8;
 const MAX_WAITING = 2 ** 20;
+/** A write tries again only for a new owner, so this ends one whose value keeps changing hands. */
+const MAX_HANDOVERS = 1_000;
+/** Each ordered value takes memory until its call ends, so a load orders those of so many records. */
+const MAX_RECORDS_WITH_VALUES = 10_000;
 
 export interface RunningDeletion {
   /** Whether its `onError` may wait for later calls. Such a deletion makes none of them wait. */
@@ -31,10 +41,7 @@ export interface RunningDeletion {
 
 /** The unfinished calls on a collection, except for those within a caller's transaction. */
 interface Calls {
-  readonly writes: ChurnSet<{
-    readonly changes: readonly RecordChange[];
-    readonly end: Promise<unknown>;
-  }>;
+  readonly writes: PendingWrites;
   readonly deletions: Set<RunningDeletion>;
   /** Resolves when the last call that waits behind deletions has started. */
   line?: Promise<void> | undefined;
@@ -50,19 +57,13 @@ export class RecordWriter {
   readonly #scope: Scope;
   /** Whether the last step of a `putMany` had only new records, as in a first load. */
   #isLoading = false;
-  /** The last unfinished call on each record, among those that write one record. */
-  readonly #pending = new ChurnMap<
-    string,
-    { readonly number: number; readonly end: Promise<unknown> }
-  >();
-  #count = 0;
 
   constructor(context: Context, scope: Scope) {
     this.#context = context;
     this.#scope = scope;
     const byName = calls.get(context.db) ?? new Map<string, Calls>();
     this.calls = byName.get(context.layout.name) ?? {
-      writes: new ChurnSet(),
+      writes: new PendingWrites(),
       deletions: new Set(),
       waiting: 0,
     };
@@ -122,13 +123,18 @@ export class RecordWriter {
         `the program has too many calls in flight: ${calls.waiting} wait for deletions`,
       );
     calls.waiting += 1;
-    const turn = (calls.line ?? Promise.resolve()).then(async () => {
-      while (isFull())
+    const ahead = calls.line ?? Promise.resolve();
+    let hasLeft = false;
+    const mustWait = (): boolean => !hasLeft && isFull();
+    const turn = ahead.then(async () => {
+      while (mustWait())
         await Promise.race(blocking().map(({ ended }) => ended)).catch(() => undefined);
     });
     const waited = waitFor(this.#scope, turn, options);
     const result = waited.then(start);
-    calls.line = Promise.allSettled([turn, waited]).then(() => {
+    // A call that gives up leaves the line without waiting for its turn.
+    calls.line = Promise.allSettled([ahead, waited]).then(() => {
+      hasLeft = true;
       if (--calls.waiting === 0) calls.line = undefined;
     });
     return result;
@@ -157,7 +163,7 @@ export class RecordWriter {
     const { layout } = this.#context;
     const order: RecordWrite = {
       group: layout.name,
-      keys: changes.map(({ id }) => layout.recordPrefix + id),
+      keys: this.#scope.isShared ? [] : orderedKeys(this.#context, changes),
       bytes: changes.slice(0, LARGEST_STEP).reduce((sum, { text = "" }) => sum + text.length, 0),
       isOneStep: changes.length === 1,
     };
@@ -171,14 +177,16 @@ export class RecordWriter {
         options,
         order,
       );
-    const run = (): Promise<R> => call(transact);
-    if (scope.isShared) return run();
-    const end = order.isOneStep
-      ? this.#afterOwners((changes[0] as RecordChange).id, options, run)
-      : run();
-    const write = { changes, end };
+    if (scope.isShared) return call(transact);
+    const write = new PendingWrite(changes);
+    const isBehindDeletions = deletions.length > 0;
     writes.add(write);
     try {
+      const isFirst = write.previous === undefined && !isBehindDeletions;
+      const end = call(
+        isFirst ? transact : this.#afterOwners(write, isBehindDeletions, options, transact),
+      );
+      write.end = end;
       return await end;
     } finally {
       writes.delete(write);
@@ -195,47 +203,36 @@ export class RecordWriter {
     const [ids, isIndependent] = [changes.map(({ id }) => id), options?.independent === true];
     for (const deletion of deletions) await deletion.decide(ids, isIndependent);
     return work().catch(async (failure: unknown) => {
-      const owner = this.#ownerIn(failure);
-      // Once the owner is deleted, the transaction has a conflict and runs again.
-      for (const deletion of owner === undefined ? [] : deletions) {
-        const isDeleted = await deletion.decide([owner as string], isIndependent);
-        // Each further record could cost another attempt.
-        if (isDeleted && ids.length > 1) await Promise.allSettled([deletion.ended]);
-      }
+      const owners = [...ownersIn(failure)];
+      for (const deletion of deletions) await deletion.decide(owners, isIndependent);
       throw failure;
     });
   }
 
-  /** The record that has the unique value, if `failure` reports one. */
-  #ownerIn(failure: unknown): string | undefined {
-    const isTaken =
-      isCollectionError(failure, "COLLECTION_DUPLICATE") && failure.index !== undefined;
-    return isTaken ? this.#context.layout.idOf(failure.key) : undefined;
-  }
-
-  /** A unique value is no duplicate if an earlier call is taking it from its owner. */
-  async #afterOwners<R>(
-    id: string,
+  /** A duplicate counts only if it was found after the earlier calls on its owner had finished. */
+  #afterOwners(
+    write: PendingWrite,
+    isBehindDeletions: boolean,
     options: RecordOptions | undefined,
-    call: () => Promise<R>,
-  ): Promise<R> {
-    const pending = this.#pending;
-    const number = ++this.#count;
-    const retry = async (failure: unknown): Promise<R> => {
-      const ownerId = this.#ownerIn(failure);
-      if (ownerId === undefined) throw failure;
-      const owner = pending.get(ownerId);
-      if (owner !== undefined && owner.number < number)
-        await waitFor(this.#scope, Promise.allSettled([owner.end]), options);
-      return call();
+    transact: Transact,
+  ): Transact {
+    return <R>(step: readonly RecordChange[], work: (tx: TextTransaction) => Promise<R>) => {
+      let isBehind = isBehindDeletions;
+      const noting = (tx: TextTransaction): Promise<R> => {
+        isBehind ||= write.previous !== undefined;
+        return work(tx);
+      };
+      const run = (handovers: number, awaited?: ReadonlySet<string>): Promise<R> =>
+        transact(step, noting).catch(async (failure: unknown) => {
+          const owners = ownersIn(failure);
+          const isCertain = !isBehind || owners.every((id) => awaited?.has(id));
+          if (isCertain || handovers === MAX_HANDOVERS) throw failure;
+          const earlier = write.earlierWritesOf(owners);
+          if (earlier.length > 0) await waitFor(this.#scope, Promise.allSettled(earlier), options);
+          return run(handovers + 1, new Set([...(awaited ?? []), ...owners]));
+        });
+      return run(0);
     };
-    const own = { number, end: pending.size === 0 ? call() : call().catch(retry) };
-    pending.set(id, own);
-    try {
-      return await own.end;
-    } finally {
-      if (pending.get(id) === own) pending.delete(id);
-    }
   }
 
   #work(
@@ -251,6 +248,19 @@ export class RecordWriter {
         return writeRecords(context, own, changes, isWanted);
       });
   }
+}
+
+/** The keys of the records, and of the unique values that the call is known to give them. */
+function orderedKeys({ layout, definitions }: Context, changes: readonly RecordChange[]): string[] {
+  const keys = changes.map(({ id }) => layout.recordPrefix + id);
+  for (const index of definitions.last?.indexes ?? []) {
+    if (!index.stored.unique) continue;
+    for (const change of changes.slice(0, MAX_RECORDS_WITH_VALUES)) {
+      if (change.text === undefined) continue;
+      for (const key of index.entriesOfStored(change.data, change.id)) keys.push(key);
+    }
+  }
+  return keys;
 }
 
 /** Of several records with one primary key, only the last is written. */

@@ -1,0 +1,50 @@
+/**
+ * The unfinished writes of a collection, in call order. They form a linked list, so that a write finds
+ * the earlier ones without visiting a burst that is queued behind it.
+ */
+import type { RecordChange } from "./changes.js";
+
+export class PendingWrite {
+  /** The call's result, which is set as soon as the call has started. */
+  end!: Promise<unknown>;
+  previous: PendingWrite | undefined;
+  next: PendingWrite | undefined;
+  #ids: ReadonlySet<string> | undefined;
+
+  constructor(readonly changes: readonly RecordChange[]) {}
+
+  /** The results of the unfinished calls before this one that write any of these records. */
+  earlierWritesOf(ids: readonly string[]): Promise<unknown>[] {
+    const ends: Promise<unknown>[] = [];
+    for (let other = this.previous; other !== undefined; other = other.previous) {
+      const written = (other.#ids ??= new Set(other.changes.map(({ id }) => id)));
+      if (ids.some((id) => written.has(id))) ends.push(other.end);
+    }
+    return ends;
+  }
+}
+
+export class PendingWrites {
+  #last: PendingWrite | undefined;
+
+  add(write: PendingWrite): void {
+    write.previous = this.#last;
+    if (this.#last !== undefined) this.#last.next = write;
+    this.#last = write;
+  }
+
+  delete(write: PendingWrite): void {
+    const { previous, next } = write;
+    if (previous !== undefined) previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
+    write.previous = undefined;
+    write.next = undefined;
+  }
+
+  values(): PendingWrite[] {
+    const writes: PendingWrite[] = [];
+    for (let write = this.#last; write !== undefined; write = write.previous) writes.push(write);
+    return writes.reverse();
+  }
+}
