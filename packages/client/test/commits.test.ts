@@ -1,7 +1,10 @@
 /** Concurrent commits of one client are independent of each other. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { RECORD_WRITE } from "@titan/kv-common";
+import { ChurnSet, waitFor } from "@titan/platform";
 import { beforeEach, expect, test } from "vitest";
+import { SessionPool, WINDOW } from "../src/call/session-pool.js";
+import { CallScope } from "../src/model/call-scope.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
 
 let server: TestServer;
@@ -38,4 +41,36 @@ test("the interceptors of a commit run in the async context of its caller", asyn
   const write = (key: string) => client.transaction((tx) => tx.put(key, "v"), asRecord(key));
   await Promise.all(KEYS.map((key) => storage.run(key, write, key)));
   expect(contexts).toEqual(new Map(KEYS.map((key) => [key, key])));
+});
+
+test("a commit that was stuck does not make the client hold back a late one", async () => {
+  const { clock } = server.ports;
+  const client = server.client({
+    timeoutMs: 10_000,
+    interceptors: [
+      async ({ key }, next) => {
+        if (new TextDecoder().decode(key) === "stuck") await waitFor(clock, 8_000);
+        return next();
+      },
+    ],
+  });
+  const putAfter = (delayMs: number, key: string) =>
+    client.transaction((tx) => waitFor(clock, delayMs).then(() => tx.put(key, "v")));
+  const calls = [putAfter(1, "stuck"), putAfter(7_000, "healthy"), putAfter(9_000, "late")];
+  await Promise.all([...calls, server.advance(11_000)]);
+  expect(await client.get("late")).toBe("v");
+});
+
+test("writes that wait for one keyspace's quota leave a session for other keyspaces", async () => {
+  let opened = 0;
+  const pool = new SessionPool(async () => ({ sessionId: Uint8Array.of(++opened) }) as never);
+  const scope = new CallScope(server.ports.clock, 1_000, undefined, new ChurnSet());
+  const [noisy, quiet] = [{ keyspace: "noisy" }, { keyspace: "quiet" }];
+  for (let session = 0; session < 64; session++) {
+    await pool.take(scope, noisy);
+    for (let write = 1; write < WINDOW; write++) pool.tryTake(quiet)?.settle();
+  }
+  const [ticket] = await Promise.all([pool.take(scope, quiet), server.advance(1_000)]);
+  expect(ticket.writeId).toMatchObject({ sessionId: Uint8Array.of(65), sequence: 1 });
+  expect(pool.tryTake(noisy)).toBeUndefined();
 });

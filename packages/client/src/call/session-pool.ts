@@ -13,6 +13,11 @@ import { keysOfWrite } from "./write-keys.js";
 
 /** With this many sessions open and full, a write waits for room. */
 const MAX_SESSIONS = 64;
+/**
+ * A few writes that wait for their keyspace's quota can hold up all those sessions. So many further
+ * ones are reserved for the keyspaces that hold up none of them.
+ */
+const RESERVED_SESSIONS = 16;
 
 /** A write's place in a session. */
 export interface WriteTicket {
@@ -53,8 +58,11 @@ export class SessionPool {
 
   /** Returns a ticket if a session has room now, and is open on the shards of `request`. */
   tryTake(request: object): WriteTicket | undefined {
+    let position = 0;
     for (const session of this.#sessions) {
-      if (session.hasRoom && session.lacks(request).length === 0) return this.#ticket(session);
+      if (position++ === MAX_SESSIONS && !this.#mayUseReserve(request)) break;
+      if (session.hasRoom && session.lacks(request).length === 0)
+        return this.#ticket(session, request);
     }
     return undefined;
   }
@@ -64,12 +72,13 @@ export class SessionPool {
     for (;;) {
       const ticket = this.tryTake(request);
       if (ticket !== undefined) return ticket;
-      const partial = [...this.#sessions].find(({ hasRoom }) => hasRoom);
+      const limit = MAX_SESSIONS + (this.#mayUseReserve(request) ? RESERVED_SESSIONS : 0);
+      const partial = [...this.#sessions].slice(0, limit).find(({ hasRoom }) => hasRoom);
       if (partial !== undefined) {
         const extend = (shard: number) =>
           this.#share(shard, scope, () => this.#extend(scope, partial, shard));
         await Promise.all(partial.lacks(request).map(extend));
-      } else if (this.#sessions.size < MAX_SESSIONS) {
+      } else if (this.#sessions.size < limit) {
         await this.#share(NEW_SESSION, scope, async () => this.#add(await this.#open(scope)));
       } else if (this.#isolatesCalls) {
         // The oldest session may stay full for ever. It is left to expire.
@@ -83,6 +92,11 @@ export class SessionPool {
     const ids = [...this.#sessions].filter(({ isLost }) => !isLost).map(({ id }) => id);
     this.#sessions.clear();
     return ids;
+  }
+
+  #mayUseReserve(request: object): boolean {
+    const keyspace = keyspaceOf(request);
+    return ![...this.#sessions].slice(0, MAX_SESSIONS).some((one) => one.isHeldUpBy(keyspace));
   }
 
   #add({ sessionId, partial }: OpenSessionResponse): void {
@@ -117,14 +131,15 @@ export class SessionPool {
     }
   }
 
-  #ticket(session: WriteSession): WriteTicket {
-    const sequence = session.take();
+  #ticket(session: WriteSession, request: object): WriteTicket {
+    const sequence = session.take(keyspaceOf(request));
     let isSettled = false;
     const settle = (): void => {
       if (isSettled) return;
       isSettled = true;
+      const wasFull = !session.hasRoom;
       session.settle(sequence);
-      if (session.hasRoom) this.#callWaiting();
+      if (wasFull && session.hasRoom) this.#callWaiting();
     };
     return {
       writeId: session.writeId(sequence),
@@ -158,6 +173,10 @@ export class SessionPool {
   }
 }
 
+function keyspaceOf(request: { readonly keyspace?: string }): string {
+  return request.keyspace ?? "";
+}
+
 /** The cluster remembers this many unacknowledged writes of a session (docs/formats/shard.md). */
 export const WINDOW = 256;
 
@@ -168,8 +187,8 @@ export const WINDOW = 256;
 export class WriteSession {
   #next = 1;
   #low = 1;
-  /** Whether each write has settled, by its number modulo `WINDOW`. */
-  readonly #settled = Array.from({ length: WINDOW }, () => false);
+  /** The keyspace of each write that has not settled, by its number modulo `WINDOW`. */
+  readonly #unsettled = Array.from<string | undefined>({ length: WINDOW });
   /** Whether some shard has forgotten the session. */
   isLost = false;
 
@@ -200,11 +219,16 @@ export class WriteSession {
     return !this.isLost && this.#next < this.#low + WINDOW;
   }
 
+  /** Whether the session is full until a write to `keyspace` settles. */
+  isHeldUpBy(keyspace: string): boolean {
+    return !this.hasRoom && this.#unsettled[this.#low % WINDOW] === keyspace;
+  }
+
   /** Gives out the next number, which must be settled later. The session must have room. */
-  take(): number {
+  take(keyspace = ""): number {
     const sequence = this.#next;
     this.#next += 1;
-    this.#settled[sequence % WINDOW] = false;
+    this.#unsettled[sequence % WINDOW] = keyspace;
     return sequence;
   }
 
@@ -214,7 +238,8 @@ export class WriteSession {
 
   /** Marks a write that has ended and will not be sent again. */
   settle(sequence: number): void {
-    this.#settled[sequence % WINDOW] = true;
-    while (this.#low < this.#next && this.#settled[this.#low % WINDOW] === true) this.#low += 1;
+    this.#unsettled[sequence % WINDOW] = undefined;
+    while (this.#low < this.#next && this.#unsettled[this.#low % WINDOW] === undefined)
+      this.#low += 1;
   }
 }

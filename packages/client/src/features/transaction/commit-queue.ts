@@ -33,6 +33,8 @@ export class CommitQueue {
   #requests = 0;
   /** The duration of the slowest recent request, which fades with each faster one. */
   #slowestMs = 0;
+  /** When the newest of the answered requests was sent. */
+  #answeredSentMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -74,12 +76,23 @@ export class CommitQueue {
     this.#requests += 1;
     try {
       const result = await answer;
-      this.#slowestMs = Math.max(0.9 * this.#slowestMs, this.#clock.monotonicMs() - sentMs);
+      this.#noteAnswer(sentMs);
       return result;
     } finally {
       this.#requests -= 1;
       for (const name of names) if (this.#writers.get(name) === answer) this.#writers.delete(name);
     }
+  }
+
+  /**
+   * A request that a much later one has overtaken was waiting for its own shard, locks or quota, so its
+   * duration says nothing about other commits.
+   */
+  #noteAnswer(sentMs: number): void {
+    const tookMs = this.#clock.monotonicMs() - sentMs;
+    if (this.#answeredSentMs > sentMs + tookMs / 2) return;
+    this.#answeredSentMs = Math.max(this.#answeredSentMs, sentMs);
+    this.#slowestMs = Math.max(0.9 * this.#slowestMs, tookMs);
   }
 
   /** A commit that its deadline cuts off has an unknown outcome. One that is never sent has not. */
