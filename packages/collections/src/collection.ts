@@ -45,7 +45,7 @@ export function createCollection(context: Context): Collection<unknown> {
     return options ?? {};
   };
   return {
-    ...records(storeScope(store)),
+    ...records(storeScope(context)),
     name,
     in(tx) {
       if (typeof tx?.view !== "function" || !("attempt" in tx)) {

@@ -54,7 +54,13 @@ export {
 } from "./kv-messages.js";
 export { mapList } from "./map-list.js";
 export { mergeUpdate, type Update } from "./merge-update.js";
-export { PART_OF, type PartOptions, statedTimeoutMs, type WholeCall } from "./partial-call.js";
+export {
+  PART_OF,
+  type PartOptions,
+  statedTimeoutMs,
+  type WholeCall,
+  withTimeLeft,
+} from "./partial-call.js";
 export { listEntries } from "./put-entries.js";
 export {
   type FetchedPage,

@@ -23,3 +23,13 @@ export interface PartOptions extends CallOptions {
 export function statedTimeoutMs(options: PartOptions | undefined): number | undefined {
   return options?.[PART_OF]?.statedTimeoutMs ?? options?.timeoutMs;
 }
+
+/** The options of an inner call that has `leftMs`, made from those of a call that has `timeoutMs`. */
+export function withTimeLeft<Options extends PartOptions>(
+  options: Options | undefined,
+  timeoutMs: number,
+  leftMs: number,
+): Options {
+  const whole = options?.[PART_OF] ?? { statedTimeoutMs: timeoutMs };
+  return { ...(options as Options), timeoutMs: leftMs, [PART_OF]: whole };
+}

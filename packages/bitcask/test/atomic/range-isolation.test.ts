@@ -141,7 +141,9 @@ test("transactions that wait for a deletion give up their slots", async () => {
   const waiting = range(64).map((at) => db.transaction((tx) => tx.put(`k9${at}`, "1")));
   const other = db.transaction((tx) => tx.put("a", "1"));
 
-  await bench.clock.advanceAsync(10);
+  // The commits reach the store during this write. The line then finds them at its next inspection.
+  await db.put("b", "1");
+  bench.clock.advance(10);
   await other;
 
   expect(db.getSync("k9")).toBe("5");

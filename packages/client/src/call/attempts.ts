@@ -168,11 +168,18 @@ export class Attempts {
 
     const jitterMs = fullJitterMs(context.random, this.#count, context.retry);
     const delayMs = Math.max(error.retryAfterMs ?? 0, jitterMs);
+    const isThrottled = this.#last.reason === "RATE_LIMITED";
+    if (isThrottled) scope.onThrottled();
     if (!scope.hasTimeFor(delayMs)) throw this.#last;
-    await this.#takeToken(this.#last);
+    if (isThrottled) scope.slot?.pause();
+    await this.#takeToken(this.#last, isThrottled);
     const { code, message, attempts } = this.#last;
     context.logger({ level: "debug", event: "retry", message, endpoint, code, attempts, delayMs });
     if (delayMs > 0) await this.#wait(delayMs);
+    if (!isThrottled) return;
+    await scope.slot?.acquire(scope).catch(() => {
+      throw this.ended("pausing");
+    });
   }
 
   /** Another node that a read may also go to now. This adds load, so it takes a retry token. */
@@ -264,9 +271,10 @@ export class Attempts {
   }
 
   /** Waits for a token of the retry budget. @throws `error` if none will come in time */
-  async #takeToken(error: ClientError): Promise<void> {
+  async #takeToken(error: ClientError, isThrottled: boolean): Promise<void> {
     const { budget, random, retry } = this.#context;
-    while (!budget.take()) {
+    while (!budget.take(isThrottled)) {
+      if (isThrottled) this.#scope.onThrottled();
       const pauseMs = equalJitterMs(random, this.#count, retry);
       if (!budget.isRenewed || !this.#scope.hasTimeFor(pauseMs)) throw error;
       await this.#wait(pauseMs);
@@ -321,7 +329,7 @@ export class Attempts {
   }
 
   #timedOut(phase: string, init: Omit<ClientErrorInit, "code" | "message">): ClientError {
-    const within = `within ${this.#scope.timeoutMs} ms`;
+    const within = `within ${this.#scope.statedTimeoutMs} ms`;
     if (phase === "sent") {
       const before = this.#last === undefined ? "" : `; previous attempt: ${this.#last.message}`;
       const message = `${init.endpoint ?? "the server"} did not answer ${within}${before}`;

@@ -3,6 +3,8 @@ import type { Clock } from "../model/ports.js";
 
 /** In the long run this allows one retry for every ten calls that succeed. */
 const REFILL_PER_SUCCESS = 0.1;
+/** Calls that wait for a quota leave this share of the default budget to the retries of other calls. */
+const RESERVED_SHARE = 0.25;
 
 /** How many tokens come back with time alone, which may be 0. */
 export interface BudgetRenewal {
@@ -32,10 +34,15 @@ export class RetryBudget {
     return this.#renewal.perSecond > 0;
   }
 
-  /** Takes the token for one retry. @returns false if there is none */
-  take(): boolean {
+  /**
+   * Takes the token for one retry.
+   * @param isThrottled whether a rate quota has refused the call
+   * @returns false if there is none
+   */
+  take(isThrottled = false): boolean {
     this.#renew();
-    if (this.#tokens < 1) return false;
+    const reserve = isThrottled && this.isRenewed ? RESERVED_SHARE * this.#capacity : 0;
+    if (this.#tokens < 1 + reserve) return false;
     this.#tokens -= 1;
     return true;
   }

@@ -2,12 +2,13 @@
  * Makes calls: limits their number and time, retries where that is safe, and types their errors.
  */
 
+import { PART_OF, type PartOptions } from "@titan/kv-common";
 import { ChurnSet, isAbortSignal } from "@titan/platform";
 import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
 import { hashTagOfRange } from "@titan/ring";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { CallScope } from "../model/call-scope.js";
-import { abortedError, closedError, notApplied } from "../model/errors.js";
+import { CallScope, ScopeEnd } from "../model/call-scope.js";
+import { abortedError, closedError } from "../model/errors.js";
 import { type InterceptedCall, InterceptorChain, withTraceparent } from "../model/interceptors.js";
 import { checkInteger, type ResolvedOptions } from "../model/options.js";
 import type { ClientPorts } from "../model/ports.js";
@@ -19,11 +20,12 @@ import { LeaderRoutes } from "../routing/leader-routes.js";
 import type { RetryPolicy } from "../transport/failure-mapping.js";
 import { Attempts, type CallContext, type Destination } from "./attempts.js";
 import { RetryBudget } from "./backoff.js";
-import { CallSlots, type Slot } from "./call-slots.js";
+import { CallSlots } from "./call-slots.js";
 import { KeyspaceKinds, type KeyspaceRequest, needsConsensus } from "./keyspace-kinds.js";
 import { READ, RECOGNISED_WRITE, retryPolicyOf } from "./retry-policies.js";
 import { answerOr, type Method, type Result, Sending } from "./sending.js";
 import { Sessions } from "./sessions.js";
+import { SlotClaim } from "./slot-claim.js";
 
 /** The calls with a write id that quorum keyspaces serve too. */
 const QUORUM_WRITES: ReadonlySet<Method> = new Set(["put", "delete", "batch"]);
@@ -178,11 +180,12 @@ export class Caller {
     const attempts = new Attempts(this.context, scope, safely, destination);
     // Quorum calls need no leader, so they must not wait behind the calls that do.
     const slotKey = isQuorum ? undefined : key;
-    let slot: Slot | undefined;
+    const slot = new SlotClaim(this.slots, this.options, keyspaceOf(request) ?? "", slotKey);
+    scope.slot = slot;
     let hasFailed = false;
     try {
       if (scope.end !== undefined) throw attempts.ended("queued");
-      slot = this.slots.tryAcquire(slotKey) ?? (await this.#queue(slotKey, scope, attempts));
+      if (!slot.tryAcquire()) await queueFor(slot, scope, attempts);
       // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
       const sending = new Sending(method, request, scope, attempts);
@@ -199,7 +202,7 @@ export class Caller {
       hasFailed = true;
       return answerOr<M>(scope, error);
     } finally {
-      slot?.release(!hasFailed);
+      slot.release(!hasFailed);
       scope.finish();
     }
   }
@@ -208,7 +211,7 @@ export class Caller {
    * Begins the scope of a call, which the caller must `finish()`.
    * @throws TypeError, RangeError for wrong options; ClientError `CLIENT_CLOSED`
    */
-  openScope(options: CallOptions | undefined, firstCheckMs?: number): CallScope {
+  openScope(options: PartOptions | undefined, firstCheckMs?: number): CallScope {
     if (this.#closing !== undefined && options !== LAST_CALL) throw closedError();
     const timeoutMs = checkInteger(options?.timeoutMs ?? this.options.timeoutMs, "timeoutMs", 1);
     const signal = options?.signal;
@@ -219,7 +222,9 @@ export class Caller {
       for (const old of this.#scopes.values().slice(0, MAX_ISOLATED_SCOPES / 2))
         this.#scopes.delete(old);
     }
-    return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes, firstCheckMs);
+    const scope = new CallScope(this.context.clock, timeoutMs, signal, this.#scopes, firstCheckMs);
+    scope.whole = options?.[PART_OF];
+    return scope;
   }
 
   /** Refuses wrong options, a closed client and a fired signal, for a call that has nothing to send. */
@@ -248,18 +253,12 @@ export class Caller {
     routes.close();
     pool.close();
   }
+}
 
-  async #queue(key: Uint8Array | undefined, scope: CallScope, attempts: Attempts) {
-    if (!this.slots.hasRoom()) {
-      const message = `${this.options.maxQueuedCalls} calls are already queued (maxQueuedCalls)`;
-      throw notApplied("CLIENT_OVERLOADED", message);
-    }
-    try {
-      return await this.slots.wait(key, scope);
-    } catch {
-      throw attempts.ended("queued");
-    }
-  }
+function queueFor(slot: SlotClaim, scope: CallScope, attempts: Attempts): Promise<void> {
+  return slot.acquire(scope).catch((error: unknown) => {
+    throw error instanceof ScopeEnd ? attempts.ended("queued") : error;
+  });
 }
 
 /** The key that a call is about, or the first of several. For a range it is the hash tag. */

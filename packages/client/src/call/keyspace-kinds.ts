@@ -6,6 +6,7 @@
  * matter: it would use a session or a lease, or it has quorum options, which an old server ignores.
  */
 
+import { withTimeLeft } from "@titan/kv-common";
 import type { GetClusterMapResponse, GetRequest } from "@titan/proto";
 import { type CallScope, nothing, wholeMs } from "../model/call-scope.js";
 import { ClientError, isClientError, notApplied, type Outcome } from "../model/errors.js";
@@ -67,10 +68,11 @@ export class KeyspaceKinds {
     given: CallOptions | undefined,
     send: Send<Result>,
   ): Promise<Result> {
-    const { clock, timeoutMs } = this.#deps;
+    const { clock } = this.#deps;
     const { keyspace, quorum } = request;
-    const deadlineMs = clock.monotonicMs() + (given?.timeoutMs ?? timeoutMs);
-    const rest = () => ({ ...given, timeoutMs: wholeMs(deadlineMs - clock.monotonicMs()) });
+    const timeoutMs = given?.timeoutMs ?? this.#deps.timeoutMs;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const rest = () => withTimeLeft(given, timeoutMs, wholeMs(deadlineMs - clock.monotonicMs()));
     let options = given;
     if (this.#lookup !== undefined && !this.#deps.isolatesCalls && this.#needsLookup(request)) {
       const scope = this.#deps.openScope(options);

@@ -1,5 +1,6 @@
 /** Makes many calls within one deadline, at most `maxConcurrentCalls` at a time. */
 
+import { statedTimeoutMs, withTimeLeft } from "@titan/kv-common";
 import type { PutRequest } from "@titan/proto";
 import { wholeMs } from "../model/call-scope.js";
 import { ClientError, isClientError } from "../model/errors.js";
@@ -44,11 +45,13 @@ export async function forMany<Item, Result, Options extends CallOptions>(
       // Past the deadline a call still gets 1 ms, so that it reports the timeout itself.
       const leftMs = wholeMs(deadlineMs - clock.monotonicMs());
       try {
-        results[at] = await call(items[at] as Item, { ...options, timeoutMs: leftMs });
+        results[at] = await call(items[at] as Item, withTimeLeft(options, timeoutMs, leftMs));
       } catch (error) {
         const isOver = wholeMs(deadlineMs - clock.monotonicMs()) === 1;
         const wasCutShort = isOver && leftMs <= LATE_SHARE * timeoutMs;
-        failures.push(wasCutShort ? asTimeout(error, timeoutMs) : error);
+        failures.push(
+          wasCutShort ? asTimeout(error, statedTimeoutMs(options) ?? timeoutMs) : error,
+        );
       }
     }
   };

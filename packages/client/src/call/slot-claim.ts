@@ -2,7 +2,7 @@
  * One call's use of the `CallSlots`. A call that a rate quota has refused gives up its slot until it
  * tries again, so that the calls of other keyspaces can use it.
  */
-import type { CallScope } from "../model/call-scope.js";
+import { type CallScope, ScopeEnd } from "../model/call-scope.js";
 import { notApplied } from "../model/errors.js";
 import type { ResolvedOptions } from "../model/options.js";
 import type { CallLimiter } from "./call-limiter.js";
@@ -34,8 +34,21 @@ export class SlotClaim {
     return this.#slot !== undefined;
   }
 
-  /** @throws the scope's end, or ClientError `CLIENT_OVERLOADED` if too many calls wait */
-  async acquire(scope: CallScope): Promise<void> {
+  /** @throws ScopeEnd; ClientError `CLIENT_OVERLOADED` beyond `maxQueuedCalls` or `maxWaitMs` */
+  acquire(scope: CallScope): Promise<void> {
+    const { maxWaitMs } = this.#options;
+    if (maxWaitMs === undefined || maxWaitMs >= scope.remainingMs()) return this.#wait(scope);
+    const bounded = scope.inner(maxWaitMs);
+    return this.#wait(bounded)
+      .finally(() => bounded.finish())
+      .catch((error: unknown) => {
+        if (!(error instanceof ScopeEnd) || scope.end !== undefined) throw error;
+        const message = `the call waited ${maxWaitMs} ms (maxWaitMs) for other calls: the program has too many calls in flight`;
+        throw notApplied("CLIENT_OVERLOADED", message);
+      });
+  }
+
+  async #wait(scope: CallScope): Promise<void> {
     const slots = this.#slots;
     while (!this.tryAcquire()) {
       const throttle = this.#throttle;

@@ -11,10 +11,10 @@
  * own call, and each request in that of an update which it serves.
  */
 
-import { REMOVE, type Remove, retryConflicts } from "@titan/kv-common";
+import { REMOVE, type Remove, retryConflicts, withTimeLeft } from "@titan/kv-common";
 import { ChurnMap, captureContext, type InContext } from "@titan/platform";
 import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
-import type { CallScope } from "../model/call-scope.js";
+import { type CallScope, mostPatient } from "../model/call-scope.js";
 import {
   abortedError,
   ClientError,
@@ -280,9 +280,9 @@ class KeyQueue {
 
   /** A call lasts as long as the most patient of its updates. */
   #boundsFor(updates: readonly Update[]): CallOptions {
-    const leftMs = updates.reduce((most, { scope }) => Math.max(most, scope.remainingMs()), 0);
-    const timeoutMs = Math.max(1, Math.floor(leftMs) - CALL_MARGIN_MS);
-    return { timeoutMs, signal: this.#closing.signal };
+    const scope = mostPatient(updates);
+    const leftMs = Math.max(1, Math.floor(scope.remainingMs()) - CALL_MARGIN_MS);
+    return withTimeLeft({ signal: this.#closing.signal }, scope.timeoutMs, leftMs);
   }
 }
 

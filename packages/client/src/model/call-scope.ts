@@ -1,5 +1,6 @@
 /** Joins a call's deadline, its caller's signal and the client's close into one end. */
 
+import { type WholeCall } from "@titan/kv-common";
 import {
   type ChurnSet,
   Deadline,
@@ -58,6 +59,10 @@ export class CallScope extends Deadline {
   onSlow: (() => void) | undefined;
   /** The address of the latest attempt. */
   sentTo: string | undefined;
+  /** The program's call, if this one is only a part of it. */
+  whole: WholeCall | undefined;
+  /** The call's slot, which it gives up while it pauses for a quota. */
+  slot: { pause(): void; acquire(scope: CallScope): Promise<void> } | undefined;
 
   constructor(
     clock: Clock,
@@ -84,6 +89,18 @@ export class CallScope extends Deadline {
   /** Why the call is to end; `undefined` while it is not. */
   get end(): ScopeEnd | undefined {
     return this.#end;
+  }
+
+  /** The deadline that an error names. */
+  get statedTimeoutMs(): number {
+    return this.whole?.statedTimeoutMs ?? this.timeoutMs;
+  }
+
+  /** Reports that a rate quota has refused a try. If the whole call gets more time, so does this part. */
+  onThrottled(): void {
+    this.whole?.onThrottled?.();
+    const leftMs = this.whole?.remainingMs?.() ?? 0;
+    this.endMs = Math.max(this.endMs, this.clock.monotonicMs() + leftMs);
   }
 
   /** Whether an attempt after `delayMs` could finish. A timeout would only hide the real failure. */
@@ -144,8 +161,10 @@ export class CallScope extends Deadline {
   }
 
   /** Opens a scope that ends with this one at the latest. */
-  inner(): CallScope {
-    return new CallScope(this.clock, wholeMs(this.remainingMs()), this.signal, this.#open);
+  inner(timeoutMs: number = wholeMs(this.remainingMs())): CallScope {
+    const inner = new CallScope(this.clock, timeoutMs, this.signal, this.#open);
+    inner.whole = this;
+    return inner;
   }
 
   /** Opens the scope of a parallel attempt. @param backsOff whether its first check comes later */
@@ -194,6 +213,13 @@ export class CallScope extends Deadline {
     const isOuter = reason instanceof ScopeEnd;
     this.#abort(isOuter ? reason : new ScopeEnd("aborted", { cause: reason }));
   };
+}
+
+/** Of the calls that share a request, the scope with the most time left. There must be at least one. */
+export function mostPatient(calls: readonly { readonly scope: CallScope }[]): CallScope {
+  return calls
+    .map(({ scope }) => scope)
+    .reduce((most, scope) => (scope.remainingMs() > most.remainingMs() ? scope : most));
 }
 
 /** An attempt is ended by a signal, or more cheaply by its scope. */

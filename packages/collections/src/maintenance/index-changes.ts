@@ -30,6 +30,7 @@ import {
   readDefinition,
   type TextTransaction,
 } from "../records/context.js";
+import { inOwnLine } from "../records/scopes.js";
 import { migrateRecords } from "../records/writes.js";
 import { checkRecords } from "./checks.js";
 import { codeOf, type Defaults, settleMarkers } from "./migrations.js";
@@ -314,7 +315,10 @@ async function runBuild(
     if (examples.length > 0) continue;
     const reached = { after: job.after as string, done: done + keys.length };
     ({ after: job.after, done } = await retrying(() =>
-      store.transaction((tx) => save(tx, reached), { ...options, independent: true }),
+      store.transaction(
+        (tx) => save(tx, reached),
+        inOwnLine(context.layout, { ...options, independent: true }),
+      ),
     ));
     onProgress?.({ index: build.name, done, total: Math.max(done, total) });
   }
@@ -377,7 +381,9 @@ function editDefinition(
     tx.put(layout.definitionKey, JSON.stringify({ ...next, format: formatOf(next) }));
     return next;
   };
-  return retrying(() => store.transaction(work, { ...options, independent: true }));
+  return retrying(() =>
+    store.transaction(work, inOwnLine(layout, { ...options, independent: true })),
+  );
 }
 
 function buildingIndex({ indexes }: Definition, id: string): IndexLayout | undefined {

@@ -14,6 +14,7 @@ import { messageOf, show } from "../model/errors.js";
 import { BoundedReader, LARGEST_READ, LARGEST_STEP, READ_BYTES } from "../records/bounded-reads.js";
 import { type Context, nextTurn, type TextTransaction } from "../records/context.js";
 import { isKeyTooLarge } from "../records/key-limit.js";
+import { inOwnLine } from "../records/scopes.js";
 
 export const MAX_EXAMPLES = 10;
 const ATTEMPTS_PER_STEP = 3;
@@ -57,7 +58,7 @@ export async function* sweep(
       // A migration holds several copies of each record, so a step reads less than one of a load.
       problems = await context.store.transaction(
         (tx) => job.step(keys.length > 1 ? reader.limit(context, tx, READ_BYTES) : tx, keys),
-        limits,
+        inOwnLine(context.layout, limits),
       );
     } catch (error) {
       if (keys.length > 1 || !exceedsLimit(error)) {

@@ -1,5 +1,10 @@
 /** Reads a page or a unique value in one call, if the store offers that. */
-import type { FetchedPage, FetchRequest, ScanAndFetch } from "@titan/kv-common";
+import {
+  type FetchedPage,
+  type FetchRequest,
+  type ScanAndFetch,
+  withTimeLeft,
+} from "@titan/kv-common";
 import type { RecordOptions } from "../model/api.js";
 import type { Context } from "./context.js";
 import type { QueryPlan, QueryTarget } from "./query-plan.js";
@@ -11,6 +16,7 @@ import {
   storedRange,
   toRows,
 } from "./query-rows.js";
+import { inOwnLine } from "./scopes.js";
 
 /** No store returns more rows in one call. */
 export const MAX_ROWS = 1000;
@@ -60,12 +66,13 @@ export async function fetchRows(
     maxBytes: kind === "part" && wanted.isLarge !== true ? PART_BYTES : 0,
     fetchPrefix: declared && layout.recordPrefix,
   };
-  const { page, leftMs } = await call(request, options);
+  const { page, leftMs } = await call(request, inOwnLine(layout, options));
   const index = page && declared && readyIndex(context, definitions.parse(page.values[0]), target);
   const isConfirmed = page !== undefined && (index?.prefix ?? start) === start;
   const rows = isConfirmed ? pageRows({ context, plan, index, start }, page, wanted) : undefined;
   if (rows !== undefined) return rows;
-  return { options: options.timeoutMs === undefined ? options : { ...options, timeoutMs: leftMs } };
+  const { timeoutMs } = options;
+  return { options: timeoutMs === undefined ? options : withTimeLeft(options, timeoutMs, leftMs) };
 }
 
 /** @returns undefined if the page was cut short, and the caller needs all of it from one instant */

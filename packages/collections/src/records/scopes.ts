@@ -1,13 +1,14 @@
 /** Runs operations in transactions of their own, or in the caller's. */
 import {
   CALL_OPTIONS,
+  COLLECTION,
   classifyError,
   EXPECT,
   type Key,
-  type KeyValueStore,
   RECORD_WRITE,
   type RecordWrite,
   type RunOptions,
+  type TransactionOptions,
   type TransactionRange,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
@@ -60,7 +61,12 @@ export async function waitFor(
     await scope.transaction(() => end, { ...options, timeoutMs: options.timeoutMs ?? 2 ** 31 - 1 });
 }
 
-export function storeScope(store: KeyValueStore<string>): Scope {
+/** The options with which a transaction or query waits in the lines of its own collection. */
+export function inOwnLine({ name }: Context["layout"], options: TransactionOptions): RunOptions {
+  return { ...options, [COLLECTION]: name };
+}
+
+export function storeScope({ store, layout }: Context): Scope {
   const plain = (options?: RecordOptions): RecordOptions | undefined =>
     options && { timeoutMs: options.timeoutMs, signal: options.signal };
   const scope: Scope = {
@@ -77,7 +83,7 @@ export function storeScope(store: KeyValueStore<string>): Scope {
     async snapshot(work, options) {
       for (let attempt = 1; ; attempt++) {
         try {
-          return await store.transaction(work, { ...options, readOnly: true });
+          return await store.transaction(work, inOwnLine(layout, { ...options, readOnly: true }));
         } catch (error) {
           // A snapshot ends with the owner of a shared store, or with the replicas that have it.
           const isLost = classifyError(error).kind === "compacted";
@@ -86,7 +92,7 @@ export function storeScope(store: KeyValueStore<string>): Scope {
       }
     },
     transaction(work, options, write) {
-      const ordered: RunOptions = { ...options, [RECORD_WRITE]: write };
+      const ordered: RunOptions = { ...options, [COLLECTION]: layout.name, [RECORD_WRITE]: write };
       return store.transaction(work, ordered);
     },
     exclusively: (tx, work) => work(tx),

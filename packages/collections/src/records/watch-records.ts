@@ -31,7 +31,7 @@ export function watchRecords(
     const key = keyOf(id) as string | number;
     if (event.type !== "put") return { type: "delete", key };
     const row = { text: event.value, id };
-    const record = await readRecord(context, storeScope(store), row, { signal: rest.signal });
+    const record = await readRecord(context, storeScope(context), row, { signal: rest.signal });
     return { type: "put", key, record };
   };
   const close = async (): Promise<void> => void (await source.return?.());

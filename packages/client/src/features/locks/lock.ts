@@ -5,7 +5,7 @@
  * token, by which a resource refuses late holders (M. Kleppmann, "How to do distributed locking").
  */
 
-import { OWNER_DIGITS, OWNER_MARK } from "@titan/kv-common";
+import { OWNER_DIGITS, OWNER_MARK, withTimeLeft } from "@titan/kv-common";
 import {
   captureContext,
   type InContext,
@@ -131,7 +131,11 @@ async function tryTake(
 ): Promise<Taken | { readonly waitMs: number }> {
   for (let isRetry = false; ; isRetry = true) {
     if (scope.end !== undefined) throw waitError(scope);
-    const options = { timeoutMs: wholeMs(scope.remainingMs()), signal: scope.signal };
+    const options = withTimeLeft(
+      { signal: scope.signal },
+      scope.timeoutMs,
+      wholeMs(scope.remainingMs()),
+    );
     const asked = momentOf(clock);
     try {
       const result = await calls.cas(key, { expected: "absent", value: owner, ttlMs }, options);

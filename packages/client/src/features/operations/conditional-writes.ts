@@ -10,6 +10,7 @@ import {
   conditionHolds,
   isOrdering,
   needsExactNumbers,
+  withTimeLeft,
 } from "@titan/kv-common";
 import { warnOnce } from "@titan/platform/portable-checks";
 import type { CompareAndSetRequest, TxnResponse } from "@titan/proto";
@@ -186,7 +187,7 @@ export function sharedDeadline(
       return options;
     }
     const leftMs = Math.floor(startMs + timeoutMs - clock.monotonicMs());
-    if (leftMs >= 1) return { signal: options?.signal, timeoutMs: leftMs };
+    if (leftMs >= 1) return withTimeLeft({ signal: options?.signal }, timeoutMs, leftMs);
     const message = `the call took more than ${timeoutMs} ms: a compared key kept changing`;
     throw notApplied("CLIENT_TIMEOUT", message);
   };

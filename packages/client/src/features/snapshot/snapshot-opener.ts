@@ -1,12 +1,13 @@
 /**
- * Opens the snapshots of a client. Beyond a few requests at once, callers wait and share the next
- * one. It is sent after all of them have called, so it has every write that they may expect.
+ * Opens the snapshots of a client. Beyond a few requests at once for a keyspace, callers wait and share
+ * the next one. It is sent after all of them have called, so it has every write that they may expect.
  */
 
+import { PART_OF, type PartOptions, type WholeCall } from "@titan/kv-common";
 import { captureContext, type InContext } from "@titan/platform";
 import { Attempts } from "../../call/attempts.js";
 import type { Caller } from "../../call/caller.js";
-import { type CallScope, nothing, ScopeEnd, wholeMs } from "../../model/call-scope.js";
+import { type CallScope, mostPatient, nothing, ScopeEnd, wholeMs } from "../../model/call-scope.js";
 import { notApplied } from "../../model/errors.js";
 import type { CallOptions } from "../../model/requests.js";
 import { explainUnsupported } from "../../model/transaction-refusals.js";
@@ -26,17 +27,19 @@ const OPENS_AT_ONCE = 4;
 
 export class SnapshotOpener {
   readonly #caller: Caller;
-  /** By keyspace, longest waiting first. */
+  /** By keyspace. */
   readonly #waiting = new Map<string, Set<Waiter>>();
   #waiters = 0;
-  #opening = 0;
+  /** The requests in flight, by keyspace, since those of one keyspace may be waiting for its quota. */
+  readonly #opening = new Map<string, number>();
 
   constructor(caller: Caller) {
     this.#caller = caller;
   }
 
   async open(keyspace: string, options: CallOptions | undefined): Promise<SnapshotHandle> {
-    if (this.#opening < OPENS_AT_ONCE) return (await this.#send(keyspace, options)).newHandle();
+    if ((this.#opening.get(keyspace) ?? 0) < OPENS_AT_ONCE)
+      return (await this.#send(keyspace, options)).newHandle();
     const caller = this.#caller;
     const { maxConcurrentCalls, maxQueuedCalls } = caller.options;
     if (this.#waiters >= maxConcurrentCalls + maxQueuedCalls) {
@@ -66,7 +69,7 @@ export class SnapshotOpener {
   }
 
   async #send(keyspace: string, options: CallOptions | undefined): Promise<SnapshotLease> {
-    this.#opening += 1;
+    this.#count(keyspace, 1);
     try {
       // A user may have no rights in the default keyspace, and read others through views.
       const request = { forBackup: false, keyspace: keyspace || undefined };
@@ -75,20 +78,26 @@ export class SnapshotOpener {
     } catch (error) {
       throw explainUnsupported(error, "a snapshot", 7);
     } finally {
-      this.#opening -= 1;
-      this.#sendNext();
+      this.#count(keyspace, -1);
+      this.#sendNext(keyspace);
     }
   }
 
-  #sendNext(): void {
-    for (const [keyspace, line] of this.#waiting) {
-      this.#waiting.delete(keyspace);
-      if (line.size === 0) continue;
-      const waiters = [...line];
-      const timeoutMs = waiters.reduce((most, { scope }) => Math.max(most, scope.remainingMs()), 0);
-      // Interceptors must not attribute the request to the call that has just made room for it.
-      const { inContext } = waiters[0] as Waiter;
-      void inContext(() => this.#send(keyspace, { timeoutMs: wholeMs(timeoutMs) })).then(
+  #count(keyspace: string, change: number): void {
+    const requests = (this.#opening.get(keyspace) ?? 0) + change;
+    if (requests === 0) this.#opening.delete(keyspace);
+    else this.#opening.set(keyspace, requests);
+  }
+
+  #sendNext(keyspace: string): void {
+    const waiters = [...(this.#waiting.get(keyspace) ?? [])];
+    this.#waiting.delete(keyspace);
+    const [first] = waiters;
+    if (first === undefined) return;
+    // Interceptors must not attribute the request to the call that has just made room for it.
+    void first
+      .inContext(() => this.#send(keyspace, boundsFor(waiters)))
+      .then(
         (lease) => {
           for (const { resolve } of waiters) resolve(lease.newHandle());
         },
@@ -96,7 +105,16 @@ export class SnapshotOpener {
           for (const { reject } of waiters) reject(error);
         },
       );
-      return;
-    }
   }
+}
+
+/** A shared request lasts as long as the most patient of its callers. */
+function boundsFor(waiters: readonly Waiter[]): PartOptions {
+  const patient = mostPatient(waiters);
+  const whole: WholeCall = {
+    statedTimeoutMs: patient.statedTimeoutMs,
+    onThrottled: () => waiters.forEach(({ scope }) => scope.onThrottled()),
+    remainingMs: () => patient.remainingMs(),
+  };
+  return { timeoutMs: wholeMs(patient.remainingMs()), [PART_OF]: whole };
 }

@@ -1,5 +1,6 @@
 /** Reads keys and ranges of a snapshot, in as many calls as they need. */
 
+import { PART_OF, type PartOptions, withTimeLeft } from "@titan/kv-common";
 import type { GetResponse, KeyValue, ScanRequest } from "@titan/proto";
 import { forMany } from "../../call/many.js";
 import { nothing, wholeMs } from "../../model/call-scope.js";
@@ -70,18 +71,20 @@ function batchFor(
 export async function readKeys(
   handle: SnapshotHandle,
   request: { readonly keyspace: string; readonly keys: Uint8Array[]; readonly keysOnly: boolean },
-  { timeoutMs, signal }: CallOptions,
+  { timeoutMs, signal, [PART_OF]: whole }: PartOptions,
 ): Promise<GetResponse[]> {
   const { keys } = request;
   const { caller } = handle.lease;
   const { clock } = caller.context;
   handle.check({ timeoutMs, signal });
-  const endMs = clock.monotonicMs() + (timeoutMs ?? caller.options.timeoutMs);
+  const totalMs = timeoutMs ?? caller.options.timeoutMs;
+  const endMs = clock.monotonicMs() + totalMs;
   const readPart = async (part: Uint8Array[]): Promise<GetResponse[]> => {
     const found: GetResponse[] = [];
     while (found.length < part.length) {
       const some = firstKeys(part, found.length);
-      const options = { timeoutMs: wholeMs(endMs - clock.monotonicMs()), signal };
+      const leftMs = wholeMs(endMs - clock.monotonicMs());
+      const options = withTimeLeft({ signal, [PART_OF]: whole }, totalMs, leftMs);
       const call = { ...request, keys: some };
       const { results } = await handle.read("readSnapshot", call, options);
       if (results.length === 0 || results.length > some.length) {
@@ -94,7 +97,7 @@ export async function readKeys(
   if (keys.length <= KEYS_PER_CALL) return readPart(keys);
   const size = Math.ceil(keys.length / LANES);
   const parts = Array.from({ length: LANES }, (_, at) => keys.slice(at * size, (at + 1) * size));
-  return (await forMany(caller, parts, readPart, { timeoutMs })).flat();
+  return (await forMany(caller, parts, readPart, { timeoutMs, [PART_OF]: whole })).flat();
 }
 
 function firstKeys(keys: readonly Uint8Array[], from: number): Uint8Array[] {

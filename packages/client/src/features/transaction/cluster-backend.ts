@@ -13,7 +13,9 @@ import {
   type CommitResult,
   classifyError,
   type Expectation,
+  PART_OF,
   type PageRequest,
+  type PartOptions,
   type RangePage,
   type TransactionBackend,
   type TransactionCall,
@@ -28,7 +30,6 @@ import { wholeMs } from "../../model/call-scope.js";
 import { type ClientError, isClientError } from "../../model/errors.js";
 import { NO_BYTES } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
-import type { CallOptions } from "../../model/requests.js";
 import { transactionFailure } from "../../model/transaction-refusals.js";
 import type { CommitQueue, CommitSender } from "./commit-queue.js";
 import { readConsistently } from "./consistent-read.js";
@@ -118,7 +119,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
 
   async #fetch(keys: readonly Uint8Array[], call: TransactionCall): Promise<Read[]> {
     const { caller } = this.#deps;
-    const get = (key: Uint8Array, options: CallOptions): Promise<Read> =>
+    const get = (key: Uint8Array, options: PartOptions): Promise<Read> =>
       this.#get(key, call, options);
     try {
       const known = this.#snapshot && (await this.#snapshot.read(keys, this.#readBounds(call)));
@@ -134,7 +135,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     }
   }
 
-  async #get(key: Uint8Array, call: TransactionCall, options: CallOptions): Promise<Read> {
+  async #get(key: Uint8Array, call: TransactionCall, options: PartOptions): Promise<Read> {
     const { caller } = this.#deps;
     const { keyspace } = this;
     const request = { key, keyspace, read: freshness(LINEARIZABLE, keyspace), quorum: undefined };
@@ -160,7 +161,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
    */
   async #readTogether(
     keys: readonly Uint8Array[],
-    bounds: CallOptions,
+    bounds: PartOptions,
   ): Promise<Read[] | undefined> {
     const view = { caller: this.#deps.caller, keyspace: this.keyspace };
     try {
@@ -226,10 +227,14 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   }
 
   send(attempt: CommitRequest<Read>, call: TransactionCall): Promise<CommitResult> {
-    return this.#call(attempt, { timeoutMs: wholeMs(call.remainingMs()), signal: call.signal });
+    return this.#call(attempt, {
+      timeoutMs: wholeMs(call.remainingMs()),
+      signal: call.signal,
+      [PART_OF]: call,
+    });
   }
 
-  async #call(attempt: CommitRequest<Read>, bounds: CallOptions): Promise<CommitResult> {
+  async #call(attempt: CommitRequest<Read>, bounds: PartOptions): Promise<CommitResult> {
     const request = {
       operations: attempt.writes.map(toOperation),
       reads: [...attempt.reads],
@@ -247,11 +252,11 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   }
 
   /** A late read outlasts the transaction, whose own error says what took the time. */
-  #readBounds(call: TransactionCall): CallOptions {
+  #readBounds(call: TransactionCall): PartOptions {
     const leftMs = call.remainingMs();
     const isLate = leftMs < Math.max(this.lateMs, 2 * MARGIN_MS);
     const timeoutMs = wholeMs(isLate ? leftMs + this.lateMs : leftMs - MARGIN_MS);
-    return { timeoutMs, signal: call.signal };
+    return { timeoutMs, signal: call.signal, [PART_OF]: call };
   }
 }
 

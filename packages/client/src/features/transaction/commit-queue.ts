@@ -6,7 +6,13 @@
  * writing waits for that one, instead of queueing for its locks on the servers. One that its deadline
  * would probably cut off is held back, so that its outcome is known.
  */
-import type { CommitRequest, CommitResult, KeyRead, TransactionCall } from "@titan/kv-common";
+import {
+  type CommitRequest,
+  type CommitResult,
+  type KeyRead,
+  nameInKeyspace,
+  type TransactionCall,
+} from "@titan/kv-common";
 import { ChurnMap, within } from "@titan/platform";
 import { toLatin1 } from "../../model/keys.js";
 import type { Clock } from "../../model/ports.js";
@@ -45,7 +51,7 @@ export class CommitQueue {
     request: CommitRequest<Read>,
     call: TransactionCall,
   ): Promise<CommitResult> {
-    const nameOf = ({ key }: KeyRead): string => `${sender.keyspace}\u0100${toLatin1(key)}`;
+    const nameOf = ({ key }: KeyRead): string => nameInKeyspace(sender.keyspace, toLatin1(key));
     const checked =
       call.mayGiveWay === true && this.#requests >= BUSY_REQUESTS ? request.reads : [];
     let ended: Promise<never> | undefined;

@@ -1,4 +1,6 @@
 /** The keys that a client's transactions may assume to be unchanged, since their commits check that. */
+
+import { nameInKeyspace } from "@titan/kv-common";
 import type { Timers } from "@titan/platform";
 import type { Read } from "./reads.js";
 
@@ -16,7 +18,7 @@ export class RecentReads {
   }
 
   get(keyspace: string, name: string): Read | undefined {
-    const kept = this.#reads.get(`${keyspace}\u0100${name}`);
+    const kept = this.#reads.get(nameInKeyspace(keyspace, name));
     return kept !== undefined && this.#clock.monotonicMs() < kept.untilMs ? kept.read : undefined;
   }
 
@@ -26,6 +28,6 @@ export class RecentReads {
     // The value may be part of a large response.
     const copy = { ...read, value: new Uint8Array(read.value) };
     const untilMs = this.#clock.monotonicMs() + KEEP_MS;
-    this.#reads.set(`${keyspace}\u0100${name}`, { read: copy, untilMs });
+    this.#reads.set(nameInKeyspace(keyspace, name), { read: copy, untilMs });
   }
 }

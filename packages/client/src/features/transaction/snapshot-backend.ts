@@ -1,10 +1,16 @@
 /** The requests of one `transaction()` with `readOnly`. */
-import type { PageRequest, RangePage, SnapshotBackend, TransactionCall } from "@titan/kv-common";
+import {
+  PART_OF,
+  type PageRequest,
+  type PartOptions,
+  type RangePage,
+  type SnapshotBackend,
+  type TransactionCall,
+} from "@titan/kv-common";
 import type { GetResponse } from "@titan/proto";
 import { wholeMs } from "../../model/call-scope.js";
 import { isClientError } from "../../model/errors.js";
 import { NO_BYTES } from "../../model/keys.js";
-import type { CallOptions } from "../../model/requests.js";
 import type { SnapshotHandle } from "../snapshot/snapshot-lease.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { readKeys } from "../snapshot/snapshot-reads.js";
@@ -65,8 +71,8 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
 }
 
 /** A read that begins late outlasts the transaction, whose own error then advises more time. */
-export function boundsOf(call: TransactionCall): CallOptions {
+export function boundsOf(call: TransactionCall): PartOptions {
   const leftMs = call.remainingMs();
   const timeoutMs = wholeMs(leftMs < LATE_MS ? LATE_MS : leftMs - MARGIN_MS);
-  return { timeoutMs, signal: call.signal };
+  return { timeoutMs, signal: call.signal, [PART_OF]: call };
 }

@@ -10,6 +10,7 @@ import {
   type TransactionCoding,
   type TransactionOptions,
   TransactionRunner,
+  withTimeLeft,
 } from "@titan/kv-common";
 import type { Caller } from "../../call/caller.js";
 import type { Scanner } from "../../call/scanner.js";
@@ -81,9 +82,11 @@ export class Transactions {
       return this.#runner
         .runReadOnly(backend, coding, callback, options)
         .catch((error: unknown) => {
-          const timeoutMs = backend.fallbackMs;
-          if (timeoutMs === undefined || caller.isClosed) throw error;
-          return validated({ ...options, timeoutMs });
+          const leftMs = backend.fallbackMs;
+          if (leftMs === undefined || caller.isClosed) throw error;
+          return validated(
+            withTimeLeft(options, options.timeoutMs ?? caller.options.timeoutMs, leftMs),
+          );
         });
     };
     return tracerOf(interceptors)?.traceTransaction?.(keyspace || undefined, run) ?? run();
