@@ -141,8 +141,8 @@ test("transactions that wait for a deletion give up their slots", async () => {
   const waiting = range(64).map((at) => db.transaction((tx) => tx.put(`k9${at}`, "1")));
   const other = db.transaction((tx) => tx.put("a", "1"));
 
-  // The commits reach the store during this write. The line then finds them at its next inspection.
-  await db.put("b", "1");
+  // Once the commits wait in the store, the line finds them at its next inspection.
+  while (db.stats().writes.queuedWrites < 64) await Promise.resolve();
   bench.clock.advance(10);
   await other;
 
