@@ -154,4 +154,5 @@ export const EXCLUSIONS = {
         "An index omitted the records that read with a default. Builds and queries now store it.",
     },
   ],
+  b4920257: [],
 };

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { Bitcask } from "@titan/bitcask";
+import { Bitcask, decodeKey, encodeKey, keyPrefix } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { followBackup, restore } from "@titan/client/backup";
 import { openCollection } from "@titan/collections";
@@ -58,7 +58,46 @@ async function expectCollection(db: Bitcask | TitanClient): Promise<void> {
   await expect(users.insert({ id: 4, email: "1@example.com", tags: [] })).rejects.toThrow("email");
 }
 
-describe.each(["2d6265e2"])("the data of release %s", (release) => {
+async function expectMigrations(db: Bitcask | TitanClient): Promise<void> {
+  const notes = await openCollection(db, "{app}notes", {
+    schema: z.object({ id: z.number(), title: z.string(), due: z.number().optional() }),
+    key: "id",
+    migrations: [({ name, ...note }) => ({ title: name, ...note })],
+    indexes: {
+      title: { fields: ["title"], unique: true, ignoreCase: true },
+      due: { fields: ["due"], includeMissing: true },
+    },
+  });
+  // An older writer stored this record after the migration, so only its marker leads to it.
+  expect(await notes.by.title.get("COFFEE")).toEqual({ id: 2, title: "Coffee" });
+  expect((await notes.by.due.list()).items.map(({ title }) => title)).toEqual(["Coffee", "Tea"]);
+  await expect(notes.insert({ id: 3, title: "tea" })).rejects.toThrow("title");
+  expect(await notes.verify()).toMatchObject({ records: 2, problems: [] });
+}
+
+async function expectTuples(db: Bitcask | TitanClient): Promise<void> {
+  const parts = [true, new Date(86_400_000), -42, 0.5, 10, "a #{b}/é"];
+  const tuples = parts.map((part) => ["tuple", part, 1]);
+  const keys: string[] = [];
+  for await (const key of db.keys({ prefix: keyPrefix(["tuple"]) }))
+    keys.push(Buffer.from(key).toString());
+  expect(keys.map((key) => decodeKey(key))).toEqual(tuples);
+  expect(tuples.map((tuple) => encodeKey(tuple))).toEqual(keys);
+}
+
+test("the migrations and tuple keys of release b4920257 work in its store and on its node", () =>
+  withNodes(async (nodes) => {
+    unpack("b4920257", nodes);
+    await using store = await Bitcask.open(nodes.dataDir("store"));
+    await using client = await connect(nodes, "n1");
+    for (const db of [store, client]) {
+      await expectMigrations(db);
+      await expectTuples(db);
+    }
+    expect(await client.get("price")).toBe('{"net":0.2}');
+  }));
+
+describe.each(["2d6265e2", "b4920257"])("the data of release %s", (release) => {
   test("has its collection in an embedded store", () =>
     withNodes(async (nodes) => {
       unpack(release, nodes);

@@ -14,6 +14,7 @@ test.each([
   ["9eb556e5", "memory"],
   ["9c69d673", "disk"],
   ["2d6265e2", "memory"],
+  ["b4920257", "disk"],
 ] as const)(
   "the data of release %s survives a split with a %s index",
   (release, index) =>

@@ -1,5 +1,5 @@
 /**
- * Writes the forms of data that feature level 8 and release 0.3.0 introduced, for
+ * Writes the forms of data that releases 0.3.0 and 0.4.0 introduced, for
  * `released-formats.long.test.ts`. Run it for a release that changes one of them:
  *
  *     node write-formats.mjs <built checkout of the release> <file to write>
@@ -22,7 +22,7 @@ import { z } from "zod";
 
 const [checkout = "", target = ""] = process.argv.slice(2).map((path) => resolve(path));
 const load = (path) => import(pathToFileURL(join(checkout, "packages", path, "index.js")).href);
-const { Bitcask } = await load("bitcask/dist");
+const { Bitcask, encodeKey } = await load("bitcask/dist");
 const { TitanClient } = await load("client/dist");
 const { backup, followBackup } = await load("client/dist/backup");
 const { openCollection } = await load("collections/dist");
@@ -41,8 +41,26 @@ async function writeCollection(db) {
   await users.delete(3);
 }
 
+/** Writes a collection of format 2, in which one record still lacks its migration, and tuple keys. */
+async function writeMigrationsAndTuples(db) {
+  const older = await openCollection(db, "{app}notes", { key: "id" });
+  await older.put({ id: 1, name: "Tea", due: 5 });
+  await openCollection(db, "{app}notes", {
+    key: "id",
+    migrations: [({ name, ...note }) => ({ title: name, ...note })],
+    indexes: {
+      title: { fields: ["title"], unique: true, ignoreCase: true },
+      due: { fields: ["due"], includeMissing: true },
+    },
+  });
+  await older.put({ id: 2, name: "Coffee" });
+  for (const part of [true, -42, 0.5, 10, "a #{b}/é", new Date(86_400_000)])
+    await db.put(encodeKey(["tuple", part, 1]), JSON.stringify(part));
+}
+
 const store = await Bitcask.open(at("store"));
 await writeCollection(store);
+await writeMigrationsAndTuples(store);
 await store.close();
 
 const [grpc, raft, api] = await freeAddresses(3);
@@ -56,11 +74,12 @@ const node = spawn(process.execPath, [command, ...args], { stdio: "ignore" });
 process.on("exit", () => node.kill("SIGKILL"));
 const client = new TitanClient({ endpoints: [grpc], timeoutMs: 60_000 });
 const readMap = () => readFile(at("n1/cluster-map.json"), "utf8").catch(() => "");
-await waitUntil(async () => /"featureLevel":([89]|\d\d)/.test(await readMap()), {
-  what: "level 8",
+await waitUntil(async () => /"featureLevel":(9|\d\d)/.test(await readMap()), {
+  what: "level 9",
 });
 
 await writeCollection(client);
+await writeMigrationsAndTuples(client);
 for (const number of [1, 2, 3, 4]) await client.put(`page/${number}`, String(number));
 await client.admin.createKeyspace("carts", { quorum: true });
 const carts = client.keyspace("carts");
@@ -84,6 +103,10 @@ await followBackup(client, at("feed"), {
 await carts.put("journal", "in the journal");
 await client.put("expired", "gone", { ttlMs: 1 });
 await client.cas("page/4", { expected: { value: "4" }, value: "changed" });
+const json = client.view({ values: "json" });
+await json.put("price", { net: 0.1 });
+const raise = { type: "put", key: "price", value: { net: 0.2 } };
+await json.txn({ if: [{ key: "price", value: { net: 0.1 } }], then: [raise] });
 const { session } = await (await fetch(`http://${api}/v1/sessions`, { method: "POST" })).json();
 const headers = { "Idempotency-Key": `${session}:1`, "If-None-Match": "*" };
 const written = await fetch(`http://${api}/v1/kv/order`, { method: "PUT", headers, body: "paid" });
