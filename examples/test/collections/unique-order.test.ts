@@ -21,16 +21,16 @@ function createGate() {
 describe.each(
   Object.entries(BACKENDS).filter(([name]) => !isQuick || /^(store|shared|test)/.test(name)),
 )("on the %s", (_, start) => {
-  let db: Db;
+  let view: () => Db;
   const open = (name: string) =>
-    openCollection(db, name, {
+    openCollection(view(), name, {
       schema: unchecked<Row>(),
       key: "id",
       indexes: { slug: { fields: ["slug"], unique: true } },
     });
   beforeAll(async () => {
     const backend = await start();
-    db = backend.view("string");
+    view = () => backend.view("string");
     return backend.close;
   });
 
@@ -111,6 +111,16 @@ describe.each(
       { reason: { code: "COLLECTION_DUPLICATE", key: 1 } },
       { reason: { code: "COLLECTION_DUPLICATE", key: 0 } },
     ]);
+  });
+
+  test("a write from an update's function does not wait for that update", async () => {
+    const rows = await open("inner");
+    await rows.putMany(rowsOf(2));
+    const inner = () => rows.insertMany(rowsOf(2, 10), { independent: true });
+    await expect(rows.update(0, (row) => inner().then(() => row))).rejects.toMatchObject({
+      code: "COLLECTION_DUPLICATE",
+      key: 0,
+    });
   });
 
   test("a deletion that has given up waiting holds back no write", async () => {

@@ -113,6 +113,8 @@ export {
   type Expectation,
   type Expecting,
   KEYS_ONLY,
+  ORIGIN,
+  type Origin,
   READ_ONLY,
   RECORD_WRITE,
   type RecordWrite,

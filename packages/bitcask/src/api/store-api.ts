@@ -5,6 +5,8 @@ import {
   checkPositive,
   type KeyValueStore,
   listEntries,
+  ORIGIN,
+  type Origin,
   offerScanAndFetch,
   PART_OF,
   RECORD_WRITE,
@@ -67,6 +69,8 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
     this.#backend = backend;
     this.#coding = coding;
     this.#transactionCoding = transactionCoding(coding, backend.options);
+    const origin: Origin = { owner: backend.identity, keyspace: "" };
+    Object.defineProperty(this, ORIGIN, { value: origin });
     offerScanAndFetch(this, (request, options) =>
       backend.admit(() => backend.scanAndFetch(request, options), "read"),
     );

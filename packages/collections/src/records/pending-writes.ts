@@ -2,6 +2,7 @@
  * The unfinished writes of a collection, in call order. They form a linked list, so that a write finds
  * the earlier ones without visiting a burst that is queued behind it.
  */
+import type { RecordWrite } from "@titan/kv-common";
 import type { RecordChange } from "./changes.js";
 
 export class PendingWrite {
@@ -11,12 +12,17 @@ export class PendingWrite {
   next: PendingWrite | undefined;
   #ids: ReadonlySet<string> | undefined;
 
-  constructor(readonly changes: readonly RecordChange[]) {}
+  constructor(
+    readonly changes: readonly RecordChange[],
+    readonly order: RecordWrite,
+  ) {}
 
   /** The results of the unfinished calls before this one that write any of these records. */
   earlierWritesOf(ids: readonly string[]): Promise<unknown>[] {
     const ends: Promise<unknown>[] = [];
     for (let other = this.previous; other !== undefined; other = other.previous) {
+      // The other call may be the update that is waiting for this one, or be waiting for that update.
+      if (this.order.isInUpdate === true && other.order.isInUpdate !== true) continue;
       const written = (other.#ids ??= new Set(other.changes.map(({ id }) => id)));
       if (ids.some((id) => written.has(id))) ends.push(other.end);
     }

@@ -4,7 +4,7 @@
  * read, so a write that meets a duplicate lets the earlier calls on the owner finish, and tries again.
  * A call waits only for earlier calls, so these waits form no cycle.
  */
-import { EXPECT, type RecordWrite } from "@titan/kv-common";
+import { EXPECT, ORIGIN, type Origin, type RecordWrite } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
@@ -61,13 +61,17 @@ export class RecordWriter {
   constructor(context: Context, scope: Scope) {
     this.#context = context;
     this.#scope = scope;
-    const byName = calls.get(context.db) ?? new Map<string, Calls>();
-    this.calls = byName.get(context.layout.name) ?? {
+    // Wrappers, and the views of earlier releases, do not tell which store or client they belong to.
+    const origin = Reflect.get(context.db, ORIGIN) as Origin | undefined;
+    const owner = origin?.owner ?? context.db;
+    const name = `${context.layout.name}#${origin?.keyspace ?? ""}`;
+    const byName = calls.get(owner) ?? new Map<string, Calls>();
+    this.calls = byName.get(name) ?? {
       writes: new PendingWrites(),
       deletions: new Set(),
       waiting: 0,
     };
-    calls.set(context.db, byName.set(context.layout.name, this.calls));
+    calls.set(owner, byName.set(name, this.calls));
   }
 
   /** @param stored what the stored record must be for the change to be written */
@@ -178,7 +182,7 @@ export class RecordWriter {
         order,
       );
     if (scope.isShared) return call(transact);
-    const write = new PendingWrite(changes);
+    const write = new PendingWrite(changes, order);
     const isBehindDeletions = deletions.length > 0;
     writes.add(write);
     try {

@@ -13,6 +13,8 @@ export interface RecordWrite {
   readonly group: string;
   /** The call starts after the earlier calls on any of these. */
   readonly keys: readonly string[];
+  /** Set by the runner if the function of an `update` has made the call. */
+  isInUpdate?: boolean;
   /** The approximate size of the records. */
   readonly bytes: number;
   /** Whether a commit completes the call, so that later calls need not wait until it is synced. */
@@ -37,6 +39,15 @@ export interface RunOptions extends TransactionOptions, PartOptions {
 
 /** In the range of `tx.entries`, it lets a read-only transaction give empty values. */
 export const KEYS_ONLY: unique symbol = Symbol.for("titan.keysOnly");
+
+/** A property of stores, clients and their views, by which the handles of a collection find each other. */
+export const ORIGIN: unique symbol = Symbol.for("titan.origin");
+
+export interface Origin {
+  /** The same object for all views of one store or client. */
+  readonly owner: object;
+  readonly keyspace: string;
+}
 
 /** A property of `tx` that is true if a write would fail the transaction. */
 export const READ_ONLY: unique symbol = Symbol.for("titan.readOnly");

@@ -129,6 +129,7 @@ export class TransactionRunner {
       const isInUpdate = enclosingAttempts(owner).some(
         (one) => one instanceof Attempt && one.writesRecords,
       );
+      if (isInUpdate && write !== undefined) write.isInUpdate = true;
       return isInUpdate
         ? { line: this.#lines.inUpdate.of(name), records: this.#recordsInUpdate }
         : { line: this.#lines.inner.of(name), records: this.#records };

@@ -16,6 +16,7 @@ import { Update } from "./update.js";
 
 export function localBackend(changes: Changes): ByteBackend {
   return {
+    identity: changes.store,
     options: changes.store.options,
     admit(call, access) {
       try {

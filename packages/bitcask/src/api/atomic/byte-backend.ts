@@ -26,6 +26,8 @@ import type { ByteResult, ByteTxn } from "./transaction.js";
  * are checked and encoded. A coding is passed only where the caller's code has to see values.
  */
 export interface ByteBackend {
+  /** The same object for all views of the store. */
+  readonly identity: object;
   readonly options: ResolvedOptions;
   /** Runs `call` at once, unless the store refuses it. An exception becomes a rejection. */
   admit<T>(call: () => Promise<T>, access?: "read"): Promise<T>;

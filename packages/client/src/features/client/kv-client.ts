@@ -4,6 +4,8 @@ import {
   type ActiveTransactionCallback,
   type Change,
   listEntries,
+  ORIGIN,
+  type Origin,
   offerScanAndFetch,
   resolveValues,
   type TransactionOptions,
@@ -140,6 +142,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     this.alter = shared.alter;
     this.quotas = shared.quotas;
     this.codec = codec;
+    const origin: Origin = { owner: shared.caller, keyspace };
+    Object.defineProperty(this, ORIGIN, { value: origin });
     offerScanAndFetch(this, (request, options) =>
       shared.transactions.scanAndFetch(keyspace, request, options),
     );
