@@ -154,5 +154,12 @@ export const EXCLUSIONS = {
         "An index omitted the records that read with a default. Builds and queries now store it.",
     },
   ],
-  b4920257: [],
+  b4920257: [
+    "waiting writes share commits, and each keeps its own result",
+    "an aborted call says whether its shared commit had been sent",
+  ].map((test) => ({
+    file: "packages/client/test/bursts.test.ts",
+    test,
+    corrected: "Calls that shared a commit also shared a revision, so watchers skipped them.",
+  })),
 };

@@ -19,7 +19,8 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
   async function open(options: Options) {
     const server = createTestServer();
     onTestFinished(() => server.close());
-    const db = backend === "store" ? await Bitcask.open(":memory:", options) : server.client(options);
+    const db =
+      backend === "store" ? await Bitcask.open(":memory:", options) : server.client(options);
     onTestFinished(() => db.close());
     const schema = unchecked<{ id: number }>();
     return openCollection(db, "rows", { schema, key: "id", ...PATIENT });
@@ -45,25 +46,31 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
     expect(started.size).toBe(5);
   });
 
-  test.each([0, 9])("maxWaitMs refuses a write behind a slow update and %i deletions", async (count) => {
-    const rows = await open({ maxWaitMs: 20 });
-    const service = gate();
-    const slow = rows.update(1, () => service.opened, PATIENT);
-    const deletions = range(count).map(() => rows.clear().catch(({ outcome }) => outcome));
+  test.each([0, 9])(
+    "maxWaitMs refuses a write behind a slow update and %i deletions",
+    async (count) => {
+      const rows = await open({ maxWaitMs: 20 });
+      const service = gate();
+      const slow = rows.update(1, () => service.opened, PATIENT);
+      const deletions = range(count).map(() => rows.clear().catch(({ outcome }) => outcome));
 
-    await expect(rows.put({ id: 1 })).rejects.toMatchObject({
-      code: expect.stringMatching(/_OVERLOADED$/),
-      outcome: "not-applied",
-    });
+      await expect(rows.put({ id: 1 })).rejects.toMatchObject({
+        code: expect.stringMatching(/_OVERLOADED$/),
+        outcome: "not-applied",
+      });
 
-    service.open();
-    await Promise.all([slow, ...deletions]);
-    expect(await rows.get(1, PATIENT)).toBeUndefined();
-  });
+      service.open();
+      await Promise.all([slow, ...deletions]);
+      expect(await rows.get(1, PATIENT)).toBeUndefined();
+    },
+  );
 
-  test.each(["maxWaitMs", "maxConcurrentTransactions"])("%s must be a positive integer", async (name) => {
-    await expect(open({ [name]: "100" })).rejects.toThrow(TypeError);
-    for (const value of [0, 1.5, Number.NaN])
-      await expect(open({ [name]: value })).rejects.toThrow(RangeError);
-  });
+  test.each(["maxWaitMs", "maxConcurrentTransactions"])(
+    "%s must be a positive integer",
+    async (name) => {
+      await expect(open({ [name]: "100" })).rejects.toThrow(TypeError);
+      for (const value of [0, 1.5, Number.NaN])
+        await expect(open({ [name]: value })).rejects.toThrow(RangeError);
+    },
+  );
 });

@@ -149,7 +149,8 @@ test.each(
     update: (db) => db.update("a", () => "1", options),
     "a second read": (db) => db.transaction((tx) => tx.get("a").then(() => tx.get("b")), options),
     "a commit": (db) => db.transaction(async (tx) => tx.put("a", `${await tx.get("a")}`), options),
-    "a snapshot's read": (db) => db.transaction((tx) => tx.get("a"), { ...options, readOnly: true }),
+    "a snapshot's read": (db) =>
+      db.transaction((tx) => tx.get("a"), { ...options, readOnly: true }),
   }),
 )("the timeout of %s names the caller's deadline", async (_, call) => {
   const client = server.client({ maxConcurrentCalls: 1 });

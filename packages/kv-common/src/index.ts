@@ -108,6 +108,7 @@ export type {
 } from "./transaction/backend.js";
 export { Priority } from "./transaction/priority.js";
 export {
+  AFTER,
   COLLECTION,
   EXPECT,
   type Expectation,

@@ -1,5 +1,6 @@
 import {
   type ActiveTransactionCallback,
+  AFTER,
   type Change,
   COLLECTION,
   checkPositive,
@@ -69,7 +70,11 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
     this.#backend = backend;
     this.#coding = coding;
     this.#transactionCoding = transactionCoding(coding, backend.options);
-    const origin: Origin = { owner: backend.identity, keyspace: "" };
+    const origin: Origin = {
+      owner: backend.identity,
+      keyspace: "",
+      maxWaitMs: backend.options.maxWaitMs,
+    };
     Object.defineProperty(this, ORIGIN, { value: origin });
     offerScanAndFetch(this, (request, options) =>
       backend.admit(() => backend.scanAndFetch(request, options), "read"),
@@ -140,6 +145,7 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
         readOnly,
         independent,
         [RECORD_WRITE]: given[RECORD_WRITE],
+        [AFTER]: given[AFTER],
         [COLLECTION]: given[COLLECTION],
         [PART_OF]: given[PART_OF],
       };

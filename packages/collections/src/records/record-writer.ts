@@ -152,7 +152,7 @@ export class RecordWriter {
     updated?: string,
   ): Promise<R> {
     const start = (invoke: Invoke): Promise<R> =>
-      this.#start(changes, options, (transact) => call(transact, invoke));
+      this.#start(changes, options, updated !== undefined, (transact) => call(transact, invoke));
     return this.#scope.inOrder(
       (_, invoke) => this.inLine("write", options, () => start(invoke)),
       updated,
@@ -162,6 +162,7 @@ export class RecordWriter {
   async #start<R>(
     changes: readonly RecordChange[],
     options: RecordOptions | undefined,
+    hasCallback: boolean,
     call: (transact: Transact) => Promise<R>,
   ): Promise<R> {
     const { layout } = this.#context;
@@ -170,6 +171,7 @@ export class RecordWriter {
       keys: this.#scope.isShared ? [] : orderedKeys(this.#context, changes),
       bytes: changes.slice(0, LARGEST_STEP).reduce((sum, { text = "" }) => sum + text.length, 0),
       isOneStep: changes.length === 1,
+      hasCallback,
     };
     const [scope, { writes }, deletions] = [this.#scope, this.calls, [...this.calls.deletions]];
     // A wait within the transaction keeps the call's place in the order, its deadline and its signal.

@@ -1,10 +1,13 @@
 /** Runs operations in transactions of their own, or in the caller's. */
 import {
+  AFTER,
   CALL_OPTIONS,
   COLLECTION,
   classifyError,
   EXPECT,
   type Key,
+  ORIGIN,
+  type Origin,
   RECORD_WRITE,
   type RecordWrite,
   type RunOptions,
@@ -31,6 +34,8 @@ type Work<R> = (tx: TextTransaction) => Promise<R>;
 export interface Scope {
   /** Whether it is the caller's transaction, which cannot be split. */
   readonly isShared: boolean;
+  /** Whether the store or client has a `maxWaitMs`. */
+  readonly limitsWaits?: boolean;
   /** For reads of known keys. */
   get(key: string, options?: RecordOptions): Promise<string | undefined>;
   getMany(keys: string[], options?: RecordOptions): Promise<(string | undefined)[]>;
@@ -50,15 +55,20 @@ export interface Scope {
   inOrder<R>(call: (inner: Scope, invoke: Invoke) => Promise<R>, updated?: string): Promise<R>;
 }
 
-/** Waits for other calls. The store enforces the caller's deadline and signal, with its own errors. */
+/** Waits for other calls. The store enforces the deadline, the signal and `maxWaitMs`, with its own errors. */
 export async function waitFor(
   scope: Scope,
   end: Promise<unknown>,
   options?: RecordOptions,
 ): Promise<void> {
-  if (options?.timeoutMs === undefined && options?.signal === undefined) await end;
-  else
-    await scope.transaction(() => end, { ...options, timeoutMs: options.timeoutMs ?? 2 ** 31 - 1 });
+  const { timeoutMs, signal } = options ?? {};
+  if (timeoutMs === undefined && signal === undefined && scope.limitsWaits !== true) {
+    await end;
+    return;
+  }
+  // Earlier releases ignore `AFTER`, and wait in the callback instead.
+  const limits: RunOptions = { ...options, timeoutMs: timeoutMs ?? 2 ** 31 - 1, [AFTER]: end };
+  await scope.transaction(() => end, limits);
 }
 
 /** The options with which a transaction or query waits in the lines of its own collection. */
@@ -71,6 +81,7 @@ export function storeScope({ store, layout }: Context): Scope {
     options && { timeoutMs: options.timeoutMs, signal: options.signal };
   const scope: Scope = {
     isShared: false,
+    limitsWaits: (Reflect.get(store, ORIGIN) as Origin | undefined)?.maxWaitMs !== undefined,
     get: (key, options) => store.get(key, plain(options)),
     getMany: (keys, options) => store.getMany(keys, plain(options)),
     async scan(range, options, keysOnly) {

@@ -81,8 +81,6 @@ export interface TransactionCall extends WholeCall {
   readonly signal: AbortSignal | undefined;
   /** Whether it may report a conflict that is only likely, since its attempts are not counted. */
   readonly mayGiveWay?: boolean;
-  /** Transactions of one group may share a commit. */
-  readonly group?: string | undefined;
   remainingMs(): number;
   /** Receives the error if the deadline or the signal ends the call during a commit. */
   onEndInCommit: ((error: Error) => void) | undefined;

@@ -21,7 +21,7 @@ import type {
 } from "./backend.js";
 import { type Contenders, Contention } from "./contention.js";
 import type { RecordOrder, RecordTurn } from "./record-order.js";
-import { RECORD_WRITE, type RecordWrite, type RunOptions } from "./record-write.js";
+import { AFTER, RECORD_WRITE, type RecordWrite, type RunOptions } from "./record-write.js";
 
 /** After so many failed writes of a record in a row, those that have waited for long fail too. */
 const MAX_FAILURES_AHEAD = 2;
@@ -53,7 +53,6 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   readonly backend: TransactionBackend<Read>;
   readonly coding: TransactionCoding<V, K, W>;
   readonly isReadOnly: boolean;
-  readonly group: string | undefined;
   readonly mayGiveWay: boolean;
   readonly writesRecords: boolean;
   readonly weight: number;
@@ -62,6 +61,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   readonly #shared: Writers;
   readonly #records: RecordOrder;
   readonly #write: RecordWrite | undefined;
+  readonly #after: Promise<unknown> | undefined;
   readonly #maxAttempts: number;
   #current: Attempt<V, K, W, Read> | undefined;
   /** Set from the first attempt on. */
@@ -85,7 +85,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     this.mayGiveWay = options.maxAttempts === undefined;
     this.#records = lane.records;
     this.#write = options[RECORD_WRITE];
-    this.group = this.#write?.group;
+    this.#after = options[AFTER];
     this.writesRecords = this.#write !== undefined;
     const { keys, bytes = 0 } = this.#write ?? {};
     const size = (keys?.length ?? 1) / PER_SLOT.records + bytes / PER_SLOT.bytes;
@@ -105,7 +105,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     this.#shared.running.add(this);
     const work = (): Promise<T> => this.#runAttempts(callback);
     const write = this.#write;
-    if (write === undefined) return this.whenAdmitted(work);
+    void this.#after?.then(() => this.unblock());
+    if (write === undefined) return this.whenAdmitted(work, this.#after !== undefined);
     this.#shared.recordBytes += write.bytes;
     const isFirstStep = write.turn === undefined;
     const turn = (write.turn ??= this.#records.join(

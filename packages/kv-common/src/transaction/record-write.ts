@@ -32,7 +32,11 @@ export interface RecordWrite {
 /** In the options of a transaction or a query, the name of the collection in whose line it waits. */
 export const COLLECTION: unique symbol = Symbol.for("titan.collection");
 
+/** In the options of a transaction, the end of the calls that it has to wait for. It never rejects. */
+export const AFTER: unique symbol = Symbol.for("titan.after");
+
 export interface RunOptions extends TransactionOptions, PartOptions {
+  readonly [AFTER]?: Promise<unknown> | undefined;
   readonly [COLLECTION]?: string | undefined;
   readonly [RECORD_WRITE]?: RecordWrite | undefined;
 }
@@ -47,6 +51,7 @@ export interface Origin {
   /** The same object for all views of one store or client. */
   readonly owner: object;
   readonly keyspace: string;
+  readonly maxWaitMs: number | undefined;
 }
 
 /** A property of `tx` that is true if a write would fail the transaction. */

@@ -142,7 +142,11 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     this.alter = shared.alter;
     this.quotas = shared.quotas;
     this.codec = codec;
-    const origin: Origin = { owner: shared.caller, keyspace };
+    const origin: Origin = {
+      owner: shared.caller,
+      keyspace,
+      maxWaitMs: shared.caller.options.maxWaitMs,
+    };
     Object.defineProperty(this, ORIGIN, { value: origin });
     offerScanAndFetch(this, (request, options) =>
       shared.transactions.scanAndFetch(keyspace, request, options),
