@@ -139,7 +139,7 @@ function timeoutSignal(delayMs: number): AbortSignal {
   return controller.signal;
 }
 
-function globals(): Record<string, unknown> {
+function globals(require: (id: string) => unknown): Record<string, unknown> {
   const wallMs = (): number => currentProcess().machine.wallMs();
   const own = {
     ...timers,
@@ -177,6 +177,7 @@ function globals(): Record<string, unknown> {
       hrtime: { bigint: clockAtLoad("process.hrtime", 0n) },
       constrainedMemory: () => MEMORY_BYTES,
       emitWarning: ignore,
+      getBuiltinModule: require,
     },
   };
   return { ...own, globalThis: own, global: own };
@@ -203,7 +204,7 @@ export function loadProgram(
   };
   const require = (id: string): unknown => loaded.get(id) ?? loaded.set(id, load(id)).get(id);
   const module = { exports: {} };
-  const scope = { ...globals(), require, module };
+  const scope = { ...globals(require), require, module };
   compileFunction(code, Object.keys(scope), { filename })(...Object.values(scope));
   return module.exports;
 }
