@@ -11,7 +11,7 @@ import { ChurnSet, type Timers } from "@titan/platform";
 import { classifyError } from "../api/errors.js";
 import { BurstLimit } from "./burst-limit.js";
 import { Fifo } from "./fifo.js";
-import { OutsideQueue } from "./outside-queue.js";
+import type { OutsideQueue } from "./outside-queue.js";
 import { SlotLimit, type Slots } from "./slot-limit.js";
 import { type Applicant, Ticket, type TicketState } from "./ticket.js";
 
@@ -51,12 +51,12 @@ export interface LineGroup {
   linesInUse: number;
   /** The total time that the program has spent making bursts, during which no call could proceed. */
   readonly busyMs: number;
+  readonly outsideQueue: OutsideQueue;
   noteArrival(nowMs: number): void;
 }
 
 export class Admission {
   readonly group: LineGroup;
-  readonly outsideQueue: OutsideQueue;
   /** The number of unfinished calls. */
   size = 0;
   /** When a call last finished in a way that shows that the store works. */
@@ -65,7 +65,7 @@ export class Admission {
   failure: unknown;
   readonly #options: AdmissionOptions;
   readonly #slots: SlotLimit;
-  readonly #burst = new BurstLimit();
+  readonly #burst: BurstLimit;
   readonly #running = new ChurnSet<Ticket>();
   readonly #queues = {
     returning: new Fifo<Ticket>(),
@@ -80,7 +80,6 @@ export class Admission {
   /** Invariant: the number of calls that are running, parked or returning. */
   #inProgress = 0;
   #entered = 0;
-  #started = 0;
   /** The number of the last call that found more calls in the line than it has slots. */
   #lastCrowded = 0;
   /** For how long calls have waited while the line did not move. */
@@ -94,7 +93,7 @@ export class Admission {
     this.#options = options;
     this.group = group;
     this.#slots = new SlotLimit(options.slots, options.timeoutMs);
-    this.outsideQueue = new OutsideQueue(options.timeoutMs);
+    this.#burst = new BurstLimit(group);
   }
 
   /** Whether `maxInProgress` keeps further calls from starting. */
@@ -125,7 +124,7 @@ export class Admission {
       this.#move(ticket, "blocked");
       return ticket;
     }
-    this.#burst.arrive(ticket, nowMs, this.group.busyMs, this.#running);
+    this.#burst.arrive(ticket, nowMs, this.#running);
     const isFirst = this.#waiting === this.#queues.held.size;
     if (isFirst && this.#load < this.#limit && !this.isFull && !this.#mustHold(ticket)) {
       this.#run(ticket, nowMs);
@@ -141,7 +140,7 @@ export class Admission {
   unblock(ticket: Ticket): void {
     const nowMs = this.#options.clock.monotonicMs();
     ticket.sinceMs = nowMs;
-    this.#burst.arrive(ticket, nowMs, this.group.busyMs, this.#running);
+    this.#burst.arrive(ticket, nowMs, this.#running);
     this.#move(ticket, "unblocked");
     this.#admit(nowMs);
   }
@@ -199,11 +198,12 @@ export class Admission {
 
   #finish(ticket: Ticket, error: unknown, nowMs: number): void {
     this.#inProgress -= 1;
+    this.group.outsideQueue.noteEnd();
     const hasFailed = error !== undefined && NO_PROGRESS.includes(classifyError(error).kind);
     this.failure = hasFailed ? error : undefined;
     if (!hasFailed) {
       this.noteProgress(nowMs);
-      this.outsideQueue.noteSuccess(ticket, nowMs);
+      this.group.outsideQueue.noteSuccess(ticket, nowMs);
       if (this.#queues.held.size > 0) this.#burst.noteSuccess(ticket, nowMs);
     }
     // The limit is put to the test only while calls wait for it, and only by calls that have used it.
@@ -238,9 +238,9 @@ export class Admission {
     this.#move(ticket, "running");
     ticket.requestMs = nowMs;
     if (ticket.startNumber > 0) return;
-    ticket.startNumber = ++this.#started;
+    ticket.startNumber = this.group.outsideQueue.noteStart();
     ticket.sinceMs = nowMs;
-    this.outsideQueue.noteStart(ticket, ++this.#inProgress);
+    this.#inProgress += 1;
   }
 
   #mustHold({ isInBurst }: Ticket): boolean {

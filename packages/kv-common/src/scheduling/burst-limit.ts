@@ -8,8 +8,9 @@
 import { ChurnSet } from "@titan/platform";
 import type { Ticket } from "./ticket.js";
 
-const STEADY_CALLS = { atOnce: 64, perMs: 2 };
-const FIRST_LIMIT = 64;
+const STEADY_CALLS_PER_MS = 2;
+/** The size of the bucket, and the first limit. A burst may span lines, so those in use divide it. */
+const FIRST_CALLS = { total: 64, leastPerLine: 8 };
 /** A call that finishes in this time cannot have queued for long in a pool. */
 const HARMLESS_MS = 500;
 /** The burst stands still if none of its calls finishes for twice the usual gap, within these bounds. */
@@ -17,24 +18,36 @@ const STANDSTILL_MS = { least: 250, most: 1_000 };
 /** If the store answers nothing, this many more calls try their shards after each standstill. */
 const TRIAL_CALLS = 16;
 
+interface Group {
+  readonly linesInUse: number;
+  /** The time that the program has spent making calls without yielding, which earns no tokens. */
+  readonly busyMs: number;
+}
+
 export class BurstLimit {
+  readonly #group: Group;
   readonly #parked = new ChurnSet<Ticket>();
-  #tokens = STEADY_CALLS.atOnce;
+  #tokens = FIRST_CALLS.total;
   #refilledMs = 0;
   /** The number of the burst's calls that have not ended. */
   #size = 0;
-  #limit = FIRST_LIMIT;
+  /** By how much the limit has risen. */
+  #gained = 0;
   #lastArrivalMs = 0;
   #standstillMs = 0;
   #patienceMs = STANDSTILL_MS.least;
 
+  constructor(group: Group) {
+    this.#group = group;
+  }
+
   /**
    * Decides whether a call belongs to a burst.
-   * @param busyMs the time that the program has spent making calls without yielding, which earns no tokens
    * @param running the line's running calls. If a burst begins now, they were its first calls.
    */
-  arrive(ticket: Ticket, nowMs: number, busyMs: number, running: ChurnSet<Ticket>): void {
-    this.#refill(STEADY_CALLS.perMs * Math.max(0, nowMs - busyMs - this.#refilledMs));
+  arrive(ticket: Ticket, nowMs: number, running: ChurnSet<Ticket>): void {
+    const { busyMs } = this.#group;
+    this.#refill(STEADY_CALLS_PER_MS * Math.max(0, nowMs - busyMs - this.#refilledMs));
     this.#refilledMs = nowMs - busyMs;
     if (this.#tokens >= 1) {
       this.#tokens -= 1;
@@ -48,7 +61,7 @@ export class BurstLimit {
   /** Whether another call of the burst may start. If some are parked, the running ones may follow them. */
   hasRoom(runningCalls: number): boolean {
     const parked = this.#parked.size;
-    return parked + Math.min(parked, runningCalls) < this.#limit;
+    return parked + Math.min(parked, runningCalls) < this.#firstCalls + this.#gained;
   }
 
   /** A call with a deadline of its own does not count, since the deadlines of its burst already run. */
@@ -65,7 +78,7 @@ export class BurstLimit {
   noteSuccess({ isInBurst, wasSlow, sinceMs }: Ticket, nowMs: number): void {
     if (!isInBurst || !wasSlow) return;
     const tookMs = nowMs - sinceMs;
-    if (tookMs < HARMLESS_MS || nowMs - this.#lastArrivalMs < tookMs / 2) this.#limit += 1;
+    if (tookMs < HARMLESS_MS || nowMs - this.#lastArrivalMs < tookMs / 2) this.#gained += 1;
     const patienceMs = Math.max(this.#patienceMs, 2 * this.#standstillMs);
     this.#patienceMs = Math.min(patienceMs, STANDSTILL_MS.most);
     this.#standstillMs = 0;
@@ -82,7 +95,7 @@ export class BurstLimit {
     const isOutage =
       quietMs >= this.#standstillMs &&
       this.#parked.values().every(({ applicant }) => applicant.waitsFor === "request");
-    this.#limit += isOutage ? TRIAL_CALLS : this.#parked.size;
+    this.#gained += isOutage ? TRIAL_CALLS : this.#parked.size;
     this.#standstillMs = 0;
   }
 
@@ -90,9 +103,13 @@ export class BurstLimit {
   leave({ isInBurst, wasSlow }: Ticket): void {
     if (!wasSlow) this.#refill(1);
     if (!isInBurst || --this.#size > 0) return;
-    this.#limit = FIRST_LIMIT;
+    this.#gained = 0;
     this.#standstillMs = 0;
     this.#patienceMs = STANDSTILL_MS.least;
+  }
+
+  get #firstCalls(): number {
+    return Math.max(FIRST_CALLS.leastPerLine, FIRST_CALLS.total / this.#group.linesInUse);
   }
 
   #include(ticket: Ticket): void {
@@ -101,6 +118,6 @@ export class BurstLimit {
   }
 
   #refill(tokens: number): void {
-    this.#tokens = Math.min(STEADY_CALLS.atOnce, this.#tokens + tokens);
+    this.#tokens = Math.min(this.#firstCalls, this.#tokens + tokens);
   }
 }

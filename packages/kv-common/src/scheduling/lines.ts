@@ -1,5 +1,6 @@
 /** The lines for one kind of call, such as one line for the writes of each collection. */
 import { Admission, type AdmissionOptions, type LineGroup } from "./admission.js";
+import { OutsideQueue } from "./outside-queue.js";
 
 /** Each line has slots of its own, so their number is bounded. Further names share the unnamed line. */
 const MAX_LINES = 128;
@@ -12,12 +13,14 @@ export class Lines implements LineGroup {
   readonly #named = new Map<string, Admission>();
   /** The time of the last call of a burst, until the program yields. */
   #arrivedMs: number | undefined;
+  readonly outsideQueue: OutsideQueue;
   calls = 0;
   linesInUse = 0;
   busyMs = 0;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
+    this.outsideQueue = new OutsideQueue(options.timeoutMs);
     this.#unnamed = new Admission(options, this);
   }
 

@@ -2,7 +2,7 @@
  * Follows a queue that has formed outside Titan. A line starts any number of steady calls, so their
  * callbacks may queue for a pool of connections, where they would run out of time. Such a queue shows
  * in calls that succeed late while many others have started. As long as it moves, the calls behind
- * those get a new deadline.
+ * those get a new deadline. The calls of several lines may use one pool, so the lines share this.
  */
 import type { Ticket } from "./ticket.js";
 
@@ -17,13 +17,22 @@ export class OutsideQueue {
   readonly #successes: { readonly startNumber: number; readonly atMs: number }[] = [];
   /** The `startNumber` of the last call that started beside many others. */
   #lastOfMany = 0;
+  #started = 0;
+  #inProgress = 0;
 
   constructor(timeoutMs: number) {
     this.#timeoutMs = timeoutMs;
   }
 
-  noteStart({ startNumber }: Ticket, callsInProgress: number): void {
-    if (callsInProgress > FEW_CALLS) this.#lastOfMany = startNumber;
+  /** @returns the call's `startNumber` */
+  noteStart(): number {
+    this.#started += 1;
+    if (++this.#inProgress > FEW_CALLS) this.#lastOfMany = this.#started;
+    return this.#started;
+  }
+
+  noteEnd(): void {
+    this.#inProgress -= 1;
   }
 
   noteSuccess({ startNumber, sinceMs, wasContended }: Ticket, nowMs: number): void {

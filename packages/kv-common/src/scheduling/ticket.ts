@@ -55,7 +55,7 @@ const NEXT_STATES: Readonly<Record<TicketState, readonly TicketState[]>> = {
 
 export class Ticket {
   #state: TicketState = "new";
-  /** Its position among the calls that its line has started, from 1. It is 0 until the call starts. */
+  /** Its position among the calls that all lines have started, from 1. It is 0 until the call starts. */
   startNumber = 0;
   /** Whether it arrived in a burst. See `burst-limit.ts`. */
   isInBurst = false;

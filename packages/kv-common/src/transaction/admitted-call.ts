@@ -79,7 +79,7 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
 
   override remainingMs(): number {
     if (this.ownTimeoutMs !== undefined || !this.#hasStarted) return super.remainingMs();
-    const movedMs = this.#line.outsideQueue.movedMs(this.#ticket as Ticket);
+    const movedMs = this.#line.group.outsideQueue.movedMs(this.#ticket as Ticket);
     if (movedMs !== undefined && this.#waitingSinceMs === undefined) this.#restartAt(movedMs);
     const busyMs = this.#line.group.busyMs - this.#busyMs;
     const latestMs = this.#madeMs + (this.maxWaitMs ?? Number.POSITIVE_INFINITY) + this.timeoutMs;

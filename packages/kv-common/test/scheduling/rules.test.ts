@@ -140,3 +140,11 @@ test("one hung or patient call that fills maxConcurrentTransactions fails no oth
   await world.finish();
   expect(failuresOf(others)).toEqual([]);
 });
+
+test.each([2, 8, 100])("a burst over %i collections on one pool finishes", async (count) => {
+  const { world, call } = setUp();
+  const work = pool(world, 4, 100);
+  for (let at = 0; at < 400; at++) call({ collection: `tenant ${at % count}`, work });
+  await world.finish();
+  expect(failuresOf(world.calls)).toEqual([]);
+});
