@@ -176,10 +176,15 @@ export class Attempts {
     const { code, message, attempts } = this.#last;
     context.logger({ level: "debug", event: "retry", message, endpoint, code, attempts, delayMs });
     if (delayMs > 0) await this.#wait(delayMs);
-    if (!isThrottled) return;
-    await scope.slot?.acquire(scope).catch(() => {
+    if (isThrottled) await this.#regainSlot();
+  }
+
+  async #regainSlot(): Promise<void> {
+    try {
+      await this.#scope.slot?.acquire(this.#scope);
+    } catch {
       throw this.ended("pausing");
-    });
+    }
   }
 
   /** Another node that a read may also go to now. This adds load, so it takes a retry token. */
