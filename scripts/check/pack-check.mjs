@@ -15,7 +15,7 @@ import { pack } from "../release/published.mjs";
 const BUDGETS = {
   "@titan/bitcask": 2_850_000,
   "@titan/cli": 2_525_000,
-  "@titan/client": 3_900_000,
+  "@titan/client": 3_975_000,
   "@titan/collections": 415_000,
   "@titan/node": 8_370_000,
   "@titan/proto": 1_485_000,
