@@ -33,7 +33,8 @@ export class CallSlots {
   readonly #common: CallLimiter;
   /**
    * Calls that pause for a quota have no slots. So that a burst does not flood its quota, a keyspace with
-   * such calls has a limit of its own, which counts them too.
+   * such calls has a limit of its own, which counts them too. It is half of the slots, so that the
+   * writes that wait for the sessions of paused ones cannot take all slots.
    */
   readonly #throttles = new Map<string, CallLimiter>();
   #ranges: TokenRanges | undefined;
@@ -96,7 +97,8 @@ export class CallSlots {
 
   /** The limit of a keyspace that has run into its quota. It lasts until its last call leaves. */
   throttle(keyspace: string): CallLimiter {
-    const limiter = this.#throttles.get(keyspace) ?? new CallLimiter(this.#max, this.#maxWaiting);
+    const limiter =
+      this.#throttles.get(keyspace) ?? new CallLimiter(Math.ceil(this.#max / 2), this.#maxWaiting);
     this.#throttles.set(keyspace, limiter);
     return limiter;
   }

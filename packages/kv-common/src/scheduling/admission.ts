@@ -204,7 +204,10 @@ export class Admission {
     if (!hasFailed) {
       this.noteProgress(nowMs);
       this.group.outsideQueue.noteSuccess(ticket, nowMs);
-      if (this.#queues.held.size > 0) this.#burst.noteSuccess(ticket, nowMs);
+      if (this.#queues.held.size > 0) {
+        this.#burst.noteSuccess(ticket, nowMs);
+        if (!ticket.wasSlow && ticket.follower !== undefined) this.#letPass(ticket.follower);
+      }
     }
     // The limit is put to the test only while calls wait for it, and only by calls that have used it.
     const isAtLimit = this.#waiting > 0 && this.#load >= HELD_SHARE * this.#limit;
@@ -243,7 +246,14 @@ export class Admission {
     this.#inProgress += 1;
   }
 
-  #mustHold({ isInBurst }: Ticket): boolean {
+  /** A burst of quick calls thus passes an earlier burst of slow ones, each call after the one before. */
+  #letPass(ticket: Ticket): void {
+    ticket.followsQuickCall = true;
+    if (ticket.state === "held") this.#move(ticket, "queued");
+  }
+
+  #mustHold({ isInBurst, followsQuickCall }: Ticket): boolean {
+    if (followsQuickCall) return false;
     return isInBurst && (this.#queues.held.size > 0 || !this.#burst.hasRoom(this.#running.size));
   }
 

@@ -34,6 +34,8 @@ export class BurstLimit {
   /** By how much the limit has risen. */
   #gained = 0;
   #lastArrivalMs = 0;
+  /** The last call that has arrived, until it ends. */
+  #latest: Ticket | undefined;
   #standstillMs = 0;
   #patienceMs = STANDSTILL_MS.least;
 
@@ -49,12 +51,15 @@ export class BurstLimit {
     const { busyMs } = this.#group;
     this.#refill(STEADY_CALLS_PER_MS * Math.max(0, nowMs - busyMs - this.#refilledMs));
     this.#refilledMs = nowMs - busyMs;
+    const previous = this.#latest;
+    this.#latest = ticket;
     if (this.#tokens >= 1) {
       this.#tokens -= 1;
       return;
     }
     if (this.#size === 0) for (const earlier of running.values()) this.#include(earlier);
     this.#include(ticket);
+    if (previous !== undefined) previous.follower = ticket;
     this.#lastArrivalMs = nowMs;
   }
 
@@ -100,7 +105,10 @@ export class BurstLimit {
   }
 
   /** A call that was never slow returns its token, so that quick calls alone do not make a burst. */
-  leave({ isInBurst, wasSlow }: Ticket): void {
+  leave(ticket: Ticket): void {
+    const { isInBurst, wasSlow } = ticket;
+    ticket.follower = undefined;
+    if (this.#latest === ticket) this.#latest = undefined;
     if (!wasSlow) this.#refill(1);
     if (!isInBurst || --this.#size > 0) return;
     this.#gained = 0;

@@ -46,7 +46,7 @@ const NEXT_STATES: Readonly<Record<TicketState, readonly TicketState[]>> = {
   blocked: ["unblocked", "ended"],
   unblocked: ["running", "held", "ended"],
   queued: ["running", "held", "ended"],
-  held: ["running", "ended"],
+  held: ["running", "queued", "ended"],
   running: ["ended", "parked"],
   parked: ["running", "returning", "ended"],
   returning: ["running", "ended"],
@@ -59,6 +59,10 @@ export class Ticket {
   startNumber = 0;
   /** Whether it arrived in a burst. See `burst-limit.ts`. */
   isInBurst = false;
+  /** The call that arrived next, if that one belongs to a burst. */
+  follower: Ticket | undefined;
+  /** Whether it passes the held calls, because the call before it has turned out to be quick. */
+  followsQuickCall = false;
   /** Whether it has ever been parked for its callback or for an overdue request. */
   wasSlow = false;
   /** Whether it has ever been parked for contended keys. */

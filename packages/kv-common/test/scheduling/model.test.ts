@@ -90,7 +90,7 @@ function checkSettings(world: World) {
       Math.min(waitOf(call), durationOf(call)) <= maxWaitMs &&
       durationOf(call) <= maxWaitMs + TIMEOUT_MS + latencyMs,
   );
-  const refused = world.calls.filter(({ error }) => error?.message.includes("maxWaitMs"));
+  const refused = world.calls.filter(({ error }) => error?.message.startsWith("the call waited"));
   checkEach("maxWaitMs refuses no call early", refused, (call) => durationOf(call) >= maxWaitMs);
   // A call that is ended during its commit settles later, when its callback has long finished.
   const counted = world.calls.filter(

@@ -148,3 +148,12 @@ test.each([2, 8, 100])("a burst over %i collections on one pool finishes", async
   await world.finish();
   expect(failuresOf(world.calls)).toEqual([]);
 });
+
+test("a burst of quick calls passes an earlier burst of slow ones", async () => {
+  const { world, burst } = setUp();
+  burst(1_000, { work: pool(world, 4, 20) });
+  await world.clock.advanceAsync(500);
+  const quick = burst(100);
+  await world.finish();
+  expect(Math.max(...quick.map(durationOf))).toBeLessThan(100);
+});
