@@ -94,7 +94,9 @@ export function scheduleLoads(world: World) {
     const make = (index: number) => world.call({ ...planOf(index), ...impatience(world), load });
     const indexes = [...Array(100 + random.nextInt(300)).keys()];
     if (random.nextInt(2) === 0) {
-      clock.schedule(random.nextInt(ARRIVALS_MS), () => indexes.forEach(make));
+      // A probe in the same instant would be a part of the burst.
+      const atMs = random.nextInt(ARRIVALS_MS);
+      clock.schedule(atMs % PROBE_INTERVAL_MS === 0 ? atMs + 1 : atMs, () => indexes.forEach(make));
     } else {
       for (const index of indexes) clock.schedule(random.nextInt(ARRIVALS_MS), () => make(index));
     }
