@@ -10,11 +10,13 @@ import type { Ticket } from "./ticket.js";
 const FEW_CALLS = 64;
 /** Successes this close together are kept as one, which bounds the list. */
 const RESOLUTION_SHARE = 0.01;
+/** Calls that start within this share of the deadline may reach a pool in any order, after their reads. */
+const TOGETHER_SHARE = 0.1;
 
 export class OutsideQueue {
   readonly #timeoutMs: number;
   /** The late successes within the last deadline, ascending in both fields. */
-  readonly #successes: { readonly startNumber: number; readonly atMs: number }[] = [];
+  readonly #successes: { readonly startMs: number; readonly atMs: number }[] = [];
   /** The `startNumber` of the last call that started beside many others. */
   #lastOfMany = 0;
   #started = 0;
@@ -35,19 +37,20 @@ export class OutsideQueue {
     this.#inProgress -= 1;
   }
 
-  noteSuccess({ startNumber, sinceMs, wasContended }: Ticket, nowMs: number): void {
+  noteSuccess({ sinceMs, wasContended }: Ticket, nowMs: number): void {
     if (wasContended || nowMs - sinceMs < this.#timeoutMs / 2) return;
     const successes = this.#successes;
-    while ((successes.at(-1)?.startNumber ?? 0) > startNumber) successes.pop();
+    while ((successes.at(-1)?.startMs ?? sinceMs) > sinceMs) successes.pop();
     while ((successes[0]?.atMs ?? nowMs) < nowMs - this.#timeoutMs) successes.shift();
     const lastMs = successes.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY;
     if (nowMs - lastMs >= RESOLUTION_SHARE * this.#timeoutMs)
-      successes.push({ startNumber, atMs: nowMs });
+      successes.push({ startMs: sinceMs, atMs: nowMs });
   }
 
   /** When a call ahead of this one last left the queue, if one did. */
-  movedMs({ startNumber }: Ticket): number | undefined {
+  movedMs({ startNumber, sinceMs }: Ticket): number | undefined {
     if (this.#successes.length === 0 || startNumber > this.#lastOfMany) return undefined;
-    return this.#successes.findLast((success) => success.startNumber < startNumber)?.atMs;
+    const latestMs = sinceMs + TOGETHER_SHARE * this.#timeoutMs;
+    return this.#successes.findLast(({ startMs }) => startMs <= latestMs)?.atMs;
   }
 }

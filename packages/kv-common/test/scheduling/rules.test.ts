@@ -157,3 +157,12 @@ test("a burst of quick calls passes an earlier burst of slow ones", async () => 
   await world.finish();
   expect(Math.max(...quick.map(durationOf))).toBeLessThan(100);
 });
+
+test("a call that reaches a pool after those that started with it finishes", async () => {
+  const { world, call, burst } = setUp();
+  const use = pool(world, 1, 100);
+  call({ work: () => world.sleep(50).then(use) });
+  burst(99, { work: use });
+  await world.finish();
+  expect(failuresOf(world.calls)).toEqual([]);
+});
