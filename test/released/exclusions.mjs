@@ -5,6 +5,11 @@ const SHORT_SERVICE_LIST = {
   test: "buf curl finds the services by reflection",
   corrected: "Reflection's list left out services that the port serves.",
 };
+const NESTED_SCAN = {
+  file: "packages/client/test/scan.test.ts",
+  test: "no more than maxConcurrentScans are open, and each end makes room",
+  corrected: "A scan failed if all slots belonged to scans whose readers were waiting for it.",
+};
 
 /**
  * Tests of a release that expect a wrong result, and so are not run against today's build. `test` is
@@ -14,6 +19,7 @@ const SHORT_SERVICE_LIST = {
  */
 export const EXCLUSIONS = {
   "9eb556e5": [
+    NESTED_SCAN,
     SHORT_SERVICE_LIST,
     {
       file: "apps/cli/test/cluster-commands.test.ts",
@@ -79,6 +85,7 @@ export const EXCLUSIONS = {
     },
   ],
   "9c69d673": [
+    NESTED_SCAN,
     {
       file: "packages/bitcask/test/shared/processes.long.test.ts",
       test: "reads and waiting takes go on, and a write in flight is unknown",
@@ -127,6 +134,7 @@ export const EXCLUSIONS = {
     },
   ],
   "2d6265e2": [
+    NESTED_SCAN,
     {
       file: "packages/client/test/conditions.test.ts",
       test: "a result of the client stands for its revision when it is written back",
