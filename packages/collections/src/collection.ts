@@ -2,14 +2,10 @@
 import { CALL_OPTIONS, type CallOptions } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import { indexFields } from "./format/layout.js";
-import {
-  buildAll,
-  deleteDropped,
-  dropIndex,
-  registerIndexes,
-} from "./maintenance/index-changes.js";
-import { checkMigrations } from "./maintenance/migration-check.js";
-import { findDefaults, whenCurrent } from "./maintenance/migrations.js";
+import { awaitsMigration } from "./format/migration-states.js";
+import { whenCurrent } from "./maintenance/current-reads.js";
+import { deployAll } from "./maintenance/deploy.js";
+import { dropIndex } from "./maintenance/index-changes.js";
 import { verify } from "./maintenance/verify.js";
 import type { Collection, Records } from "./model/api.js";
 import type { Context } from "./records/context.js";
@@ -56,24 +52,19 @@ export function createCollection(context: Context): Collection<unknown> {
     watch: (options) => watchRecords(context, options),
     async indexes(options) {
       const text = await store.get(layout.definitionKey, checked(options, "indexes()"));
-      const { indexes } = definitions.parse(text).stored;
-      return indexes.map(({ name, fields, unique, includeMissing, ignoreCase, state }) => ({
-        name,
-        fields: [...fields],
-        unique,
-        ...(includeMissing && { includeMissing }),
-        ...(ignoreCase && { ignoreCase }),
-        state,
+      const { stored } = definitions.parse(text);
+      return stored.indexes.map((index) => ({
+        name: index.name,
+        fields: [...index.fields],
+        unique: index.unique,
+        ...(index.includeMissing && { includeMissing: true }),
+        ...(index.ignoreCase && { ignoreCase: true }),
+        state: awaitsMigration(stored, context.codec.version, index) ? "building" : index.state,
       }));
     },
     async build(options) {
       checkOptions(options, { ...CALL_OPTIONS, onProgress: true }, "build()");
-      const { onProgress, ...call } = options ?? {};
-      await checkMigrations(context, { ...call, onProgress });
-      const found = await findDefaults(context, "all", call);
-      const stored = await registerIndexes(context, found, call);
-      await deleteDropped(context, stored, call);
-      await buildAll(context, stored, found, { ...call, onProgress });
+      await deployAll(context, options ?? {});
     },
     dropIndex: async (index, options) => dropIndex(context, index, checked(options, "dropIndex()")),
     verify: async (options) => verify(context, "verify", checked(options, "verify()")),

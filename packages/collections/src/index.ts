@@ -11,6 +11,7 @@ export type {
   IndexOptions,
   IndexStatus,
   Migration,
+  NamedMigration,
   Page,
   Problem,
   Query,

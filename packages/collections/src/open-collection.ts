@@ -6,9 +6,8 @@ import { type DeclaredIndex, DefinitionParser } from "./format/definition.js";
 import { isArrayPath, isFieldPath } from "./format/field-paths.js";
 import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
-import { buildDeclared, registerIndexes } from "./maintenance/index-changes.js";
-import { checkMigrations } from "./maintenance/migration-check.js";
-import { findDefaults } from "./maintenance/migrations.js";
+import { parseMigrations } from "./format/migration-list.js";
+import { deployOnOpen } from "./maintenance/deploy.js";
 import type {
   CheckedIndexes,
   Collection,
@@ -22,6 +21,7 @@ import type { Context } from "./records/context.js";
 import { DefaultTtlCheck } from "./records/default-ttl-check.js";
 import { KeyLimit } from "./records/key-limit.js";
 import { MigratingCodec } from "./records/migrating-codec.js";
+import { seenDefaults } from "./records/varying-defaults.js";
 
 type NoIndexes = { readonly [Name in never]: never };
 type Database = Pick<KeyValueStore<unknown, Key, never>, "view">;
@@ -113,18 +113,30 @@ export async function openCollection(
     );
   }
   const declared = checkDeclaration(options);
-  const { schema, key, migrations = [], build = true, onProgress, timeoutMs, signal } = options;
+  const {
+    schema,
+    key,
+    migrations: given = [],
+    build = true,
+    onProgress,
+    timeoutMs,
+    signal,
+  } = options;
+  const migrations = parseMigrations(given);
   const store = db.view({ values: "string", keys: "string" });
   const layout = new Layout(name, key);
   const paths = pathsAlong(declared.flatMap(({ fields }) => fields));
+  const definitions = new DefinitionParser(layout, migrations);
   const context: Context = {
     db,
     store,
     layout,
     declared,
-    indexed: { paths, filled: [], names: [] },
-    definitions: new DefinitionParser(layout),
-    codec: new MigratingCodec(layout, schema, migrations),
+    indexed: { paths, filled: [], unfilled: [], unstored: [], names: [] },
+    definitions,
+    codec: new MigratingCodec(layout, schema, { db, migrations, definitions, indexedPaths: paths }),
+    seenDefaults: seenDefaults.of(db, name, schema),
+    wallClockMs: () => Date.now(),
     defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
     keyLimit: new KeyLimit(store),
   };
@@ -138,26 +150,18 @@ export async function openCollection(
     const message = `the collection ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${messageOf(cause)}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   };
-  await checkMigrations(context, { ...call, onProgress }).catch(unsupported);
-  const found = await findDefaults(context, build ? "undescribed" : "none", call).catch(
-    unsupported,
-  );
-  const stored = await registerIndexes(context, found, call).catch(unsupported);
-  if (build) await buildDeclared(context, stored, found, { ...call, onProgress });
+  await deployOnOpen(context, build, { ...call, onProgress }).catch(unsupported);
   return createCollection(context);
 }
 
 function checkDeclaration(options: AnyOptions): DeclaredIndex[] {
   checkOptions(options, OPTIONS, "openCollection()");
-  const { schema, key, indexes = {}, migrations = [], build = true, onProgress } = options ?? {};
+  const { schema, key, indexes = {}, build = true, onProgress } = options ?? {};
   if (!isFieldPath(key) || isArrayPath(key)) {
     throw new TypeError(`key must name one field, such as "id", not ${kindOf(key)}`);
   }
   if (schema !== undefined && !isStandardSchema(schema)) {
     throw new TypeError("schema must be a Standard Schema, such as one of zod, valibot or arktype");
-  }
-  if (!Array.isArray(migrations) || [...migrations].some((one) => typeof one !== "function")) {
-    throw new TypeError("migrations must be an array of functions: (record) => next");
   }
   if (typeof build !== "boolean") throw new TypeError("build must be true or false");
   if (onProgress !== undefined && typeof onProgress !== "function") {

@@ -14,7 +14,8 @@ export function pathsAlong(fields: readonly string[]): string[] {
   return [...new Set(fields.flatMap(along))];
 }
 
-const stepsOf = (path: string): string[] => path.match(/\[\]|[^.[\]]+/g) ?? [];
+/** `"a.b[].c"` gives `"a"`, `"b"`, `"[]"` and `"c"`. */
+export const stepsOf = (path: string): string[] => path.match(/\[\]|[^.[\]]+/g) ?? [];
 
 /** The last name of a path, and the objects in `data` to which it applies. */
 function locate(data: unknown, path: string): [name: string, objects: Fields[]] {

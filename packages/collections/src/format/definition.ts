@@ -5,11 +5,19 @@
 import type { IndexStatus } from "../model/api.js";
 import { CollectionError, show } from "../model/errors.js";
 import { dataOf, IndexLayout, type Layout, type StoredIndex } from "./layout.js";
+import {
+  checkAgainstStored,
+  type ListedMigration,
+  type StoredDeclarations,
+} from "./migration-list.js";
+import { newestVersionOf, type StoredMigrations } from "./migration-states.js";
 
 export const OLDEST_FORMAT = 1;
-const FORMAT_VERSION = 2;
+const FORMAT_WITH_MIGRATIONS = 2;
+/** Keeps out the releases that would ignore `olderVersions: "refuse"`. */
+const FORMAT_VERSION = 3;
 
-export interface StoredDefinition {
+export interface StoredDefinition extends StoredMigrations, StoredDeclarations {
   readonly format: number;
   readonly key: string;
   readonly indexes: readonly StoredIndex[];
@@ -17,16 +25,10 @@ export interface StoredDefinition {
   readonly lastIndex: number;
   /** The IDs of dropped indexes whose entries may not all be deleted yet. */
   readonly dropped: readonly string[];
-  readonly migrations?: readonly StoredMigration[];
-  /** Programs with fewer migrations must not change the records that have had this many. */
-  readonly oldestWriter?: number | undefined;
-  /** Set with the first marker, and cleared when a build finds none. */
+  /** Set with the first marker, and cleared when a build or query finds none. */
   readonly hasMarkers?: true | undefined;
-}
-
-/** Brings all records to `version`, the number of a program's migrations. Version 0 only stores defaults. */
-export interface StoredMigration extends Pick<StoredIndex, "id" | "state"> {
-  readonly version: number;
+  /** The highest version of the records that were copied from a collection with more migrations. */
+  readonly copiedVersion?: number;
 }
 
 export interface Definition {
@@ -38,21 +40,27 @@ export interface Definition {
 export type DeclaredIndex = Omit<IndexStatus, "state">;
 
 /** The oldest format that can hold a definition, so that older releases work for as long as they can. */
-export function formatOf({ indexes, migrations = [] }: StoredDefinition): number {
+export function formatOf(stored: StoredDefinition): number {
+  const { indexes, declarations = [] } = stored;
+  if (declarations.some((one) => one?.olderVersions === "refuse")) return FORMAT_VERSION;
   const isNew =
-    migrations.some(({ version }) => version > 0) ||
+    newestVersionOf(stored) > 0 ||
     indexes.some((index) => index.includeMissing === true || index.ignoreCase === true);
-  return isNew ? FORMAT_VERSION : OLDEST_FORMAT;
+  return isNew ? FORMAT_WITH_MIGRATIONS : OLDEST_FORMAT;
 }
 
 /** Parses a definition only when its text differs from the last one. */
 export class DefinitionParser {
   /** How often a definition with `hasMarkers` has been read. */
   markersSeen = 0;
+  /** The highest version that a record is known to be able to have. */
+  newestVersion = 0;
   readonly #layout: Layout;
+  readonly #migrations: readonly ListedMigration[];
   #last: { readonly text: string; readonly definition: Definition } | undefined;
 
-  constructor(layout: Layout) {
+  constructor(layout: Layout, migrations: readonly ListedMigration[]) {
+    this.#migrations = migrations;
     this.#layout = layout;
   }
 
@@ -89,6 +97,12 @@ export class DefinitionParser {
       const message = `the primary key of ${name} is ${show(stored.key)}, not ${show(keyPath)}; to change it, copy the records to a new collection`;
       throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message);
     }
+    checkAgainstStored(name, this.#migrations, stored);
+    this.newestVersion = Math.max(
+      this.newestVersion,
+      newestVersionOf(stored),
+      stored.copiedVersion ?? 0,
+    );
     const indexes = stored.indexes.map((index) => new IndexLayout(this.#layout, index));
     this.#last = { text, definition: { stored, indexes } };
     return this.#last.definition;
@@ -126,14 +140,17 @@ function isWellFormed({
   lastIndex,
   dropped,
   migrations = [],
+  declarations = [],
 }: StoredDefinition): boolean {
   const areStrings = (list: unknown): boolean =>
     Array.isArray(list) && list.every((item) => typeof item === "string");
   return (
-    (format === OLDEST_FORMAT || format === FORMAT_VERSION) &&
+    [OLDEST_FORMAT, FORMAT_WITH_MIGRATIONS, FORMAT_VERSION].includes(format) &&
     Number.isInteger(lastIndex) &&
     areStrings(dropped) &&
     Array.isArray(migrations) &&
+    migrations.every((one) => typeof one?.version === "number") &&
+    Array.isArray(declarations) &&
     Array.isArray(indexes) &&
     indexes.every((index) => areStrings(index?.fields) && areStrings([index.id, index.name]))
   );

@@ -10,7 +10,7 @@ import {
   type ScanOptions,
 } from "@titan/kv-common";
 import type { Problem } from "../model/api.js";
-import { messageOf, show } from "../model/errors.js";
+import { type CollectionError, messageOf, show } from "../model/errors.js";
 import { BoundedReader, LARGEST_READ, LARGEST_STEP, READ_BYTES } from "../records/bounded-reads.js";
 import { type Context, nextTurn, type TextTransaction } from "../records/context.js";
 import { isKeyTooLarge } from "../records/key-limit.js";
@@ -67,7 +67,7 @@ export async function* sweep(
         size = Math.ceil(keys.length / 2);
         continue;
       }
-      const message = `the index entries of ${show(storedKey)} are too large: ${messageOf(error)}`;
+      const message = `the record ${show(storedKey)} or its index entries are too large: ${messageOf(error)}`;
       problems = [{ type: "invalid-record", storedKey, message }];
     }
     if (problems === undefined) return;
@@ -93,6 +93,10 @@ export async function countKeys(context: Context, job: Sweep): Promise<number> {
     if (keys.length < LARGEST_STEP) return count;
     gt = keys.at(-1);
   }
+}
+
+export function codeOf({ type }: Problem): CollectionError["code"] {
+  return type === "duplicate" ? "COLLECTION_DUPLICATE" : "COLLECTION_DECODE_FAILED";
 }
 
 export function listOf(problems: readonly Problem[]): string {

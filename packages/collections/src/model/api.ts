@@ -43,6 +43,22 @@ export type RecordOptions = Pick<TransactionOptions, "timeoutMs" | "signal" | "i
 // biome-ignore lint/suspicious/noExplicitAny: the program no longer has the types of earlier records
 export type Migration = (record: any) => object; // oxlint-disable-line no-explicit-any
 
+/**
+ * A change of the stored records.
+ * @example { name: "add-plan", up: (user) => ({ plan: "free", ...user }), olderVersions: "allow" }
+ */
+export interface NamedMigration {
+  /** Stored with the collection, which then refuses a list that has another name at this position. */
+  readonly name: string;
+  /** Receives only records that lack the migration. What it returns is stored. */
+  readonly up: Migration;
+  /**
+   * Whether programs without this migration may still use the collection. Say `"refuse"` if they would
+   * misread a migrated record, or if `up` would damage one that they put back, as `price * 100` would.
+   */
+  readonly olderVersions: "allow" | "refuse";
+}
+
 export interface BuildProgress {
   /** The name of the index, or `"(check)"` and then `"(migrations)"`. */
   readonly index: string;
@@ -65,7 +81,7 @@ export interface CollectionOptions<T, W, K, I> extends BuildOptions {
   readonly key: KeyPath<T, K>;
   readonly indexes?: I | undefined;
   /** Each stored record passes through those that it has not had yet. Only ever append to the list. */
-  readonly migrations?: readonly Migration[] | undefined;
+  readonly migrations?: readonly (NamedMigration | Migration)[] | undefined;
   /** With `false`, new migrations and indexes are only registered, and `build()` completes them. @default true */
   readonly build?: boolean | undefined;
 }

@@ -5,6 +5,7 @@
 import { EXPECT } from "@titan/kv-common";
 import type { StoredDefinition } from "../format/definition.js";
 import { dataOf, type IndexLayout } from "../format/layout.js";
+import { isMigrating } from "../format/migration-states.js";
 import { type Context, readLeniently, type TextTransaction } from "./context.js";
 import { markerWrites, type Write } from "./markers.js";
 import type { EncodedRecord } from "./record-codec.js";
@@ -33,7 +34,7 @@ export function ownersIn(failure: unknown): readonly string[] {
 /**
  * @param changes with distinct IDs
  * @param isWanted decides from the stored records whether to write
- * @param settle runs first if the changes take unique values while records have markers
+ * @param settle runs first if the changes take unique values while records may be outdated
  */
 export async function applyChanges(
   context: Context,
@@ -53,7 +54,8 @@ export async function applyChanges(
   const writes = changes.map(({ text }, at): Write => [keys[at] as string, replaced[at], text]);
   for (const write of markerWrites(context, stored, changes, replaced)) writes.push(write);
   const { removed: outdated, added } = changedEntries(indexes, changes, replaced);
-  const taken = stored.hasMarkers && added.filter(({ index }) => index.stored.unique);
+  const mayBeOutdated = stored.hasMarkers || isMigrating(stored, context.codec.version);
+  const taken = mayBeOutdated && added.filter(({ index }) => index.stored.unique);
   if (settle && taken && taken.length > 0) {
     await settle(stored, taken);
     return applyChanges(context, tx, changes);

@@ -7,9 +7,11 @@ import {
 } from "@titan/kv-common";
 import type { DeclaredIndex, Definition, DefinitionParser } from "../format/definition.js";
 import type { Layout } from "../format/layout.js";
+import { Memory } from "../model/memory.js";
 import type { DefaultTtlCheck } from "./default-ttl-check.js";
 import type { KeyLimit } from "./key-limit.js";
 import type { MigratingCodec } from "./migrating-codec.js";
+import { type SeenDefaults } from "./varying-defaults.js";
 
 /** A caller's transaction may return its keys as bytes. */
 export type TextTransaction = Transaction<string, Key> & Expecting;
@@ -26,6 +28,10 @@ export interface Context {
     readonly paths: readonly string[];
     /** Those that this program's schema is known to fill in. Opening and building find them. */
     filled: readonly string[];
+    /** Those that it is known not to fill in. */
+    unfilled: readonly string[];
+    /** Those that records lacked when this program, which may only read, opened the collection. */
+    unstored: readonly string[];
     /** The last names, as in JSON, of those that it may fill in. */
     names: readonly string[];
   };
@@ -33,6 +39,8 @@ export interface Context {
   readonly codec: MigratingCodec;
   readonly defaultTtl: DefaultTtlCheck;
   readonly keyLimit: KeyLimit;
+  readonly seenDefaults: SeenDefaults;
+  readonly wallClockMs: () => number;
 }
 
 export const host: Partial<NodeJS.Process> | undefined = globalThis.process;
@@ -44,6 +52,15 @@ export function textOf(given: Key): string {
 
 export async function readDefinition(context: Context, tx: TextTransaction): Promise<Definition> {
   return context.definitions.parse(await tx.get(context.layout.definitionKey));
+}
+
+/**
+ * Reads by primary key need the definition only for a record of an unknown version. It tells whether
+ * this program may read such records, and whether their `#version` is a version at all.
+ * @throws CollectionError `COLLECTION_DEFINITION_CHANGED`
+ */
+export function learnVersions(context: Context, definition: string | undefined): void {
+  if (definition !== undefined) context.definitions.parse(definition);
 }
 
 /** As `tx.getMany`, but reads bytes that are not UTF-8 as "", so that they can be replaced. */
@@ -80,12 +97,12 @@ export function nextTurn(): Promise<void> {
   });
 }
 
-const warned = new WeakMap<Context, Set<string>>();
+const warned = new Memory(() => new Set<string>());
 
 export function warnOnce(context: Context, topic: string, message: string): void {
-  const topics = warned.get(context) ?? new Set();
+  const topics = warned.of(context.db, context.layout.name);
   if (topics.has(topic)) return;
-  warned.set(context, topics.add(topic));
+  topics.add(topic);
   const type = "TitanCollectionWarning";
   // oxlint-disable-next-line no-console -- browsers and edge runtimes have no other way to warn
   if (host?.emitWarning === undefined) console.warn(`${type}: ${message}`);

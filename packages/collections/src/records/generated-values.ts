@@ -8,25 +8,24 @@ import { CollectionError } from "../model/errors.js";
 import {
   type Context,
   isReadOnly,
+  learnVersions,
   readLeniently,
   type TextTransaction,
   warnOnce,
 } from "./context.js";
+import { showsCurrentTime } from "./guesses/current-times.js";
 import type { Scope } from "./scopes.js";
+import { decodeShown } from "./varying-defaults.js";
 import { fillDefaults, migrateRecords, type Replaced } from "./writes.js";
 
 type Fields = Record<string, unknown>;
 
-const TIMES = /\d{4}-\d\d-\d\dT[\d:.]+Z|\d{10,13}/g;
-
-/** The dates in a text, and the numbers that could be seconds or milliseconds since 1970. */
-function timesIn(text = ""): number[] {
-  return (text.match(TIMES) ?? []).map((time) =>
-    time.includes("T") ? Date.parse(time) : Number(time.padEnd(13, "0")),
-  );
+/** Whether a read has to store the record first. A named migration is not tried to find that out. */
+export function isProvisional(context: Context, text: string, id: string): boolean {
+  return context.codec.lacksOnlyNamed(text) || hasGeneratedValues(context, text, id);
 }
 
-export function isProvisional(context: Context, text: string, id: string): boolean {
+function hasGeneratedValues(context: Context, text: string, id: string): boolean {
   const { codec, indexed } = context;
   if (!codec.lacksMigrations(text)) {
     if (indexed.names.every((name) => text.includes(name))) return false;
@@ -36,15 +35,15 @@ export function isProvisional(context: Context, text: string, id: string): boole
   return generatedFields(context, text, id).length > 0;
 }
 
-/** The fields that differ between two reads, or show a current time that is not stored. */
+/** The fields that differ between two reads. */
 function generatedFields({ codec }: Context, text: string, id: string): string[] {
-  const stored = timesIn(text).flatMap((ms) => [ms, ms - (ms % 1000)]);
-  const isNow = (ms: number): boolean => Math.abs(ms - Date.now()) < 2000 && !stored.includes(ms);
+  const isNow = (shown: string = ""): boolean =>
+    !codec.lacksOnlyNamed(text) && showsCurrentTime(shown, text);
   try {
     const [first, second] = [codec.decode(text, id), codec.decode(text, id)] as [Fields, Fields];
     return Object.keys(first).filter((name) => {
       const shown = JSON.stringify(first[name]);
-      return shown !== JSON.stringify(second[name]) || timesIn(shown).some(isNow);
+      return shown !== JSON.stringify(second[name]) || isNow(shown);
     });
   } catch {
     // The read itself reports a record that does not fit.
@@ -85,7 +84,7 @@ export function storeGenerated(
 
 /** Decodes a record after {@link storeGenerated}. Release 0.3.0 showed a provisional default, so that only warns. */
 export function decodeSettled(context: Context, text: string, id: string): unknown {
-  if (isProvisional(context, text, id)) {
+  if (hasGeneratedValues(context, text, id)) {
     const message = `${context.layout.describe(id)} lacks a generated value, which cannot be stored because this reader may not write or the record does not fit an index; call build() in a program that may write, or replace the record`;
     if (context.codec.lacksMigrations(text))
       throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id) });
@@ -94,14 +93,30 @@ export function decodeSettled(context: Context, text: string, id: string): unkno
   return context.codec.decode(text, id);
 }
 
-/** Decodes `text` with its generated values as stored, even if a later write has changed other fields. */
+type Stored = { readonly text: string; readonly id: string };
+
+/** Decodes a record that was read by its primary key. The result may be a promise. */
 export function readRecord(
   context: Context,
   scope: Scope,
-  { text, id }: { readonly text: string; readonly id: string },
+  row: Stored,
   options: RecordOptions | undefined,
 ): unknown {
-  if (!isProvisional(context, text, id)) return context.codec.decode(text, id);
+  if (!context.codec.hasUnknownVersion(row.text)) return readSettled(context, scope, row, options);
+  return scope.get(context.layout.definitionKey, options).then((definition) => {
+    learnVersions(context, definition);
+    return readSettled(context, scope, row, options);
+  });
+}
+
+/** Decodes `text` with its generated values as stored, even if a later write has changed other fields. */
+function readSettled(
+  context: Context,
+  scope: Scope,
+  { text, id }: Stored,
+  options: RecordOptions | undefined,
+): unknown {
+  if (!isProvisional(context, text, id)) return decodeShown(context, text, id);
   return storeGenerated(context, scope, [id], options).then(([[before], [stored]]) => {
     if (stored === undefined) return context.codec.decode(text, id);
     const current = decodeSettled(context, stored, id) as Fields;

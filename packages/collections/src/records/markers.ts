@@ -5,9 +5,11 @@
  */
 import { lacks, pathsAlong } from "../format/defaults.js";
 import type { StoredDefinition } from "../format/definition.js";
-import { dataOf, keyOf } from "../format/layout.js";
+import { dataOf, keyOf, type StoredIndex } from "../format/layout.js";
+import { oldestWriterOf } from "../format/migration-list.js";
+import { newestVersionOf } from "../format/migration-states.js";
 import { CollectionError } from "../model/errors.js";
-import type { Context } from "./context.js";
+import { type Context, readDefinition, type TextTransaction } from "./context.js";
 import { versionOf } from "./migrating-codec.js";
 import type { EncodedRecord } from "./record-codec.js";
 
@@ -21,7 +23,9 @@ function reasonsFor(
   writer?: Context,
 ): string[] {
   if (data === undefined) return [];
-  const reasons = migrations.filter(({ version }) => version > versionOf(data)).map(({ id }) => id);
+  const own = versionOf(data);
+  const reasons: string[] = [];
+  for (const { id, version } of migrations) if (version > own) reasons.push(id);
   for (const { id, name, fields, defaults } of indexes) {
     if (defaults === undefined) continue;
     const isSuspected = defaults.length === 0 && !writer?.declared.some((one) => one.name === name);
@@ -42,13 +46,17 @@ export function markerWrites(
   changes: readonly (Pick<EncodedRecord, "id"> & Partial<Omit<EncodedRecord, "text">>)[],
   replaced: readonly (string | undefined)[],
 ): Write[] {
-  if (stored.migrations === undefined && !stored.indexes.some(({ defaults }) => defaults))
-    return [];
+  const mayMark =
+    stored.migrations !== undefined || stored.indexes.some(({ defaults }) => defaults);
+  if (!mayMark && !changes.some(({ isCopy }) => isCopy)) return [];
   const { layout, codec } = context;
   const writes: Write[] = [];
-  const { oldestWriter = 0 } = stored;
+  const oldestWriter = oldestWriterOf(stored);
   let next = stored;
-  for (const [at, { id, data, oldestWriter: seen = 0 }] of changes.entries()) {
+  for (const [at, { id, data, isCopy }] of changes.entries()) {
+    const copiedVersion = isCopy ? versionOf(data as Fields) : 0;
+    if (copiedVersion > (next.copiedVersion ?? 0) && copiedVersion > newestVersionOf(next))
+      next = { ...next, copiedVersion };
     const isOutdated = data !== undefined && codec.version < oldestWriter;
     const old = stored.hasMarkers || isOutdated ? dataOf(replaced[at]) : undefined;
     // Whatever a program writes after it has read a migrated record may be a copy of that.
@@ -59,16 +67,55 @@ export function markerWrites(
     }
     const before = stored.hasMarkers ? reasonsFor(stored, old) : [];
     const after = reasonsFor(stored, data as Fields, context);
+    if (before.length + after.length === 0) continue;
     for (const reason of new Set([...before, ...after])) {
       const value = (reasons: string[]): string | undefined =>
         reasons.includes(reason) ? "" : undefined;
       writes.push([layout.markerPrefix(reason) + id, value(before), value(after)]);
     }
     if (after.length > 0 && !next.hasMarkers) next = { ...next, hasMarkers: true };
-    const required = codec.lastUnrepeatable(data, Math.max(seen, next.oldestWriter ?? 0));
-    if (required > (next.oldestWriter ?? 0)) next = { ...next, oldestWriter: required };
   }
+  const required = oldestWriterOf({
+    ...stored,
+    oldestWriter: codec.lastUnrepeatable(oldestWriter, changes),
+  });
+  if (required > oldestWriter) next = { ...next, oldestWriter: required };
   if (next !== stored)
     writes.push([layout.definitionKey, JSON.stringify(stored), JSON.stringify(next)]);
   return writes;
+}
+
+/** Marks records without changing them. */
+export async function putMarkers(
+  context: Context,
+  tx: TextTransaction,
+  keys: readonly string[],
+): Promise<void> {
+  if (keys.length === 0) return;
+  const { stored } = await readDefinition(context, tx);
+  if (!stored.hasMarkers)
+    tx.put(context.layout.definitionKey, JSON.stringify({ ...stored, hasMarkers: true }));
+  for (const key of keys) tx.put(key, "");
+}
+
+/** The defaults of an index that only other programs have, such as a newer version. */
+export function foreignDefaults(
+  { codec, indexed }: Context,
+  { defaults = [] }: StoredIndex,
+): string[] {
+  return defaults.filter(
+    (path) => !codec.hasSchema || !indexed.paths.includes(path) || indexed.unfilled.includes(path),
+  );
+}
+
+/** The reasons for markers that this program can settle. */
+export function ownReasons(context: Context, { indexes }: StoredDefinition): string[] {
+  const { codec, declared } = context;
+  const isOwn = (index: StoredIndex): boolean => {
+    const { name, defaults } = index;
+    if (!codec.hasSchema || !defaults || !declared.some((one) => one.name === name)) return false;
+    return defaults.length === 0 || foreignDefaults(context, index).length < defaults.length;
+  };
+  const ids = indexes.filter(isOwn).map(({ id }) => id);
+  return codec.version > 0 ? [`${codec.version}`, ...ids] : ids;
 }

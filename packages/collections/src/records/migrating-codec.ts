@@ -1,17 +1,23 @@
 /**
  * A stored record says in the field `#version` how many migrations it has had, so none is applied
  * twice, and a read can apply those that it still lacks. No program sees that field. A record of a
- * newer program has a symbol instead, unless the schema strips the fields of that version.
+ * newer program has a symbol instead, unless the schema strips the fields of that version. In a
+ * collection without migrations, `#version` is a field like any other.
  */
 import { isSameJson, type StandardSchema } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
+import type { DefinitionParser } from "../format/definition.js";
 import { dataOf, keyOf, type Layout } from "../format/layout.js";
+import { describeMigration, type ListedMigration } from "../format/migration-list.js";
 import type { Migration } from "../model/api.js";
 import { CollectionError, messageOf } from "../model/errors.js";
+import { Repeatability } from "./guesses/repeatability.js";
 import { toJsonData } from "./json-data.js";
+import { combine } from "./migration-result.js";
 import { type EncodedRecord, RecordCodec } from "./record-codec.js";
 
 const VERSION = "#version";
+const RESERVED = `the field "${VERSION}" is reserved in a collection with migrations`;
 /** A spread copies it, but `Object.keys` and JSON leave it out. */
 const HIDDEN_VERSION = Symbol.for("titan.version");
 
@@ -22,32 +28,54 @@ export function versionOf(data: Fields | undefined): number {
   return Number.isSafeInteger(version) ? Math.max(version as number, 0) : 0;
 }
 
+interface Program {
+  readonly db: object;
+  readonly migrations: readonly ListedMigration[];
+  readonly definitions: DefinitionParser;
+  readonly indexedPaths: readonly string[];
+}
+
 export class MigratingCodec extends RecordCodec {
   /** The number of this program's migrations. */
   readonly version: number;
   /** The most migrations that a record has had which this program has read. */
   newestRead = 0;
+  readonly migrations: readonly ListedMigration[];
   readonly #layout: Layout;
-  readonly #migrations: readonly Migration[];
+  readonly #program: Program;
+  readonly #repeatability: Repeatability;
+  /** How the text of a record ends that this program has written. */
+  readonly #ending: string;
+  /** Records of this version or a later one lack no bare function. */
+  readonly #lastBare: number;
 
-  constructor(
-    layout: Layout,
-    schema: StandardSchema | undefined,
-    migrations: readonly Migration[],
-  ) {
+  constructor(layout: Layout, schema: StandardSchema | undefined, program: Program) {
     super(layout, schema);
+    const { db, migrations } = program;
     this.version = migrations.length;
+    this.migrations = migrations;
     this.#layout = layout;
-    this.#migrations = [...migrations];
+    this.#program = program;
+    this.#repeatability = new Repeatability(db, layout.name, migrations);
+    this.#ending = endingOf(this.version);
+    this.#lastBare = migrations.findLastIndex(({ declaration }) => declaration === null) + 1;
+  }
+
+  /** Whether the last migration has a name. No program for release 0.4.0 has one, so checks can be strict. */
+  get isStrict(): boolean {
+    return this.#lastBare < this.version;
   }
 
   override encode(record: unknown, update?: Parameters<RecordCodec["encode"]>[1]): EncodedRecord {
+    if (this.isStrict && Object.hasOwn(Object(record), VERSION)) throw new TypeError(RESERVED);
     const stored = update && this.#ifVersioned(update.text);
     if (update === undefined || stored === undefined) {
       const hidden = Object(record)[HIDDEN_VERSION] as number;
       const given = hidden > this.version ? { ...(record as Fields), [VERSION]: hidden } : record;
       const encoded = withVersion(super.encode(given, update), this.version);
-      return given === record ? encoded : { ...encoded, output: hideVersion(encoded.output) };
+      return given === record
+        ? encoded
+        : { ...encoded, output: hideVersion(encoded.output), isCopy: true };
     }
     // `update` keeps the fields that a schema strips, and a newer version stays with its fields.
     const keepsVersion = this.hasSchema || HIDDEN_VERSION in Object(record);
@@ -64,7 +92,7 @@ export class MigratingCodec extends RecordCodec {
     const encoded = withVersion(super.encode(record, { ...update, text, shown }), version);
     const output =
       !this.hasSchema && version > this.version ? hideVersion(encoded.data) : encoded.output;
-    return { ...encoded, output, oldestWriter: migrated?.oldestWriter };
+    return { ...encoded, output };
   }
 
   override decode(text: string, id: string, data?: unknown): unknown {
@@ -82,8 +110,32 @@ export class MigratingCodec extends RecordCodec {
   }
 
   lacksMigrations(text: string): boolean {
-    if (this.version === 0 || text.endsWith(`"${VERSION}":${this.version}}`)) return false;
+    if (this.version === 0 || text.endsWith(this.#ending)) return false;
     return versionOf(dataOf(text)) < this.version;
+  }
+
+  /** Whether the record lacks migrations, all of which have names. */
+  lacksOnlyNamed(text: string): boolean {
+    return this.lacksMigrations(text) && versionOf(dataOf(text)) >= this.#lastBare;
+  }
+
+  /** Whether the record may be of a version that was deployed after the definition was last read. */
+  hasUnknownVersion(text: string): boolean {
+    if (text.endsWith(this.#ending) || !text.includes(VERSION)) return false;
+    return (
+      versionOf(dataOf(text)) > Math.max(this.version, this.#program.definitions.newestVersion)
+    );
+  }
+
+  /**
+   * Before the first migration, `#version` can only be the program's own field.
+   * @throws CollectionError `COLLECTION_DECODE_FAILED`
+   */
+  refuseOwnVersionField(stored: Fields, id: string): void {
+    if (!this.isStrict || this.#program.definitions.newestVersion > 0 || !(VERSION in stored))
+      return;
+    const message = `${this.#layout.describe(id)}: ${RESERVED}, so rename it first`;
+    throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id) });
   }
 
   /** The stored record if a migration fails on it. Without a schema, `update` can correct it. */
@@ -101,65 +153,90 @@ export class MigratingCodec extends RecordCodec {
    * @throws CollectionError `COLLECTION_DECODE_FAILED`
    */
   migrate(stored: Fields, id: string): EncodedRecord | undefined {
-    let [version, oldestWriter] = [versionOf(stored), 0];
-    if (version >= this.version) return undefined;
+    const first = versionOf(stored);
+    if (first >= this.version) return undefined;
+    let at = first - 1;
     try {
       let record = toJsonData(withoutVersion(stored));
-      for (const migration of this.#migrations.slice(version)) {
-        version += 1;
-        const result: unknown = migration(record);
-        if (!isRecord(result) || result instanceof Promise)
-          throw new TypeError("it must return the new record, and cannot be asynchronous");
-        record = toJsonData(result);
-        if (!leavesUnchanged(migration, record)) oldestWriter = version;
+      for (const { up, declaration } of this.migrations.slice(first)) {
+        at += 1;
+        record = declaration
+          ? apply(up, record)
+          : this.#repeatability.observe(at, record, (given) => apply(up, given));
       }
-      const encoded = this.encode(record);
+      const encoded = this.#encodeResult(record, first < this.#lastBare);
       if (encoded.id !== id) throw new TypeError("it must not change the primary key");
-      return { ...encoded, oldestWriter };
+      return withVersion(encoded, this.version);
     } catch (cause) {
-      const message = `migration ${version} failed for ${this.#layout.describe(id)}: ${messageOf(cause)}`;
+      const migration = describeMigration(this.migrations[at]?.declaration, at);
+      const message = `${migration} failed for ${this.#layout.describe(id)}: ${messageOf(cause)}`;
       throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id), cause });
     }
   }
 
+  /** The last bare function that changes its own result, counted from 1, or else `known`. */
+  lastUnrepeatable(known: number, written: readonly { readonly data?: unknown }[]): number {
+    return this.#repeatability.lastUnrepeatable(known, (count) =>
+      written.slice(0, count).flatMap(({ data }) => (data ? [withoutVersion(data as Fields)] : [])),
+    );
+  }
+
   /**
-   * The last migration that changes its own result for a record of this program, or else `known`.
-   * This shows what the migrated records may not, such as when there were none.
+   * Indexes hold the stored values, so those are stored as the schema converts them.
+   * @param convertsAll whether the other values are too, as programs with bare functions expect
    */
-  lastUnrepeatable(data: unknown, known: number): number {
-    const isUnrepeatable = (migration: Migration, at: number): boolean => {
-      if (data === undefined || at < known) return false;
+  #encodeResult(returned: unknown, convertsAll: boolean): EncodedRecord {
+    const encoded = super.encode(toJsonData(returned));
+    if (!this.hasSchema || isSameJson(encoded.data, returned)) return encoded;
+    const { indexedPaths } = this.#program;
+    const prefersOutput = (path: string): boolean =>
+      convertsAll || path === this.#layout.keyPath || indexedPaths.includes(path);
+    const readsBack = (data: unknown): boolean => {
       try {
-        const result = migration(toJsonData(withoutVersion(data as Fields)));
-        return !leavesUnchanged(migration, toJsonData(result));
+        return isSameJson(super.encode(toJsonData(data)).data, encoded.data);
       } catch {
-        // A migration that refuses the record cannot change it unnoticed.
         return false;
       }
     };
-    return Math.max(known, this.#migrations.findLastIndex(isUnrepeatable) + 1);
+    // A schema that derives one field from another may read a mixture of both forms differently.
+    const data = [
+      combine(returned, encoded.data, prefersOutput),
+      combine(returned, encoded.data, () => true),
+    ].find(readsBack);
+    if (data !== undefined) return { ...encoded, data, text: JSON.stringify(data) };
+    if (convertsAll) return encoded;
+    throw new TypeError(
+      "its result would not read back, because the schema replaces some of its fields by others; return the fields of the schema's output instead",
+    );
   }
 
   /** The data of a stored record, unless neither it nor this program has a version. */
   #ifVersioned(text: string, data?: unknown): Fields | undefined {
-    if (this.version === 0 && !text.includes(VERSION)) return undefined;
+    const isReserved = this.#program.definitions.newestVersion > 0;
+    if (this.version === 0 && !(isReserved && text.includes(VERSION))) return undefined;
     return (data as Fields | undefined) ?? dataOf(text);
   }
 }
 
-/** An older program can read a result and put it back as an old record, which is migrated again. */
-function leavesUnchanged(migration: Migration, result: unknown): boolean {
-  try {
-    return isSameJson(toJsonData(migration(toJsonData(result))), result);
-  } catch {
-    return false;
-  }
+function apply(up: Migration, record: unknown): unknown {
+  const result: unknown = up(record);
+  if (isRecord(result) && !(result instanceof Promise)) return toJsonData(result);
+  if (result instanceof Promise) result.catch(() => undefined);
+  throw new TypeError("it must return the new record, and cannot be asynchronous");
+}
+
+function endingOf(version: number): string {
+  return `,"${VERSION}":${version}}`;
 }
 
 function withVersion(encoded: EncodedRecord, version: number): EncodedRecord {
-  if (versionOf(encoded.data as Fields) >= version) return encoded;
-  const data = { ...(encoded.data as Fields), [VERSION]: version };
-  return { ...encoded, data, text: JSON.stringify(data) };
+  const fields = encoded.data as Fields;
+  if (versionOf(fields) >= version) return encoded;
+  const data = { ...fields, [VERSION]: version };
+  // Extending the text saves each write a second `JSON.stringify`.
+  const text =
+    VERSION in fields ? JSON.stringify(data) : encoded.text.slice(0, -1) + endingOf(version);
+  return { ...encoded, data, text };
 }
 
 function hideVersion(record: unknown): unknown {

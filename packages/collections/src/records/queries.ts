@@ -3,8 +3,16 @@ import { KEYS_ONLY, type Key, scanAndFetchOf } from "@titan/kv-common";
 import type { Index, Page, RecordOptions } from "../model/api.js";
 import { BoundedReader, LARGEST_READ, READ_BYTES, RECORD_OVERHEAD } from "./bounded-reads.js";
 import { coerced } from "./coerced-keys.js";
-import { type Context, nextTurn, readDefinition, type TextTransaction, textOf } from "./context.js";
-import { isProvisional, storeGenerated } from "./generated-values.js";
+import {
+  type Context,
+  learnVersions,
+  nextTurn,
+  readDefinition,
+  type TextTransaction,
+  textOf,
+} from "./context.js";
+import { entriesWith, type FindPending } from "./pending-entries.js";
+import { markProvisional, storeRows } from "./provisional-rows.js";
 import { checkBounds, type Querying } from "./query-bounds.js";
 import { deleteMatches } from "./query-deletes.js";
 import { fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
@@ -112,15 +120,16 @@ export function queryMethods(
 async function count(querying: Querying, query: AnyQuery | undefined): Promise<number> {
   const { context, scope, target } = querying;
   let plan = planQuery(target, query, "count()");
-  const work = async (tx: TextTransaction): Promise<Counted> => {
+  const work = async (tx: TextTransaction, findPending?: FindPending): Promise<Counted> => {
     const [reading, mark] = await Promise.all([
-      begin(context, tx, target, plan),
+      begin(context, tx, target, plan, findPending),
       target.index && tx.get(context.layout.unverifiedKey),
     ]);
     const needsRecords = plan.mayRepeat || isSelective(plan) || mark !== undefined;
     return needsRecords ? countRecords(reading) : countKeys(reading);
   };
-  const read = (): Promise<Counted> => scope.snapshot(work, plan.options);
+  const read = (findPending?: FindPending): Promise<Counted> =>
+    scope.snapshot((tx) => work(tx, findPending), plan.options);
   for (let total = 0; ; ) {
     const part = await target.whenCurrent(scope, plan, read);
     await checkBounds(querying, plan, part.ends);
@@ -188,39 +197,43 @@ async function* iterate(
 
 /** Reads in one call where that is possible, and otherwise in a transaction. */
 function pageReader(context: Context, scope: Scope, target: QueryTarget): PageReader {
-  const inTransaction = (plan: QueryPlan, wanted: Wanted, options: RecordOptions) => {
+  const inTransaction = (
+    plan: QueryPlan,
+    wanted: Wanted,
+    options: RecordOptions,
+    findPending?: FindPending,
+  ): Promise<Rows> => {
     const { after, limit, kind } = wanted;
     const work = async (tx: TextTransaction): Promise<Rows> => {
-      const reading = await begin(context, tx, target, plan);
+      const reading = await begin(context, tx, target, plan, findPending);
       if (kind === "unique") return readUnique(reading);
       return kind === "page"
         ? readPage(reading, limit)
         : readPart(reading, after, limit, READ_BYTES);
     };
-    if (kind !== "unique") return scope.snapshot(work, options);
+    if (kind !== "unique" || findPending) return scope.snapshot(work, options);
     return scope.transaction((tx) => scope.exclusively(tx, work), options);
   };
-  const read: PageReader = async (plan, wanted) => {
+  const read = async (
+    plan: QueryPlan,
+    wanted: Wanted,
+    findPending?: FindPending,
+  ): Promise<Rows> => {
+    if (findPending) return inTransaction(plan, wanted, plan.options, findPending);
     const call = scope.isShared ? undefined : scanAndFetchOf(context.store);
     const fetched = call ? await fetchRows({ context, target, call }, plan, wanted) : plan;
     return "rows" in fetched ? fetched : inTransaction(plan, wanted, fetched.options);
   };
   return async (plan, wanted) => {
-    let found = await target.whenCurrent(scope, plan, () => read(plan, wanted));
-    const mayLackValues =
-      context.codec.version > 0 ||
-      context.definitions.last?.stored.indexes.some(({ defaults }) => defaults);
+    let found: Rows;
     for (let attempt = 0; ; attempt++) {
-      const rows = mayLackValues
-        ? found.rows.filter(({ text, id }) => isProvisional(context, text, id))
-        : [];
-      for (const row of rows) row.isProvisional = true;
+      found = await target.whenCurrent(scope, plan, (findPending) =>
+        read(plan, wanted, findPending),
+      );
+      const provisional = markProvisional(context, found.rows);
       // An older program may write further records meanwhile.
-      if (rows.length === 0 || attempt === SETTLE_ATTEMPTS) break;
-      const ids = rows.map(({ id }) => id);
-      for (let at = 0; at < ids.length; at += FIRST_PAGE)
-        await storeGenerated(context, scope, ids.slice(at, at + FIRST_PAGE), plan.options);
-      found = await read(plan, wanted);
+      if (provisional.length === 0 || attempt === SETTLE_ATTEMPTS) break;
+      if (await storeRows({ context, scope, target }, plan, provisional)) break;
     }
     if (wanted.kind !== "unique" && wanted.after === undefined) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
@@ -235,15 +248,18 @@ async function begin(
   tx: TextTransaction,
   target: QueryTarget,
   plan: QueryPlan,
+  findPending: FindPending | undefined,
 ): Promise<Reading> {
   const index = target.index && readyIndex(context, await readDefinition(context, tx), target);
-  return { context, tx, plan, index, start: index?.prefix ?? context.layout.recordPrefix };
+  const pending = index && findPending && (await findPending(tx, index));
+  return { context, tx, plan, index, pending, start: index?.prefix ?? context.layout.recordPrefix };
 }
 
 async function readUnique(reading: Reading): Promise<Rows> {
-  const { context, tx } = reading;
+  const { context, tx, pending } = reading;
   const key = reading.start + reading.plan.prefix;
-  const value = await tx.get(key);
+  const stored = pending?.removed.has(key) === true ? undefined : await tx.get(key);
+  const value = pending?.added.get(key) ?? stored;
   if (value === undefined) return { rows: [], last: undefined };
   const [fetched] = await tx.getMany([context.layout.recordPrefix + value]);
   return { rows: toRows(reading, [{ key, value, fetched }]), last: undefined };
@@ -280,7 +296,8 @@ async function readPart(
   const { context, tx, index, start } = reading;
   const found: Entry[] = [];
   let [bytes, last]: [number, Entry | undefined] = [0, undefined];
-  for await (const { key, value } of tx.entries(storedRange(reading, after, limit + 1))) {
+  const range = storedRange(reading, after, limit + 1);
+  for await (const { key, value } of entriesWith(reading.pending, tx, range)) {
     if (found.length === limit || bytes >= maxBytes) {
       last = found.at(-1);
       break;
@@ -294,6 +311,8 @@ async function readPart(
     const texts = await reader.read(keys, maxBytes, (part) => tx.getMany(part));
     if (texts.length < keys.length) last = entries[texts.length - 1];
     entries = entries.slice(0, texts.length).map((one, at) => ({ ...one, fetched: texts[at] }));
+  } else if (found.some(({ value }) => context.codec.hasUnknownVersion(value))) {
+    learnVersions(context, await tx.get(context.layout.definitionKey));
   }
   return { rows: toRows(reading, entries), last: last?.key.slice(start.length) };
 }
@@ -304,7 +323,7 @@ async function countKeys(reading: Reading): Promise<Counted> {
   const range = { ...storedRange(reading, after, limit), [KEYS_ONLY]: true };
   const ends: Key[] = [];
   let count = 0;
-  for await (const { key } of tx.view({ values: "bytes" }).entries(range)) {
+  for await (const { key } of entriesWith(reading.pending, tx.view({ values: "bytes" }), range)) {
     ends[Math.min(count, 1)] = key;
     if (++count % LARGEST_PAGE === 0) await nextTurn();
   }

@@ -9,6 +9,7 @@ import { CollectionError, messageOf } from "../model/errors.js";
 import { BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
 import { nextTurn, readDefinition, readLeniently, type TextTransaction } from "./context.js";
 import { checkBounds, type Querying } from "./query-bounds.js";
+import { listRange } from "./query-listing.js";
 import { type AnyQuery, BOUNDS, isInRange, planQuery, type QueryPlan } from "./query-plan.js";
 import {
   isSelective,
@@ -22,7 +23,7 @@ import {
 import type { RecordWriter, RunningDeletion } from "./record-writer.js";
 import { type Listed, waitFor } from "./scopes.js";
 import { SeenRecords } from "./seen-records.js";
-import { writeRecords } from "./writes.js";
+import { currentData, writeRecords } from "./writes.js";
 
 interface Wanted {
   readonly ids: readonly string[];
@@ -162,11 +163,10 @@ class Deletion implements RunningDeletion {
   async #begin(): Promise<Listed[]> {
     const [{ context, scope, target }, plan] = [this.#querying, this.#plan];
     const onError = plan.onError && ((error: Error): unknown => this.#unread.push(error));
-    const index = await target.whenCurrent(scope, { ...plan, onError }, async () => {
-      const definition = await scope.get(context.layout.definitionKey, plan.options);
-      return readyIndex(context, context.definitions.parse(definition), target);
-    });
-    this.#source = { context, plan, index, start: index?.prefix ?? context.layout.recordPrefix };
+    const definition = await scope.get(context.layout.definitionKey, plan.options);
+    const index = readyIndex(context, context.definitions.parse(definition), target);
+    const start = index?.prefix ?? context.layout.recordPrefix;
+    this.#source = { context, plan: { ...plan, onError }, index, start };
     return this.#listFirst(plan);
   }
 
@@ -189,9 +189,8 @@ class Deletion implements RunningDeletion {
   }
 
   #list(last?: Listed): Promise<Listed[]> {
-    const { scope, target } = this.#querying;
     const range = storedRange(this.#source, last && this.#positionOf(last), this.#count);
-    return scope.scan(range, this.#plan.options, !target.index);
+    return listRange(this.#querying, this.#source, range);
   }
 
   async #run(): Promise<void> {
@@ -272,11 +271,21 @@ async function deleteStep(
     const message = `${target.label} was dropped and added again during the deletion`;
     throw new CollectionError("COLLECTION_INDEX_NOT_READY", message);
   }
-  const matchesRange = (text: string, id: string): boolean =>
-    (index?.entriesOfStored(dataOf(text), id) ?? [start + id]).some((key) =>
-      isInRange(plan, key.slice(start.length)),
-    );
   const [matches, errors] = [[] as { id: string }[], [] as Error[]];
+  const mayBeOutdated = definition.stored.hasMarkers === true;
+  const matchesRange = (text: string, id: string): boolean => {
+    const isMatch = (data: unknown): boolean =>
+      (index?.entriesOfStored(data, id) ?? [start + id]).some((key) =>
+        isInRange(plan, key.slice(start.length)),
+      );
+    if (!index || !mayBeOutdated) return isMatch(index && dataOf(text));
+    // An older program may have written the record since it was listed.
+    const current = currentData(context, text, id);
+    if (current !== undefined) return isMatch(current);
+    // A migration fails on it, so its stored values may mean something else.
+    if (!isMatch(dataOf(text))) return false;
+    return !context.codec.isStrict || select(context, plan, { text, id }, errors) !== SKIPPED;
+  };
   const decided = new Set<string>();
   for (const [at, text] of texts.entries()) {
     const id = ids[at] as string;

@@ -6,7 +6,7 @@ import {
   withTimeLeft,
 } from "@titan/kv-common";
 import type { RecordOptions } from "../model/api.js";
-import type { Context } from "./context.js";
+import { type Context, learnVersions } from "./context.js";
 import type { QueryPlan, QueryTarget } from "./query-plan.js";
 import {
   firstOfEachRecord,
@@ -67,6 +67,8 @@ export async function fetchRows(
     fetchPrefix: declared && layout.recordPrefix,
   };
   const { page, leftMs } = await call(request, inOwnLine(layout, options));
+  if (!declared && page?.rows.some(({ value }) => context.codec.hasUnknownVersion(value)))
+    learnVersions(context, page.values[0]);
   const index = page && declared && readyIndex(context, definitions.parse(page.values[0]), target);
   const isConfirmed = page !== undefined && (index?.prefix ?? start) === start;
   const rows = isConfirmed ? pageRows({ context, plan, index, start }, page, wanted) : undefined;

@@ -6,9 +6,11 @@ import { ORDERED_RANGE } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import type { DeclaredIndex } from "../format/definition.js";
 import type { Field } from "../format/field-paths.js";
+import { hashOf } from "../format/hash.js";
 import { AFTER_PARTS, compareKeys, kindOf, NULL_PART } from "../format/key-values.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
+import { type FindPending } from "./pending-entries.js";
 import { RECORD_OPTIONS, type Scope } from "./scopes.js";
 
 const NOT_ASCII = /[^ -~]/;
@@ -34,8 +36,15 @@ export interface QueryTarget {
   readonly label: string;
   readonly index?: DeclaredIndex;
   readonly fields: readonly Field[];
-  /** Runs `read`, possibly twice, so that it sees the records that older programs have written. */
-  whenCurrent<R>(scope: Scope, plan: QueryPlan, read: () => Promise<R>): Promise<R>;
+  /**
+   * Runs `read`, possibly twice, so that it sees the records that older programs have written. It has
+   * to parse the definition of its instant. Given `findPending`, it has to call that in a snapshot.
+   */
+  whenCurrent<R>(
+    scope: Scope,
+    plan: QueryPlan,
+    read: (findPending?: FindPending) => Promise<R>,
+  ): Promise<R>;
 }
 
 interface Bound {
@@ -186,10 +195,7 @@ function positionOf(target: QueryTarget, range: OrderedRange, cursor: unknown): 
   throw new CollectionError("COLLECTION_WRONG_CURSOR", message);
 }
 
-/** FNV-1a, as eight hexadecimal digits. */
 function checksum({ label, index }: QueryTarget, range: OrderedRange, position: string): string {
   const text = `${label} ${index?.fields.join()} ${index?.unique} ${range.prefix} ${range.from} ${range.to} ${range.reverse} ${position}`;
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
-  return (hash >>> 0).toString(16).padStart(8, "0");
+  return hashOf(text);
 }

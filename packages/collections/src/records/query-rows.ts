@@ -1,26 +1,30 @@
 /** What a query reads, and how stored entries become its rows. */
 import { type FetchedRow, isThenable, type TransactionRange } from "@titan/kv-common";
-import type { Definition } from "../format/definition.js";
+import { pathsAlong } from "../format/defaults.js";
+import { type Definition, type StoredDefinition } from "../format/definition.js";
 import { compareKeys } from "../format/key-values.js";
-import { dataOf, type IndexLayout } from "../format/layout.js";
+import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js";
+import { awaitsMigration, entryOf } from "../format/migration-states.js";
 import { CollectionError, show } from "../model/errors.js";
 import type { Context } from "./context.js";
 import { decodeSettled } from "./generated-values.js";
+import { type PendingEntries } from "./pending-entries.js";
 import { isInRange, type QueryPlan, type QueryTarget } from "./query-plan.js";
+import { decodeShown } from "./varying-defaults.js";
 
 export interface Row {
   readonly position: string;
   readonly id: string;
-  readonly text: string;
+  text: string;
   /** The parsed text, if the query needed it. */
-  readonly data?: unknown;
+  data?: unknown;
   /** Whether it lacks a generated value that could not be stored. */
   isProvisional?: boolean;
 }
 
 export function decodeRow(context: Context, row: Omit<Row, "position">): unknown {
   const { text, id, data, isProvisional } = row;
-  return isProvisional ? decodeSettled(context, text, id) : context.codec.decode(text, id, data);
+  return isProvisional ? decodeSettled(context, text, id) : decodeShown(context, text, id, data);
 }
 
 /** If more may follow, `last` is the position after which they do. */
@@ -33,6 +37,7 @@ export interface Source {
   readonly index: IndexLayout | undefined;
   /** What the keys have before their positions. */
   readonly start: string;
+  readonly pending?: PendingEntries | undefined;
 }
 
 /** A key of the range with its value, and for an index entry the text of its record. */
@@ -46,10 +51,28 @@ export function readyIndex(
 ): IndexLayout | undefined {
   if (declared === undefined) return undefined;
   const index = context.definitions.find(definition, declared);
-  if (index?.stored.state === "ready") return index;
-  const reason = index ? "is not built yet" : "has been dropped, or its build has failed";
+  const reason = index
+    ? whyNotReady(context, definition.stored, index.stored)
+    : "has been dropped, or its build has failed";
+  if (reason === undefined) return index;
   const message = `${label} ${reason}; build() completes it`;
   throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, { index: declared.name });
+}
+
+function whyNotReady(
+  { codec, indexed }: Context,
+  stored: StoredDefinition,
+  index: StoredIndex,
+): string | undefined {
+  if (index.state !== "ready") return "is not built yet";
+  if (awaitsMigration(stored, codec.version, index)) return "is changed by an unfinished migration";
+  if (indexed.unstored.length === 0) return undefined;
+  const isSweeping = entryOf(stored, codec.version)?.state === "building";
+  const isLacking = (path: string): boolean =>
+    indexed.unstored.includes(path) && (isSweeping || index.defaults?.includes(path) !== true);
+  return pathsAlong(index.fields).some(isLacking)
+    ? "lacks a default that only a program that may write can store"
+    : undefined;
 }
 
 export function storedRange(
@@ -109,12 +132,19 @@ export async function report({ onError }: QueryPlan, errors: Error[]): Promise<v
 }
 
 /** Checks that each record has its index entry. */
-export function toRows({ context, plan, index, start }: Source, entries: readonly Entry[]): Row[] {
+export function toRows(
+  { context, plan, index, start, pending }: Source,
+  entries: readonly Entry[],
+): Row[] {
   const rows: Row[] = [];
   for (const { key, value, fetched: text } of entries) {
     const position = key.slice(start.length);
     if (index === undefined) {
       rows.push({ position, id: position, text: value, data: undefined });
+      continue;
+    }
+    if (pending?.added.has(key) === true) {
+      rows.push({ position, id: value, text: text as string, data: undefined });
       continue;
     }
     const data = dataOf(text);

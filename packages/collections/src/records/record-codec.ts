@@ -31,8 +31,8 @@ export interface EncodedRecord {
   readonly data: unknown;
   /** What a read would return. */
   readonly output: unknown;
-  /** The last migration that it has just had and that cannot be repeated. */
-  readonly oldestWriter?: number | undefined;
+  /** Whether it has brought its version from the collection that it was read from. */
+  readonly isCopy?: true;
 }
 
 export class RecordCodec {
@@ -47,6 +47,10 @@ export class RecordCodec {
 
   get description(): Description {
     return (this.#description ??= new Description(this.#schema));
+  }
+
+  get schema(): StandardSchema | undefined {
+    return this.#schema;
   }
 
   get hasSchema(): boolean {

@@ -6,7 +6,7 @@ import { CollectionError, show } from "../model/errors.js";
 import { writeMany } from "./bulk-writes.js";
 import type { Invoke } from "./call-order.js";
 import { coercedKeys, keepAsSample } from "./coerced-keys.js";
-import type { Context, TextTransaction } from "./context.js";
+import { type Context, learnVersions, type TextTransaction } from "./context.js";
 import { isProvisional, readRecord } from "./generated-values.js";
 import type { EncodedRecord } from "./record-codec.js";
 import { alreadyExists, type RecordWriter, type Transact } from "./record-writer.js";
@@ -43,7 +43,9 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       const texts = await scope.getMany(storedKeys, options);
       const read = (id: string, text: string | undefined): unknown =>
         text === undefined ? undefined : readRecord(context, scope, { text, id }, options);
-      if (!codec.hasSchema && codec.version === 0) return ids.map((id, at) => read(id, texts[at]));
+      const isPlain = !codec.hasSchema && codec.version === 0;
+      if (isPlain && !texts.some((text) => text && codec.hasUnknownVersion(text)))
+        return ids.map((id, at) => read(id, texts[at]));
       return Promise.all(
         ids.map(async (id, at) => read(id, texts[at]) ?? getCoerced(keyOf(id), options)),
       );
@@ -114,7 +116,8 @@ async function updateRecord(
   const keys = [layout.recordPrefix + id, layout.definitionKey];
   tx[EXPECT]?.([layout.definitionKey], "unchanged");
   for (let attempt = 0; attempt < UPDATE_ATTEMPTS; attempt++) {
-    const [text] = await scope.exclusively(tx, (own) => own.getMany(keys));
+    const [text, definition] = await scope.exclusively(tx, (own) => own.getMany(keys));
+    if (text !== undefined && codec.hasUnknownVersion(text)) learnVersions(context, definition);
     const unfit = text === undefined ? undefined : codec.unmigratable(text, id);
     const old = unfit ?? (text === undefined ? undefined : codec.decode(text, id));
     const before = JSON.stringify(old);

@@ -1,16 +1,25 @@
 /** Writes records, and brings those of older programs up to date where a write or query needs that. */
 import { classifyError, READ_ONLY, type TransactionRange } from "@titan/kv-common";
-import { fillDefault } from "../format/defaults.js";
+import { fillDefault, lacks } from "../format/defaults.js";
 import type { StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { dataOf } from "../format/layout.js";
+import { entryOf } from "../format/migration-states.js";
 import type { Problem } from "../model/api.js";
 import { type CollectionError, isCollectionError } from "../model/errors.js";
 import { BoundedReader, READ_BYTES } from "./bounded-reads.js";
-import { applyChanges, type Entry, type RecordChange, type Replaced } from "./changes.js";
+import {
+  applyChanges,
+  type Entry,
+  type RecordChange,
+  type Replaced,
+  readOwners,
+} from "./changes.js";
+import { readClaims } from "./claims.js";
 import { type Context, readLeniently, type TextTransaction, textOf } from "./context.js";
 import { toJsonData } from "./json-data.js";
 import { isKeyTooLarge } from "./key-limit.js";
+import { foreignDefaults, ownReasons, putMarkers } from "./markers.js";
 import { versionOf } from "./migrating-codec.js";
 import type { EncodedRecord } from "./record-codec.js";
 
@@ -36,8 +45,8 @@ interface Settling {
 }
 
 /**
- * Before a write takes a unique value, the marked records that hold it take it. The first step of
- * marked records is stored too, so that they do not pile up in a program that runs no queries.
+ * Before a write takes a unique value, the outdated records that have or will get it are migrated. The
+ * first step of marked records is stored too, so that they do not pile up in a program that runs no queries.
  * @param isWanted decides from the stored records whether to write
  */
 export function writeRecords(
@@ -48,6 +57,15 @@ export function writeRecords(
 ): Promise<Replaced> {
   const settle = async (stored: StoredDefinition, taken: readonly Entry[]): Promise<void> => {
     const own = new Set(changes.map(({ id }) => id));
+    if (context.codec.version > 0) {
+      const holders = await holdersOf(context, tx, stored, taken);
+      await migrateRecords(
+        context,
+        tx,
+        [...holders].filter((id) => !own.has(id)),
+      );
+    }
+    if (!stored.hasMarkers) return;
     const keys = new Set(taken.map(({ key }) => key));
     const indexes = [...new Set(taken.map(({ index }) => index))];
     let steps = 0;
@@ -69,13 +87,20 @@ export function writeRecords(
   return applyChanges(context, tx, changes, isWanted, settle);
 }
 
-/** The reasons for markers that this program can settle. */
-export function ownReasons({ codec, declared }: Context, { indexes }: StoredDefinition): string[] {
-  const own = indexes.filter(
-    ({ name, defaults }) =>
-      codec.hasSchema && defaults && declared.some((one) => one.name === name),
-  );
-  return [...(codec.version > 0 ? [`${codec.version}`] : []), ...own.map(({ id }) => id)];
+/** The records that have the unique values now, and those that a migration is going to give them. */
+async function holdersOf(
+  context: Context,
+  tx: TextTransaction,
+  stored: StoredDefinition,
+  taken: readonly Entry[],
+): Promise<Set<string>> {
+  const check = entryOf(stored, context.codec.version)?.check;
+  const [owners, claims] = await Promise.all([
+    readOwners(context, tx, taken),
+    check && readClaims(context, tx, check.id, taken),
+  ]);
+  const ids = [...owners.values(), ...(claims?.values() ?? [])].flat();
+  return new Set(ids.filter((id) => id !== undefined));
 }
 
 /**
@@ -119,9 +144,10 @@ export async function migrateRecords(
   { isWanted, markers }: Settling = {},
   texts?: Replaced,
 ): Promise<Unmigrated[]> {
-  const { layout, codec } = context;
+  const { layout, definitions } = context;
   const problems: Unmigrated[] = [];
-  const done = new Set<string>();
+  /** The data of the records that are then up to date for this program. */
+  const done = new Map<string, unknown>();
   const report = (record: Pending, error: unknown): void => {
     if (!isCollectionError(error)) throw error;
     problems.push({ ...record, ...problemOf(context, record.id, error) });
@@ -130,20 +156,17 @@ export async function migrateRecords(
   const changes: (EncodedRecord & Pending)[] = [];
   const keys = ids.map((id) => layout.recordPrefix + id);
   for (const [at, text] of (texts ?? (await readLeniently(tx, keys))).entries()) {
-    const [id, before, data] = [ids[at] as string, dataOf(text), dataOf(text)];
-    done.add(id);
-    if (data === undefined || versionOf(data) > codec.version) continue;
+    const [id, before] = [ids[at] as string, dataOf(text)];
+    done.set(id, before);
     let change: EncodedRecord | undefined;
     try {
-      change = codec.migrate(data, id);
+      change = updatedRecord(context, text, id);
     } catch (error) {
       report({ id, before }, error);
-      continue;
     }
-    if (change === undefined && fillDefaults(context, data))
-      change = { id, data, text: JSON.stringify(data), output: undefined };
     if (change === undefined) continue;
     const pending = { ...change, before, after: change.data };
+    done.set(id, change.data);
     if (isWanted?.(pending) === false) done.delete(id);
     else changes.push(pending);
   }
@@ -155,8 +178,47 @@ export async function migrateRecords(
         await applyChanges(context, tx, [change]).catch((cause) => report(change, cause));
     });
   }
-  if (markers !== undefined) for (const id of done) tx.delete(markers + id);
+  if (markers !== undefined) for (const id of done.keys()) tx.delete(markers + id);
+  // Only another program can give a record the defaults that this one does not have.
+  for (const index of definitions.last?.stored.indexes ?? []) {
+    const paths = foreignDefaults(context, index);
+    if (paths.length === 0) continue;
+    const lacking = [...done].filter(([, data]) => paths.some((path) => lacks(data, path)));
+    await putMarkers(
+      context,
+      tx,
+      lacking.map(([id]) => layout.markerPrefix(index.id) + id),
+    );
+  }
   return problems;
+}
+
+/**
+ * What to store in place of a record, if it lacks migrations or indexed defaults.
+ * @throws CollectionError `COLLECTION_DECODE_FAILED`
+ */
+export function updatedRecord(
+  context: Context,
+  text: string | undefined,
+  id: string,
+): EncodedRecord | undefined {
+  const { codec, indexed, definitions } = context;
+  const data = dataOf(text);
+  if (data === undefined) return undefined;
+  if (versionOf(data) < codec.version) return codec.migrate(data, id);
+  if (versionOf(data) > codec.version && definitions.newestVersion > 0) return undefined;
+  const paths = indexed.paths.filter((path) => lacks(data, path));
+  if (paths.length === 0 || !codec.hasSchema || !fillDefaults(context, data)) return undefined;
+  return { id, data, text: JSON.stringify(data), output: undefined };
+}
+
+/** The data of a record as this program would store it, or `undefined` if a migration fails on it. */
+export function currentData(context: Context, text: string | undefined, id: string): unknown {
+  try {
+    return updatedRecord(context, text, id)?.data ?? dataOf(text);
+  } catch {
+    return undefined;
+  }
 }
 
 export function problemOf({ layout }: Context, id: string, error: CollectionError): Problem {

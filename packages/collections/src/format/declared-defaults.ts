@@ -1,0 +1,121 @@
+/**
+ * Reads from a schema of zod 4 or Valibot whether it fills in a missing field. Both publish the
+ * structure of their schemas, so this needs no record, and does not call a default that counts.
+ */
+import { conform, type StandardSchema } from "@titan/kv-common";
+import { stepsOf } from "./defaults.js";
+
+/** `undefined` if the schema does not say, as for a field that passes through its object's transform. */
+type Answer = boolean | undefined;
+
+interface ZodSchema extends StandardSchema {
+  readonly def: {
+    readonly type: string;
+    readonly checks?: readonly unknown[];
+    readonly shape: Record<string, ZodSchema>;
+    readonly options: readonly ZodSchema[];
+    readonly getter: () => ZodSchema;
+  } & Partial<Record<ZodPart, ZodSchema>>;
+}
+type ZodPart = "innerType" | "element" | "valueType" | "catchall" | "in" | "out" | "left" | "right";
+
+interface ValibotSchema extends StandardSchema {
+  readonly type: string;
+  readonly entries?: Record<string, ValibotSchema>;
+  readonly item?: ValibotSchema;
+  readonly wrapped?: ValibotSchema;
+  readonly default?: unknown;
+  readonly fallback?: unknown;
+  readonly pipe?: readonly { readonly kind: string }[];
+}
+
+export function hasKnownStructure(schema: StandardSchema): boolean {
+  return isZod(schema) || schema["~standard"].vendor === "valibot";
+}
+
+/** Whether functions of the program see the whole record, which they could change. */
+export function hasRecordChecks(schema: StandardSchema): boolean {
+  return isZod(schema) && (schema.def.checks?.length ?? 0) > 0;
+}
+
+/** @param schema one with a known structure */
+export function declaresDefault(schema: StandardSchema, path: string): Answer {
+  return isZod(schema) ? inZod(schema, stepsOf(path)) : inValibot(schema as never, stepsOf(path));
+}
+
+function isZod(schema: StandardSchema): schema is ZodSchema {
+  return schema["~standard"].vendor === "zod" && "def" in schema;
+}
+
+function inZod(schema: ZodSchema | undefined, steps: readonly string[]): Answer {
+  if (schema?.def === undefined) return false;
+  const { def } = schema;
+  const [step, ...rest] = steps;
+  if (step === undefined) return hasZodDefault(schema) || fillsMissingValue(schema);
+  const inAny = (parts: readonly (ZodSchema | undefined)[]): Answer => {
+    const answers = parts.map((part) => inZod(part, steps));
+    return answers.includes(true) || (answers.includes(undefined) ? undefined : false);
+  };
+  switch (def.type) {
+    case "object":
+      return inZod(def.shape[step] ?? def.catchall, rest);
+    case "array":
+    case "record":
+      return inZod(def.element ?? def.valueType, rest);
+    case "union":
+      return inAny(def.options);
+    case "intersection":
+      return inAny([def.left, def.right]);
+    case "pipe":
+      return inAny([def.in, def.out]) || undefined;
+    case "lazy":
+      return inZod(def.getter(), steps);
+    case "catch":
+      return inZod(def.innerType, steps) || undefined;
+    case "transform":
+    case "tuple":
+      return undefined;
+    default:
+      return inZod(def.innerType, steps);
+  }
+}
+
+/** A default of `null` fills in nothing that an index holds, so a nullable field has to be tried. */
+function hasZodDefault({ def }: ZodSchema): boolean {
+  const inner = def.innerType ?? def.in;
+  if (inner === undefined) return false;
+  return def.type === "default" || def.type === "prefault"
+    ? !mayBeMissing(inner)
+    : hasZodDefault(inner);
+}
+
+function mayBeMissing({ def }: ZodSchema): boolean {
+  if (def.type === "union") return def.options.some(mayBeMissing);
+  if (["nullable", "null", "any", "unknown"].includes(def.type)) return true;
+  return def.innerType !== undefined && mayBeMissing(def.innerType);
+}
+
+function inValibot(schema: ValibotSchema | undefined, steps: readonly string[]): Answer {
+  if (schema === undefined) return false;
+  const [step, ...rest] = steps;
+  if (step === undefined) {
+    const isConstant = typeof schema.default !== "function";
+    return isConstant ? fillsMissingValue(schema) : schema.type !== "nullable";
+  }
+  const part = step === "[]" ? schema.item : schema.entries?.[step];
+  let answer: Answer;
+  if (schema.wrapped !== undefined) answer = inValibot(schema.wrapped, steps);
+  else if (part !== undefined) answer = inValibot(part, rest);
+  const mayChangeIt =
+    schema.fallback !== undefined ||
+    schema.pipe?.slice(1).some(({ kind }) => kind === "transformation" || kind === "schema");
+  return mayChangeIt ? answer || undefined : answer;
+}
+
+function fillsMissingValue(field: StandardSchema): boolean {
+  try {
+    return (conform(field, undefined) ?? null) !== null;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * How far a collection's migrations have come. A *version* is the number of a program's migrations,
+ * and the definition has an entry for each version that has been deployed. It passes three states:
+ *
+ * - `checking`: the migrations are being tried on all records, and may still be withdrawn.
+ * - `building`: they are part of the collection, and a sweep stores their results.
+ * - `ready`: every record has had them, or has a marker.
+ *
+ * In each state, older programs mark the records that they write.
+ */
+import type { StoredIndex } from "./layout.js";
+
+export interface StoredMigration {
+  /** The version as text, which is also the reason for its markers. */
+  readonly id: string;
+  /** Version 0 only stores defaults. For the state `checking`, see {@link checkingEntry}. */
+  readonly version: number;
+  readonly state: "checking" | "building" | "ready";
+  /** What the check has found, until the migrations are complete. */
+  readonly check?: StoredCheck | undefined;
+  /** Whether the records have had the migrations, and the sweep only stores new defaults. */
+  readonly onlyDefaults?: true;
+}
+
+export interface StoredCheck {
+  /** The same for programs with the same migrations and indexes, which share the check's progress. */
+  readonly id: string;
+  /** Tells this check from an earlier one with the same ID, which has failed. */
+  readonly startedMs: number;
+  /** The IDs of the indexes whose entries the migrations leave as they are. */
+  readonly unchanged: readonly string[];
+}
+
+export interface StoredMigrations {
+  readonly migrations?: readonly StoredMigration[] | undefined;
+}
+
+/**
+ * Release 0.4.0 takes an entry with its own version as proof of a finished check. Half a version
+ * less avoids that, and still makes it mark the records that lack the migrations.
+ */
+export function checkingEntry(version: number, check: StoredCheck): StoredMigration {
+  return { id: `${version}`, version: version - 0.5, state: "checking", check };
+}
+
+/** The entry of a version that has passed its check. */
+export function entryOf(stored: StoredMigrations, version: number): StoredMigration | undefined {
+  return stored.migrations?.find((one) => one.version === version);
+}
+
+/** Release 0.4.0 may have overwritten the entry's state, so this goes by its version. */
+export function isChecking({ version }: StoredMigration): boolean {
+  return !Number.isInteger(version);
+}
+
+export function newestVersionOf({ migrations = [] }: StoredMigrations): number {
+  return Math.max(0, ...migrations.filter((one) => !isChecking(one)).map(({ version }) => version));
+}
+
+/** Whether records without a marker may still lack the migrations of `version`. */
+export function isMigrating(stored: StoredMigrations, version: number): boolean {
+  if (version === 0) return false;
+  const entry = entryOf(stored, version);
+  return entry?.state !== "ready" && entry?.onlyDefaults !== true;
+}
+
+/** Whether an index may still have entries that the migrations of `version` change. */
+export function awaitsMigration(
+  stored: StoredMigrations,
+  version: number,
+  index: StoredIndex,
+): boolean {
+  if (!isMigrating(stored, version)) return false;
+  return entryOf(stored, version)?.check?.unchanged.includes(index.id) !== true;
+}

@@ -1,0 +1,81 @@
+/**
+ * A sweep over all records that can be resumed: the build of an index, a migration or its check.
+ *
+ * Steps can be repeated, so any number of processes may build at once, and any of them may die. They
+ * share a checkpoint with the last record that is done. Steps are independent transactions, because a
+ * program may first open a collection within the callback of another.
+ */
+import type { CallOptions } from "@titan/kv-common";
+import type { Definition } from "../format/definition.js";
+import { compareKeys, SEPARATOR } from "../format/key-values.js";
+import { dataOf } from "../format/layout.js";
+import type { BuildOptions, Problem } from "../model/api.js";
+import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
+import { inOwnLine } from "../records/scopes.js";
+import { countKeys, MAX_EXAMPLES, retrying, type Sweep, sweep } from "./sweep.js";
+
+interface Checkpoint {
+  readonly after: string;
+  readonly done: number;
+}
+
+export interface Build {
+  /** The key of the checkpoint. */
+  readonly key: string;
+  readonly name: string;
+  isBuilding(definition: Definition): boolean;
+  step(tx: TextTransaction, keys: readonly string[], definition: Definition): Promise<Problem[]>;
+}
+
+/** Visits the existing records, and returns examples of those that do not fit. */
+export async function runBuild(
+  context: Context,
+  build: Build,
+  options: CallOptions,
+  onProgress: BuildOptions["onProgress"],
+): Promise<Problem[]> {
+  const { store, layout } = context;
+  const { key } = build;
+  const saved = toCheckpoint(await retrying(() => store.get(key, options)));
+  const job: Sweep = {
+    prefix: layout.recordPrefix + SEPARATOR,
+    after: saved?.after,
+    readOnly: false,
+    options,
+    async step(tx, keys) {
+      const definition = await readDefinition(context, tx);
+      return build.isBuilding(definition) ? build.step(tx, keys, definition) : undefined;
+    },
+  };
+  /** Returns the furthest checkpoint, which may be that of another process. */
+  const save = async (tx: TextTransaction, reached: Checkpoint): Promise<Checkpoint> => {
+    const [definition, text] = await Promise.all([readDefinition(context, tx), tx.get(key)]);
+    const other = toCheckpoint(text);
+    if (other !== undefined && compareKeys(other.after, reached.after) >= 0) return other;
+    if (build.isBuilding(definition)) tx.put(key, JSON.stringify(reached));
+    return reached;
+  };
+  let done = saved?.done ?? 0;
+  const total = done + (onProgress === undefined ? 0 : await countKeys(context, job));
+  let examples: Problem[] = [];
+  for await (const { keys, problems } of sweep(context, job)) {
+    examples = examples.concat(problems);
+    if (examples.length >= MAX_EXAMPLES) break;
+    // After a problem the sweep only collects examples, and must not let others skip it.
+    if (examples.length > 0) continue;
+    const reached = { after: job.after as string, done: done + keys.length };
+    ({ after: job.after, done } = await retrying(() =>
+      store.transaction(
+        (tx) => save(tx, reached),
+        inOwnLine(context.layout, { ...options, independent: true }),
+      ),
+    ));
+    onProgress?.({ index: build.name, done, total: Math.max(done, total) });
+  }
+  return examples;
+}
+
+function toCheckpoint(text: string | undefined): Checkpoint | undefined {
+  const { after, done } = dataOf(text) ?? {};
+  return typeof after === "string" && typeof done === "number" ? { after, done } : undefined;
+}

@@ -1,0 +1,198 @@
+/** Makes a read of an index include the records that older programs have written; see `markers.ts`. */
+import { READ_ONLY } from "@titan/kv-common";
+import type { Definition } from "../format/definition.js";
+import { compareKeys } from "../format/key-values.js";
+import { type IndexLayout, keyOf } from "../format/layout.js";
+import { type Problem } from "../model/api.js";
+import { CollectionError } from "../model/errors.js";
+import { type Entry, readOwners } from "../records/changes.js";
+import {
+  type Context,
+  isReadOnly,
+  readDefinition,
+  type TextTransaction,
+  warnOnce,
+} from "../records/context.js";
+import { ownReasons } from "../records/markers.js";
+import type { FindPending, PendingEntries } from "../records/pending-entries.js";
+import { isInRange, type QueryPlan } from "../records/query-plan.js";
+import type { Scope } from "../records/scopes.js";
+import { type Pending, problemOf, settleWithin, type Unmigrated } from "../records/writes.js";
+import { settleForQuery } from "./marker-sweeps.js";
+import { codeOf } from "./sweep.js";
+
+/** Bounds the memory of a query beside an older program's bulk load. */
+const MAX_PENDING = 100_000;
+
+/** The marked records that each query has passed to `onError`. It may meet one several times. */
+const reported = new WeakMap<QueryPlan, Set<string>>();
+
+export async function whenCurrent<R>(
+  { context, scope, name }: { context: Context; scope: Scope; name: string },
+  plan: QueryPlan,
+  read: (findPending?: FindPending) => Promise<R>,
+): Promise<R> {
+  const { definitions } = context;
+  const last = (): Definition => definitions.last as Definition;
+  const hasReasons = (): boolean => ownReasons(context, last().stored).length > 0;
+  // Every read includes the definition, so it costs nothing to learn that there were no markers.
+  const { markersSeen } = definitions;
+  if (last().stored.hasMarkers !== true || !hasReasons()) {
+    const result = await read();
+    if (definitions.markersSeen === markersSeen || !hasReasons()) return result;
+  }
+  const query = new MarkedQuery(context, name, plan);
+  if (scope.isShared) {
+    // The caller's transaction reads the markers and the index at one instant.
+    await query.settleIn(scope);
+    return read();
+  }
+  await query.settle();
+  const result = await read((tx, index) => query.findPending(tx, index));
+  await query.reportPending();
+  return result;
+}
+
+/** A marked record that the index lacks, because it cannot be brought up to date. */
+interface Omitted {
+  readonly id: string;
+  readonly problem: Problem;
+  /** False if a migration fails on it, so that nobody knows which queries it would match. */
+  readonly isMatch: boolean;
+}
+
+/** One read of an index while records have markers. */
+class MarkedQuery {
+  readonly #context: Context;
+  readonly #name: string;
+  readonly #plan: QueryPlan;
+  /** The records that the read leaves out, since `onError` has received them. */
+  readonly #skipped = new Set<string>();
+  #index: IndexLayout | undefined;
+  #isWritable = true;
+  /** Found within the read's snapshot. `onError` may write, so it gets them afterwards. */
+  #omitted: Omitted[] = [];
+
+  constructor(context: Context, name: string, plan: QueryPlan) {
+    this.#context = context;
+    this.#name = name;
+    this.#plan = plan;
+    this.#index = context.definitions.last?.indexes.find(({ stored }) => stored.name === name);
+  }
+
+  /** Brings all marked records up to date, if the program may write. */
+  async settle(): Promise<void> {
+    const { timeoutMs, signal } = this.#plan.options;
+    try {
+      await settleForQuery(this.#context, { timeoutMs, signal }, (found) =>
+        this.#report(this.#omittedOf(found)),
+      );
+    } catch (error) {
+      if (!isReadOnly(error)) throw error;
+      this.#isWritable = false;
+    }
+  }
+
+  /** Brings those in the query's range up to date, within the caller's transaction. */
+  settleIn(scope: Scope): Promise<void> {
+    const context = this.#context;
+    const reasons = ownReasons(context, (context.definitions.last as Definition).stored);
+    const isWanted = (record: Pending): boolean => this.#isNeeded(record);
+    return settleWithin(context, reasons, isWanted, async (step) => {
+      const work = (tx: TextTransaction): Promise<Unmigrated[]> => {
+        this.#isWritable = !(READ_ONLY in tx);
+        return scope.exclusively(tx, step);
+      };
+      await this.#report(this.#omittedOf(await scope.transaction(work, {})));
+    });
+  }
+
+  /** @param tx the snapshot of the read */
+  async findPending(tx: TextTransaction, index: IndexLayout): Promise<PendingEntries> {
+    const context = this.#context;
+    const { stored } = await readDefinition(context, tx);
+    this.#index = index;
+    this.#omitted = [];
+    const inOrder = (a: string, b: string): number =>
+      this.#plan.reverse ? compareKeys(b, a) : compareKeys(a, b);
+    const missing: Entry[] = [];
+    const removed = new Set<string>();
+    const seen = new Set<string>();
+    const note = (record: Pending): false => {
+      const { id, before, after } = record;
+      if (seen.has(id) || !this.#isNeeded(record)) return false;
+      if (seen.add(id).size > MAX_PENDING) this.#refuse("they are too many for one query");
+      for (const key of this.#matches(before, id)) removed.add(key);
+      const [key] = this.#matches(after, id).sort(inOrder);
+      if (key !== undefined && !this.#skipped.has(id)) missing.push({ key, id, index });
+      return false;
+    };
+    const reasons = stored.hasMarkers ? ownReasons(context, stored) : [];
+    await settleWithin(context, reasons, note, async (step) => {
+      this.#omitted.push(...this.#omittedOf(await step(tx)));
+    });
+    const owners = await readOwners(context, tx, index.stored.unique ? missing : []);
+    const added = new Map<string, string>();
+    for (const { key, id } of missing.sort((a, b) => inOrder(a.key, b.key))) {
+      const owner = added.get(key) ?? (removed.has(key) ? id : owners.get(key)) ?? id;
+      if (owner === id) added.set(key, id);
+      else {
+        const problem = problemOf(context, id, index.duplicate(key, id, owner));
+        this.#omitted.push({ id, problem, isMatch: true });
+      }
+    }
+    return { added, removed };
+  }
+
+  reportPending(): Promise<void> {
+    return this.#report(this.#omitted);
+  }
+
+  #matches(data: unknown, id: string): string[] {
+    const entries = this.#index?.entriesOfStored(data, id) ?? [];
+    return entries.filter((key) => isInRange(this.#plan, key.slice(this.#index?.prefix.length)));
+  }
+
+  #changesRange({ id, before, after }: Pending): boolean {
+    return this.#matches(before, id).join() !== this.#matches(after, id).join();
+  }
+
+  #isNeeded(record: Pending): boolean {
+    if (!this.#changesRange(record)) return false;
+    return this.#isWritable || this.#refuse("a read-only transaction or program cannot add them");
+  }
+
+  #refuse(reason: string): never {
+    const index = this.#name;
+    const message = `index "${index}" of ${this.#context.layout.name} lacks records that an older program has written, and ${reason}; build() adds them`;
+    throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, { index });
+  }
+
+  #omittedOf(records: readonly Unmigrated[]): Omitted[] {
+    return records.flatMap(({ id, before, after, ...problem }) => {
+      const isMatch = after !== undefined;
+      // If a migration fails, a read that meets the stored record reports that itself.
+      const isOmitted = isMatch
+        ? this.#changesRange({ id, before, after })
+        : this.#index?.entriesOfStored(before, id).length === 0;
+      return isOmitted ? [{ id, problem, isMatch }] : [];
+    });
+  }
+
+  async #report(omitted: readonly Omitted[]): Promise<void> {
+    const [plan, index] = [this.#plan, this.#name];
+    const seen = reported.get(plan) ?? new Set<string>();
+    for (const { id, problem, isMatch } of omitted) {
+      const message = `index "${index}" lacks a record that an older program has written; replace or delete it: ${problem.message}`;
+      const error = new CollectionError(codeOf(problem), message, { index, key: keyOf(id) });
+      if (plan.onError === undefined) {
+        if (isMatch) throw error;
+        warnOnce(this.#context, "unmigrated", message);
+        continue;
+      }
+      if (plan.after === undefined && !seen.has(id)) await plan.onError(error);
+      reported.set(plan, seen.add(id));
+      this.#skipped.add(id);
+    }
+  }
+}

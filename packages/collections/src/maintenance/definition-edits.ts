@@ -1,0 +1,40 @@
+/** Changes the stored definition of a collection. */
+import type { CallOptions } from "@titan/kv-common";
+import { type Definition, formatOf, type StoredDefinition } from "../format/definition.js";
+import type { StoredMigration } from "../format/migration-states.js";
+import type { Context, TextTransaction } from "../records/context.js";
+import { inOwnLine } from "../records/scopes.js";
+import { retrying } from "./sweep.js";
+
+/**
+ * Writes only if `edit` returns another object.
+ * @param edit must be safe to repeat
+ * @param initial the text of the definition to create if there is none
+ */
+export async function editDefinition(
+  { store, layout, definitions, defaultTtl }: Context,
+  options: CallOptions,
+  edit: (old: Definition, tx: TextTransaction) => StoredDefinition | Promise<StoredDefinition>,
+  initial?: string,
+): Promise<StoredDefinition> {
+  const work = async (tx: TextTransaction): Promise<string> => {
+    const text = await tx.get(layout.definitionKey);
+    const old = definitions.parse(text ?? initial);
+    const next = await edit(old, tx);
+    if (next === old.stored && text !== undefined) return text;
+    await defaultTtl.enforce(options);
+    const edited = JSON.stringify({ ...next, format: formatOf(next) });
+    tx.put(layout.definitionKey, edited);
+    return edited;
+  };
+  const text = await retrying(() =>
+    store.transaction(work, inOwnLine(layout, { ...options, independent: true })),
+  );
+  return definitions.parse(text).stored;
+}
+
+/** Adds the entry of a version, or replaces it. */
+export function withEntry(old: StoredDefinition, entry: StoredMigration): StoredDefinition {
+  const others = old.migrations?.filter(({ version }) => version !== entry.version) ?? [];
+  return { ...old, migrations: [...others, entry] };
+}

@@ -1,0 +1,182 @@
+/**
+ * Brings a stored collection to what the program declares. Each step is skipped if it is done, so
+ * opening a collection in which nothing has changed only reads its definition.
+ *
+ * 1. New migrations are checked.
+ * 2. They enter the definition, together with their names and the new indexes.
+ * 3. Their results and the indexed defaults are stored.
+ * 4. The new indexes are built.
+ */
+import { type Definition, OLDEST_FORMAT, type StoredDefinition } from "../format/definition.js";
+import { describeMigration, withDeclarations } from "../format/migration-list.js";
+import {
+  entryOf,
+  isMigrating,
+  newestVersionOf,
+  type StoredCheck,
+} from "../format/migration-states.js";
+import type { BuildOptions } from "../model/api.js";
+import { CollectionError } from "../model/errors.js";
+import { type Context, isReadOnly, type TextTransaction, warnOnce } from "../records/context.js";
+import { editDefinition, withEntry } from "./definition-edits.js";
+import { deleteDropped } from "./dropped-keys.js";
+import { buildIndex, missingIndexes, withDeclaredIndexes } from "./index-changes.js";
+import {
+  type Defaults,
+  findDefaults,
+  noteUnstoredDefaults,
+  registerDefaults,
+} from "./indexed-defaults.js";
+import { clearHasMarkers, settleMarkers } from "./marker-sweeps.js";
+import { checkMigrations, isUnchecked, withPassed } from "./migration-check.js";
+import { migrate } from "./migrations.js";
+import { retrying } from "./sweep.js";
+
+/** A check begins again if a process that shared it has found a problem. */
+const CHECK_ATTEMPTS = 100;
+
+/** What `openCollection` does, after it has read the definition. */
+export async function deployOnOpen(
+  context: Context,
+  build: boolean,
+  options: BuildOptions,
+): Promise<void> {
+  const { declared, definitions, codec, indexed } = context;
+  const { onProgress: _, ...call } = options;
+  const found = await findDefaults(context, build ? "new" : "none", call);
+  let stored = await register(context, definitions.last, found, !build, options);
+  warnIfOlder(context, stored);
+  try {
+    stored = await registerDefaults(context, stored, found, call);
+    // Without its defaults an index would miss records, so they are stored even without `build`.
+    if (build || (indexed.filled.length > 0 && !isMigrating(stored, codec.version)))
+      stored = await migrate(context, stored, options);
+    if (!build) return;
+    // Nothing depends on these keys being gone, and the next open tries again.
+    await deleteDropped(context, stored, call).catch(() => undefined);
+    await buildIndexes(context, stored, declared, options);
+  } catch (error) {
+    // A program that may not write leaves the rest to the writers.
+    if (!isReadOnly(error)) throw error;
+    await noteUnstoredDefaults(context, stored, call);
+  }
+}
+
+/** What `build()` does. It also completes the indexes that the program does not declare. */
+export async function deployAll(context: Context, options: BuildOptions): Promise<void> {
+  const { store, layout, definitions } = context;
+  const { onProgress: _, ...call } = options;
+  const text = await retrying(() => store.get(layout.definitionKey, call));
+  const definition = text === undefined ? undefined : definitions.parse(text);
+  const found = await findDefaults(context, "all", call);
+  let stored = await register(context, definition, found, false, options);
+  stored = await registerDefaults(context, stored, found, call);
+  stored = await migrate(context, stored, options);
+  await deleteDropped(context, stored, call);
+  await buildIndexes(context, stored, stored.indexes, options);
+}
+
+/** @param servesEarly whether the program runs queries before its migrations are complete */
+async function register(
+  context: Context,
+  definition: Definition | undefined,
+  found: Defaults,
+  servesEarly: boolean,
+  options: BuildOptions,
+): Promise<StoredDefinition> {
+  const { layout, definitions } = context;
+  const { onProgress: _, ...call } = options;
+  const needsCheck = ({ stored }: Definition): boolean =>
+    isUnchecked(context, stored) && (servesEarly || !hasMigrations(context, stored));
+  const lacking = definition ? firstLacking(context, definition) : "its definition";
+  if (definition && !lacking && !needsCheck(definition)) {
+    if (withNames(context, definition.stored) === definition.stored) return definition.stored;
+  }
+  const empty = {
+    format: OLDEST_FORMAT,
+    key: layout.keyPath,
+    indexes: [],
+    lastIndex: 0,
+    dropped: [],
+  };
+  try {
+    for (let attempt = 0, last = definition; attempt < CHECK_ATTEMPTS; attempt++) {
+      const check = last && needsCheck(last) ? await checkMigrations(context, options) : undefined;
+      const edit = (old: Definition, tx: TextTransaction): Promise<StoredDefinition> =>
+        withDeclared(context, tx, old, found, check);
+      const stored = await editDefinition(context, call, edit, JSON.stringify(empty));
+      if (hasMigrations(context, stored)) return stored;
+      last = definitions.last;
+    }
+  } catch (error) {
+    if (!isReadOnly(error)) throw error;
+    if (definition && !lacking) return definition.stored;
+    (error as Error).message +=
+      `; the collection ${layout.name} lacks ${lacking}, so open it first with a program that may write`;
+    throw error;
+  }
+  const message = `the check of the migrations of ${layout.name} keeps failing in other processes`;
+  throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message);
+}
+
+/** Adds all that the program declares, or nothing if its migrations still need a check. */
+async function withDeclared(
+  context: Context,
+  tx: TextTransaction,
+  old: Definition,
+  found: Defaults,
+  check: StoredCheck | undefined,
+): Promise<StoredDefinition> {
+  const { layout } = context;
+  const { version } = context.codec;
+  let stored = check ? withPassed(context, old.stored, check) : old.stored;
+  if (!hasMigrations(context, old.stored)) {
+    const isNewCollection = (await tx.get(layout.definitionKey)) === undefined;
+    if (isNewCollection)
+      stored = withEntry(stored, { id: `${version}`, version, state: "building" });
+    if (!hasMigrations(context, stored)) return stored;
+    tx.delete(layout.buildKey(`${version}`));
+  }
+  return withDeclaredIndexes(context, tx, { ...old, stored: withNames(context, stored) }, found);
+}
+
+function hasMigrations({ codec: { version } }: Context, stored: StoredDefinition): boolean {
+  return version === 0 || entryOf(stored, version) !== undefined;
+}
+
+function withNames({ codec }: Context, stored: StoredDefinition): StoredDefinition {
+  return withDeclarations(stored, codec.migrations, codec.version >= newestVersionOf(stored));
+}
+
+/** Names a migration or index without which the program cannot use the collection. */
+function firstLacking(context: Context, definition: Definition): string | undefined {
+  const [index] = missingIndexes(context, definition);
+  if (hasMigrations(context, definition.stored)) return index && `index "${index.name}"`;
+  const { migrations } = context.codec;
+  return describeMigration(migrations.at(-1)?.declaration, migrations.length - 1);
+}
+
+function warnIfOlder(context: Context, stored: StoredDefinition): void {
+  const { version } = context.codec;
+  if (version >= newestVersionOf(stored)) return;
+  const migration = describeMigration(stored.declarations?.[version], version);
+  const message = `${context.layout.name} has had ${migration}, which this program lacks, so the records that it inserts or puts will be migrated. That is right for an older version; any other program has to pass the migrations`;
+  warnOnce(context, "older", message);
+}
+
+async function buildIndexes(
+  context: Context,
+  stored: StoredDefinition,
+  wanted: readonly { readonly name: string }[],
+  options: BuildOptions,
+): Promise<void> {
+  const { onProgress: _, ...call } = options;
+  if (stored.hasMarkers) {
+    await settleMarkers(context, stored, call);
+    await clearHasMarkers(context, call);
+  }
+  for (const index of stored.indexes) {
+    if (index.state !== "building" || (index.version ?? 0) > context.codec.version) continue;
+    if (wanted.some(({ name }) => name === index.name)) await buildIndex(context, index, options);
+  }
+}

@@ -1,0 +1,51 @@
+/** Deletes the keys of dropped indexes and ended checks, which the definition lists until they are gone. */
+import type { CallOptions } from "@titan/kv-common";
+import type { StoredDefinition } from "../format/definition.js";
+import { SEPARATOR } from "../format/key-values.js";
+import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
+import { editDefinition } from "./definition-edits.js";
+import { retrying, sweep } from "./sweep.js";
+
+/** Stands in `dropped` for all checks that have ended. The ID of an index always has a number. */
+const ENDED_CHECKS = "check";
+
+export function withEndedCheck(old: StoredDefinition): StoredDefinition {
+  return { ...old, dropped: [...new Set([...old.dropped, ENDED_CHECKS])] };
+}
+
+export async function deleteDropped(
+  context: Context,
+  { dropped }: StoredDefinition,
+  options: CallOptions,
+): Promise<void> {
+  const { store, layout } = context;
+  for (const id of dropped) {
+    if (id === ENDED_CHECKS) await deleteEndedChecks(context, options);
+    else {
+      // No writer adds entries or markers, since the definition lacks the index.
+      for (const start of [layout.indexPrefix(id), layout.markerPrefix(id)])
+        await retrying(() => store.deleteRange({ ...options, prefix: start + SEPARATOR }));
+    }
+    await editDefinition(context, options, ({ stored: old }) =>
+      old.dropped.includes(id) ? { ...old, dropped: old.dropped.filter((one) => one !== id) } : old,
+    );
+  }
+}
+
+/** A check can begin again under the same keys, so each step confirms that they are not in use. */
+async function deleteEndedChecks(context: Context, options: CallOptions): Promise<void> {
+  const { layout } = context;
+  const step = async (tx: TextTransaction, keys: readonly string[]): Promise<[]> => {
+    const { migrations = [], indexes } = (await readDefinition(context, tx)).stored;
+    const used = [
+      ...[...migrations, ...indexes].map(({ id }) => layout.markerPrefix(id) + SEPARATOR),
+      ...migrations.flatMap(({ check }) => (check ? [layout.checkKey(check.id)] : [])),
+    ];
+    for (const key of keys) if (!used.some((start) => key.startsWith(start))) tx.delete(key);
+    return [];
+  };
+  for (const prefix of [layout.checkKey(""), layout.markerPrefix("")]) {
+    const job = { prefix, after: undefined, readOnly: false, options, step };
+    for await (const _ of sweep(context, job));
+  }
+}

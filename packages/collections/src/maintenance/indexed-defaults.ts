@@ -1,0 +1,133 @@
+/**
+ * An index holds only stored values, so a default of an indexed field has to be stored. The definition
+ * lists its path with the index. From then on programs without the default mark the records that they
+ * write, and the sweep of a migration adds it to those that existed.
+ */
+import type { CallOptions } from "@titan/kv-common";
+import {
+  declaresDefault,
+  hasKnownStructure,
+  hasRecordChecks,
+} from "../format/declared-defaults.js";
+import { pathsAlong } from "../format/defaults.js";
+import type { StoredDefinition } from "../format/definition.js";
+import type { StoredIndex } from "../format/layout.js";
+import { entryOf, isMigrating, type StoredMigration } from "../format/migration-states.js";
+import { Memory } from "../model/memory.js";
+import type { Context } from "../records/context.js";
+import { sampleDefaults } from "../records/guesses/sampled-defaults.js";
+import { findUnstored } from "../records/unstored-defaults.js";
+import { editDefinition, withEntry } from "./definition-edits.js";
+import { retrying } from "./sweep.js";
+
+const ALL = Number.POSITIVE_INFINITY;
+
+/** The indexed paths that the schema fills in. */
+export interface Defaults {
+  readonly paths: readonly string[];
+  /** Whether it may fill in others, since it does not say and there was no record to tell from. */
+  readonly isUnknown: boolean;
+  /** Whether a record was found that lacks one. Release 0.3.0 writes those without a marker. */
+  readonly isLacking?: boolean;
+}
+
+/**
+ * @param search the indexes for which all records are searched. Opening must not take longer as a
+ *   collection grows, so it searches only if it has to build a new index anyway.
+ */
+export async function findDefaults(
+  context: Context,
+  search: "none" | "new" | "all",
+  options: CallOptions,
+): Promise<Defaults> {
+  const { codec, declared, definitions, indexed } = context;
+  const { schema } = codec;
+  if (schema === undefined || indexed.paths.length === 0) return { paths: [], isUnknown: false };
+  const stored = definitions.last?.stored.indexes ?? [];
+  const known = stored.flatMap(({ defaults = [] }) => defaults);
+  const answers = indexed.paths.map((path) =>
+    hasKnownStructure(schema)
+      ? declaresDefault(schema, path)
+      : definitions.last && codec.description.fills(path),
+  );
+  const pathsWith = (answer: boolean | undefined): string[] =>
+    indexed.paths.filter((_, at) => answers[at] === answer);
+  const undeclared = pathsWith(undefined);
+  const isComplete = hasKnownStructure(schema) && !hasRecordChecks(schema);
+  const tried = isComplete ? undeclared : [...undeclared, ...pathsWith(false)];
+  const searched = undeclared.filter((path) => !known.includes(path));
+  const sampled =
+    tried.length > 0
+      ? await retrying(() => sampleDefaults(context, { tried, searched }, options))
+      : [];
+  const found = [...pathsWith(true), ...(sampled ?? [])];
+  indexed.unfilled = pathsWith(false).filter((path) => !found.includes(path));
+  const possible = indexed.paths.filter((path) => !indexed.unfilled.includes(path));
+
+  let open = search === "all" ? possible : [];
+  if (search === "new" && declared.some(({ name }) => !stored.some((one) => one.name === name)))
+    open = searched.filter((path) => !found.includes(path));
+  const lacking = sampled ? await retrying(() => findUnstored(context, open, ALL, options)) : [];
+  indexed.filled = [...found, ...lacking];
+  indexed.names = possible.map((path) => `"${path.split(".").at(-1)}":`);
+  return {
+    paths: [...indexed.filled, ...known],
+    isUnknown: sampled === undefined && undeclared.length > 0,
+    isLacking: lacking.length > 0,
+  };
+}
+
+export function defaultsOf({ fields }: Pick<StoredIndex, "fields">, { paths }: Defaults): string[] {
+  return pathsAlong(fields).filter((path) => paths.includes(path));
+}
+
+/** Lists the defaults that the definition lacks, and starts the sweep that stores them. */
+export async function registerDefaults(
+  context: Context,
+  stored: StoredDefinition,
+  found: Defaults,
+  options: CallOptions,
+): Promise<StoredDefinition> {
+  const { layout, declared, codec } = context;
+  const withDefaults = (index: StoredIndex): StoredIndex => {
+    const { name, defaults = [] } = index;
+    if (!declared.some((one) => one.name === name)) return index;
+    const added = defaultsOf(index, found).filter((one) => !defaults.includes(one));
+    return added.length === 0 ? index : { ...index, defaults: [...defaults, ...added] };
+  };
+  const isListed = ({ indexes }: StoredDefinition): boolean =>
+    !found.isLacking && indexes.every((index) => withDefaults(index) === index);
+  if (isListed(stored)) return stored;
+  return editDefinition(context, options, ({ stored: old }, tx) => {
+    if (isListed(old)) return old;
+    const { version } = codec;
+    const entry: StoredMigration = { id: `${version}`, version, state: "building" };
+    tx.delete(layout.buildKey(entry.id));
+    const next = { ...old, indexes: old.indexes.map(withDefaults) };
+    if (!isMigrating(old, version)) return withEntry(next, { ...entry, onlyDefaults: true });
+    const check = entryOf(old, version)?.check;
+    const kept = old.indexes.filter((index) => withDefaults(index) === index).map(({ id }) => id);
+    const unchanged = kept.filter((id) => check?.unchanged.includes(id));
+    return withEntry(next, { ...entry, check: check && { ...check, unchanged } });
+  });
+}
+
+const searches = new Memory<{ unstored?: readonly string[] }>(() => ({}));
+
+/** A program that may only read cannot store its defaults, so it notes which indexes miss records. */
+export async function noteUnstoredDefaults(
+  context: Context,
+  { indexes, ...stored }: StoredDefinition,
+  options: CallOptions,
+): Promise<void> {
+  const { db, layout, codec, indexed } = context;
+  const isSweeping = entryOf(stored, codec.version)?.state === "building";
+  const paths = indexed.filled.filter(
+    (path) => isSweeping || !indexes.some(({ defaults }) => defaults?.includes(path)),
+  );
+  const search = searches.of(db, `${layout.name} ${paths.join()}`, codec.schema);
+  // A record that was found may have been replaced since, and searching again ends at the first one.
+  if (search.unstored?.length !== 0)
+    search.unstored = await retrying(() => findUnstored(context, paths, ALL, options));
+  indexed.unstored = search.unstored;
+}

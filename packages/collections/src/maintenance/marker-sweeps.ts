@@ -1,0 +1,79 @@
+/** Brings marked records up to date, and notes in the definition when none is left. */
+import type { CallOptions } from "@titan/kv-common";
+import type { Definition, StoredDefinition } from "../format/definition.js";
+import { SEPARATOR } from "../format/key-values.js";
+import type { Problem } from "../model/api.js";
+import { Memory } from "../model/memory.js";
+import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
+import { ownReasons } from "../records/markers.js";
+import { inOwnLine } from "../records/scopes.js";
+import { migrateRecords, type Unmigrated } from "../records/writes.js";
+import { sweep } from "./sweep.js";
+
+type OnProblems = (problems: Unmigrated[]) => Promise<void>;
+
+const MAX_QUIET_QUERIES = 64;
+
+/** How many queries in a row have found no marker, and after how many `hasMarkers` is cleared. */
+const quietQueries = new Memory(() => ({ count: 0, needed: 1 }));
+
+/**
+ * Records with problems keep their markers.
+ * @returns whether there were markers
+ */
+export async function settleMarkers(
+  context: Context,
+  stored: StoredDefinition,
+  options: CallOptions,
+  onProblems?: OnProblems,
+): Promise<boolean> {
+  let hasFound = false;
+  for (const reason of ownReasons(context, stored)) {
+    const markers = context.layout.markerPrefix(reason);
+    const step = (tx: TextTransaction, keys: readonly string[]): Promise<Problem[]> => {
+      const ids = keys.map((key) => key.slice(markers.length));
+      return migrateRecords(context, tx, ids, { markers });
+    };
+    const job = { prefix: markers + SEPARATOR, after: undefined, readOnly: false, options, step };
+    for await (const { keys, problems } of sweep(context, job)) {
+      hasFound = true;
+      // The sweep itself reports a record that is too large.
+      const record = { id: (keys[0] as string).slice(markers.length), before: undefined };
+      await onProblems?.(problems.map((problem) => ({ ...record, ...problem })));
+    }
+  }
+  return hasFound;
+}
+
+/**
+ * Also returns queries to their single read once older programs have stopped writing. Each change of
+ * the definition makes the writes in progress run again, so it waits longer each time.
+ */
+export async function settleForQuery(
+  context: Context,
+  options: CallOptions,
+  onProblems: OnProblems,
+): Promise<void> {
+  const { stored } = context.definitions.last as Definition;
+  const hasFound = await settleMarkers(context, stored, options, onProblems);
+  const quiet = quietQueries.of(context.db, context.layout.name);
+  quiet.count = hasFound ? 0 : quiet.count + 1;
+  if (quiet.count < quiet.needed) return;
+  quiet.count = 0;
+  quiet.needed = Math.min(2 * quiet.needed, MAX_QUIET_QUERIES);
+  await clearHasMarkers(context, options);
+}
+
+/** Makes one attempt and ignores its failure, since only the speed of queries depends on it. */
+export async function clearHasMarkers(context: Context, options: CallOptions): Promise<void> {
+  const { store, layout, defaultTtl } = context;
+  const work = async (tx: TextTransaction): Promise<void> => {
+    const { stored } = await readDefinition(context, tx);
+    if (stored.hasMarkers !== true) return;
+    for await (const _ of tx.entries({ prefix: layout.markerPrefix(""), limit: 1 })) return;
+    await defaultTtl.enforce(options);
+    tx.put(layout.definitionKey, JSON.stringify({ ...stored, hasMarkers: undefined }));
+  };
+  const limits = inOwnLine(layout, { ...options, independent: true, maxAttempts: 1 });
+  await store.transaction(work, limits).catch(() => undefined);
+}

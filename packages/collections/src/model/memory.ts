@@ -1,0 +1,27 @@
+/**
+ * What a process remembers of its collections. A server may open a collection for each request, so
+ * whatever should happen only once cannot be noted in the open collection.
+ */
+
+const MAX_NAMES = 10_000;
+
+/** Holds a value for each owner, such as a schema, and each name within a store or client. */
+export class Memory<Value> {
+  readonly #byOwner = new WeakMap<object, WeakMap<object, Map<string, Value>>>();
+  readonly #create: () => Value;
+
+  constructor(create: () => Value) {
+    this.#create = create;
+  }
+
+  of(db: object, name: string, owner: object = db): Value {
+    const byDb = this.#byOwner.get(owner) ?? new WeakMap<object, Map<string, Value>>();
+    const byName = byDb.get(db) ?? new Map<string, Value>();
+    const known = byName.get(name);
+    if (known !== undefined) return known;
+    if (byName.size === MAX_NAMES) byName.delete(byName.keys().next().value as string);
+    const value = this.#create();
+    this.#byOwner.set(owner, byDb.set(db, byName.set(name, value)));
+    return value;
+  }
+}

@@ -1,0 +1,47 @@
+/** Finds the indexed defaults that a schema does not declare, by trying it on the first records. */
+import type { CallOptions } from "@titan/kv-common";
+import { remove } from "../../format/defaults.js";
+import { dataOf } from "../../format/layout.js";
+import { Memory } from "../../model/memory.js";
+import type { Context } from "../context.js";
+import { versionOf } from "../migrating-codec.js";
+import { findUnstored, recordTexts } from "../unstored-defaults.js";
+import { fillDefaults } from "../writes.js";
+
+const SAMPLES = 8;
+const SEARCHED = 500;
+
+/** A schema is tried once on each collection in a process. */
+const results = new Memory<{ filled?: readonly string[] }>(() => ({}));
+
+export interface Sampling {
+  /** The paths that are removed from a few records, to see whether the schema fills them in. */
+  readonly tried: readonly string[];
+  /** The paths for which further records are searched, in case only a rare variant has a default. */
+  readonly searched: readonly string[];
+}
+
+/** @returns the paths that the schema has filled in, or `undefined` if there is no record to tell from */
+export async function sampleDefaults(
+  context: Context,
+  { tried, searched }: Sampling,
+  options: CallOptions,
+): Promise<readonly string[] | undefined> {
+  const { db, layout, codec } = context;
+  const result = results.of(db, `${layout.name} ${tried.join()}`, codec.schema);
+  if (result.filled !== undefined) return result.filled;
+  const samples: string[] = [];
+  for await (const text of recordTexts(context, SAMPLES, options)) samples.push(text);
+  if (samples.length === 0) return undefined;
+  const current = samples.filter((text) => versionOf(dataOf(text)) === codec.version);
+  const isFilled = (text: string, path: string): boolean => {
+    const data = dataOf(text);
+    remove(data, path);
+    return fillDefaults(context, data, [path]);
+  };
+  const filled = tried.filter((path) => current.some((text) => isFilled(text, path)));
+  const open = searched.filter((path) => !filled.includes(path));
+  filled.push(...(await findUnstored(context, open, SEARCHED, options)));
+  if (current.length > 0) result.filled = filled;
+  return filled;
+}
