@@ -37,6 +37,6 @@ for (const version of process.argv.slice(2)) {
     stdio: "inherit",
     shell: process.platform === "win32",
   });
-  console.log(`TypeScript ${version}: ${status === 0 ? "ok" : "failed"}`);
+  console.log(`${status === 0 ? "passed" : "FAILED"} with TypeScript ${version}`);
   if (status !== 0) process.exitCode = 1;
 }
