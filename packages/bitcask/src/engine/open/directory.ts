@@ -46,6 +46,8 @@ export const INCOMPLETE_NAME = "copy.incomplete";
 /** The holds of `take` in a shared store. */
 export const HOLDS_NAME = "holds";
 const MEMORY = ":memory:";
+/** A single letter before the colon is a drive of Windows. */
+const URL_SCHEME = /^[a-z][a-z\d+.-]+:(?=\/\/)|^file:/i;
 const DATA_NAME = /^(\d{10})\.data$/;
 const HINT_NAME = /^(\d{10})\.hint$/;
 /** More levels than a path can have in practice. */
@@ -84,7 +86,22 @@ export function absolutePath(fileSystem: FileSystem, path: string): string {
       `${advice}, or call it "./${MEMORY}"`;
     process.emitWarning(message, "TitanDirectoryWarning");
   }
+  warnOfUrl(path);
   return fileSystem.resolve?.(path) ?? path;
+}
+
+/** The warning shows only the scheme, since the rest of a URL may hold a password. */
+function warnOfUrl(path: string): void {
+  const scheme = URL_SCHEME.exec(path)?.[0];
+  if (scheme === undefined) return;
+  const advice =
+    scheme.toLowerCase() === "file:"
+      ? "Convert it with fileURLToPath()"
+      : "To connect to a cluster, use TitanClient from @titan/client";
+  const message =
+    `the path that begins with "${scheme}" looks like a URL, but is used as the name of a local ` +
+    `directory. ${advice}. If you mean that directory, begin the path with "./"`;
+  process.emitWarning(message, "TitanDirectoryWarning");
 }
 
 /** Makes sure that the directory is there. @throws BitcaskError `BITCASK_NOT_FOUND` */
