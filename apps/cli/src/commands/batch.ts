@@ -14,6 +14,7 @@ import { counted } from "../output/format.js";
 import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { toLevels, withWriteLevels } from "../parse/consistency.js";
+import { noteWrites, noting } from "./collection-writes.js";
 import { printMissing } from "./keys.js";
 
 /** These bounds are far above what servers take, so that it is the server that names its limit. */
@@ -49,7 +50,11 @@ export function registerBatch(program: CliCommand): void {
         ? putsOf([first, ...rest], context)
         : await readOperations(first ?? "-", context);
       const apply = (allowNonAtomic: boolean): Promise<unknown> =>
-        client.batch(operations, { ...call, ...toLevels(flags), allowNonAtomic });
+        noting(
+          context,
+          operations,
+          client.batch(operations, { ...call, ...toLevels(flags), allowNonAtomic }),
+        );
       try {
         await apply(flags.nonAtomic === true);
       } catch (error) {
@@ -156,10 +161,16 @@ A "value" that is a JSON number is compared as a number (9 < 30); a string is co
 Exit code 6 means that a condition did not hold, and "otherwise" was run.
 `;
 
-async function txn({ client, ports, call, print }: CommandContext, file = "-"): Ending {
+async function txn(context: CommandContext, file = "-"): Ending {
+  const { client, ports, call, print } = context;
   const request = parseTxn(await readText(ports, file, call.signal));
-  const { succeeded, revision, answers } = await client.txn(request, call);
+  const isWrite = ({ type }: { readonly type: string }): boolean => type !== "get";
+  // After a failure either list may have run. An answer tells which one did.
+  const possible = [...(request.then ?? []), ...(request.otherwise ?? [])].filter(isWrite);
+  const pending = client.txn(request, call);
+  const { succeeded, revision, answers } = await noting(context, possible, pending, () => false);
   const steps = (succeeded ? request.then : request.otherwise) ?? [];
+  await noteWrites(context, steps.filter(isWrite));
   for (const [index, answer] of answers.entries()) {
     if (answer.type !== "get") continue;
     if (answer.entry === undefined) await printMissing(Buffer.from(steps[index]?.key ?? ""), print);

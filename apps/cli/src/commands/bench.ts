@@ -13,6 +13,7 @@ import { MAX_VALUE_BYTES } from "../input/read.js";
 import { jsonBytes } from "../output/json.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS, parseSize } from "../quantities.js";
+import { noteWrites } from "./collection-writes.js";
 
 interface BenchFlags {
   readonly rate?: number;
@@ -115,6 +116,8 @@ async function bench(context: CommandContext, plan: BenchPlan, keepsKeys: boolea
   const { client, call, print } = context;
   // This first call shows errors before there is load, and connects before anything is measured.
   await client.get(benchKey(plan.prefix, 0), call);
+  if (plan.mix.has("put") || plan.mix.has("delete"))
+    await noteWrites(context, [{ key: benchKey(plan.prefix, 0) }]);
   await print.hint(planText(plan));
   const result = await runBench(plan, context);
   let cleanUpCode: ExitCode = EXIT.ok;

@@ -19,6 +19,7 @@ import {
 } from "../parse/consistency.js";
 import type { ByteEntry } from "../ports.js";
 import { parseDuration } from "../quantities.js";
+import { noting } from "./collection-writes.js";
 import { getSiblings, quorumKeyspace, remainingText } from "./siblings.js";
 
 interface QuorumFlags extends QuorumOptions {
@@ -58,7 +59,7 @@ async function put(
   const options = { ...call, ...toLevels(flags), ttlMs: flags.ttl };
   const text = `Stored key ${print.quoted(key)}`;
   if (flags.context === undefined) {
-    const { revision } = await client.put(key, value, options);
+    const { revision } = await noting(context, [{ key }], client.put(key, value, options));
     return print.done(text, { key: jsonBytes(key), revision });
   }
   const quorum = quorumKeyspace(context);
@@ -158,14 +159,16 @@ export function registerDelete(program: CliCommand): void {
         if (flags.context !== undefined) {
           throw new UsageError("give --prefix or --context, not both");
         }
-        const count = await client.deleteRange({ ...options, prefix: key });
+        const deletion = client.deleteRange({ ...options, prefix: key });
+        const count = await noting(context, [{ prefix: key }], deletion, Boolean);
         return print.done(`Deleted ${counted(count, "key")}`, { count, prefix: jsonBytes(key) });
       }
       const result =
         flags.context === undefined
           ? undefined
           : await quorumKeyspace(context).delete(key, { ...options, context: flags.context });
-      const deleted = result?.existed ?? (await client.delete(key, options));
+      const deleted =
+        result?.existed ?? (await noting(context, [{ key }], client.delete(key, options), Boolean));
       const json = {
         deleted,
         key: jsonBytes(key),
@@ -211,7 +214,8 @@ export function registerCas(program: CliCommand): void {
     .run(async (context, keyText: string, argument: string | undefined, flags: CasFlags) => {
       const { client, call, print, encodings } = context;
       const key = toKey(keyText, context);
-      const result = await client.cas(key, await toCasRequest(argument, flags, context), call);
+      const change = client.cas(key, await toCasRequest(argument, flags, context), call);
+      const result = await noting(context, [{ key }], change, ({ applied }) => applied);
       const json = { applied: result.applied, key: jsonBytes(key) };
       const name = print.quoted(key);
       if (result.applied) {
@@ -291,7 +295,8 @@ export function registerIncrement(program: CliCommand): void {
       const { client, call, print, isShell } = context;
       const key = toKey(keyText, context);
       const options = { ...call, ttlMs: flags.ttl };
-      const { value, revision } = await client.increment(key, delta ?? 1, options);
+      const change = client.increment(key, delta ?? 1, options);
+      const { value, revision } = await noting(context, [{ key }], change);
       const text = isShell ? `Value: ${value}\n` : `${value}\n`;
       await print.answer({ key: jsonBytes(key), value, revision }, () => text);
     });
@@ -322,8 +327,8 @@ export function registerExpiry(program: CliCommand): void {
 async function setExpiry(context: CommandContext, keyText: string, ttlMs?: number): Ending {
   const { client, call, print } = context;
   const key = toKey(keyText, context);
-  const found =
-    ttlMs === undefined ? await client.persist(key, call) : await client.expire(key, ttlMs, call);
+  const change = ttlMs === undefined ? client.persist(key, call) : client.expire(key, ttlMs, call);
+  const found = await noting(context, [{ key }], change, Boolean);
   if (!found) return printMissing(key, print);
   const expiry = ttlMs === undefined ? "does not expire" : `expires in ${formatDuration(ttlMs)}`;
   await print.done(`Key ${print.quoted(key)} ${expiry}`, { found, key: jsonBytes(key), ttlMs });

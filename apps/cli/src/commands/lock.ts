@@ -13,6 +13,7 @@ import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import type { LeaseTerm, RunningProcess } from "../ports.js";
 import { DAY_MS, parseDuration } from "../quantities.js";
 import { endProcesses, KILL_SHARE, type KillAll, untilNone } from "../system/end-processes.js";
+import { noteWrites } from "./collection-writes.js";
 
 const DEFAULT_TTL_MS = 10_000;
 const MIN_TTL_MS = 1_000;
@@ -73,6 +74,7 @@ async function lockAndRun(
   let exitCode: ExitCode;
   try {
     await print.status("");
+    await noteWrites(context, [{ key }]);
     call.signal.throwIfAborted();
     const env = { TITAN_LOCK_KEY: keyText, TITAN_LOCK_TOKEN: String(lock.token) };
     const lease = (lock as Lock & { [LEASE_TERM](): LeaseTerm })[LEASE_TERM]();

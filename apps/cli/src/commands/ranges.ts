@@ -9,6 +9,7 @@ import { jsonEntry } from "../output/json.js";
 import { type RangeFlags, toKey, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { type ReadLevels, readAtLevel, withReadLevels } from "../parse/consistency.js";
+import { noteWrites } from "./collection-writes.js";
 
 interface ScanFlags extends RangeFlags, ReadLevels {
   readonly limit?: number;
@@ -102,6 +103,8 @@ async function take(context: CommandContext, text: string | undefined, flags: Ta
     const text = `${counted(entries.length, "key")} had been taken`;
     const counts = { taken: entries.length };
     throw new StoppedMidway(cause, { text, counts, outcome: "unknown", needsWholeOutput });
+  } finally {
+    if (holdMs === undefined) await noteWrites(context, entries);
   }
   if (entries.length > 0) return;
   await print.remark("Nothing to take");

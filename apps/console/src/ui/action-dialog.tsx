@@ -11,13 +11,19 @@ import { TextField } from "./fields.js";
 import { CliSnippet } from "./snippet.js";
 import { Failure } from "./status.js";
 
+/** What the user is told once an action has succeeded. */
+export interface Confirmation {
+  readonly text: string;
+  readonly warning: string | undefined;
+}
+
 export interface Action {
   readonly commands: readonly Command[];
   /**
    * Returns a confirmation, or `undefined` if the action is not finished.
    * @param closed aborts when the dialog closes
    */
-  run(closed: AbortSignal): Promise<string | undefined>;
+  run(closed: AbortSignal): Promise<Confirmation | string | undefined>;
 }
 
 export function action<Name extends ActionName>(
@@ -75,7 +81,9 @@ export function ActionDialog({
       const confirmation = await planned.run(lifetime.signal);
       if (confirmation === undefined) return;
       if (!lifetime.signal.aborted) closeDialog();
-      notify(confirmation);
+      if (typeof confirmation === "string") notify(confirmation);
+      else if (confirmation.warning === undefined) notify(confirmation.text);
+      else notify(`${confirmation.text}, but ${confirmation.warning}.`, "warning");
     } catch (error) {
       if (lifetime.signal.aborted)
         notify(`${dialog.title}: ${(error as Error).message}. ${outcomeOf(error)}`, "problem");

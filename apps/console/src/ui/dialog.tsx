@@ -4,7 +4,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { Icon } from "./icon.js";
 
-const TOAST_MS = { ok: 5000, problem: 20_000 };
+const TOAST_MS = { ok: 5000, warning: 20_000, problem: 20_000 };
 
 const dialog = signal<VNode | undefined>(undefined);
 const toast = signal<VNode | undefined>(undefined);
@@ -18,7 +18,7 @@ export function closeDialog(): void {
   dialog.value = undefined;
 }
 
-export function notify(message: string, tone: "ok" | "problem" = "ok"): void {
+export function notify(message: string, tone: keyof typeof TOAST_MS = "ok"): void {
   toast.value = (
     <div class="toast">
       <Icon name={tone} />

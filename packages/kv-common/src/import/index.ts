@@ -2,7 +2,7 @@ export { bufferOf, formatEntryLine, jsonBytes, type LineEntry } from "./entry-li
 export { checkImportOptions, EntryReader, lastCompleteLine } from "./entry-reader.js";
 export { excerpt, InputError, type Position, positionText } from "./input-error.js";
 export { checkJson } from "./json-syntax.js";
-export { LiveCollections } from "./live-collections.js";
+export { type DirectWrite, LiveCollections } from "./live-collections.js";
 export { MAX_FIELDS, MAX_RECORD_LENGTH } from "./record-limit.js";
 export {
   decodeBytes,

@@ -1,10 +1,13 @@
 /**
- * Notices when an import or a restore writes into a collection that its target already has, which
+ * Notices when an import, a restore or an operator writes into an existing collection, which
  * bypasses the indexes. docs/formats/collections.md describes the keys.
  */
 import { toLatin1 } from "../key-span.js";
 
 const COLLECTION_KEY = /^([^#]+)#(?:r#[ns]:|i#[^#]+\.\d+#|(definition)$)/;
+const DEFINITION = "#definition";
+/** How the other keys of a collection continue after its name. */
+const SECTIONS = ["#r#", "#i#", "#build#", "#marker#"];
 const HASH = 0x23;
 const MAX_CHECKED = 10_000;
 const MAX_NAMED = 10;
@@ -14,6 +17,9 @@ const UNVERIFIED = "#unverified";
 
 /** Lists at most one key of the target. */
 type Lister = (range: { prefix: Buffer; limit: 1 }) => AsyncIterable<unknown>;
+
+/** A key that was stored or deleted, or a prefix whose keys were. */
+export type DirectWrite = { readonly key: Uint8Array | string } | { readonly prefix: Uint8Array };
 
 export class LiveCollections {
   readonly #list: Lister;
@@ -34,13 +40,28 @@ export class LiveCollections {
     if (name === undefined || this.#checked.has(name) || this.#checked.size > MAX_CHECKED) return;
     if (definition && value && !toLatin1(value).startsWith('{"format":')) return;
     this.#checked.add(name);
-    const keyOf = (suffix: string): Buffer => Buffer.from(name + suffix, "latin1");
-    // A caller who may only write cannot tell, and gets the warning.
-    const has = (suffix: string) => this.#has(keyOf(suffix)).catch(() => undefined);
-    const hasRecords = await has("#r#");
-    if (hasRecords === false && (await has("#definition")) === false) return;
-    this.#live.push(keyOf("").toString());
-    return hasRecords ? keyOf(UNVERIFIED) : undefined;
+    const hasRecords = await this.#has(name, "#r#");
+    if (hasRecords === false && (await this.#has(name, DEFINITION)) === false) return;
+    this.#live.push(keyOf(name).toString());
+    return hasRecords ? keyOf(name, UNVERIFIED) : undefined;
+  }
+
+  /**
+   * Marks the collections that `writes` have changed. Call it afterwards, so that a collection that
+   * they have deleted gets no mark. It never rejects: without the mark, the warning remains.
+   */
+  async markWritten(
+    writes: readonly DirectWrite[],
+    put: (mark: Buffer) => Promise<unknown>,
+  ): Promise<void> {
+    for (const [name, includesDefinition] of collectionsIn(writes)) {
+      const hasDefinition = await this.#has(name, DEFINITION);
+      // The written key itself proves nothing, since any program may use such a name.
+      const exists = includesDefinition ? await this.#has(name, "#r#") : hasDefinition;
+      if (exists === false) continue;
+      this.#live.push(keyOf(name).toString());
+      if (hasDefinition !== false) await put(keyOf(name, UNVERIFIED)).catch(() => undefined);
+    }
   }
 
   warnings(where = ""): string[] {
@@ -53,8 +74,33 @@ export class LiveCollections {
     ];
   }
 
-  async #has(prefix: Buffer): Promise<boolean> {
-    for await (const _ of this.#list({ prefix, limit: 1 })) return true;
-    return false;
+  /** A caller who may only write cannot tell. That gives `undefined`, and so the warning. */
+  async #has(name: string, suffix: string): Promise<boolean | undefined> {
+    try {
+      for await (const _ of this.#list({ prefix: keyOf(name, suffix), limit: 1 })) return true;
+      return false;
+    } catch {
+      return undefined;
+    }
   }
+}
+
+function keyOf(name: string, suffix: string = ""): Buffer {
+  return Buffer.from(name + suffix, "latin1");
+}
+
+/** The names of the collections that `writes` may change in part, and whether in their definition. */
+function collectionsIn(writes: readonly DirectWrite[]): Map<string, boolean> {
+  const names = new Map<string, boolean>();
+  for (const write of writes) {
+    const isPrefix = "prefix" in write;
+    const text = toLatin1(Buffer.from(isPrefix ? write.prefix : write.key));
+    const [, name, rest = ""] = /^([^#]+)(#.+)$/s.exec(text) ?? [];
+    if (name === undefined) continue;
+    const covers = (part: string): boolean => (isPrefix ? part.startsWith(rest) : part === rest);
+    if (covers(DEFINITION)) names.set(name, true);
+    else if (SECTIONS.some((section) => rest.startsWith(section) || covers(section)))
+      names.set(name, names.get(name) ?? false);
+  }
+  return names;
 }

@@ -16,8 +16,8 @@ export function DeleteKey({ place, snapshot }: { place: Place; snapshot: Snapsho
   const conflict = useSignal<Snapshot | undefined>(undefined);
   const target = { keyspace: place.keyspace, key: btoa(place.key) };
   const request = { ...target, ...conditionOf(conflict.value ?? snapshot) };
-  const run = async (): Promise<string | undefined> => {
-    const { applied } = await call("delete", request);
+  const run: Action["run"] = async () => {
+    const { applied, warning } = await call("delete", request);
     // In a quorum keyspace, a delete succeeds but leaves concurrent values in place.
     const current = applied && request.context === undefined ? undefined : await readKey(target);
     if (current?.entry) {
@@ -26,7 +26,7 @@ export function DeleteKey({ place, snapshot }: { place: Place; snapshot: Snapsho
       return undefined;
     }
     goTo({ ...place, key: "" });
-    return applied ? "Deleted the key" : "The key was already gone";
+    return applied ? { text: "Deleted the key", warning } : "The key was already gone";
   };
   return (
     <ActionDialog
@@ -45,14 +45,17 @@ export function DeletePrefix({ place: { keyspace, prefix } }: { place: Place }):
   const request = { keyspace, prefix: btoa(prefix) };
   const preview = useQuery((signal) => call("previewDelete", request, signal), []);
   const deleted = useSignal(0);
-  const run = async (closed: AbortSignal): Promise<string> => {
+  const run: Action["run"] = async (closed) => {
+    let warning: string | undefined;
     let cursor: string | undefined;
     do {
       const batch: ResponseOf<"deletePrefix"> = await call("deletePrefix", { ...request, cursor });
       deleted.value += batch.deleted;
       cursor = batch.cursor;
+      warning ??= batch.warning;
     } while (cursor !== undefined && !closed.aborted);
-    return `${cursor === undefined ? "Deleted" : "Stopped after deleting"} ${counted(deleted.value, "key")}`;
+    const text = `${cursor === undefined ? "Deleted" : "Stopped after deleting"} ${counted(deleted.value, "key")}`;
+    return { text, warning };
   };
   const plan = (): Action => {
     if (preview.data.value === undefined) throw new RangeError("Wait for the preview.");

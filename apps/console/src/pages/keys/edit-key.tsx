@@ -40,12 +40,13 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
       value: btoa(fromDraft(draft.value)),
       ttlMs: toTtlMs(expiry.value, ttl.value),
     };
-    const run = async (): Promise<string | undefined> => {
+    const run: Action["run"] = async () => {
       // Each sibling has its own TTL, and the server does not know which one was chosen.
       const ttlMs = request.ttlMs ?? (siblings.length > 1 ? siblingTtlMs(seen) : undefined);
-      if ((await call("put", { ...request, ttlMs })).applied) {
+      const { applied, warning } = await call("put", { ...request, ttlMs });
+      if (applied) {
         if (!snapshot) goTo({ keyspace, prefix: folderOf(key, delimiter.value), key });
-        return "Saved the key";
+        return { text: "Saved the key", warning };
       }
       const current = await readKey(target);
       refusal.value = { key, current };

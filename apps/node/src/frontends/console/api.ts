@@ -153,6 +153,8 @@ export interface WriteResult {
   readonly applied: boolean;
   readonly revision: number;
   readonly current?: Entry | undefined;
+  /** Present if the write has bypassed the indexes of a collection. */
+  readonly warning?: string | undefined;
 }
 
 /** Reads from one replica, which needs no majority and may be out of date. */
@@ -200,7 +202,7 @@ export interface ConsoleApi {
   /** Deletes one batch. Repeat it with `cursor` until none is returned. */
   deletePrefix: Call<
     OfPrefix & { cursor?: Base64 | undefined },
-    { deleted: number; cursor?: Base64 | undefined }
+    { deleted: number; cursor?: Base64 | undefined; warning?: string | undefined }
   >;
 
   createKeyspace: Call<{

@@ -1,5 +1,6 @@
 /** The console's calls on keys. No edit overwrites a value that the user has not seen. */
 
+import { type DirectWrite, LiveCollections } from "@titan/kv-common/import";
 import type { KeyValue } from "@titan/proto";
 import { z } from "zod";
 import type { Entry, WriteResult } from "./api.js";
@@ -65,7 +66,8 @@ export const KEY_ROUTES = {
     },
     async ({ prefix, ...rest }, gateway) => {
       const { deleted, cursor } = await gateway.call("deleteRange", { ...rest, range: { prefix } });
-      return { deleted, cursor: toBase64(cursor) || undefined };
+      const warning = deleted > 0 ? await noteWrite(gateway, rest.keyspace, { prefix }) : undefined;
+      return { deleted, cursor: toBase64(cursor) || undefined, warning };
     },
   ),
 } satisfies Partial<Routes>;
@@ -81,7 +83,22 @@ async function write(edit: Edit, gateway: Gateway): Promise<WriteResult> {
     expected: seen === 0 ? { $case: "absent", value: true } : { $case: "revision", value: seen },
     update: value === undefined ? { $case: "remove", value: true } : { $case: "newValue", value },
   });
-  return { applied, revision, current: current && toEntry(current) };
+  const warning = applied ? await noteWrite(gateway, keyspace, { key }) : undefined;
+  return { applied, revision, current: current && toEntry(current), warning };
+}
+
+/** Marks the collection that a write has changed, with the user's rights, and returns the warning. */
+async function noteWrite(
+  gateway: Gateway,
+  keyspace: string,
+  written: DirectWrite,
+): Promise<string | undefined> {
+  const collections = new LiveCollections(async function* ({ prefix, limit }) {
+    const request = { keyspace, range: { prefix }, keysOnly: true, limit };
+    for await (const { entries } of gateway.stream("scan", request)) yield* entries;
+  });
+  await collections.markWritten([written], (key) => gateway.call("put", { keyspace, key }));
+  return collections.warnings()[0];
 }
 
 async function writeVersion(edit: Edit, gateway: Gateway): Promise<WriteResult> {

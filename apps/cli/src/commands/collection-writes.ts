@@ -1,0 +1,30 @@
+/** A command that changes a collection's keys warns, and marks the collection as an import does. */
+
+import { type DirectWrite, LiveCollections } from "@titan/kv-common/import";
+import { isClientError } from "../failure.js";
+import type { CommandContext } from "../parse/command.js";
+
+/** Keys outside of collections cost no further call, and a failed call is ignored. */
+export async function noteWrites(
+  { client, call, print }: CommandContext,
+  writes: readonly DirectWrite[],
+): Promise<void> {
+  const collections = new LiveCollections((range) => client.keys({ ...call, ...range }));
+  await collections.markWritten(writes, (mark) => client.put(mark, new Uint8Array(), call));
+  for (const warning of collections.warnings()) await print.warn(warning);
+}
+
+/** Waits for the call that makes `writes`, and notes them unless it has surely changed nothing. */
+export async function noting<Result>(
+  context: CommandContext,
+  writes: readonly DirectWrite[],
+  pending: Promise<Result>,
+  isApplied: (result: Result) => boolean = () => true,
+): Promise<Result> {
+  const result = await pending.catch(async (error: unknown) => {
+    if (isClientError(error) && error.outcome !== "not-applied") await noteWrites(context, writes);
+    throw error;
+  });
+  if (isApplied(result)) await noteWrites(context, writes);
+  return result;
+}

@@ -1,0 +1,77 @@
+/** Commands that change the keys of a collection. */
+import { expect, test } from "vitest";
+import { titan } from "./rig.js";
+import { type TestClient, testClient } from "./test-client.js";
+
+const RECORD = "users#r#s:ada";
+const MARK = "users#unverified";
+const WARNING = 'call rebuild() on "users"';
+const DELETE = `{"type":"delete","key":"${RECORD}"}`;
+
+async function withCollection(): Promise<TestClient> {
+  const client = testClient();
+  await client.seed("users#definition", '{"format":1}');
+  await client.seed("users#i#age.1#n:a1#s:ada", "#s:ada");
+  await client.seed(RECORD, "1");
+  return client;
+}
+
+test.each([
+  [`put ${RECORD} 2`, ""],
+  [`delete ${RECORD}`, ""],
+  ["delete --prefix users#r", ""],
+  ["delete --prefix users#i#age", ""],
+  [`cas ${RECORD} 2 --if-present`, ""],
+  [`increment ${RECORD}`, ""],
+  [`expire ${RECORD} 1h`, ""],
+  [`persist ${RECORD}`, ""],
+  ["take users#r", ""],
+  [`batch other 1 ${RECORD} 2 users#r#s:bob 3`, ""],
+  ["batch", DELETE],
+  ["txn", `{"then":[${DELETE}]}`],
+])("%s warns once, and marks the collection", async (line, stdin) => {
+  const client = await withCollection();
+  const { code, stdout, stderr } = await titan([...line.split(" "), "--json"], { client, stdin });
+  expect([code, JSON.parse(stderr)]).toEqual([0, { warning: expect.stringContaining(WARNING) }]);
+  expect(stdout).not.toContain("rebuild");
+  expect(await client.storedValue(MARK)).toHaveLength(0);
+});
+
+test.each([
+  ["put other#r#s:a 1", "", 0, 4],
+  ["put word#definition 1", "", 0, 4],
+  ["delete users#r#s:bob", "", 3, 3],
+  [`cas ${RECORD} 2 --if-absent`, "", 6, 3],
+  ["txn", `{"then":[{"type":"get","key":"${RECORD}"}],"otherwise":[${DELETE}]}`, 0, 3],
+  ["delete --prefix users#", "", 0, 0],
+  ["delete --prefix use", "", 0, 0],
+  ["take users# --limit 10", "", 0, 0],
+])("%s neither warns nor adds a key", async (line, stdin, exitCode, keyCount) => {
+  const client = await withCollection();
+  const { code, stderr } = await titan(line.split(" "), { client, stdin });
+  expect([code, (await client.stored()).size]).toEqual([exitCode, keyCount]);
+  expect(stderr).not.toContain("rebuild");
+});
+
+test("deleting the definition warns about the records that remain", async () => {
+  const client = await withCollection();
+  expect((await titan(["delete", "users#definition"], { client })).stderr).toContain(WARNING);
+  expect((await client.stored()).size).toBe(2);
+});
+
+test("a caller who may not read the collection succeeds, with the warning", async () => {
+  const client = await withCollection();
+  client.server.failNext({ method: "scan", reason: "PERMISSION_DENIED", times: Infinity });
+  const { code, stderr } = await titan(["put", RECORD, "2"], { client });
+  expect([code, stderr]).toEqual([0, expect.stringContaining(WARNING)]);
+});
+
+test.each([
+  ["unknown", true],
+  ["not-applied", false],
+] as const)("a failed write whose outcome is %s marks: %s", async (outcome, isMarked) => {
+  const client = await withCollection();
+  client.failures.push({ code: "CLIENT_TIMEOUT", message: "no answer", outcome });
+  await titan(["put", RECORD, "2"], { client });
+  expect(await client.other.has(MARK)).toBe(isMarked);
+});
