@@ -1,7 +1,14 @@
 /** Finds the values of indexed fields in a record's JSON data. */
 import { isRecord } from "@titan/platform";
 import type { IndexOptions } from "../model/api.js";
-import { encodePart, kindOf, NULL_PART, notIndexable } from "./key-values.js";
+import {
+  encodeBound,
+  encodeLookup,
+  encodePart,
+  kindOf,
+  NULL_PART,
+  notIndexable,
+} from "./key-values.js";
 
 const EACH = "[]";
 const PATH = /^[^.[\]]+(\[\])*(\.[^.[\]]+(\[\])*)*$/;
@@ -33,10 +40,22 @@ export class Field {
     this.#steps = path.match(/\[\]|[^.[\]]+/g) ?? [];
   }
 
-  /** A value of a record or query, as a part of a key. */
+  /** A value of a record, as a part of a key. */
   partOf(value: unknown): string {
     if (value === null && this.includesMissing) return NULL_PART;
     return encodePart(value, this.subject, this.#ignoresCase);
+  }
+
+  /** An exact value of a query, as a part of a key. */
+  lookupOf(value: unknown): string {
+    if (value === null) return this.partOf(value);
+    return encodeLookup(value, this.subject, this.#ignoresCase);
+  }
+
+  /** A bound of a query, as a part of a key. */
+  boundOf(value: unknown): string {
+    if (value === null) return this.partOf(value);
+    return encodeBound(value, this.subject, this.#ignoresCase);
   }
 
   /** The value of a field that is not within an array; `undefined` if it is missing or null. */

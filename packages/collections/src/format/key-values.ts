@@ -8,8 +8,12 @@ export const SEPARATOR = "#";
 export const AFTER_PARTS = "$";
 /** Stands for a missing or null value, and sorts before all others. */
 export const NULL_PART = "#a:null";
+/** Stands for a string that cannot be stored. It is an unfinished escape, so no record has it. */
+export const ABSENT_PART = "#s:%";
 
 const MAX_STRING_LENGTH = 1024;
+/** Folding turns one character into at most three, as with "ﬃ". */
+const MAX_FOLDED_LENGTH = 3 * MAX_STRING_LENGTH;
 /** The ISO form of a year that does not have four digits sorts out of order. */
 const FAR_DATE = /^[+-]\d{6}-\d\d-\d\dT[\d:.]{12}Z$/;
 
@@ -26,6 +30,28 @@ export function encodePart(value: unknown, subject: string, ignoreCase = false):
   const advice = Array.isArray(value) ? '; to index the elements of an array, add "[]"' : "";
   const reason = `must be a string, finite number, boolean or date, not ${kindOf(value)}${advice}`;
   throw notIndexable(subject, reason);
+}
+
+/** As `encodePart`, for a value that is looked up. A string that cannot be stored matches nothing. */
+export function encodeLookup(value: unknown, subject: string, ignoreCase = false): string {
+  try {
+    return encodePart(value, subject, ignoreCase);
+  } catch (error) {
+    if (typeof value === "string") return ABSENT_PART;
+    throw error;
+  }
+}
+
+/**
+ * As `encodePart`, for a bound of any length. It is cut beyond the length of the longest stored
+ * string, so it compares with each of them as the whole bound would.
+ */
+export function encodeBound(value: unknown, subject: string, ignoreCase: boolean): string {
+  if (typeof value !== "string" || value.length <= MAX_STRING_LENGTH)
+    return encodePart(value, subject, ignoreCase);
+  const last = ignoreCase ? MAX_FOLDED_LENGTH : MAX_STRING_LENGTH;
+  const endsInPair = (value.codePointAt(last) ?? 0) > 0xffff;
+  return encodeText(value.slice(0, last + (endsInPair ? 2 : 1)), subject, ignoreCase);
 }
 
 /** The values of consecutive parts. */
@@ -70,6 +96,10 @@ function encodeString(given: string, subject: string, ignoreCase: boolean): stri
   if (given.length === 27 && FAR_DATE.test(given)) {
     throw notIndexable(subject, `is a date outside the years 0 to 9999: ${given}`);
   }
+  return encodeText(given, subject, ignoreCase);
+}
+
+function encodeText(given: string, subject: string, ignoreCase: boolean): string {
   const part = encodeScalar(ignoreCase ? foldCase(given) : given);
   if (part === undefined) throw notIndexable(subject, "has a lone surrogate");
   return part;

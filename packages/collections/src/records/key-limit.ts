@@ -1,18 +1,26 @@
 /**
  * A record that is older than an index, or was written directly, can have a value whose entry exceeds
  * the store's key limit. Deleting that entry would fail the transaction that corrects the record.
+ * A lookup of such a key finds nothing, but reading it would fail a transaction on a cluster too.
  * `KeyValueStore` cannot ask for the limit, so a key that is longer than any before is tried outside it.
  */
 import type { KeyValueStore } from "@titan/kv-common";
 
 /** Keys up to this size are assumed to fit every store that can hold a collection. */
 const SHORT_KEY_BYTES = 64;
+const NOT_ASCII = /[^ -~]/;
 
 const encoder = new TextEncoder();
 
 export function isKeyTooLarge(error: unknown): boolean {
   const { code, reason } = Object(error) as { code?: string; reason?: string };
   return code === "BITCASK_KEY_TOO_LARGE" || reason === "KEY_TOO_LARGE";
+}
+
+type Texts = (string | undefined)[];
+
+interface Reader {
+  getMany(keys: string[]): Promise<Texts>;
 }
 
 export class KeyLimit {
@@ -23,13 +31,46 @@ export class KeyLimit {
     this.#store = store;
   }
 
+  /** Whether a key is longer than all that the store has accepted so far. */
+  isDoubtful(key: string): boolean {
+    if (3 * key.length <= this.#acceptedBytes) return false;
+    return (NOT_ASCII.test(key) ? encoder.encode(key).length : key.length) > this.#acceptedBytes;
+  }
+
+  /** Runs `work` with a reader whose `getMany` finds nothing for those of `keys` that are too long. */
+  lookUp<Source extends Reader, R>(
+    source: Source,
+    keys: readonly string[],
+    work: (source: Source) => Promise<R>,
+  ): Promise<R> {
+    if (!keys.some((key) => this.isDoubtful(key))) return work(source);
+    return this.#impossible(keys).then((impossible) => {
+      const getMany = async (wanted: string[]): Promise<Texts> => {
+        const texts = await source.getMany(wanted.filter((key) => !impossible.has(key)));
+        let next = 0;
+        return wanted.map((key) => (impossible.has(key) ? undefined : texts[next++]));
+      };
+      return work(impossible.size === 0 ? source : { ...source, getMany });
+    });
+  }
+
+  /** Reads `keys`, of which those that are too long count as missing. */
+  read(source: Reader, keys: string[]): Promise<Texts> {
+    return this.lookUp(source, keys, (reader) => reader.getMany(keys));
+  }
+
   /** Leaves out the entries that cannot have been stored. */
   async withoutImpossible<Entry extends { readonly key: string }>(
     entries: readonly Entry[],
   ): Promise<Entry[]> {
-    const doubtful = entries
-      .filter(({ key }) => 3 * key.length > this.#acceptedBytes)
-      .map(({ key }) => ({ key, bytes: encoder.encode(key).length }))
+    const impossible = await this.#impossible(entries.map(({ key }) => key));
+    return entries.filter(({ key }) => !impossible.has(key));
+  }
+
+  async #impossible(keys: readonly string[]): Promise<Set<string>> {
+    const doubtful = keys
+      .filter((key) => this.isDoubtful(key))
+      .map((key) => ({ key, bytes: encoder.encode(key).length }))
       .sort((a, b) => b.bytes - a.bytes);
     const impossible = new Set<string>();
     for (const { key, bytes } of doubtful) {
@@ -46,6 +87,6 @@ export class KeyLimit {
         await found.return?.();
       }
     }
-    return entries.filter(({ key }) => !impossible.has(key));
+    return impossible;
   }
 }

@@ -111,7 +111,7 @@ export function planQuery(
     throw new RangeError(`limit must be a positive integer, not ${kindOf(limit)}`);
   }
   let base = "";
-  for (const [at, value] of values.entries()) base += (fields[at] as Field).partOf(value);
+  for (const [at, value] of values.entries()) base += (fields[at] as Field).lookupOf(value);
   // Spreading these fields would cost a twentieth of a short query.
   const { prefix, from, to, bounds } = rangeOf(base, fields[values.length], query);
   const isFirstPage = cursor === undefined || cursor === null || cursor === "";
@@ -145,7 +145,7 @@ function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Bound
     if (field === undefined) {
       throw new TypeError(`${name} bounds the field after prefix, but prefix gives all fields`);
     }
-    const at = base + (INFINITE.get(value) ?? field.partOf(value));
+    const at = base + (INFINITE.get(value) ?? field.boundOf(value));
     // A missing value is not less than a bound: "due before today" must not match it.
     const present = base + NULL_PART + AFTER_PARTS;
     if (field.includesMissing && value !== null && compareKeys(present, from) > 0) from = present;
