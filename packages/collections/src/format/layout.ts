@@ -53,6 +53,11 @@ export class Layout {
     throw notIndexable(subject, `must be a string or a number, not ${kindOf(key)}`);
   }
 
+  /** As `idOf`, but a string that cannot be a primary key gives an ID that no record has. */
+  lookupId(key: unknown): string {
+    return typeof key === "string" ? this.keyField.lookupOf(key) : this.idOf(key);
+  }
+
   idIn(data: unknown): string {
     return this.idOf(this.keyField.valueIn(data));
   }

@@ -258,7 +258,7 @@ async function begin(
 async function readUnique(reading: Reading): Promise<Rows> {
   const { context, tx, pending } = reading;
   const key = reading.start + reading.plan.prefix;
-  const stored = pending?.removed.has(key) === true ? undefined : await tx.get(key);
+  const [stored] = pending?.removed.has(key) === true ? [] : await context.keyLimit.read(tx, [key]);
   const value = pending?.added.get(key) ?? stored;
   if (value === undefined) return { rows: [], last: undefined };
   const [fetched] = await tx.getMany([context.layout.recordPrefix + value]);

@@ -7,6 +7,7 @@ import {
 } from "@titan/kv-common";
 import type { RecordOptions } from "../model/api.js";
 import { type Context, learnVersions } from "./context.js";
+import { isKeyTooLarge } from "./key-limit.js";
 import type { QueryPlan, QueryTarget } from "./query-plan.js";
 import {
   firstOfEachRecord,
@@ -66,7 +67,15 @@ export async function fetchRows(
     maxBytes: kind === "part" && wanted.isLarge !== true ? PART_BYTES : 0,
     fetchPrefix: declared && layout.recordPrefix,
   };
-  const { page, leftMs } = await call(request, inOwnLine(layout, options));
+  let answer: Awaited<ReturnType<ScanAndFetch>>;
+  try {
+    answer = await call(request, inOwnLine(layout, options));
+  } catch (error) {
+    // The transaction tells whether such a key is missing, or was stored under a higher limit.
+    if (unique !== undefined && isKeyTooLarge(error)) return { options };
+    throw error;
+  }
+  const { page, leftMs } = answer;
   if (!declared && page?.rows.some(({ value }) => context.codec.hasUnknownVersion(value)))
     learnVersions(context, page.values[0]);
   const index = page && declared && readyIndex(context, definitions.parse(page.values[0]), target);

@@ -83,7 +83,12 @@ export class RecordWriter {
     const isWanted = ([old]: Replaced): boolean =>
       stored === "any" || (old === undefined) === (stored === "absent");
     const work = this.#work([change], stored === "absent", isWanted);
-    return this.inOrder([change], options, (transact) => transact([change], work));
+    const { keyLimit, layout } = this.#context;
+    const step: typeof work =
+      stored === "present"
+        ? (tx) => keyLimit.lookUp(tx, [layout.recordPrefix + change.id], work)
+        : work;
+    return this.inOrder([change], options, (transact) => transact([change], step));
   }
 
   /**

@@ -18,6 +18,7 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import type { RecordOptions } from "../model/api.js";
 import { CallOrder, type Invoke } from "./call-order.js";
 import { type Context, type TextTransaction, textOf } from "./context.js";
+import { isKeyTooLarge } from "./key-limit.js";
 
 const SNAPSHOT_ATTEMPTS = 3;
 
@@ -36,7 +37,7 @@ export interface Scope {
   readonly isShared: boolean;
   /** Whether the store or client has a `maxWaitMs`. */
   readonly limitsWaits?: boolean;
-  /** For reads of known keys. */
+  /** For reads of known keys. One that exceeds the store's key limit is missing. */
   get(key: string, options?: RecordOptions): Promise<string | undefined>;
   getMany(keys: string[], options?: RecordOptions): Promise<(string | undefined)[]>;
   /** Lists a short range, not necessarily at one instant. With `keysOnly`, values may be empty. */
@@ -76,14 +77,25 @@ export function inOwnLine({ name }: Context["layout"], options: TransactionOptio
   return { ...options, [COLLECTION]: name };
 }
 
-export function storeScope({ store, layout }: Context): Scope {
+export function storeScope({ store, layout, keyLimit }: Context): Scope {
   const plain = (options?: RecordOptions): RecordOptions | undefined =>
     options && { timeoutMs: options.timeoutMs, signal: options.signal };
+  const readAgain = (error: unknown, keys: string[], options: RecordOptions | undefined) => {
+    if (!isKeyTooLarge(error)) throw error;
+    return keyLimit.read({ getMany: (possible) => store.getMany(possible, plain(options)) }, keys);
+  };
   const scope: Scope = {
     isShared: false,
     limitsWaits: (Reflect.get(store, ORIGIN) as Origin | undefined)?.maxWaitMs !== undefined,
-    get: (key, options) => store.get(key, plain(options)),
-    getMany: (keys, options) => store.getMany(keys, plain(options)),
+    get(key, options) {
+      const text = store.get(key, plain(options));
+      if (!keyLimit.isDoubtful(key)) return text;
+      return text.catch(async (error: unknown) => (await readAgain(error, [key], options))[0]);
+    },
+    getMany: (keys, options) =>
+      store
+        .getMany(keys, plain(options))
+        .catch((error: unknown) => readAgain(error, keys, options)),
     async scan(range, options, keysOnly) {
       const bounds = { ...range, ...plain(options), consistent: false } as const;
       const found: Listed[] = [];
@@ -159,14 +171,17 @@ export function transactionScope(context: Context, given: object, tx: TextTransa
   const byName = orders.get(given) ?? new Map<string, CallOrder>();
   const order = byName.get(context.layout.name) ?? new CallOrder();
   orders.set(given, byName.set(context.layout.name, order));
+  const { keyLimit } = context;
+  const get = (key: string): Promise<string | undefined> =>
+    keyLimit.isDoubtful(key) ? keyLimit.read(tx, [key]).then(([text]) => text) : tx.get(key);
   const scopeWith = (read: typeof inTurn): Scope => ({
     isShared: true,
-    get: (key) => call(read(() => tx.get(key))),
-    getMany: (keys) => call(read(() => tx.getMany(keys))),
+    get: (key) => call(read(() => get(key))),
+    getMany: (keys) => call(read(() => keyLimit.read(tx, keys))),
     scan: (range) => call(read(() => scan(range))),
     snapshot: (work) => call(read(() => work(tx))),
     transaction: (work) => call(work(tx)),
-    exclusively: (_, work) => inTurn(() => detectingOverlap(tx, work, onOverlap)),
+    exclusively: (own, work) => inTurn(() => detectingOverlap(own, work, onOverlap)),
     inOrder: (work, updated) =>
       call(order.run((invoke) => work(scopeWith(inTurn), invoke), updated)),
   });
