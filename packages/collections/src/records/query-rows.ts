@@ -150,7 +150,10 @@ export function toRows(
     const data = dataOf(text);
     const keys = index.entriesOfStored(data, value);
     if (text === undefined || !keys.includes(key)) {
-      const message = `the index entry ${show(key)} does not match its record, because a write or restore has bypassed the collection ${context.layout.name}; call rebuild()`;
+      const otherCause = index.stored.ignoreCase
+        ? ", or a runtime with another Unicode version wrote it"
+        : "";
+      const message = `the index entry ${show(key)} does not match its record, because a write or restore has bypassed the collection ${context.layout.name}${otherCause}; call rebuild()`;
       throw new CollectionError("COLLECTION_INCONSISTENT", message, { index: index.stored.name });
     }
     const isEarlier = (other: string): boolean =>
