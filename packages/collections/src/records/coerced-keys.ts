@@ -1,9 +1,11 @@
 /**
- * Finds what the schema makes of a key, such as 7 of "7". A Standard Schema can check only a whole
- * record, so the key is put into a sample: the record that was written last, or else the first one.
+ * Finds what the schema makes of a key, such as 7 of "7". Unless the schema exposes that of the field,
+ * it can check only a whole record. The key is then put into a sample: the record that was written
+ * last, or else the first one.
  */
-import { classifyError } from "@titan/kv-common";
+import { classifyError, conform } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
+import { fieldSchema } from "../format/field-schemas.js";
 import { encodePart, SEPARATOR } from "../format/key-values.js";
 import { dataOf, keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
@@ -13,7 +15,14 @@ import { readRecord } from "./generated-values.js";
 import type { EncodedRecord } from "./record-codec.js";
 import type { Scope } from "./scopes.js";
 
-type Sample = { readonly data: unknown } | undefined;
+/** `complete` gives the data with its defaults and migrations, if it may lack some. */
+type Sample = { readonly data: unknown; readonly complete?: () => unknown } | undefined;
+
+/** Gives the schema's output for values of fields, if it is indexable. */
+type Probe = (values: readonly unknown[]) => unknown[] | undefined;
+
+/** These are no form of any key, so whatever a schema makes of them is a fallback. */
+const NON_KEYS: readonly unknown[] = [Object.freeze(Object.create(null)), ""];
 
 const samples = new WeakMap<Context, Sample | Promise<Sample>>();
 
@@ -52,11 +61,31 @@ export function coercedKeys(
     async refuseCoerced(key, options) {
       const found = await find(key, options);
       if (found === undefined) return;
-      const stored = keyOf(found.id);
-      const message = `the schema stores the primary key ${show(key)} as ${show(stored)}; pass that to change or delete ${layout.describe(found.id)}`;
-      throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: stored });
+      throw keyChanged(context, key, found.id, "change or delete");
     },
   };
+}
+
+/** Refuses to watch a key that has no record, and that the schema would never store as it is. */
+export async function checkWatchedKey(
+  context: Context,
+  scope: Scope,
+  key: unknown,
+  options: RecordOptions,
+): Promise<void> {
+  const { layout } = context;
+  const paths = [layout.keyPath];
+  const outputOf = fieldProbe(context, paths) ?? (await probe(context, paths, options));
+  const [stored] = conversion(outputOf, [key]) ?? [];
+  if (typeof stored !== "string" && typeof stored !== "number") return;
+  if ((await scope.get(layout.recordPrefix + layout.lookupId(key), options)) === undefined)
+    throw keyChanged(context, key, layout.idOf(stored), "watch");
+}
+
+function keyChanged({ layout }: Context, key: unknown, id: string, verb: string): CollectionError {
+  const stored = keyOf(id);
+  const message = `the schema stores the primary key ${show(key)} as ${show(stored)}; pass that to ${verb} ${layout.describe(id)}`;
+  return new CollectionError("COLLECTION_KEY_CHANGED", message, { key: stored });
 }
 
 /** @returns what a write would store for these values of fields, if that differs from them */
@@ -66,8 +95,11 @@ export async function coerced(
   values: readonly unknown[],
   options: RecordOptions | undefined,
 ): Promise<unknown[] | undefined> {
-  if (values.includes(null)) return undefined;
-  const outputOf = await probe(context, paths, options);
+  if (values.includes(null) || values.includes(Number.NaN)) return undefined;
+  return conversion(await probe(context, paths, options), values);
+}
+
+function conversion(outputOf: Probe, values: readonly unknown[]): unknown[] | undefined {
   const output = outputOf(values);
   const text = JSON.stringify(output);
   if (output === undefined || text === JSON.stringify(values)) return undefined;
@@ -75,30 +107,57 @@ export async function coerced(
   const follows = (value: unknown, at: number): boolean => {
     if (JSON.stringify(value) === JSON.stringify(output[at])) return true;
     const next = typeof value === "number" ? value + 1 : `1${String(value)}`;
-    return JSON.stringify(outputOf(values.with(at, next))) !== text;
+    const others = isRespelled(value, output[at]) ? [next] : [next, ...NON_KEYS];
+    return others.every((other) => JSON.stringify(outputOf(values.with(at, other))) !== text);
   };
-  return values.every(follows) ? output : undefined;
+  // A generated fallback differs each time.
+  return values.every(follows) && JSON.stringify(outputOf(values)) === text ? output : undefined;
 }
 
-/** @returns a function that gives the schema's output for values of fields, if it is indexable */
+/** "0" still stands for 0, and "Home" for "home", where that value is also the fallback. */
+function isRespelled(given: unknown, output: unknown): boolean {
+  const text = String(given).trim().toLowerCase();
+  if (typeof output === "number") return text !== "" && Number(text) === output;
+  return text === String(output).toLowerCase();
+}
+
+/** The probe gives nothing while the program can list no record, since there is none to find. */
 export async function probe(
   context: Context,
   paths: readonly string[],
   options: RecordOptions | undefined,
-): Promise<(values: readonly unknown[]) => unknown[] | undefined> {
+): Promise<Probe> {
   if (!context.codec.hasSchema) return () => undefined;
   const pending = samples.get(context) ?? readSample(context, options);
   samples.set(context, pending);
   const sample = await pending;
   if (sample === undefined && samples.get(context) === pending) samples.delete(context);
+  if (sample?.data === undefined) return () => undefined;
+  return (
+    fieldProbe(context, paths) ?? recordProbe(context, paths, sample.complete?.() ?? sample.data)
+  );
+}
+
+function fieldProbe({ codec }: Context, paths: readonly string[]): Probe | undefined {
+  const schemas = paths.map((path) => fieldSchema(codec.schema, path));
+  if (!schemas.every((schema) => schema !== undefined)) return undefined;
+  return toProbe((given) => schemas.map((schema, at) => conform(schema, given[at])));
+}
+
+function recordProbe({ codec }: Context, paths: readonly string[], sample: unknown): Probe {
   const steps = paths.map((path) => path.replaceAll("[]", ".0").split("."));
+  return toProbe((given) => {
+    let input = sample;
+    for (const [at, path] of steps.entries()) input = withValue(input, path, given[at]);
+    const output = codec.decode("", "", input);
+    return steps.map((path) => path.reduce((one, name) => Object(one)[name], output));
+  });
+}
+
+function toProbe(convert: (given: readonly unknown[]) => unknown[]): Probe {
   return (given) => {
-    if (sample?.data === undefined) return undefined;
     try {
-      let input: unknown = sample.data;
-      for (const [at, path] of steps.entries()) input = withValue(input, path, given[at]);
-      const output = context.codec.decode("", "", input);
-      const values = steps.map((path) => path.reduce((one, name) => Object(one)[name], output));
+      const values = convert(given);
       for (const value of values) encodePart(value, "");
       return values;
     } catch {
@@ -112,12 +171,28 @@ async function readSample(context: Context, options: RecordOptions | undefined):
   const prefix = context.layout.recordPrefix + SEPARATOR;
   try {
     for await (const text of context.store.values({ prefix, limit: 1, timeoutMs, signal }))
-      return { data: dataOf(text) };
+      return storedSample(context, text);
   } catch (error) {
     // A program may be allowed to read only some records. The call itself has its answer already.
     if (["denied", "unsupported"].includes(classifyError(error).kind)) return { data: undefined };
   }
   return undefined;
+}
+
+/** The record is decoded at most once, so that probes do not run its defaults and migrations. */
+function storedSample({ codec, layout }: Context, text: string): Sample {
+  const data = dataOf(text);
+  let completed: unknown;
+  const complete = (): unknown => {
+    try {
+      completed ??= codec.encode(codec.decode(text, layout.idIn(data))).data;
+    } catch {
+      // The record may still fit the schema once the probed field is replaced.
+      completed = data;
+    }
+    return completed;
+  };
+  return { data, complete };
 }
 
 function withValue(record: unknown, [name, ...rest]: readonly string[], value: unknown): unknown {

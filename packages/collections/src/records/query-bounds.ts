@@ -4,7 +4,7 @@
  * query usually shows the type already.
  */
 import type { Field } from "../format/field-paths.js";
-import { AFTER_PARTS, decodeParts, encodePart, kindOf, SEPARATOR } from "../format/key-values.js";
+import { AFTER_PARTS, decodeParts, encodeLookup, kindOf, SEPARATOR } from "../format/key-values.js";
 import { CollectionError, show } from "../model/errors.js";
 import { coerced, probe } from "./coerced-keys.js";
 import { type Context, warnOnce } from "./context.js";
@@ -87,6 +87,11 @@ export async function checkBounds(
     const found = typeAt(part, "");
     if (found === type) held.add(type);
     if (found === type || !TYPES.has(found)) continue;
+    if (!isDeletion && isOpenEnd(name, value)) {
+      if (typeOf(await outputOf(value)) !== type)
+        warnOnce(querying.context, field.subject, mismatch(TYPES.get(found)));
+      continue;
+    }
     if (matched.length > 0 && (isDeletion || !hasSchema)) refuse(TYPES.get(found));
     // The result is right if the field may hold the bound, but does not yet.
     const path = pathsOf(querying)[values.length] as string;
@@ -106,6 +111,11 @@ export async function checkBounds(
   }
 }
 
+/** Whether a bound is a usual way to say "from the start" or "to the end", whatever the type. */
+function isOpenEnd(name: string, value: unknown): boolean {
+  return name.startsWith("gt") ? value === 0 : value === "" || value === "\uffff";
+}
+
 /**
  * Whether a stored date next to a bound is on one side of it as text, and on the other in time.
  * A deletion refuses another form even if it is not, since records are written while it runs.
@@ -121,7 +131,7 @@ async function misplacesDate(
   const end = name === "gt" || name === "lte" ? AFTER_PARTS : "";
   // Dates begin with a digit, and ":" follows the digits.
   const nearest = text < ":" ? text : ":";
-  const cut = base + querying.target.fields[values.length]?.partOf(nearest) + end;
+  const cut = base + querying.target.fields[values.length]?.boundOf(nearest) + end;
   for (const reverse of [true, false]) {
     const side = { [reverse ? "lt" : "gte"]: start + cut };
     const range = { prefix: `${start}${base}#s:`, ...side, reverse, limit: 1 };
@@ -152,7 +162,7 @@ async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
       if (found === type) typesOf(field).add(type);
       else meant[at] = converted(value, found, true) ?? value;
     }
-    other += field.partOf(meant[at]);
+    other += field.lookupOf(meant[at]);
   }
   if (other === base) return;
   const moved = (position: string): string => other + position.slice(base.length);
@@ -178,7 +188,7 @@ function jsonOf(value: unknown): string | number | boolean {
 }
 
 function typeOf(value: unknown): string {
-  return value === undefined || value === null ? "" : typeAt(encodePart(value, ""), "");
+  return value === undefined || value === null ? "" : typeAt(encodeLookup(value, ""), "");
 }
 
 /** What the schema makes of a value in the field at position `at`. */

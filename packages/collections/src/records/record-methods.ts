@@ -28,7 +28,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
   return {
     async get(key, options) {
       checkCall(options, "get()");
-      const id = layout.idOf(key);
+      const id = layout.lookupId(key);
       const text = await scope.get(layout.recordPrefix + id, options);
       return text === undefined
         ? getCoerced(key, options)
@@ -38,7 +38,8 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
     async getMany(keys, options) {
       checkCall(options, "getMany()");
       if (!Array.isArray(keys)) throw new TypeError("getMany() requires an array of primary keys");
-      const ids = Array.from(keys, (key) => layout.idOf(key));
+      const given: unknown[] = Array.from(keys);
+      const ids = given.map((key) => layout.lookupId(key));
       const storedKeys = ids.map((id) => layout.recordPrefix + id);
       const texts = await scope.getMany(storedKeys, options);
       const read = (id: string, text: string | undefined): unknown =>
@@ -47,7 +48,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       if (isPlain && !texts.some((text) => text && codec.hasUnknownVersion(text)))
         return ids.map((id, at) => read(id, texts[at]));
       return Promise.all(
-        ids.map(async (id, at) => read(id, texts[at]) ?? getCoerced(keyOf(id), options)),
+        ids.map(async (id, at) => read(id, texts[at]) ?? getCoerced(given[at], options)),
       );
     },
 
@@ -73,7 +74,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
 
     async update(key, change, options) {
       checkCall(options, "update()");
-      const id = layout.idOf(key);
+      const id = layout.lookupId(key);
       if (typeof change !== "function") {
         throw new TypeError("update() requires a function: (old) => next");
       }
@@ -83,7 +84,10 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
           existed = old !== undefined;
           return invoke(() => change(old));
         };
-        return transact([{ id }], (tx) => updateRecord(context, scope, tx, id, noting));
+        const work = (tx: TextTransaction) => updateRecord(context, scope, tx, id, noting);
+        return transact([{ id }], (tx) =>
+          context.keyLimit.lookUp(tx, [layout.recordPrefix + id], work),
+        );
       };
       const record = await writer.inOrder([{ id }], options, update, id);
       if (!existed && record === undefined) await refuseCoerced(key, options);
@@ -92,7 +96,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
 
     async delete(key, options) {
       checkCall(options, "delete()");
-      const id = layout.idOf(key);
+      const id = layout.lookupId(key);
       const [existing] = await writer.write({ id }, "present", options);
       if (existing === undefined) await refuseCoerced(key, options);
       return existing !== undefined;

@@ -1,14 +1,17 @@
 import { KEY_WATCH_OPTIONS, type Watch, type WatchEvent } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
-import { SEPARATOR } from "../format/key-values.js";
+import { ABSENT_PART, SEPARATOR } from "../format/key-values.js";
 import { keyOf } from "../format/layout.js";
 import type { CollectionEvent, CollectionWatchOptions } from "../model/api.js";
+import { checkWatchedKey } from "./coerced-keys.js";
 import type { Context } from "./context.js";
 import { readRecord } from "./generated-values.js";
+import { isKeyTooLarge } from "./key-limit.js";
 import { storeScope } from "./scopes.js";
 
 const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = KEY_WATCH_OPTIONS;
 
+type Source = Pick<Watch<WatchEvent<string>>, "position" | "handledPosition" | "next" | "return">;
 type Event = CollectionEvent<unknown, string | number>;
 
 /** Not a generator, since `return()` has to end a watch that is waiting for its next event. */
@@ -20,11 +23,10 @@ export function watchRecords(
   const { key, ...rest } = options ?? {};
   const { store, layout } = context;
   const { recordPrefix } = layout;
-  const source = store.watch(
+  const source: Source =
     key === undefined
-      ? { ...rest, prefix: recordPrefix + SEPARATOR }
-      : { ...rest, key: recordPrefix + layout.idOf(key) },
-  );
+      ? store.watch({ ...rest, prefix: recordPrefix + SEPARATOR })
+      : watchKey(context, key, rest);
   const toEvent = async (event: WatchEvent<string>): Promise<Event> => {
     if (event.type === "progress") return event;
     const id = event.key.slice(recordPrefix.length);
@@ -72,4 +74,55 @@ export function watchRecords(
     [Symbol.asyncDispose]: close,
   };
   return watch;
+}
+
+/** A key that is too long has no changes. A store says so at the call, and a node in its first answer. */
+function watchKey(
+  context: Context,
+  key: unknown,
+  options: Omit<CollectionWatchOptions<unknown>, "key">,
+): Source {
+  const { store, layout } = context;
+  const open = (id: string): Source => store.watch({ ...options, key: layout.recordPrefix + id });
+  const openAbsent = (error: unknown): Source => {
+    if (!isKeyTooLarge(error)) throw error;
+    return open(ABSENT_PART);
+  };
+  let source: Source;
+  try {
+    source = open(layout.lookupId(key));
+  } catch (error) {
+    source = openAbsent(error);
+  }
+  let state: "new" | "started" | "closed" = "new";
+  const close: Source["next"] = async () => {
+    state = "closed";
+    await source.return?.();
+    return { done: true, value: undefined };
+  };
+  const start: Source["next"] = async () => {
+    state = "started";
+    const first = await source.next().catch((error: unknown) => {
+      source = openAbsent(error);
+      return state === "closed" ? close() : source.next();
+    });
+    if (first.done === true) return first;
+    try {
+      await checkWatchedKey(context, storeScope(context), key, { signal: options.signal });
+    } catch (error) {
+      await close();
+      throw error;
+    }
+    return first;
+  };
+  return {
+    get position() {
+      return source.position;
+    },
+    get handledPosition() {
+      return source.handledPosition ?? source.position;
+    },
+    next: () => (state === "new" ? start() : source.next()),
+    return: close,
+  };
 }

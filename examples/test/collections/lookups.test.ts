@@ -1,0 +1,169 @@
+/** Lookups of values that no record can have, or that the schema would change. */
+import { Bitcask } from "@titan/bitcask";
+import { createTestServer } from "@titan/client/testing";
+import { openCollection } from "@titan/collections";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
+import type { Db } from "../backends.js";
+import { openStore } from "./open-store.js";
+
+const OPTIONS = { key: "id", indexes: { name: { fields: ["name"], unique: true } } } as const;
+const KEY_CHANGED = { code: "COLLECTION_KEY_CHANGED" };
+const NOT_INDEXABLE = { code: "COLLECTION_NOT_INDEXABLE" };
+
+async function openLimited(backend: string): Promise<Db> {
+  if (backend === "store") {
+    const db = await Bitcask.open(":memory:", { maxKeyBytes: 100 });
+    onTestFinished(() => db.close());
+    return db.view<unknown>({ values: "json" });
+  }
+  const server = createTestServer({ maxKeyBytes: 100 });
+  const client = server.client();
+  onTestFinished(() => client.close().then(() => server.close()));
+  return client as Db;
+}
+
+describe.each(["store", "server"])("on a %s", (backend) => {
+  test.each([200, 1025, 100_000])("a string of %i characters finds nothing", async (length) => {
+    const db = await openLimited(backend);
+    const schema = z.object({ id: z.string().toLowerCase(), name: z.string().toLowerCase() });
+    const users = await openCollection(db, "users", { ...OPTIONS, schema });
+    const records = ["%", "m", "z"].map((id) => ({ id, name: id }));
+    await users.putMany(records);
+    const text = "m".padEnd(length, "M");
+    const lookUp = async (view: ReturnType<typeof users.in>): Promise<void> => {
+      expect(await view.get(text)).toBeUndefined();
+      expect(await view.getMany([text, "m"])).toEqual([undefined, records[1]]);
+      expect(await view.delete(text)).toBe(false);
+      expect(await view.update(text, (old) => old)).toBeUndefined();
+      expect(await view.by.name.get(text)).toBeUndefined();
+      for (const index of [view, view.by.name]) {
+        expect((await index.list({ prefix: [text] })).items).toEqual([]);
+        expect(await index.count({ startsWith: text })).toBe(0);
+        expect(await index.deleteMany({ prefix: [text] })).toBe(0);
+        expect([await index.count({ lte: text }), await index.count({ gt: text })]).toEqual([2, 1]);
+      }
+      await view.put({ id: "z", name: "zed" });
+    };
+    await db.transaction((tx) => lookUp(users.in(tx)));
+    await lookUp(users);
+    const id = text.toLowerCase();
+    const watch = users.watch({ key: id });
+    expect((await watch.next()).value).toMatchObject({ type: "progress" });
+    await watch.return?.();
+    await expect(users.update(id, () => ({ id, name: "new" }))).rejects.toThrow(/limit|at most/);
+    expect(await users.verify()).toMatchObject({ records: 3, problems: [] });
+  });
+});
+
+test("calls on a long key keep their order in a transaction", async () => {
+  const { db } = await openStore();
+  const users = await openCollection(db, "users", { key: "id" });
+  const [a, b] = ["a".repeat(200), "b".repeat(300)];
+  const results = await db.transaction((tx) => {
+    const own = users.in(tx);
+    return Promise.all([own.get(a), own.put({ id: a }), own.delete(b), own.put({ id: b })]);
+  });
+  expect(results).toEqual([undefined, { id: a }, false, { id: b }]);
+  expect(await users.getMany([a, "\ud800", b])).toEqual([{ id: a }, undefined, { id: b }]);
+});
+
+test.each([
+  [false, "a"],
+  [false, "😀"],
+  [true, "ﬃ"],
+])("a long bound sorts after the longest value: %s, %s", async (ignoreCase, letter) => {
+  const indexes = { name: { fields: ["name"], ignoreCase } } as const;
+  const users = await openCollection((await openStore()).db, "users", { key: "id", indexes });
+  await users.put({ id: 1, name: "".padEnd(1024, letter) });
+  const bounds = ["lt", "lte", "gt", "gte", "startsWith"];
+  const counts = bounds.map((bound) => users.by.name.count({ [bound]: letter.repeat(5000) }));
+  expect(await Promise.all(counts)).toEqual([1, 1, 0, 0, 0]);
+});
+
+test.each([
+  [new Date(5), { gt: 0 }, z.coerce.date()],
+  ["a", { gte: 0 }, z.string()],
+  [1, { lt: "" }, z.number()],
+  [1, { lte: "\uffff" }, z.number()],
+])("a bound for an open end only warns in a read: %o, %o", async (name, query, type) => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const { db } = await openStore();
+  const plain = await openCollection(db, "users", OPTIONS);
+  await plain.put({ id: 1, name });
+  const schema = z.object({ id: z.number(), name: type });
+  for (const { by } of [plain, await openCollection(db, "users", { ...OPTIONS, schema })]) {
+    expect(await by.name.count(query)).toBe(1);
+    await expect(by.name.deleteMany(query)).rejects.toMatchObject(NOT_INDEXABLE);
+  }
+  expect(warn).toHaveBeenCalledTimes(2);
+});
+
+describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
+  type User = { id: string; name: string };
+  function open(db: Db, shape: z.ZodRawShape) {
+    const object = z.object(shape);
+    const whole: unknown = kind === "plain" ? object : object.transform((record) => record);
+    return openCollection(db, "users", { ...OPTIONS, schema: whole as z.ZodType<User, User> });
+  }
+
+  test.each([
+    z.string().toLowerCase().min(4).catch("home"),
+    z.coerce.string().toLowerCase().min(4).catch("home"),
+    z.string().transform((text) => (text.length < 4 ? "home" : text.toLowerCase())),
+  ])("a fallback is not another form of a key: %#", async (slug) => {
+    const users = await open((await openStore()).db, { id: slug, name: slug });
+    const home = await users.put({ id: "home", name: "home" });
+    expect(await users.getMany(["abc", "HOME"])).toEqual([undefined, home]);
+    expect(await users.by.name.get("abc")).toBeUndefined();
+    expect(await users.by.name.count({ prefix: ["abc"] })).toBe(0);
+    expect(await users.delete("abc")).toBe(false);
+  });
+
+  test("each method finds a converted key or refuses it", async () => {
+    const { db } = await openStore();
+    const text = z.string().transform((given) => given.replaceAll("-", ""));
+    const users = await open(db, { id: text, name: text });
+    const user = await users.put({ id: "a-b", name: "a-b" });
+    const lookUp = async (view: ReturnType<typeof users.in>): Promise<void> => {
+      expect([await view.get("a-b"), await view.by.name.get("a-b")]).toEqual([user, user]);
+      expect(await view.getMany(["a-b"])).toEqual([user]);
+      await expect(view.delete("a-b")).rejects.toMatchObject(KEY_CHANGED);
+      await expect(view.update("a-b", (old) => old)).rejects.toMatchObject(KEY_CHANGED);
+      await expect(view.update("a-b", () => user)).rejects.toMatchObject(KEY_CHANGED);
+      await expect(view.list({ prefix: ["a-b"] })).rejects.toMatchObject(NOT_INDEXABLE);
+    };
+    await lookUp(users);
+    await db.transaction((tx) => lookUp(users.in(tx)));
+    await expect(users.watch({ key: "a-b" }).next()).rejects.toMatchObject(KEY_CHANGED);
+  });
+
+  test("misses do not use up a default that the stored records lack", async () => {
+    const { db } = await openStore();
+    await (await openCollection(db, "users", OPTIONS)).put({ id: "a", name: "a" });
+    const next = vi.fn<() => number>(() => 1);
+    const text = z.string().toLowerCase();
+    const users = await open(db, { id: text, name: text, ticket: z.number().default(next) });
+    next.mockClear();
+    await users.getMany(["b", "C"]);
+    await users.by.name.get("B");
+    await users.by.name.count({ prefix: ["B"] });
+    // A schema that can check only whole records has to read one of them.
+    expect(next).toHaveBeenCalledTimes(kind === "plain" ? 0 : 1);
+  });
+});
+
+test("a watch refuses a converted key, unless an older record has that key", async () => {
+  const { db } = await openStore();
+  const schema = z.object({ id: z.coerce.number() });
+  const users = await openCollection(db, "users", { key: "id", schema });
+  const key = "7" as never;
+  await expect(users.watch({ key }).next()).rejects.toMatchObject({ ...KEY_CHANGED, key: 7 });
+  await (await openCollection(db, "users", { key: "id" })).put({ id: "7" });
+  const watch = users.watch({ key });
+  await watch.next();
+  await users.delete(key);
+  expect((await watch.next()).value).toEqual({ type: "delete", key });
+  await watch.return?.();
+});
