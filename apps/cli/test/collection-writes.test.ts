@@ -61,7 +61,9 @@ test("deleting the definition warns about the records that remain", async () => 
 
 test("a caller who may not read the collection succeeds, with the warning", async () => {
   const client = await withCollection();
-  client.server.failNext({ method: "scan", reason: "PERMISSION_DENIED", times: Infinity });
+  client.keys = () => {
+    throw new Error("permission denied");
+  };
   const { code, stderr } = await titan(["put", RECORD, "2"], { client });
   expect([code, stderr]).toEqual([0, expect.stringContaining(WARNING)]);
 });

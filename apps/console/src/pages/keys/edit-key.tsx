@@ -57,12 +57,10 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
     return { commands: commandsOf(request, seen), run };
   };
 
-  const title =
-    siblings.length > 1 ? "Resolve siblings" : snapshot ? "Edit key" : `New key in ${keyspace}`;
   const verb = conflict ? (conflict.entry ? "Overwrite" : "Create again") : "Save";
   return (
     <ActionDialog
-      title={title}
+      title={titleOf(keyspace, snapshot)}
       verb={verb}
       plan={plan}
       isWide
@@ -92,6 +90,11 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
       />
     </ActionDialog>
   );
+}
+
+function titleOf(keyspace: string, snapshot: Snapshot | undefined): string {
+  if (snapshot === undefined) return `New key in ${keyspace}`;
+  return (snapshot.entry?.siblings?.length ?? 0) > 1 ? "Resolve siblings" : "Edit key";
 }
 
 function toTtlMs(expiry: Expiry, text: string): number | undefined {
