@@ -26,6 +26,7 @@ import {
   findDefaults,
   noteUnstoredDefaults,
   registerDefaults,
+  withDefaults,
 } from "./indexed-defaults.js";
 import { clearHasMarkers, settleMarkers } from "./marker-sweeps.js";
 import { checkMigrations, isUnchecked, withPassed } from "./migration-check.js";
@@ -130,11 +131,13 @@ async function withDeclared(
   const { layout } = context;
   const { version } = context.codec;
   let stored = check ? withPassed(context, old.stored, check) : old.stored;
-  if (!hasMigrations(context, old.stored)) {
-    const isNewCollection = (await tx.get(layout.definitionKey)) === undefined;
-    if (isNewCollection)
-      stored = withEntry(stored, { id: `${version}`, version, state: "building" });
-    if (!hasMigrations(context, stored)) return stored;
+  const isNewCollection = (await tx.get(layout.definitionKey)) === undefined;
+  if (isNewCollection && version > 0)
+    stored = withEntry(stored, { id: `${version}`, version, state: "building" });
+  if (!hasMigrations(context, stored)) return stored;
+  if (entryOf(stored, version) !== entryOf(old.stored, version)) {
+    // The check has included the schema's defaults, and the sweep that now begins stores them.
+    stored = withDefaults(context, stored, found);
     tx.delete(layout.buildKey(`${version}`));
   }
   return withDeclaredIndexes(context, tx, { ...old, stored: withNames(context, stored) }, found);

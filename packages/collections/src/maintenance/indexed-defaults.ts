@@ -81,6 +81,21 @@ export function defaultsOf({ fields }: Pick<StoredIndex, "fields">, { paths }: D
   return pathsAlong(fields).filter((path) => paths.includes(path));
 }
 
+/** Lists the defaults with the declared indexes. Returns `old` itself if it has them already. */
+export function withDefaults(
+  { declared }: Context,
+  old: StoredDefinition,
+  found: Defaults,
+): StoredDefinition {
+  const indexes = old.indexes.map((index) => {
+    const { name, defaults = [] } = index;
+    if (!declared.some((one) => one.name === name)) return index;
+    const added = defaultsOf(index, found).filter((one) => !defaults.includes(one));
+    return added.length === 0 ? index : { ...index, defaults: [...defaults, ...added] };
+  });
+  return indexes.every((index, at) => index === old.indexes[at]) ? old : { ...old, indexes };
+}
+
 /** Lists the defaults that the definition lacks, and starts the sweep that stores them. */
 export async function registerDefaults(
   context: Context,
@@ -88,25 +103,17 @@ export async function registerDefaults(
   found: Defaults,
   options: CallOptions,
 ): Promise<StoredDefinition> {
-  const { layout, declared, codec } = context;
-  const withDefaults = (index: StoredIndex): StoredIndex => {
-    const { name, defaults = [] } = index;
-    if (!declared.some((one) => one.name === name)) return index;
-    const added = defaultsOf(index, found).filter((one) => !defaults.includes(one));
-    return added.length === 0 ? index : { ...index, defaults: [...defaults, ...added] };
-  };
-  const isListed = ({ indexes }: StoredDefinition): boolean =>
-    !found.isLacking && indexes.every((index) => withDefaults(index) === index);
-  if (isListed(stored)) return stored;
+  const { layout, codec } = context;
+  if (!found.isLacking && withDefaults(context, stored, found) === stored) return stored;
   return editDefinition(context, options, ({ stored: old }, tx) => {
-    if (isListed(old)) return old;
+    const next = withDefaults(context, old, found);
+    if (!found.isLacking && next === old) return old;
     const { version } = codec;
     const entry: StoredMigration = { id: `${version}`, version, state: "building" };
     tx.delete(layout.buildKey(entry.id));
-    const next = { ...old, indexes: old.indexes.map(withDefaults) };
     if (!isMigrating(old, version)) return withEntry(next, { ...entry, onlyDefaults: true });
     const check = entryOf(old, version)?.check;
-    const kept = old.indexes.filter((index) => withDefaults(index) === index).map(({ id }) => id);
+    const kept = old.indexes.filter((index) => next.indexes.includes(index)).map(({ id }) => id);
     const unchanged = kept.filter((id) => check?.unchanged.includes(id));
     return withEntry(next, { ...entry, check: check && { ...check, unchanged } });
   });

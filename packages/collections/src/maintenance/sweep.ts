@@ -122,6 +122,8 @@ function isTransient(error: unknown): boolean {
 }
 
 function exceedsLimit(error: unknown): boolean {
+  const { code, reason } = Object(error) as { code?: string; reason?: string };
+  if (code === "BITCASK_VALUE_TOO_LARGE" || reason === "VALUE_TOO_LARGE") return true;
   return isKeyTooLarge(error) || classifyError(error).kind === "too-large";
 }
 

@@ -9,9 +9,9 @@ export type CollectionErrorCode =
   | "COLLECTION_KEY_CHANGED"
   /** The cursor is damaged, or belongs to another query. */
   | "COLLECTION_WRONG_CURSOR"
-  /** The stored primary key or index has other fields than the program's, the program lacks a migration, or the collection is gone. */
+  /** The stored primary key or index has other fields than the program's, the program lacks a migration or lists them differently, or the collection is gone. */
   | "COLLECTION_DEFINITION_CHANGED"
-  /** The index is still being built, has been dropped, or lacks records that this reader cannot migrate. */
+  /** The index is still being built or migrated, has been dropped, or lacks records that this reader cannot migrate. */
   | "COLLECTION_INDEX_NOT_READY"
   /** A stored record is not JSON, does not fit the schema, or fails a migration. */
   | "COLLECTION_DECODE_FAILED"

@@ -53,11 +53,11 @@ export function markerWrites(
   const writes: Write[] = [];
   const oldestWriter = oldestWriterOf(stored);
   let next = stored;
-  for (const [at, { id, data, isCopy }] of changes.entries()) {
+  for (const [at, { id, data, isCopy, isUpgrade }] of changes.entries()) {
     const copiedVersion = isCopy ? versionOf(data as Fields) : 0;
     if (copiedVersion > (next.copiedVersion ?? 0) && copiedVersion > newestVersionOf(next))
       next = { ...next, copiedVersion };
-    const isOutdated = data !== undefined && codec.version < oldestWriter;
+    const isOutdated = data !== undefined && !isUpgrade && codec.version < oldestWriter;
     const old = stored.hasMarkers || isOutdated ? dataOf(replaced[at]) : undefined;
     // Whatever a program writes after it has read a migrated record may be a copy of that.
     const mayBeCopy = codec.newestRead >= oldestWriter && versionOf(data as Fields) < oldestWriter;

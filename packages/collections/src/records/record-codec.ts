@@ -33,6 +33,8 @@ export interface EncodedRecord {
   readonly output: unknown;
   /** Whether it has brought its version from the collection that it was read from. */
   readonly isCopy?: true;
+  /** Whether it is the stored record, brought up to date, and no write of the program. */
+  readonly isUpgrade?: true;
 }
 
 export class RecordCodec {

@@ -165,7 +165,7 @@ export async function migrateRecords(
       report({ id, before }, error);
     }
     if (change === undefined) continue;
-    const pending = { ...change, before, after: change.data };
+    const pending = { ...change, isUpgrade: true as const, before, after: change.data };
     done.set(id, change.data);
     if (isWanted?.(pending) === false) done.delete(id);
     else changes.push(pending);
