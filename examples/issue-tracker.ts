@@ -5,7 +5,7 @@
  *   2. They gain a priority, with a default and an index. This release also prepares for the next.
  *   3. `who` is renamed to `owner`, and gets an index.
  */
-import { type BuildOptions, type Migration, openCollection } from "@titan/collections";
+import { type BuildOptions, type NamedMigration, openCollection } from "@titan/collections";
 import { z } from "zod";
 
 type Database = Parameters<typeof openCollection>[0];
@@ -14,8 +14,16 @@ const NAME = "{tracker}issues";
 const Person = z.string().nullable();
 const Priority = z.number().default(3);
 
-const addPriority: Migration = (issue) => ({ priority: 3, ...issue });
-const renameWho: Migration = ({ who, ...issue }) => ({ owner: who, ...issue });
+const addPriority: NamedMigration = {
+  name: "add-priority",
+  up: (issue) => ({ priority: 3, ...issue }),
+  olderVersions: "allow",
+};
+const renameWho: NamedMigration = {
+  name: "rename-who",
+  up: ({ who, ...issue }) => ({ owner: who, ...issue }),
+  olderVersions: "allow",
+};
 
 export async function openRelease1(db: Database) {
   const issues = await openCollection(db, NAME, {
