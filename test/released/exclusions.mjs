@@ -163,11 +163,34 @@ export const EXCLUSIONS = {
     },
   ],
   b4920257: [
-    "waiting writes share commits, and each keeps its own result",
-    "an aborted call says whether its shared commit had been sent",
-  ].map((test) => ({
-    file: "packages/client/test/bursts.test.ts",
-    test,
-    corrected: "Calls that shared a commit also shared a revision, so watchers skipped them.",
-  })),
+    ...[
+      "waiting writes share commits, and each keeps its own result",
+      "an aborted call says whether its shared commit had been sent",
+    ].map((test) => ({
+      file: "packages/client/test/bursts.test.ts",
+      test,
+      corrected: "Calls that shared a commit also shared a revision, so watchers skipped them.",
+    })),
+    ...["leaves the value behind a default", "leaves the value behind a new name"].map((test) => ({
+      file: "examples/test/collections/updates.test.ts",
+      test,
+      corrected: "An update lost an assigned value if the schema had filled in the same one.",
+    })),
+    {
+      file: "examples/test/collections/updates.test.ts",
+      test: "stores the schema's output for an unchanged record, but no fallback for a copy",
+      corrected: "An update that changed nothing replaced a stored value by the schema's fallback.",
+    },
+    {
+      file: "examples/test/collections/updates.test.ts",
+      test: "update does not pass unknown fields to an item that looks the same",
+      corrected: "An update failed although the identity of its items told them apart.",
+    },
+    {
+      file: "examples/test/collections/many.test.ts",
+      test: "a deletion needs a condition, spares a record that has changed, and can be repeated",
+      corrected:
+        "It counts on a needless transaction in each open. Today's copy differs only in that count.",
+    },
+  ],
 };

@@ -359,12 +359,12 @@ test("a deletion needs a condition, spares a record that has changed, and can be
   const transaction = view.transaction.bind(view);
   let steps = 0;
   view.transaction = (async (...args: Parameters<typeof transaction>) => {
-    if (++steps === 2) await things.put({ id: 3, at: 1000 });
-    if (steps === 3) throw new Error("the disk is gone");
+    if (++steps === 1) await things.put({ id: 3, at: 1000 });
+    if (steps === 2) throw new Error("the disk is gone");
     return transaction(...args);
   }) as never;
   const purging = await open({ view: () => view } as never);
-  expect(steps).toBe(1);
+  expect(steps).toBe(0);
   const error = await failureOf(purging.by.at.deleteMany({ lt: 600 }));
   expect(error).toMatchObject({ ...code("PARTLY_WRITTEN"), written: 499 });
   expect(error.message).toContain("Repeat the call");

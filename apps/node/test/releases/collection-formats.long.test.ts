@@ -1,4 +1,4 @@
-/** Release 0.3.0 and today's use one collection, until it needs format 2. */
+/** An earlier release and today's use one collection, until it needs a newer format. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,10 +20,10 @@ const UNSUPPORTED = {
   message: expect.stringContaining("format 2"),
 };
 
-async function writeWithRelease() {
+async function writeWithRelease(commit = RELEASE) {
   const folder = mkdtempSync(join(tmpdir(), "titan-collection-formats-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  installRelease(RELEASE, folder);
+  installRelease(commit, folder);
   const entry = join(folder, "node_modules/@titan/collections/dist/index.js");
   const release = (await import(pathToFileURL(entry).href)) as typeof today;
   const db = await Bitcask.open(join(folder, "store"));
@@ -84,3 +84,60 @@ test.runIf(canInstallRelease(RELEASE)).each([
     await expect(call()).rejects.toMatchObject(UNSUPPORTED);
   expect(await dump()).toEqual(before);
 });
+
+const WITH_MIGRATIONS = "b4920257";
+const upperEmail: today.Migration = (user) => ({ ...user, email: user.email.toUpperCase() });
+const named = (olderVersions: "allow" | "refuse") => ({
+  ...USERS,
+  migrations: [{ name: "upper", up: upperEmail, olderVersions }],
+});
+
+test.runIf(canInstallRelease(WITH_MIGRATIONS))(
+  'release 0.4.0 shares a collection until a migration says "refuse"',
+  async () => {
+    const { release, db, users, dump } = await writeWithRelease(WITH_MIGRATIONS);
+    await release.openCollection(db, "users", USERS);
+    const before = await dump();
+    await today.openCollection(db, "users", USERS);
+    expect(await dump()).toEqual(before);
+
+    // It marks what it writes behind an interrupted check, and does not take that for a finished one.
+    const onProgress = () => {
+      throw new Error("stopped");
+    };
+    const interrupted = today.openCollection(db, "users", { ...named("allow"), onProgress });
+    await expect(interrupted).rejects.toThrow("stopped");
+    await users.put({ id: 0, email: "zero" });
+    expect(await dump()).toContainEqual(["users#marker#1#n:a0", ""]);
+    const bare = await release.openCollection(db, "users", { ...USERS, migrations: [upperEmail] });
+    expect(await bare.by.email.get("1@EXAMPLE.COM")).toMatchObject({ id: 1 });
+
+    const newer = await today.openCollection(db, "users", named("allow"));
+    await users.put({ id: 3, email: "three" });
+    await release.openCollection(db, "users", { key: "id", indexes: { id: { fields: ["id"] } } });
+    expect(await newer.by.email.get("THREE")).toMatchObject({ id: 3 });
+    const migrations = [{ name: "other", up: upperEmail, olderVersions: "allow" }] as const;
+    await expect(today.openCollection(db, "users", { ...USERS, migrations })).rejects.toThrow(
+      '"upper"',
+    );
+
+    await today.openCollection(db, "users", named("refuse"));
+    await expect(release.openCollection(db, "users", USERS)).rejects.toThrow("format 3");
+    await expect(users.put({ id: 4, email: "four" })).rejects.toThrow("format 3");
+    expect(await newer.verify()).toMatchObject({ records: 4, problems: [] });
+  },
+);
+
+test.runIf(canInstallRelease(WITH_MIGRATIONS))(
+  "a migration that release 0.4.0 has left unfinished holds back only the index that it changes",
+  async () => {
+    const { release, db } = await writeWithRelease(WITH_MIGRATIONS);
+    const options = { ...USERS, migrations: [upperEmail], build: false };
+    await release.openCollection(db, "users", options);
+    const users = await today.openCollection(db, "users", options);
+    expect(await users.by.role.count()).toBe(2);
+    await expect(users.by.email.count()).rejects.toThrow("unfinished migration");
+    await users.build();
+    expect(await users.by.email.get("2@EXAMPLE.COM")).toMatchObject({ id: 2 });
+  },
+);

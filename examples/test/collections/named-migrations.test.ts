@@ -1,0 +1,336 @@
+/** The rules of docs/guide/schema-changes.md. */
+import { Bitcask } from "@titan/bitcask";
+import { MemoryFileSystem } from "@titan/bitcask/testing";
+import { type Migration, type NamedMigration, openCollection } from "@titan/collections";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
+import { openStore } from "./open-store.js";
+
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const code = (name: string, text = "") => ({
+  code: `COLLECTION_${name}`,
+  message: expect.stringContaining(text),
+});
+const allow = (name: string, up: Migration): NamedMigration => ({
+  name,
+  up,
+  olderVersions: "allow",
+});
+const refuse = (name: string, up: Migration): NamedMigration => ({
+  name,
+  up,
+  olderVersions: "refuse",
+});
+const toCents = refuse("cents", (item) => ({ ...item, price: item.price * 100 }));
+const upperSku = allow("upper", (item) => ({ ...item, sku: item.sku.toUpperCase() }));
+const addToken = allow("token", (item) => ({ ...item, token: crypto.randomUUID() }));
+const Item = z.object({ id: z.number(), price: z.number(), sku: z.string() });
+const item = (id: number, sku = `sku-${id}`) => ({ id, price: 4, sku });
+const indexes = { sku: { fields: ["sku"], unique: true }, price: { fields: ["price"] } } as const;
+const stopAt = (phase: string) => ({
+  onProgress({ index }: { index: string }) {
+    if (index === phase) throw new Error("stopped");
+  },
+});
+
+let warnings: string[];
+beforeEach(() => {
+  warnings = [];
+  vi.spyOn(process, "emitWarning").mockImplementation((text) => void warnings.push(String(text)));
+});
+
+async function withItems(count = 1, backend?: string) {
+  const store = await openStore(backend);
+  const deploy = (migrations: (NamedMigration | Migration)[], more: object = {}) =>
+    openCollection(store.db, "c", { key: "id", indexes, migrations, ...more });
+  const older = await deploy([], { schema: Item });
+  await older.putMany(range(count).map((id) => item(id)));
+  return { ...store, deploy, older };
+}
+
+describe("a migration says what it is", () => {
+  test("it never sees the records of a fresh install, at any later start", async () => {
+    const { db } = await openStore();
+    const up = vi.fn(upperSku.up);
+    for (const start of range(3)) {
+      const migrations = [allow("upper", up), ...(start === 2 ? [addToken] : [])];
+      const items = await openCollection(db, "c", { key: "id", indexes, migrations });
+      await items.put(item(start));
+      await items.update(0, (old) => ({ ...old, price: start }));
+      expect((await items.by.sku.list()).items).toHaveLength(start + 1);
+    }
+    expect(up).not.toHaveBeenCalled();
+  });
+
+  test("it runs once in the check and once for the result, and once for a later record", async () => {
+    const { deploy, older } = await withItems(3);
+    const up = vi.fn(addToken.up);
+    const items = await deploy([allow("token", up)]);
+    expect(up).toHaveBeenCalledTimes(6);
+    await older.putMany([item(3), item(4)]);
+    const shown = [await items.get(3), ...(await items.list({ gte: 4 })).items];
+    expect(await items.getMany([3, 4])).toEqual(shown);
+    expect(up).toHaveBeenCalledTimes(8);
+  });
+
+  test("a list that contradicts the stored names is refused", async () => {
+    const { deploy, dump } = await withItems();
+    await deploy([upperSku]);
+    await deploy([]);
+    const before = await dump();
+    for (const list of [[toCents], [toCents, upperSku], [toCents.up, upperSku]])
+      await expect(deploy(list)).rejects.toMatchObject(code("DEFINITION_CHANGED", '"upper"'));
+    expect(await dump()).toEqual(before);
+    expect(await (await deploy([upperSku, toCents])).get(0)).toEqual({
+      id: 0,
+      price: 400,
+      sku: "SKU-0",
+    });
+  });
+
+  test("of two branches that are deployed at once, one is refused", async () => {
+    const { deploy } = await withItems();
+    const results = await Promise.allSettled([deploy([upperSku]), deploy([addToken])]);
+    expect(results.filter(({ status }) => status === "rejected")).toMatchObject([
+      { reason: code("DEFINITION_CHANGED") },
+    ]);
+  });
+
+  test.each(["store", "test server"])('"refuse" stops rollbacks and scripts: %s', async (name) => {
+    const { db, deploy, older, json } = await withItems(1, name);
+    await deploy([toCents]);
+    for (const call of [
+      () => deploy([]),
+      () => older.get(0),
+      () => older.getMany([0]),
+      () => older.list(),
+      () => older.count({ filter: () => true }),
+      () => older.by.price.count(),
+      () => older.insert(item(1)),
+      () => older.update(0, () => undefined),
+      () => older.delete(0),
+      () => older.watch({ initial: true }).next(),
+      () => db.transaction((tx) => older.in(tx).get(0)),
+    ])
+      await expect(call()).rejects.toMatchObject(code("DEFINITION_CHANGED", '"cents"'));
+    expect(await json("c#definition")).toMatchObject({ format: 3 });
+    await deploy([{ ...toCents, olderVersions: "allow" }]);
+    expect(await json("c#definition")).toMatchObject({ format: 2 });
+    expect(await older.get(0)).toMatchObject({ price: 400 });
+  });
+
+  test('"allow" lets a rollback write beside a generated value, with one warning', async () => {
+    const { deploy } = await withItems();
+    const { token } = (await (await deploy([addToken])).get(0))!;
+    await (await deploy([], { schema: Item })).update(0, (old) => ({ ...old, price: 9 }));
+    await (await deploy([], { schema: Item })).insert(item(1));
+    expect(warnings).toEqual([expect.stringContaining('migration "token"')]);
+    expect((await (await deploy([addToken])).list()).items).toMatchObject([
+      { price: 9, token },
+      { token: expect.any(String) },
+    ]);
+  });
+
+  test("a name for a bare function lifts what probing has concluded, for good", async () => {
+    const { deploy, older } = await withItems();
+    const bare = await deploy([addToken.up]);
+    const before = await bare.get(0);
+    await expect(older.put(item(0))).rejects.toMatchObject(code("DEFINITION_CHANGED"));
+    expect(await (await deploy([addToken])).get(0)).toEqual(before);
+    await bare.put(item(1));
+    await older.putMany([item(0), item(1)]);
+  });
+
+  test("a bare function is probed a bounded number of times, however often it is opened", async () => {
+    const { deploy } = await withItems(300);
+    const up = vi.fn(upperSku.up);
+    for (const id of range(30)) await (await deploy([up])).put(item(-1 - id));
+    expect(up).toHaveBeenCalledTimes(2 * 300 + 100 + 2 * 16);
+  });
+
+  test.each([
+    [[{ ...upperSku, name: "" }], "needs a name"],
+    [[{ ...upperSku, up: undefined }], "must be a function"],
+    [[{ name: "a", up: upperSku.up }], '"allow"'],
+    [[{ ...upperSku, down: upperSku.up }], "down"],
+    [[upperSku, upperSku], "two migrations"],
+  ])("a malformed list is refused: %#", async (list, text) => {
+    const { deploy } = await withItems();
+    await expect(deploy(list as never)).rejects.toThrow(text);
+  });
+});
+
+describe("a query is right or refused", () => {
+  test("only the index that a migration changes waits for it", async () => {
+    const { deploy } = await withItems(3);
+    const items = await deploy([toCents], { build: false });
+    for (const query of ["deleteMany", "list", "count"] as const)
+      await expect(items.by.price[query]({ lt: 100 })).rejects.toMatchObject(
+        code("INDEX_NOT_READY"),
+      );
+    expect(await items.indexes()).toMatchObject([{ state: "ready" }, { state: "building" }]);
+    expect(await items.by.sku.get("sku-1")).toMatchObject({ price: 400 });
+    await items.build();
+    expect(await items.by.price.deleteMany({ lt: 100 })).toBe(0);
+  });
+
+  test("a unique value belongs to the record that is going to have it", async () => {
+    const { deploy, dump } = await withItems(3);
+    const items = await deploy([upperSku], { build: false });
+    await expect(items.insert(item(7, "SKU-2"))).rejects.toMatchObject({
+      ...code("DUPLICATE"),
+      key: 2,
+    });
+    await items.insertMany([item(8, "SKU-8"), item(9, "sku-1")]);
+    await items.build();
+    expect(await items.verify()).toMatchObject({ records: 5, problems: [] });
+    expect(await dump("c#build")).toEqual([]);
+  });
+
+  test("a query includes what an older version writes just before its instant", async () => {
+    const { db, older } = await withItems(5);
+    const view = db.view({ values: "string" });
+    const transaction = view.transaction.bind(view);
+    view.transaction = (async (...args: Parameters<typeof transaction>) => {
+      if (args[1]?.readOnly) await older.putMany([item(0), item(2), item(4)]);
+      return transaction(...args);
+    }) as never;
+    const options = { key: "id", indexes, migrations: [upperSku] } as const;
+    const { sku } = (await openCollection({ view: () => view } as never, "c", options)).by;
+    expect(await sku.count({ startsWith: "SKU" })).toBe(5);
+    expect(await sku.get("SKU-2")).toMatchObject({ id: 2 });
+    const first = await sku.list({ reverse: true, limit: 3 });
+    const second = await sku.list({ reverse: true, cursor: first.cursor });
+    expect([...first.items, ...second.items].map(({ id }) => id)).toEqual([4, 3, 2, 1, 0]);
+    expect(await sku.deleteMany({ startsWith: "sku" })).toBe(0);
+    expect(await sku.deleteMany({ startsWith: "SKU" })).toBe(5);
+  });
+
+  test("queries stop looking for markers once older writers have stopped", async () => {
+    const { deploy, older, json } = await withItems();
+    const items = await deploy([upperSku]);
+    await older.put(item(1));
+    expect(await json("c#definition")).toHaveProperty("hasMarkers");
+    for (const _ of range(2)) expect(await items.by.sku.count()).toBe(2);
+    expect(await json("c#definition")).not.toHaveProperty("hasMarkers");
+  });
+});
+
+describe("the check", () => {
+  test("resumes, and finds a duplicate of a record that an earlier process has checked", async () => {
+    const { deploy, older, dump } = await withItems(510);
+    await older.put(item(509, "Sku-0"));
+    const before = await dump();
+    const up = vi.fn(upperSku.up);
+    await expect(deploy([refuse("upper", up)], stopAt("(check)"))).rejects.toThrow("stopped");
+    await older.put(item(1));
+    up.mockClear();
+    await expect(deploy([refuse("upper", up)])).rejects.toMatchObject(
+      code("DUPLICATE", "not begun"),
+    );
+    expect(up).toHaveBeenCalledTimes(10 + 1);
+    expect(await dump()).toEqual(before);
+  });
+
+  test("begins again for a changed function, and leaves nothing of the earlier attempt", async () => {
+    const { deploy, dump } = await withItems(2);
+    await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
+    const faulty = allow("upper", (old) => ({ ...old, sku: "same" }));
+    await expect(deploy([faulty])).rejects.toThrow("not begun");
+    await deploy([addToken]);
+    expect(await dump("c#build")).toEqual([]);
+  });
+
+  test("misses no record that an older version writes behind it", async () => {
+    const { deploy, older } = await withItems(0);
+    await older.put(item(1, "TEA"));
+    await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
+    await older.put(item(0, "jam"));
+    const items = await deploy([upperSku], { build: false });
+    expect(await items.by.sku.get("JAM")).toMatchObject({ id: 0 });
+  });
+
+  test.each(["sku", "text"])("finds a %s that would exceed the store's limits", async (field) => {
+    const ports = { fileSystem: new MemoryFileSystem() };
+    const db = await Bitcask.open("/db", { ports, maxKeyBytes: 100, maxValueBytes: 1000 });
+    onTestFinished(() => db.close());
+    const older = await openCollection(db, "c", { key: "id", indexes });
+    await older.put(item(1));
+    const grow = refuse("grow", (old) => ({
+      ...old,
+      [field]: "x".repeat(field === "sku" ? 100 : 1000),
+    }));
+    const opening = openCollection(db, "c", { key: "id", indexes, migrations: [grow] });
+    await expect(opening).rejects.toThrow(/not begun[^]*too large/);
+    await older.put(item(2));
+  });
+});
+
+test.each([
+  [
+    "named",
+    allow("same", (old) => old),
+    {
+      role: "owner",
+      lines: [
+        { n: 2, x: 2 },
+        { n: 1, x: 1 },
+      ],
+    },
+  ],
+  [
+    "bare",
+    (old: object) => old,
+    {
+      role: "user",
+      lines: [
+        { n: 1, x: 1 },
+        { n: 2, x: 2 },
+      ],
+    },
+  ],
+])("a %s migration keeps the fields that the schema lacks", async (_, migration, expected) => {
+  const { deploy, json } = await withItems(0);
+  const given = {
+    ...item(1),
+    credit: 250,
+    role: "owner",
+    lines: [
+      { n: 2, x: 2 },
+      { n: 1, x: 1 },
+    ],
+  };
+  await (await deploy([])).put(given);
+  const schema = Item.extend({
+    sku: z.string().toUpperCase(),
+    role: z.enum(["user"]).catch("user"),
+    plan: z.string().default("free"),
+    lines: z
+      .array(z.object({ n: z.number() }))
+      .transform((all) => all.toSorted((a, b) => a.n - b.n)),
+  });
+  await deploy([migration], { schema });
+  expect(await json("c#r#n:a1")).toEqual({
+    ...given,
+    ...expected,
+    sku: "SKU-1",
+    plan: "free",
+    "#version": 1,
+  });
+});
+
+test("#version is an ordinary field until there are migrations, or copies of migrated records", async () => {
+  const { db, deploy } = await withItems(0);
+  const plain = await deploy([]);
+  await plain.put({ ...item(1), "#version": 3 });
+  await plain.update(1, (old) => ({ ...old, price: 5 }));
+  expect((await plain.list()).items).toEqual([{ ...item(1), price: 5, "#version": 3 }]);
+  await expect(deploy([upperSku])).rejects.toThrow("rename it first");
+  await plain.put(item(1));
+  await expect((await deploy([upperSku])).put({ id: 2, "#version": 3 })).rejects.toThrow(
+    "reserved",
+  );
+  const copy = await openCollection(db, "copy", { key: "id" });
+  await copy.put((await plain.get(1))!);
+  expect(JSON.stringify(await copy.get(1))).toBe(JSON.stringify(item(1, "SKU-1")));
+});
