@@ -39,8 +39,9 @@ export function warnOnce(message: string, type = "TitanOptionWarning", topic = m
   if (warnings.has(topic) || warnings.size >= MAX_WARNINGS) return;
   warnings.add(topic);
   // The fetch client's bundle replaces `process`, but not `globalThis.process`.
-  if (typeof process !== "undefined" && typeof process?.emitWarning === "function") {
-    process.emitWarning(message, type);
+  const host = typeof process === "undefined" ? undefined : process;
+  if (typeof host?.emitWarning === "function") {
+    host.emitWarning(message, type);
   } else {
     // oxlint-disable-next-line no-console -- Browsers have no other channel for warnings.
     console.warn(message);
