@@ -11,7 +11,7 @@ import {
 } from "./conditions.js";
 import { findNumbers, isFraction, isRounded } from "./exact-json.js";
 import { encodeJson, jsonText } from "./json-values.js";
-import { attempt } from "./schema-values.js";
+import { attempt } from "./value-parts.js";
 import type { ResolvedCodec } from "./values.js";
 
 export interface ConditionContext {

@@ -31,6 +31,7 @@ export {
 } from "./conditions.js";
 export { checkConditionText, checkOperationText } from "./exact-json.js";
 export { HoldIndex } from "./hold-index.js";
+export { type ItemPlaces, placesIn } from "./item-identity.js";
 export { isSameJson } from "./json-merge.js";
 export { formatPath, type JsonPath } from "./json-path.js";
 export { decodeScalar, encodeScalar, isDate } from "./key-parts.js";
@@ -78,6 +79,7 @@ export { type Admission, MAX_WAITING_CALLS } from "./scheduling/admission.js";
 export { Lines } from "./scheduling/lines.js";
 export { TRANSACTION_SLOTS } from "./scheduling/slot-limit.js";
 export type { Applicant, Ticket } from "./scheduling/ticket.js";
+export { SchemaEncoder } from "./schema-encoder.js";
 export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
 export { SpanTree } from "./span-tree.js";
 export { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
@@ -126,6 +128,7 @@ export { decodeKey, encodeKey, type KeyPart, keyPrefix } from "./tuple-keys.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
 export { applyChange, isThenable, retryConflicts, type UpdateCoding } from "./update.js";
 export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./value-changes.js";
+export { attempt, contentOf, hasParts } from "./value-parts.js";
 export {
   bytesValues,
   type Change,
@@ -146,3 +149,4 @@ export {
   type ValuesOption,
 } from "./values.js";
 export { WaitingTake } from "./waiting-take.js";
+export { codecsAt, featuresOf, reverseWhole } from "./zod-codecs.js";

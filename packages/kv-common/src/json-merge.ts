@@ -1,6 +1,6 @@
 /** Merges three JSON values: the stored one, a schema's reading of it, and that reading's next version. */
 import { isRecord } from "@titan/platform";
-import { matchItems } from "./array-items.js";
+import { matchItems } from "./guesses/array-items.js";
 import type { JsonPath } from "./json-path.js";
 
 /** A difference that the schema has made, and the function of the `update` has not. */
@@ -18,6 +18,12 @@ export interface Effect {
 type Undoes = (effect: Effect) => boolean;
 type Versions<T> = readonly [stored: T, seen: T, next: T];
 
+interface Merging {
+  readonly undoes: Undoes;
+  /** For items of `next`, the item of `seen` that was the same object. */
+  readonly identities: ReadonlyMap<unknown, unknown> | undefined;
+}
+
 /** Ignores the order of fields. */
 export function isSameJson(a: unknown, b: unknown): boolean {
   if (Array.isArray(a) && Array.isArray(b)) {
@@ -30,27 +36,39 @@ export function isSameJson(a: unknown, b: unknown): boolean {
   return fields.length === Object.keys(b).length && fields.every(isShared);
 }
 
+/** The places at which two values differ. */
+export function differences(a: unknown, b: unknown, place = ""): string[] {
+  if (Array.isArray(a) && Array.isArray(b) && a.length === b.length)
+    return [...new Set(a.flatMap((item, at) => differences(item, b[at], `${place}[]`)))];
+  if (!isRecord(a) || !isRecord(b)) return a === b ? [] : [place];
+  return Object.keys({ ...a, ...b }).flatMap((one) =>
+    differences(a[one], b[one], `${place}.${one}`),
+  );
+}
+
 /** `next` without the effects that `undoes` selects. It changes none of the versions. */
-export function mergeJson(versions: Versions<unknown>, path: JsonPath, undoes: Undoes): unknown {
+export function mergeJson(versions: Versions<unknown>, path: JsonPath, merging: Merging): unknown {
   const [stored, seen, next] = versions;
   if (isSameJson(stored, seen)) return next;
-  if (versions.every(isRecord)) return mergeFields(versions as Versions<never>, path, undoes);
-  if (versions.every(Array.isArray)) return mergeItems(versions as Versions<never>, path, undoes);
-  const isKept = isSameJson(seen, next) && undoes({ kind: "replaced", path, value: stored });
+  if (versions.every(isRecord)) return mergeFields(versions as Versions<never>, path, merging);
+  if (versions.every(Array.isArray)) return mergeItems(versions as Versions<never>, path, merging);
+  const isKept =
+    isSameJson(seen, next) && merging.undoes({ kind: "replaced", path, value: stored });
   return isKept ? stored : next;
 }
 
 function mergeFields(
   [stored, seen, next]: Versions<Record<string, unknown>>,
   path: JsonPath,
-  undoes: Undoes,
+  merging: Merging,
 ): unknown {
+  const { undoes } = merging;
   const fields = new Map(Object.entries(next));
   for (const [field, value] of fields) {
     if (!Object.hasOwn(seen, field)) continue;
     const at = [...path, field];
     if (Object.hasOwn(stored, field)) {
-      fields.set(field, mergeJson([stored[field], seen[field], value], at, undoes));
+      fields.set(field, mergeJson([stored[field], seen[field], value], at, merging));
     } else if (isSameJson(seen[field], value) && undoes({ kind: "added", path: at, value })) {
       fields.delete(field);
     }
@@ -65,8 +83,9 @@ function mergeFields(
 function mergeItems(
   [stored, seen, next]: Versions<unknown[]>,
   path: JsonPath,
-  undoes: Undoes,
+  merging: Merging,
 ): unknown {
+  const { undoes } = merging;
   // A schema may sort or filter, so the items that were seen are first found in the stored array.
   const found = matchItems(stored.map(narrowingTo(seen)), seen).origins;
   const taken = new Set(found);
@@ -79,9 +98,13 @@ function mergeItems(
   const mergeItem = (index: number | undefined, item: unknown, choose: Undoes): unknown => {
     const source = sources[index ?? -1] ?? -1;
     if (index === undefined || source < 0) return item;
-    return mergeJson([stored[source], seen[index], item], [...path, source], choose);
+    return mergeJson([stored[source], seen[index], item], [...path, source], {
+      ...merging,
+      undoes: choose,
+    });
   };
-  const { origins, doubtful } = matchItems(seen, next, (index) => stored[sources[index] ?? -1]);
+  const storedAt = (index: number): unknown => stored[sources[index] ?? -1];
+  const { origins, doubtful } = matchItems(seen, next, storedAt, sameObjects(seen, next, merging));
   for (const index of doubtful) {
     const successor = index < next.length && origins[index] === undefined ? next : seen;
     const report: Undoes = (effect) => undoes({ ...effect, lostItem: [...path, index] });
@@ -102,6 +125,21 @@ function mergeItems(
     }
   }
   return items.flat();
+}
+
+/** For each item of `next`, the index in `seen` of the same object. A repeated object counts once. */
+function sameObjects(
+  seen: readonly unknown[],
+  next: readonly unknown[],
+  { identities }: Merging,
+): (number | undefined)[] {
+  const indexes = new Map(seen.map((item, index) => [item, index]));
+  return next.map((item) => {
+    const origin = identities?.get(item);
+    const index = indexes.get(origin);
+    indexes.delete(origin);
+    return index;
+  });
 }
 
 /** Makes a function that reduces a value to the fields that any of `samples` has, in their order. */

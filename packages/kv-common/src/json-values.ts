@@ -68,7 +68,7 @@ function warnOfConversion(type: string, path: string): void {
   const message =
     `${path && `${path}: `}a ${type} is stored as JSON and reads back as ` +
     `${type === "Date" ? "a string" : "a plain object"}; to keep it, set values to a serializer ` +
-    "such as superjson or devalue, or to a schema that converts it";
+    `such as ${type === "Date" ? "superjson or devalue" : "devalue"}, or to a schema that converts it`;
   process.emitWarning(message, "TitanValueWarning");
 }
 

@@ -6,7 +6,7 @@
  */
 import type { EventEmitter } from "node:events";
 import { isRecord } from "@titan/platform";
-import { attempt } from "./schema-values.js";
+import { attempt } from "./value-parts.js";
 
 /** Follows the namespace in keys that Keyv did not prefix, so that iteration can restore them. */
 const MARK = ":~keyv~:";

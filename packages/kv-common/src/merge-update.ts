@@ -1,6 +1,8 @@
-/** Decides which of a schema's effects an `update` stores, so that it changes only what its function changed. */
+/** Decides which of a schema's effects an `update` stores, so that it keeps what its function could not see. */
 import { isRecord } from "@titan/platform";
-import { type Effect, isSameJson, mergeJson } from "./json-merge.js";
+import { Prober } from "./guesses/schema-probes.js";
+import { type ItemTrace, traceItems } from "./item-identity.js";
+import { differences, type Effect, isSameJson, mergeJson } from "./json-merge.js";
 import { formatPath, type JsonPath } from "./json-path.js";
 
 /** All values are JSON data. */
@@ -16,33 +18,32 @@ export interface Update {
   readonly returned?: string | undefined;
   /** For a record of a collection: the paths of its indexed fields, such as `items[].sku`. */
   readonly indexed?: readonly string[];
+  readonly trace?: ItemTrace | undefined;
 }
 
 /** The effects of one kind on one field, in all items of the arrays above it. */
 type Group = [Effect, ...Effect[]];
 
-/** Limits how often one update runs the schema. Beyond it, the update keeps a value or fails. */
-const MAX_PROBES = 1024;
-/** A value that no transform is likely to ignore. */
-const JUNK = [[{}]];
-/** A default that follows the clock looks constant within one update. */
-const TIME = /\d{4}-\d\d-\d\d|\d{10}/;
-
 /**
- * The value to store. It reads as `next` does, and otherwise differs as little as possible from
- * `stored`. A function that returns its argument unchanged asks for the schema's output instead.
+ * The value to store. It reads as `next` does and has its defaults. It keeps unknown fields, and the
+ * stored form of unchanged values. A transform's output replaces that form only in an indexed field,
+ * or if the function has changed nothing. A fallback never does.
  * @throws TypeError if that would lose stored data that the function did not see
  */
 export function mergeUpdate(update: Update): unknown {
-  const { stored, next, read, shown, indexed } = update;
+  const { stored, next, read, shown, indexed, trace } = update;
   const seen: unknown = shown ? JSON.parse(shown) : read(stored);
+  if (isSameJson(stored, seen)) return next;
+  const identities = trace && traceItems(trace, seen, next);
+  const merge = (undoes: (effect: Effect) => boolean): unknown =>
+    mergeJson([stored, seen, next], [], { undoes, identities });
   const groups = new Map<string, Group>();
-  mergeJson([stored, seen, next], [], (effect) => {
+  merge((effect) => {
     addTo(groups, effect);
     return false;
   });
   if (groups.size === 0) return next;
-  const prober = new Prober(update);
+  const prober = new Prober(stored, read);
   const expected = read(next);
   const replaced = [...groups.values()].filter(([{ kind }]) => kind === "replaced");
   // A fallback such as a random ID differs with each read of the value that it replaces.
@@ -54,7 +55,7 @@ export function mergeUpdate(update: Update): unknown {
   const undo = (names: readonly string[]): void => {
     if (names.length === 0) return;
     const chosen = new Set([...undone, ...names]);
-    const candidate = mergeJson([stored, seen, next], [], (effect) => chosen.has(nameOf(effect)));
+    const candidate = merge((effect) => chosen.has(nameOf(effect)));
     if (prober.readsAs(candidate, expected, varies)) {
       merged = candidate;
       for (const name of names) undone.add(name);
@@ -64,18 +65,18 @@ export function mergeUpdate(update: Update): unknown {
     }
   };
   const isUnchanged = isSameJson(seen, next) || update.returned === JSON.stringify(next);
-  const storesOutput = isUnchanged && update.returned !== undefined;
+  const dropsOldNames = isUnchanged && update.returned !== undefined && indexed === undefined;
   const isWanted = (group: Group): boolean => {
-    const [{ kind, lostItem }] = group;
+    const [{ kind, path, lostItem }] = group;
     if (lostItem !== undefined) return false;
-    if (kind === "added") return !isUnchanged && !group.some((one) => mustBeStored(one, indexed));
-    if (kind === "stripped") return !storesOutput || indexed !== undefined || prober.ignores(group);
-    return !storesOutput && (!isUnchanged || kind === "omitted" || prober.ignores(group));
+    if (kind === "omitted") return true;
+    if (kind === "stripped") return !dropsOldNames || prober.ignores(group);
+    const isIndexed = indexed?.some((field) => isWithin(`.${field}`, path)) === true;
+    // An added field is a default, unless it is part of a fallback for the object around it.
+    if (kind === "added") return !isIndexed && prober.ignoresAny(group.map(parentOf) as Group);
+    return !(isUnchanged || isIndexed) || prober.ignoresAny(group);
   };
-  // A field that the schema has renamed must be back before its new name can go.
-  const wanted = [...groups.values()].filter(isWanted).map(([effect]) => effect);
-  wanted.sort((a, b) => Number(a.kind === "added") - Number(b.kind === "added"));
-  undo(wanted.map(nameOf));
+  undo([...groups].filter(([, group]) => isWanted(group)).map(([name]) => name));
   for (const [name, group] of groups) {
     const [{ kind }] = group;
     if (undone.has(name) || kind === "added" || (isUnchanged && kind !== "stripped")) continue;
@@ -93,25 +94,14 @@ function nameOf({ kind, path, lostItem }: Effect): string {
   return JSON.stringify([kind, !lostItem, path.map((step) => typeof step === "string" && step)]);
 }
 
-/** Whether a default would change by the next read, or is needed by an index. */
-function mustBeStored({ path, value }: Effect, indexed: readonly string[] = []): boolean {
-  return indexed.some((field) => isWithin(`.${field}`, path)) || TIME.test(JSON.stringify(value));
+function parentOf(effect: Effect): Effect {
+  return { ...effect, path: effect.path.slice(0, -1) };
 }
 
 /** Whether a place, such as `.items[].sku`, is at or below `path` in any item of its arrays. */
 function isWithin(place: string, path: JsonPath): boolean {
   const start = path.map((step) => (typeof step === "string" ? `.${step}` : "[]")).join("");
   return [".", "["].some((separator) => `${place}.`.startsWith(start + separator));
-}
-
-/** The places at which two values differ. */
-function differences(a: unknown, b: unknown, place = ""): string[] {
-  if (Array.isArray(a) && Array.isArray(b) && a.length === b.length)
-    return [...new Set(a.flatMap((item, at) => differences(item, b[at], `${place}[]`)))];
-  if (!isRecord(a) || !isRecord(b)) return a === b ? [] : [place];
-  return Object.keys({ ...a, ...b }).flatMap((one) =>
-    differences(a[one], b[one], `${place}.${one}`),
-  );
 }
 
 /** A stored value may go if it affects what is read, since the schema's output then stands for it. */
@@ -126,7 +116,9 @@ function checkDroppable(group: Group, prober: Prober, isCollection: boolean): vo
   if (lost === undefined) return;
   let reason =
     lost === group ? "they do not fit the new value" : "it renames the field that holds them";
-  if (lostItem) reason = "the array item has no id, so a change cannot be told from a replacement";
+  if (lostItem)
+    reason =
+      "the array item has no id, so a change cannot be told from a replacement unless it is made in place";
   throw new TypeError(
     `${formatPath(lostItem ?? lost[0].path) || "the value"}: update() would drop stored fields that the schema does not know, as ${reason}; use a schema that keeps unknown fields, or put() to replace the whole value`,
   );
@@ -140,50 +132,4 @@ function fieldsBelow({ kind, path, value }: Effect): Effect[] {
     const effect = { kind, path: [...path, step], value: part as unknown };
     return [...(typeof step === "string" ? [effect] : []), ...fieldsBelow(effect)];
   });
-}
-
-/** Learns what a schema does by running it, since Standard Schema offers no other way. */
-class Prober {
-  readonly #update: Update;
-  #probes = 0;
-
-  constructor(update: Update) {
-    this.#update = update;
-  }
-
-  get isExhausted(): boolean {
-    return this.#probes >= MAX_PROBES;
-  }
-
-  readsAs(value: unknown, expected: unknown, mayDiffer = (_place: string) => false): boolean {
-    this.#probes += 1;
-    try {
-      return differences(this.#update.read(value), expected).every(mayDiffer);
-    } catch {
-      return false;
-    }
-  }
-
-  /** Whether the stored values of `group` have no part in what is read. */
-  ignores(group: Group): boolean {
-    const { stored, read } = this.#update;
-    const readsAlikeWith = (value: unknown): boolean => {
-      const copy: unknown = JSON.parse(JSON.stringify([stored]));
-      for (const { path } of group) setAt(copy, [0, ...path], value);
-      // Reading `stored` before and after rules out a difference that comes from a changing default.
-      const before = read(stored);
-      return this.readsAs((copy as unknown[])[0], before) || !this.readsAs(stored, before);
-    };
-    if (this.isExhausted || [undefined, JUNK].every(readsAlikeWith)) return true;
-    return (
-      group[0].kind === "replaced" && typeof group[0].value === "string" && readsAlikeWith("~")
-    );
-  }
-}
-
-function setAt(whole: unknown, [step = 0, ...rest]: JsonPath, value: unknown): void {
-  const parent = whole as Record<string | number, unknown>;
-  if (rest.length > 0) setAt(parent[step], rest, value);
-  else if (value === undefined && typeof step === "string") delete parent[step];
-  else parent[step] = value ?? null;
 }

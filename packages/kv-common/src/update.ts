@@ -2,8 +2,7 @@
 
 import type { Clock } from "@titan/platform";
 import type { KeyTurns } from "./key-turns.js";
-import { attempt } from "./schema-values.js";
-import { completeUpdate } from "./value-changes.js";
+import { completeUpdate, noteArgument } from "./value-changes.js";
 import { type Change, checkUntouched, REMOVE, type Remove, type ResolvedCodec } from "./values.js";
 
 /** Makes the changes of one process take turns at their keys. */
@@ -70,16 +69,14 @@ export function applyChange<V, W>(
   // The caller's function gets a copy, which it may change.
   const decode = (bytes: Uint8Array | undefined) => bytes && coding.decode(new Uint8Array(bytes));
   const argument = decode(old);
-  const isChecked = coding.codec.kind === "schema";
-  const shown = (isChecked && attempt(() => JSON.stringify(argument))) || "";
+  const shown = noteArgument(coding.codec, old, argument);
   const finish = (value: unknown): Changed<V> => {
     if (value === REMOVE) return { next: REMOVE, result: undefined };
     if (value === undefined) {
       checkUntouched(argument, () => decode(old));
       return { next: undefined, result: decode(old) };
     }
-    const returned = value === argument ? shown : undefined;
-    const bytes = completeUpdate(coding.codec, old, coding.encode(value as W), returned, shown);
+    const bytes = completeUpdate(coding.codec, old, coding.encode(value as W), shown, value);
     const next = coding.accept?.(bytes) ?? bytes;
     return { next, result: decode(next) };
   };

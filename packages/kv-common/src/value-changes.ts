@@ -2,11 +2,12 @@
 
 import { reasonOf } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
+import { type ItemPlaces, placesIn } from "./item-identity.js";
 import { formatPath, type JsonPath } from "./json-path.js";
 import { decodeJson, encodeJson } from "./json-values.js";
 import { toLatin1 } from "./key-span.js";
 import { mergeUpdate } from "./merge-update.js";
-import { attempt } from "./schema-values.js";
+import { attempt } from "./value-parts.js";
 import type { ResolvedCodec } from "./values.js";
 
 const LONG_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
@@ -17,32 +18,54 @@ const MAX_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 const SAMPLE_COUNTERS = [0, 1, -1, 10, 50, 100, 1000, 1_000_000];
 const rejectsNumbers = new WeakMap<object, boolean>();
 
+/** The argument of an update's function, as it was before the call. */
+interface Shown {
+  readonly argument: unknown;
+  readonly bytes: Uint8Array;
+  /** Missing if the schema hides nothing. */
+  readonly places: ItemPlaces | undefined;
+}
+
+/** Records what {@link completeUpdate} needs to know of `argument`, which was decoded from `old`. */
+export function noteArgument(
+  codec: ResolvedCodec<unknown>,
+  old: Uint8Array | undefined,
+  argument: unknown,
+): Shown | undefined {
+  if (old === undefined || codec.kind !== "schema") return undefined;
+  const bytes = attempt(() => codec.encode(argument));
+  if (bytes === undefined) return undefined;
+  return {
+    argument,
+    bytes,
+    places: Buffer.compare(bytes, old) === 0 ? undefined : placesIn(argument),
+  };
+}
+
 /**
  * The bytes that an `update` from `old` to `next` stores. What a schema hid from the caller's
  * function, such as the fields and values of a newer program, is kept.
- * @param returned if the function returned its own argument, the JSON text that this had before
- * @param shown the JSON text of that argument
+ * @param result what the function returned, which `next` encodes
  * @throws TypeError if the update would round a stored integer or lose such data
  */
 export function completeUpdate(
   codec: ResolvedCodec<unknown>,
   old: Uint8Array | undefined,
   next: Uint8Array,
-  returned?: string,
-  shown?: string,
+  shown?: Shown,
+  result?: unknown,
 ): Uint8Array {
   if (old === undefined || codec.kind === "bytes" || codec.kind === "custom") return next;
   const rewrite = (bytes: Uint8Array): Uint8Array => codec.encode(codec.decode(bytes));
-  const seen = codec.kind === "schema" ? attempt(() => rewrite(old)) : undefined;
+  const seen = codec.kind === "schema" ? (shown?.bytes ?? attempt(() => rewrite(old))) : undefined;
   let complete = next;
   if (seen !== undefined && Buffer.compare(seen, old) !== 0) {
     const read = (value: unknown): unknown => decodeJson(rewrite(encodeJson(value)));
-    const update = { stored: decodeJson(old), next: decodeJson(next), read, returned };
-    // A codec may store a value in another form than its JSON.
-    const isPlain =
-      attempt(() => JSON.stringify(codec.decode(next))) === JSON.stringify(update.next);
-    const given = isPlain && shown ? attempt(() => read(JSON.parse(shown))) : undefined;
-    complete = encodeJson(mergeUpdate({ ...update, shown: JSON.stringify(given) }));
+    const text = JSON.stringify(decodeJson(seen));
+    const returned = shown && result === shown.argument ? text : undefined;
+    const trace = shown?.places && { places: shown.places, result, output: codec.decode(next) };
+    const versions = { stored: decodeJson(old), shown: text, next: decodeJson(next) };
+    complete = encodeJson(mergeUpdate({ ...versions, read, returned, trace }));
   }
   checkIntegers(toLatin1(old), complete);
   return complete;

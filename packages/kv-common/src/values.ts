@@ -1,9 +1,11 @@
 /** How values are turned into bytes and back. */
 import { isDeepStrictEqual, TextDecoder } from "node:util";
-import { isBytes } from "@titan/platform";
+import { isBytes, reasonOf } from "@titan/platform";
+import { formatPath, type JsonPath } from "./json-path.js";
 import { decodeJson, encodeJson, stringifyJson } from "./json-values.js";
-import { decodeWithSchema, encodeWithSchema } from "./schema-values.js";
+import { decodeWithSchema, encodingWithSchema } from "./schema-values.js";
 import { isStandardSchema, type StandardSchema } from "./standard-schema.js";
+import { hasParts } from "./value-parts.js";
 
 /**
  * Turns values into bytes and back: `decode(encode(value))` equals `value`.
@@ -143,7 +145,7 @@ export function resolveValues(option: ValuesOption, warns = true): ResolvedCodec
     return {
       kind: "schema",
       name: `JSON that fits the ${option["~standard"].vendor} schema`,
-      encode: (value) => encodeWithSchema(option, value),
+      encode: encodingWithSchema(option),
       decode: (bytes) => decodeWithSchema(option, bytes),
     };
   }
@@ -183,12 +185,48 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
           `a ${value instanceof Promise ? "promise" : typeof value} is not a value`,
         );
       const text = serializer.stringify(value);
-      if (typeof text === "string") return utf8ToBytes(text);
-      throw new TypeError(`stringify() must return a string, got ${kindOf(text)}`);
+      if (typeof text !== "string")
+        throw new TypeError(`stringify() must return a string, got ${kindOf(text)}`);
+      try {
+        checkNotEmptied(value, decodeText(text), [], new Set());
+      } catch (cause) {
+        const advice = "convert the value, or use another serializer, such as devalue for a Buffer";
+        throw new TypeError(`it would not read back: ${reasonOf(cause)}; ${advice}`, { cause });
+      }
+      return utf8ToBytes(text);
     },
     decode: (bytes) => decodeText(decoder.decode(bytes)),
     decodeText,
   };
+}
+
+/** superjson writes an empty object for a built-in one that it does not know, such as an `ArrayBuffer`. */
+function checkNotEmptied(
+  given: unknown,
+  read: unknown,
+  path: JsonPath,
+  visited: Set<unknown>,
+): void {
+  if (typeof given !== "object" || given === null || visited.has(read)) return;
+  visited.add(read);
+  const isCollection = (one: unknown): one is Iterable<unknown> =>
+    one instanceof Map || one instanceof Set;
+  if (isCollection(given) && isCollection(read))
+    checkNotEmptied([...given], [...read], path, visited);
+  if (!hasParts(read) || "toJSON" in given) return;
+  if (hasParts(given)) {
+    for (const [name, part] of Object.entries(given)) {
+      if (typeof part !== "object") continue;
+      checkNotEmptied(
+        part,
+        read[name],
+        [...path, Array.isArray(given) ? Number(name) : name],
+        visited,
+      );
+    }
+  } else if (isDeepStrictEqual(read, {}) && Reflect.get(given, "size") !== 0) {
+    throw new TypeError(`${formatPath(path) || "the value"}: ${kindOf(given)} becomes {}`);
+  }
 }
 
 /** Shares no memory with `codec`, which may reuse its output buffer and keep or change its input. */

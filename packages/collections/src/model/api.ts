@@ -242,13 +242,24 @@ export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [Ke
   /**
    * Atomically replaces a record by what `change` returns, and returns the record afterwards.
    * `undefined` leaves it as it is, and the store's `REMOVE` deletes it. `change` may run more than
-   * once. What it does not change stays as stored, whatever the schema makes of it. If it returns
-   * its argument unchanged, the schema's output is stored.
+   * once. The schema's defaults are stored. Unknown fields stay, and so does the value behind a
+   * fallback, even if `change` assigns that fallback; use `patch` to replace it.
    * @example await cities.update(7, (city) => city && { ...city, population: city.population + 1 });
    */
   update(
     key: KeyValue<T, K>,
     change: Change<T, W | T>,
+    options?: RecordOptions,
+  ): Promise<T | undefined>;
+  /**
+   * Atomically sets the given top-level fields, and leaves the others as they are stored. A field
+   * that is `undefined` is removed. The result must fit the schema. Returns the record afterwards,
+   * or `undefined` if there is none.
+   * @example await cities.patch(7, { population: 450_000 });
+   */
+  patch(
+    key: KeyValue<T, K>,
+    fields: Patch<W> | Patch<T>,
     options?: RecordOptions,
   ): Promise<T | undefined>;
   /**
@@ -262,6 +273,11 @@ export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [Ke
    */
   clear(options?: RecordOptions): Promise<number>;
 }
+
+/** Some fields of `T`. The optional ones may be `undefined`. */
+type Patch<T> = {
+  readonly [Name in keyof T]?: T[Name] | (undefined extends T[Name] ? undefined : never);
+};
 
 export interface CollectionWatchOptions<Id>
   extends Pick<

@@ -5,11 +5,18 @@ import { kindOf } from "@titan/platform/portable-checks";
 
 const MAX_DEPTH = 256;
 
+type OnConverted = (value: object, path: JsonPath) => void;
+
 /**
  * As in `JSON.stringify`, `toJSON` is applied and fields that are `undefined` are omitted.
+ * @param onConverted is called for each object whose `toJSON` is applied
  * @throws TypeError with the path of the first part that would not read back
  */
-export function toJsonData(given: unknown, path: JsonPath = []): unknown {
+export function toJsonData(
+  given: unknown,
+  path: JsonPath = [],
+  onConverted?: OnConverted,
+): unknown {
   if (typeof given === "string" || typeof given === "boolean" || given === null) return given;
   if (typeof given === "number") return Number.isFinite(given) ? given : refuse(`${given}`, path);
   if (typeof given !== "object") return refuse(typeof given, path);
@@ -17,17 +24,18 @@ export function toJsonData(given: unknown, path: JsonPath = []): unknown {
   if ("toJSON" in given && typeof given.toJSON === "function") {
     const value: unknown = given.toJSON();
     if (value === null && kindOf(given) === "Date") return refuse("an invalid Date", path);
+    onConverted?.(given, path);
     if (typeof value !== "object" || value === null) return toJsonData(value, path);
-    return copyObject(value, path);
+    return copyObject(value, path, onConverted);
   }
-  return copyObject(given, path);
+  return copyObject(given, path, onConverted);
 }
 
-function copyObject(value: object, path: JsonPath): unknown {
+function copyObject(value: object, path: JsonPath, onConverted?: OnConverted): unknown {
   if (Array.isArray(value)) {
     const items: unknown[] = [];
     for (let index = 0; index < value.length; index++) {
-      items.push(copyPart(value[index], index, path));
+      items.push(copyPart(value[index], index, path, onConverted));
     }
     return items;
   }
@@ -43,16 +51,21 @@ function copyObject(value: object, path: JsonPath): unknown {
     const part = (value as Record<string, unknown>)[name];
     if (part === undefined) continue;
     // An assignment would treat "__proto__" specially.
-    if (name === "__proto__") copy = { ...copy, [name]: copyPart(part, name, path) };
-    else copy[name] = copyPart(part, name, path);
+    if (name === "__proto__") copy = { ...copy, [name]: copyPart(part, name, path, onConverted) };
+    else copy[name] = copyPart(part, name, path, onConverted);
   }
   return copy;
 }
 
-function copyPart(part: unknown, name: string | number, path: JsonPath): unknown {
+function copyPart(
+  part: unknown,
+  name: string | number,
+  path: JsonPath,
+  onConverted?: OnConverted,
+): unknown {
   if (typeof part === "string") return part;
   path.push(name);
-  const copy = toJsonData(part, path);
+  const copy = toJsonData(part, path, onConverted);
   path.pop();
   return copy;
 }

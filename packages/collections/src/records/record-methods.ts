@@ -1,22 +1,14 @@
 /** The methods that read and write records by primary key. */
-import { type Change, EXPECT } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
 import type { Index, Records } from "../model/api.js";
-import { CollectionError, show } from "../model/errors.js";
 import { writeMany } from "./bulk-writes.js";
-import type { Invoke } from "./call-order.js";
 import { coercedKeys, keepAsSample } from "./coerced-keys.js";
-import { type Context, learnVersions, type TextTransaction } from "./context.js";
-import { isProvisional, readRecord } from "./generated-values.js";
+import type { Context } from "./context.js";
+import { readRecord } from "./generated-values.js";
 import type { EncodedRecord } from "./record-codec.js";
-import { alreadyExists, type RecordWriter, type Transact } from "./record-writer.js";
+import { updateMethods } from "./record-updates.js";
+import { alreadyExists, type RecordWriter } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
-import { writeRecords } from "./writes.js";
-
-/** The `REMOVE` of the store and the SDK. */
-const REMOVE = Symbol.for("titan.remove");
-/** Ends an `update` whose function itself keeps writing the record in the same transaction. */
-const UPDATE_ATTEMPTS = 10_000;
 
 type RecordMethods = Omit<Records<unknown>, "by" | "clear" | keyof Index<unknown, []>>;
 
@@ -72,27 +64,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
     putMany: async (records, options) =>
       void (await writeMany(bulk, "putMany()", records, options)),
 
-    async update(key, change, options) {
-      checkCall(options, "update()");
-      const id = layout.lookupId(key);
-      if (typeof change !== "function") {
-        throw new TypeError("update() requires a function: (old) => next");
-      }
-      let existed = false as boolean;
-      const update = (transact: Transact, invoke: Invoke): Promise<unknown> => {
-        const noting: Change<unknown> = (old) => {
-          existed = old !== undefined;
-          return invoke(() => change(old));
-        };
-        const work = (tx: TextTransaction) => updateRecord(context, scope, tx, id, noting);
-        return transact([{ id }], (tx) =>
-          context.keyLimit.lookUp(tx, [layout.recordPrefix + id], work),
-        );
-      };
-      const record = await writer.inOrder([{ id }], options, update, id);
-      if (!existed && record === undefined) await refuseCoerced(key, options);
-      return record;
-    },
+    ...updateMethods(context, scope, writer),
 
     async delete(key, options) {
       checkCall(options, "delete()");
@@ -102,49 +74,4 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       return existing !== undefined;
     },
   };
-}
-
-/**
- * `change` may use the same transaction, so other calls can run meanwhile. If one of them has
- * written the record, `change` runs again.
- */
-async function updateRecord(
-  context: Context,
-  scope: Scope,
-  tx: TextTransaction,
-  id: string,
-  change: Change<unknown>,
-): Promise<unknown> {
-  const { layout, codec } = context;
-  // Both keys are read together, which saves a cluster one round trip.
-  const keys = [layout.recordPrefix + id, layout.definitionKey];
-  tx[EXPECT]?.([layout.definitionKey], "unchanged");
-  for (let attempt = 0; attempt < UPDATE_ATTEMPTS; attempt++) {
-    const [text, definition] = await scope.exclusively(tx, (own) => own.getMany(keys));
-    if (text !== undefined && codec.hasUnknownVersion(text)) learnVersions(context, definition);
-    const unfit = text === undefined ? undefined : codec.unmigratable(text, id);
-    const old = unfit ?? (text === undefined ? undefined : codec.decode(text, id));
-    const before = JSON.stringify(old);
-    let next = await change(old);
-    if (next === undefined) {
-      if (JSON.stringify(old) !== before)
-        throw new TypeError("the update() callback changed its argument but did not return it");
-      if (text === undefined || !isProvisional(context, text, id))
-        return unfit ? codec.decode(text as string, id) : old;
-      next = { ...(old as object) };
-    }
-    const indexed = context.declared.flatMap(({ fields }) => fields);
-    const returned = next === old ? before : undefined;
-    const update = text === undefined ? undefined : { text, shown: before, returned, indexed };
-    const encoded = next === REMOVE ? undefined : codec.encode(next, update);
-    if (encoded !== undefined && encoded.id !== id) {
-      const message = `update() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
-      throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: keyOf(id) });
-    }
-    const [replaced] = await scope.exclusively(tx, (own) =>
-      writeRecords(context, own, [encoded ?? { id }], ([stored]) => stored === text),
-    );
-    if (replaced === text) return encoded?.output;
-  }
-  throw new TypeError("the update() callback must not write the record that it updates");
 }

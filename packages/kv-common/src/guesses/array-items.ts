@@ -1,7 +1,15 @@
-/** Finds the items of an array again after a caller's function has changed, moved or removed some. */
+/**
+ * Guesses from their look which items of an array a caller's function has copied, moved or removed.
+ *
+ * The guesses in this folder are frozen. Released programs depend on them, so they stay, but they
+ * must not be extended.
+ */
 import { isRecord } from "@titan/platform";
+import { warnOnce } from "@titan/platform/portable-checks";
 
 const ID_FIELDS = ["id", "_id", "uuid"];
+const AMBIGUOUS_ITEM =
+  "update() got a copy of an array item that resembles two stored items, and gave it the unknown fields of the one with the same strings; change items in place, or give them an id";
 
 export interface ItemMatch {
   /** For each new item, the index of the old one that it continues, if any. */
@@ -14,16 +22,24 @@ export interface ItemMatch {
  * Matches JSON items by their content, or else by an id or a string that no other item has.
  * @param storedAt the stored form of an old item, if `after` may hold replacements. An id that a
  *   schema adds identifies nothing.
+ * @param known the origins that object identity has settled
  */
 export function matchItems(
   before: readonly unknown[],
   after: readonly unknown[],
   storedAt?: (index: number) => unknown,
+  known: ItemMatch["origins"] = [],
 ): ItemMatch {
-  const byContent = indexesBy(before, (item) => [JSON.stringify(item)]);
-  const origins: (number | undefined)[] = after.map(() => undefined);
+  const settled = new Set(known);
+  const byContent = indexesBy(before, (item, at) =>
+    settled.has(at) ? [] : [JSON.stringify(item)],
+  );
+  const origins = after.map((_, at) => known[at]);
   const unmatched = new Set(before.keys());
-  for (const [content, places] of indexesBy(after, (item) => [JSON.stringify(item)])) {
+  const open = indexesBy(after, (item, at) =>
+    known[at] === undefined ? [JSON.stringify(item)] : [],
+  );
+  for (const [content, places] of open) {
     const equal = new Set(byContent.get(content));
     // Objects that only look equal cannot be told apart once one of them has gone.
     const isThinned = equal.size > places.length && content.startsWith("{");
@@ -43,11 +59,17 @@ export function matchItems(
     const owners = oldLabels.get(label);
     return owners?.length === 1 && newLabels.get(label)?.length === 1 ? owners : [];
   };
+  const changed = new Set(unmatched);
   for (const [at, item] of after.entries()) {
     const [owner = -1, ...rivals] = new Set(labelsOf(item).flatMap(ownerOf));
     const isChange = rivals.length === 0 && unmatched.has(owner) && isAlike(before[owner], item);
     const mayBeReplacement = storedAt !== undefined && losesLabel(before[owner], item, oldLabels);
     if (origins[at] === undefined && isChange && !mayBeReplacement) {
+      // Two items that swap a string look exactly like two that are reordered and renumbered.
+      // Released programs get the right result for the latter, so this cannot be refused.
+      const hasRival = owner !== at && changed.has(at) && isAlike(before[at], item);
+      if (storedAt && hasRival && idFieldOf(item) === undefined)
+        warnOnce(AMBIGUOUS_ITEM, "TitanValueWarning");
       origins[at] = owner;
       unmatched.delete(owner);
     }
@@ -61,11 +83,11 @@ export function matchItems(
 
 function indexesBy(
   items: readonly unknown[],
-  namesOf: (item: unknown) => string[],
+  namesOf: (item: unknown, index: number) => string[],
 ): Map<string, number[]> {
   const found = new Map<string, number[]>();
   for (const [index, item] of items.entries()) {
-    for (const name of namesOf(item)) {
+    for (const name of namesOf(item, index)) {
       const indexes = found.get(name) ?? [];
       indexes.push(index);
       found.set(name, indexes);

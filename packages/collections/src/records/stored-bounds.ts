@@ -1,0 +1,44 @@
+/** An index holds a codec's stored form, such as a date's milliseconds, so a query must use it too. */
+import { attempt, conform, isDate, reverseWhole, type StandardSchema } from "@titan/kv-common";
+import { notIndexable } from "../format/key-values.js";
+import { show } from "../model/errors.js";
+
+/**
+ * The stored form of a value in a query. A value that has that form already is returned as it is.
+ * @param codecs those of the field at `path`
+ * @param isBound whether the query compares the value by order
+ * @throws CollectionError `COLLECTION_NOT_INDEXABLE` if the stored form could match other records
+ */
+export function toStoredValue(
+  codecs: readonly StandardSchema[],
+  path: string,
+  value: unknown,
+  isBound: boolean,
+): unknown {
+  for (const codec of codecs) {
+    const json = jsonOf(value);
+    if (jsonOf(attempt(() => conform(codec, json))) === json) continue;
+    const stored = reverseWhole(codec, value);
+    if (stored === undefined || stored === json) continue;
+    const isExact = jsonOf(attempt(() => conform(codec, stored))) === json;
+    if (isExact && (!isBound || keepsOrder(value, stored))) return stored;
+    const problem = isExact ? "may sort in another order" : "stands for another value";
+    throw notIndexable(
+      `the field "${path}"`,
+      `has a codec that stores the query's value as ${show(stored)}, which ${problem}; pass the stored form to compare by that`,
+    );
+  }
+  return value;
+}
+
+function jsonOf(value: unknown): unknown {
+  if (value instanceof Uint8Array) return `bytes ${value.join()}`;
+  return (value as Partial<Date> | undefined)?.toJSON?.() ?? value;
+}
+
+/** Dates keep their order as milliseconds, as seconds and as the beginning of their ISO string. */
+function keepsOrder(value: unknown, stored: unknown): boolean {
+  if (!isDate(value)) return false;
+  if (typeof stored === "string") return value.toJSON().startsWith(stored);
+  return stored === value.getTime() || stored === value.getTime() / 1000;
+}

@@ -1,0 +1,48 @@
+/** Inspects values that may hold more than JSON data, such as a schema's output. It runs in browsers too. */
+
+export type Parts = Record<string, unknown>;
+
+/** Ends the walk through a circular reference. */
+const MAX_DEPTH = 256;
+
+/** The result of `run`, or `undefined` if it throws. */
+export function attempt<T>(run: () => T): T | undefined {
+  try {
+    return run();
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether `value` is an array or object that JSON stores part by part, unlike a date or a map. */
+export function hasParts(value: unknown): value is Parts {
+  if (typeof value !== "object" || value === null) return false;
+  if (typeof (value as { toJSON?: unknown }).toJSON === "function") return false;
+  if (Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype) return true;
+  return Object.prototype.toString.call(value) === "[object Object]";
+}
+
+/** Whether `value` holds nothing that needs a conversion, such as a date or a bigint. */
+export function isPlainData(value: unknown, depth: number = 0): boolean {
+  if (typeof value !== "object" || value === null) return typeof value !== "bigint";
+  if (!hasParts(value) || depth > MAX_DEPTH) return false;
+  return Object.values(value).every((part) => isPlainData(part, depth + 1));
+}
+
+/** Replaces the items or fields of `value` in a copy. If none changes, it returns `value` itself. */
+export function mapParts(value: Parts, map: (part: unknown, name: string) => unknown): unknown {
+  const parts = Object.entries(value).map(([name, part]) => [name, map(part, name)] as const);
+  if (parts.every(([name, part]) => part === value[name])) return value;
+  const fields = Object.fromEntries(parts);
+  return Array.isArray(value) ? Object.assign([...value], fields) : fields;
+}
+
+/** A text for comparing values. It ignores the order of fields, and covers bigints, maps and sets. */
+export function contentOf(value: unknown): string {
+  return JSON.stringify(value, (_, part: unknown) => {
+    if (typeof part === "bigint") return { bigint: String(part) };
+    if (part instanceof Map || part instanceof Set) return [...part];
+    if (!hasParts(part) || Array.isArray(part)) return part;
+    return Object.fromEntries(Object.entries(part).sort(([a], [b]) => (a < b ? -1 : 1)));
+  });
+}
