@@ -78,6 +78,7 @@ function targetsOf(context: Context): { primary: QueryTarget; targets: Required<
   const primary: QueryTarget = {
     label: name,
     fields: [layout.keyField],
+    toStored: context.codec.queryConverter([layout.keyPath]),
     whenCurrent: (_scope, _plan, read) => read(),
   };
   const targets = declared.map(
@@ -85,6 +86,7 @@ function targetsOf(context: Context): { primary: QueryTarget; targets: Required<
       index,
       label: `index "${index.name}" of ${name}`,
       fields: indexFields(name, index),
+      toStored: context.codec.queryConverter(index.fields),
       whenCurrent: (scope, plan, read) =>
         whenCurrent({ context, scope, name: index.name }, plan, read),
     }),

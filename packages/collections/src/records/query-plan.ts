@@ -36,6 +36,8 @@ export interface QueryTarget {
   readonly label: string;
   readonly index?: DeclaredIndex;
   readonly fields: readonly Field[];
+  /** Gives a value for the field at position `at` the form that its codec stores. */
+  readonly toStored: ((at: number, value: unknown, isBound: boolean) => unknown) | undefined;
   /**
    * Runs `read`, possibly twice, so that it sees the records that older programs have written. It has
    * to parse the definition of its instant. Given `findPending`, it has to call that in a snapshot.
@@ -82,7 +84,7 @@ export function planQuery(
 ): QueryPlan {
   checkOptions(given, OPTIONS, call);
   if (Array.isArray(given)) throw new TypeError(`${call} takes an object, such as { prefix: [] }`);
-  const query = given ?? {};
+  const query = inStoredForm(target, given ?? {});
   const {
     prefix: values = [],
     reverse = false,
@@ -130,6 +132,16 @@ export function planQuery(
     onError: onError as QueryPlan["onError"],
     options: { timeoutMs, signal, independent } as RecordOptions,
   };
+}
+
+function inStoredForm({ toStored }: QueryTarget, query: AnyQuery): AnyQuery {
+  const { prefix = [] } = query;
+  if (toStored === undefined || !Array.isArray(prefix)) return query;
+  const stored = { ...query, prefix: prefix.map((value, at) => toStored(at, value, false)) };
+  for (const name of BOUNDS) {
+    if (query[name] !== undefined) stored[name] = toStored(prefix.length, query[name], true);
+  }
+  return stored;
 }
 
 type Range = Pick<QueryPlan, "prefix" | "from" | "to">;
