@@ -14,7 +14,6 @@ import {
   readLeniently,
   type TextTransaction,
 } from "../records/context.js";
-import { toJsonData } from "../records/json-data.js";
 import { markerWrites } from "../records/markers.js";
 import { versionOf } from "../records/migrating-codec.js";
 
@@ -51,7 +50,7 @@ export async function checkRecords(
     };
     let asRead: unknown;
     try {
-      asRead = toJsonData(codec.decode(text, id));
+      asRead = codec.toData(codec.decode(text, id));
       const actual = layout.idIn(data);
       if (actual !== id) throw new Error(`it contains the primary key ${show(keyOf(actual))}`);
     } catch (error) {

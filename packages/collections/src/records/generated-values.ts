@@ -2,6 +2,7 @@
  * A migration or an indexed default may generate a value, such as an ID or the time. It is
  * *provisional* until it is stored, so reads store it before they show it.
  */
+import { contentOf } from "@titan/kv-common";
 import { dataOf, keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
@@ -40,7 +41,8 @@ function generatedFields({ codec }: Context, text: string, id: string): string[]
   const isNow = (shown: string = ""): boolean =>
     !codec.lacksOnlyNamed(text) && showsCurrentTime(shown, text);
   try {
-    const [first, second] = [codec.decode(text, id), codec.decode(text, id)] as [Fields, Fields];
+    const read = (): Fields => codec.toData(codec.decode(text, id)) as Fields;
+    const [first, second] = [read(), read()];
     return Object.keys(first).filter((name) => {
       const shown = JSON.stringify(first[name]);
       return shown !== JSON.stringify(second[name]) || isNow(shown);
@@ -124,6 +126,6 @@ function readSettled(
     const read = context.codec.decode(text, id) as Fields;
     const generated = generatedFields(context, text, id).map((name) => [name, current[name]]);
     const record: unknown = { ...read, ...Object.fromEntries(generated) };
-    return JSON.stringify(record) === JSON.stringify(current) ? current : record;
+    return contentOf(record) === contentOf(current) ? current : record;
   });
 }

@@ -186,14 +186,14 @@ export class MigratingCodec extends RecordCodec {
    * @param convertsAll whether the other values are too, as programs with bare functions expect
    */
   #encodeResult(returned: unknown, convertsAll: boolean): EncodedRecord {
-    const encoded = super.encode(toJsonData(returned));
+    const encoded = this.encodeData(returned);
     if (!this.hasSchema || isSameJson(encoded.data, returned)) return encoded;
     const { indexedPaths } = this.#program;
     const prefersOutput = (path: string): boolean =>
       convertsAll || path === this.#layout.keyPath || indexedPaths.includes(path);
     const readsBack = (data: unknown): boolean => {
       try {
-        return isSameJson(super.encode(toJsonData(data)).data, encoded.data);
+        return isSameJson(this.encodeData(data).data, encoded.data);
       } catch {
         return false;
       }

@@ -17,7 +17,6 @@ import {
 } from "./changes.js";
 import { readClaims } from "./claims.js";
 import { type Context, readLeniently, type TextTransaction, textOf } from "./context.js";
-import { toJsonData } from "./json-data.js";
 import { isKeyTooLarge } from "./key-limit.js";
 import { foreignDefaults, ownReasons, putMarkers } from "./markers.js";
 import { versionOf } from "./migrating-codec.js";
@@ -234,7 +233,7 @@ export function fillDefaults(
   paths: readonly string[] = indexed.paths,
 ): boolean {
   try {
-    const asRead = toJsonData(codec.decode(JSON.stringify(data), layout.idIn(data)));
+    const asRead = codec.toData(codec.decode(JSON.stringify(data), layout.idIn(data)));
     return paths.filter((path) => fillDefault(data, asRead, path)).length > 0;
   } catch {
     // `verify` reports the records that do not fit the schema.
