@@ -29,6 +29,21 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
     return close;
   });
 
+  test("a value that would not read back is refused, and the old one stays", async () => {
+    const db = json.view({ values: superjson });
+    await db.put("kept", 1);
+    for (const part of [Buffer.of(1), new ArrayBuffer(1), new Set([Promise.resolve()])])
+      await expect(db.put("kept", { part })).rejects.toThrow("would not read back");
+    expect(await db.get("kept")).toBe(1);
+  });
+
+  test("a value with a cycle is stored", async () => {
+    const cycle = { all: new Set<unknown>() };
+    cycle.all.add(cycle);
+    await json.view({ values: devalue }).put("cycle", cycle);
+    expect(await json.view({ values: devalue }).get("cycle")).toEqual(cycle);
+  });
+
   describe.each(Object.entries({ superjson, devalue }))("%s", (name, values) => {
     test("every kind of read returns what was written", async () => {
       const db = json.view<Rich>({ values });
@@ -150,5 +165,26 @@ test("plain JSON warns once of dates and of buffers, unless something converts t
     "refused",
     "list[0].at: a Date is stored as JSON and reads back as a string",
     "file: a Buffer is stored as JSON and reads back as a plain object",
+  ]);
+});
+
+test("a collection without a schema warns once of dates, and update of an ambiguous item", () => {
+  const program = `
+    import { Bitcask } from "@titan/bitcask";
+    import { openCollection, unchecked } from "@titan/collections";
+    import { z } from "zod";
+    process.emitWarning = (message) => console.log(message.split(",")[0]);
+    const db = await Bitcask.open(":memory:", { values: "json" });
+    const open = (schema) => openCollection(db, "c", { key: "id", schema });
+    await (await open(unchecked())).put({ id: 1, typed: new Date() });
+    await (await open()).put({ id: 1, list: [new Date(), new Date()] });
+    await db.put("k", [{ n: 1, s: "a", x: 1 }, { n: 2, s: "b", x: 2 }]);
+    const older = db.view({ values: z.array(z.object({ n: z.number(), s: z.string() })) });
+    await older.update("k", () => [{ n: 1, s: "b" }, { n: 2, s: "a" }]);`;
+  const options = { cwd: import.meta.dirname, encoding: "utf8" } as const;
+  const printed = execFileSync(process.execPath, ["--input-type=module", "-e", program], options);
+  expect(printed.trim().split("\n")).toEqual([
+    "list[0]: a collection stores a Date as JSON",
+    "update() got a copy of an array item that resembles two stored items",
   ]);
 });

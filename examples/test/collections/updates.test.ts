@@ -82,8 +82,6 @@ const UNTOUCHED: [string, unknown, unknown][] = [
   ["a coercion", z.coerce.date(), "2030-01-05"],
   ["a filter", known, ["new", "a", "new"]],
   ["sorting", z.array(z.number()).transform((all) => all.toSorted((a, b) => a - b)), [2, 1]],
-  ["a default", z.object({ unit: z.string().default("EUR") }), {}],
-  ["a new name", renaming, { old: "a", n: 1 }],
 ];
 
 /** The schema of a field, its stored value, a change of it, and what is stored then. */
@@ -156,15 +154,97 @@ describe.each([
     await expect(replaced).rejects.toThrow("a[0]: update() would drop");
   });
 
-  test("stores the schema's output for an unchanged record, but no fallback for a copy", async () => {
-    const schema = z.object({ id: z.number(), role, name: lower, unit: z.string().default("EUR") });
-    const stored = { id: 1, role: "owner", name: "Ada", x: 1 };
-    const output = { id: 1, role: "user", name: "ada", unit: "EUR", x: 1 };
-    expect(await updated(schema, stored, (old) => old)).toEqual(output);
-    expect(await updated(schema, stored, (old) => ({ ...old }))).toEqual({
-      ...output,
-      role: "owner",
+  test("stores defaults and transforms for an unchanged record, but no fallback", async () => {
+    const roles = z.array(lower.pipe(z.enum(["user", "admin"])).catch("user"));
+    const schema = z.object({
+      id: z.number(),
+      role,
+      roles,
+      who: member.catch(bob as Data),
+      name: lower,
+      unit: z.string().default("EUR"),
     });
+    const stored = {
+      id: 1,
+      role: "owner",
+      roles: ["Admin", "owner"],
+      who: { name: 1 },
+      name: "Ada",
+      x: 1,
+    };
+    for (const change of [(old: Data) => old, (old: Data) => ({ ...old })]) {
+      expect(await updated(schema, stored, change)).toEqual({
+        ...stored,
+        name: "ada",
+        unit: "EUR",
+      });
+    }
+  });
+
+  test("stores no fallback of an optional field for an unchanged record", async () => {
+    expect(await changed(z.number().max(5).catch(1).optional(), 9, (same) => same)).toBe(9);
+  });
+
+  test("stores defaults, whether or not they are assigned", async () => {
+    const field = z.object({
+      n: z.number(),
+      news: z.boolean().default(false),
+      unit: z.string().default("EUR"),
+    });
+    const stored = await changed(field, { n: 1 }, (a) => ({ ...a, n: 2, news: false }));
+    expect(stored).toEqual({ n: 2, news: false, unit: "EUR" });
+  });
+
+  test("stores a field's new name beside its old one", async () => {
+    const stored = await changed(renaming, { old: "a", n: 1 }, (a) => ({ ...a, n: 2 }));
+    expect(stored).toEqual({ old: "a", now: "a", n: 2 });
+  });
+
+  test("follows items that are changed in place, however they move", async () => {
+    const seats = z.array(z.object({ seat: z.number(), job: z.string() }));
+    const sorted = seats.transform((all) => all.toSorted((a, b) => a.job.localeCompare(b.job)));
+    const stored = [
+      { seat: 1, job: "a", x: 1 },
+      { seat: 2, job: "b", x: 2 },
+    ];
+    const swapped = [
+      { seat: 1, job: "b", x: 1 },
+      { seat: 2, job: "a", x: 2 },
+    ];
+    const swap: Change = ([a, b]) => [
+      Object.assign(a, { job: "b" }),
+      Object.assign(b, { job: "a" }),
+    ];
+    expect(await changed(seats, stored, swap)).toEqual(swapped);
+    expect(await changed(sorted, stored, swap)).toEqual(swapped.toReversed());
+    const added = { seat: 3, job: "c" };
+    const moved = await changed(seats, stored, (all) => [added, ...(swap(all) as Data).reverse()]);
+    expect(moved).toEqual([added, ...swapped.toReversed()]);
+  });
+
+  test("follows a nested item whose change the schema transforms", async () => {
+    const lists = z.array(z.object({ steps: z.array(z.object({ text: lower })) }));
+    const stored = (text: string) => [
+      {
+        x: 1,
+        steps: [
+          { text, x: 2 },
+          { text: "b", x: 3 },
+        ],
+      },
+    ];
+    const edit: Change = (all) => {
+      all[0].steps[0].text = "C";
+      return all;
+    };
+    expect(await changed(lists, stored("a"), edit)).toEqual(stored("c"));
+  });
+
+  test("follows copies that are reordered and renumbered", async () => {
+    const ranking = z.array(z.object({ name: z.string(), rank: z.number() }));
+    const stored = (...names: string[]) => names.map((name, rank) => ({ name, rank, x: name }));
+    const reorder: Change = ([a, b]) => [b, a].map((item, rank) => ({ ...item, rank }));
+    expect(await changed(ranking, stored("a", "b"), reorder)).toEqual(stored("b", "a"));
   });
 
   test("settles defaults that vary", async () => {
@@ -215,14 +295,17 @@ test.each([openStore, connect])(
 
 test("update does not pass unknown fields to an item that looks the same", async () => {
   const schema = recordOf(z.array(z.object({ sku: z.string() })));
-  const dropFirst = (colors: string[]) =>
+  const dropFirst = (colors: string[], pass: Change = structuredClone) =>
     inCollection(
       schema,
       { id: 1, n: 1, a: colors.map((color) => ({ sku: "a", color })) },
-      (old) => ({ ...old, a: old.a.slice(1) }),
+      (old) => ({ ...old, a: pass(old.a.slice(1)) }),
     );
   await expect(dropFirst(["red", "blue"])).rejects.toThrow("update() would drop");
   expect((await dropFirst(["red", "red"])).a).toEqual([{ sku: "a", color: "red" }]);
+  expect((await dropFirst(["red", "blue"], (same) => same)).a).toEqual([
+    { sku: "a", color: "blue" },
+  ]);
 });
 
 test("update stores the default of an indexed field", async () => {
@@ -233,6 +316,19 @@ test("update stores the default of an indexed field", async () => {
   await (await openCollection(db, "tasks", { key: "id" })).put({ id: 1, n: 1 });
   await tasks.update(1, (task) => task && { ...task, n: 2 });
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
+});
+
+test("update stores a transform's output in an indexed field, but no fallback", async () => {
+  let count = 0;
+  const db = await openStore();
+  const indexes = { both: { fields: ["email", "role"] } } as const;
+  const bare = await openCollection(db, "users", { key: "id", indexes });
+  await bare.put({ id: 1, n: 1, email: "Ada@x", role: "owner" });
+  const serial = z.number().default(() => ++count);
+  const schema = z.object({ id: z.number(), n: z.number(), email: lower, role, serial });
+  const users = await openCollection(db, "users", { schema, key: "id", indexes });
+  await users.update(1, (user) => user && { ...user, n: 2 });
+  expect(await bare.get(1)).toMatchObject({ n: 2, email: "ada@x", role: "owner" });
 });
 
 test("the exception of a zod transform is reported, and null is no date", async () => {

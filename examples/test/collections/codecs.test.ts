@@ -1,0 +1,142 @@
+/** Collections and plain values store the same JSON under a schema that converts its input. */
+import { Bitcask } from "@titan/bitcask";
+import { openCollection } from "@titan/collections";
+import * as v from "valibot";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+
+// oxlint-disable-next-line typescript/no-explicit-any
+type Data = any;
+
+const date = (day: number) => new Date(Date.UTC(2030, 0, day));
+const toDate = (from: string | number) => new Date(from);
+const toDay = (from: Date) => from.toJSON().slice(0, 10);
+const iso = z.codec(z.iso.datetime(), z.date(), { decode: toDate, encode: (at) => at.toJSON() });
+const millis = z.codec(z.number(), z.date(), { decode: toDate, encode: Number });
+const day = z.codec(z.iso.date(), z.date(), { decode: toDate, encode: toDay });
+const big = z.codec(z.string(), z.bigint(), { decode: BigInt, encode: String });
+const digits = z.codec(z.string(), z.number(), { decode: Number, encode: String });
+const bytes = z.codec(z.base64(), z.instanceof(Uint8Array), {
+  decode: (text) => new Uint8Array(Buffer.from(text, "base64")),
+  encode: (all) => Buffer.from(all).toString("base64"),
+});
+const due = z.preprocess((at) => (at instanceof Date ? toDay(at) : at), z.string());
+const valibotDate = v.pipe(v.string(), v.transform<string, Date>(toDate));
+
+/** The schema of a field, two outputs, and the stored form of the second. */
+const CODECS: [string, Data, unknown, unknown, unknown][] = [
+  ["ISO dates", iso, date(1), date(2), date(2).toJSON()],
+  ["milliseconds", millis, date(1), date(2), date(2).getTime()],
+  ["days", day, date(1), date(2), "2030-01-02"],
+  ["bigints", big, 1n, 2n ** 64n, "18446744073709551616"],
+  ["base64", bytes, Uint8Array.of(1), Uint8Array.of(2), "Ag=="],
+  ["booleans as text", z.stringbool(), false, true, "true"],
+];
+
+async function open(schema: Data, options: object = {}) {
+  const db: Data = await Bitcask.open(":memory:", { values: "json" });
+  onTestFinished(() => db.close());
+  const things: Data = await openCollection(db, "things", {
+    key: "id",
+    schema,
+    ...options,
+  } as Data);
+  const bare = await openCollection(db, "things", { key: "id" });
+  return { db, things, bare, view: db.view({ values: schema }) };
+}
+
+async function expectRoundTrips(schema: Data, first: unknown, second: unknown, a: unknown) {
+  const { db, things, bare, view } = await open(schema);
+  const record = { id: 1, a: first };
+  await Promise.all([things.put(record), view.put("k", record)]);
+  expect([await things.get(1), await view.get("k")]).toEqual([record, record]);
+  await Promise.all([bare.patch(1, { x: 1 }), db.update("k", (old: Data) => ({ ...old, x: 1 }))]);
+  const change = (old: Data) => ({ ...old, a: second });
+  await Promise.all([things.update(1, change), view.update("k", change)]);
+  const stored = { id: 1, a, x: 1 };
+  expect([await bare.get(1), await db.get("k")]).toEqual([stored, stored]);
+  expect(await things.patch(1, { a: first })).toEqual(record);
+  expect(await things.put({ id: 1, a })).toEqual({ id: 1, a: second });
+  expect((await things.verify()).problems).toEqual([]);
+}
+
+describe.each(CODECS)("a codec for %s", (_, a, first, second, stored) => {
+  const [id, oneWay] = [z.number(), z.number().transform(Math.abs)];
+  test.each([
+    ["alone", { id, a }],
+    ["with a fallback", { id, a: a.nullable().catch(null) }],
+    ["beside a transform", { id: oneWay, a }],
+    ["with a fallback, beside a transform", { id: oneWay, a: a.nullable().catch(null) }],
+  ])("works %s", (_, shape) => expectRoundTrips(z.object(shape), first, second, stored));
+
+  test("works in a unique index", async () => {
+    const indexes = { a: { fields: ["a"], unique: true } };
+    const { things } = await open(z.object({ id, a }), { indexes });
+    await things.put({ id: 1, a: first });
+    expect(await things.by.a.get(second)).toBeUndefined();
+    await things.put({ id: 2, a: second });
+    for (const value of [second, stored]) expect((await things.by.a.get(value)).id).toBe(2);
+    expect((await things.verify()).problems).toEqual([]);
+  });
+});
+
+test("Valibot's fallback does not replace a valid date", () => {
+  const schema = v.object({ id: v.number(), a: v.fallback(v.nullable(valibotDate), null) });
+  return expectRoundTrips(schema, date(1), date(2), date(2).toJSON());
+});
+
+test("a schema that converts a date gets it as given, also beside a codec", async () => {
+  let count = 0;
+  const id = z.number().default(() => ++count);
+  const { things } = await open(z.object({ id, due, at: iso.nullable().catch(null) }));
+  count = 0;
+  for (const id of [1, 2]) {
+    expect(await things.put({ due: date(1), at: date(1) })).toEqual({
+      id,
+      due: "2030-01-01",
+      at: date(1),
+    });
+  }
+  const updated = await things.update(1, (old: Data) => ({ ...old, due: date(2) }));
+  expect(updated).toEqual({ id: 1, due: "2030-01-02", at: date(1) });
+});
+
+test.each([millis, day])("a query converts a date to its stored form: %#", async (at) => {
+  const schema = z.object({ id: z.number(), log: z.array(z.object({ at: at.optional() })) });
+  const { things } = await open(schema, { indexes: { at: { fields: ["log[].at"] } } });
+  await things.putMany([1, 2, 3, 4].map((id) => ({ id, log: [{ at: date(id) }] })));
+  expect(await things.by.at.count({ gte: date(2), lt: date(3) })).toBe(1);
+  expect(await things.by.at.count({ gt: date(4) })).toBe(0);
+  expect(await things.by.at.count({ prefix: [date(9)] })).toBe(0);
+  expect(await things.by.at.deleteMany({ lt: date(3) })).toBe(2);
+});
+
+test.each([
+  [digits, 10, "may sort in another order"],
+  [big, 10n, "may sort in another order"],
+  [day, new Date(1), "stands for another value"],
+])("a bound that its codec would distort is refused: %#", async (a, lt, message) => {
+  const { things } = await open(z.object({ id: z.number(), a }), {
+    indexes: { a: { fields: ["a"] } },
+  });
+  await expect(things.by.a.deleteMany({ lt })).rejects.toThrow(message);
+});
+
+test("a codec between two numbers is refused, as its input looks like its output", async () => {
+  const a = z.codec(z.number(), z.number(), { decode: (n) => n / 100, encode: (n) => n * 100 });
+  const { things, view } = await open(z.object({ id: z.number().catch(0), a }));
+  await expect(things.put({ id: 1, a: 400 })).rejects.toThrow("again");
+  await expect(view.put("k", { id: 1, a: 400 })).rejects.toThrow("again");
+});
+
+test("a migration's result is not encoded a second time", async () => {
+  const schema = z.object({
+    id: z.number(),
+    a: z.codec(z.base64(), z.string(), { decode: atob, encode: btoa }),
+  });
+  const { db, things } = await open(schema);
+  await things.put({ id: 1, a: "hi!" });
+  const migrations = [(record: object) => record];
+  const newer = await openCollection(db, "things", { key: "id", schema, migrations });
+  expect(await newer.get(1)).toEqual({ id: 1, a: "hi!" });
+});

@@ -1,0 +1,121 @@
+/** `patch` sets the given fields, and leaves the others as they are stored. */
+import { Bitcask } from "@titan/bitcask";
+import { openCollection } from "@titan/collections";
+import { expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+
+const schema = z.object({
+  id: z.number(),
+  name: z.string().toLowerCase(),
+  role: z.enum(["user", "admin"]).catch("user"),
+  unit: z.string().default("EUR"),
+  home: z.object({ city: z.string() }).optional(),
+});
+const ADA = { id: 1, name: "Ada", role: "owner", home: { city: "Bern", zip: 3000 }, x: 1 };
+
+async function open() {
+  const db = await Bitcask.open(":memory:", { values: "json" });
+  onTestFinished(() => db.close());
+  const bare = await openCollection(db, "users", { key: "id" });
+  await bare.put(ADA);
+  return { db, bare, users: await openCollection(db, "users", { key: "id", schema }) };
+}
+
+test("an older version keeps an unknown role in an update, and replaces it with a patch", async () => {
+  const { bare, users } = await open();
+  await users.update(1, (user) => user);
+  expect(await bare.get(1)).toMatchObject({ role: "owner" });
+  await users.patch(1, { role: "user" });
+  expect(await bare.get(1)).toMatchObject({ role: "user" });
+});
+
+test.each([
+  [{}, {}],
+  [{ id: 1, name: "BOB" }, { name: "bob" }],
+  [{ home: { city: "Chur" } }, { home: { city: "Chur" } }],
+  [{ home: undefined }, { home: undefined }],
+  [{ unit: undefined }, { unit: "EUR" }],
+  [{ role: "guest" as never }, { role: "user" }],
+])("a patch of %o changes only %o", async (fields, changes) => {
+  const { bare, users } = await open();
+  expect(await users.patch(1, fields)).toEqual(await users.get(1));
+  expect(await bare.get(1)).toEqual({ ...ADA, ...changes });
+});
+
+test.each([
+  [{ name: 1 }, "name: "],
+  [{ name: undefined }, "name: "],
+  [{ x: 2 }, "x: patch() cannot set a field that the schema strips"],
+  [{ id: 2 }, "patch() cannot change the primary key"],
+  [{ "#version": 9 }, '"#version"'],
+  [JSON.parse('{"__proto__":{}}'), '"__proto__"'],
+  [() => ({}), "requires a plain object"],
+  [new Map(), "requires a plain object"],
+  [null, "requires a plain object"],
+])("a patch of %o is refused", async (fields, message) => {
+  const { bare, users } = await open();
+  await expect(users.patch(1, fields as never)).rejects.toThrow(message);
+  expect(await bare.getMany([1, 2])).toEqual([ADA, undefined]);
+});
+
+test("a patch creates no record, and has the schema's types", async () => {
+  const { users } = await open();
+  expect(await users.patch(2, { name: "bob" })).toBeUndefined();
+  expect(await users.count()).toBe(1);
+  // @ts-expect-error The schema has no such field.
+  await expect(users.patch(1, { nmae: "bob" })).rejects.toThrow(TypeError);
+});
+
+test("patches run in call order, with the values that they had at the call", async () => {
+  const { users } = await open();
+  const home = { city: "Chur" };
+  const calls = [
+    users.put({ id: 2, name: "a", role: "user" }),
+    users.patch(2, { name: "b", home }),
+    users.patch(2, { name: "c" }),
+  ];
+  home.city = "Sion";
+  await Promise.all(calls);
+  expect(await users.get(2)).toMatchObject({ name: "c", home: { city: "Chur" } });
+});
+
+test("a patch is part of its transaction, with or without a schema", async () => {
+  const { db, bare, users } = await open();
+  const failing = db.transaction(async (tx) => {
+    await users.in(tx).patch(1, { name: "bob" });
+    throw new Error("undone");
+  });
+  await expect(failing).rejects.toThrow("undone");
+  await db.transaction((tx) => bare.in(tx).patch(1, { x: undefined, y: 2 }));
+  expect(await bare.get(1)).toEqual({ ...ADA, x: undefined, y: 2 });
+});
+
+test("a record is migrated once, whichever version patches it", async () => {
+  const { db, users } = await open();
+  const migrations = [(user: { name: string }) => ({ ...user, name: user.name.padEnd(4, "!") })];
+  const newer = await openCollection(db, "users", { key: "id", schema, migrations, build: false });
+  await newer.patch(1, { unit: "CHF" });
+  expect(await users.get(1)).toMatchObject({ name: "ada!", unit: "CHF" });
+  await users.patch(1, { name: "b" });
+  expect(await newer.get(1)).toMatchObject({ name: "b" });
+});
+
+test("an index follows a field that the schema derives from a patched one", async () => {
+  const { db } = await open();
+  const sized = schema.transform((user) => ({ ...user, size: user.name.length }));
+  const indexes = { size: { fields: ["size"] } } as const;
+  const users = await openCollection(db, "sized", { key: "id", schema: sized, indexes });
+  await users.put({ id: 1, name: "a", role: "user" });
+  await users.patch(1, { name: "abc" });
+  expect(await users.by.size.count({ prefix: [3] })).toBe(1);
+});
+
+test("a patch is refused if another stored field would override it", async () => {
+  const { db } = await open();
+  const rename = (user: { x?: number }) => (user.x ? { ...user, name: String(user.x) } : user);
+  const users = await openCollection(db, "users", {
+    key: "id",
+    schema: z.preprocess(rename, schema),
+  });
+  await expect(users.patch(1, { name: "bob" })).rejects.toThrow("would not read back");
+});
