@@ -74,6 +74,7 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
       owner: backend.identity,
       keyspace: "",
       maxWaitMs: backend.options.maxWaitMs,
+      clock: backend.options.clock,
     };
     Object.defineProperty(this, ORIGIN, { value: origin });
     offerScanAndFetch(this, (request, options) =>

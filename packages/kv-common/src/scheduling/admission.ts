@@ -40,6 +40,8 @@ export interface AdmissionOptions {
   readonly slots: Slots;
   /** The most calls that may be in progress, including the parked ones. */
   readonly maxInProgress?: number | undefined;
+  /** Where lines share a resource, the most slots that one may use while the others use so many. */
+  readonly slotsBeside?: ((othersLoad: number) => number) | undefined;
   /** Given where calls can finish without returning to the event loop. */
   readonly turnOfEventLoop?: (() => Promise<void>) | undefined;
 }
@@ -49,6 +51,8 @@ export interface LineGroup {
   /** The number of unfinished calls, and of the lines that have any. */
   calls: number;
   linesInUse: number;
+  /** The number of slots that the lines use. */
+  load: number;
   /** The total time that the program has spent making bursts, during which no call could proceed. */
   readonly busyMs: number;
   readonly outsideQueue: OutsideQueue;
@@ -69,6 +73,7 @@ export class Admission {
   readonly #running = new ChurnSet<Ticket>();
   readonly #queues = {
     returning: new Fifo<Ticket>(),
+    urgent: new Fifo<Ticket>(),
     unblocked: new Fifo<Ticket>(),
     queued: new Fifo<Ticket>(),
     held: new Fifo<Ticket>(),
@@ -142,7 +147,15 @@ export class Admission {
     ticket.sinceMs = nowMs;
     this.#burst.arrive(ticket, nowMs, this.#running);
     this.#move(ticket, "unblocked");
+    if (ticket.applicant.isUrgent === true) this.urge(ticket);
     this.#admit(nowMs);
+  }
+
+  /** Lets a call that `maxInProgress` may hold back start next, at the latest with the next tick. */
+  urge(ticket: Ticket): void {
+    const { state } = ticket;
+    const isWaiting = state === "unblocked" || state === "queued" || state === "held";
+    if (isWaiting && this.#options.maxInProgress !== undefined) this.#move(ticket, "urgent");
   }
 
   /**
@@ -193,7 +206,11 @@ export class Admission {
   }
 
   get #limit(): number {
-    return this.#slots.among(this.group.linesInUse);
+    return Math.min(this.#slots.among(this.group.linesInUse), this.#share);
+  }
+
+  get #share(): number {
+    return this.#options.slotsBeside?.(this.group.load - this.#load) ?? Number.POSITIVE_INFINITY;
   }
 
   #finish(ticket: Ticket, error: unknown, nowMs: number): void {
@@ -222,6 +239,7 @@ export class Admission {
     if (from === "running") {
       this.#running.delete(ticket);
       this.#load -= ticket.weight;
+      this.group.load -= ticket.weight;
     } else if (from === "parked") {
       this.#burst.unpark(ticket);
     } else if (waitsForSlot(from)) {
@@ -231,6 +249,7 @@ export class Admission {
     if (to === "running") {
       this.#running.add(ticket);
       this.#load += ticket.weight;
+      this.group.load += ticket.weight;
     } else if (waitsForSlot(to)) {
       this.#queues[to].items.add(ticket);
       this.#waiting += 1;
@@ -265,7 +284,7 @@ export class Admission {
       void turnOfEventLoop().then(this.#onTurn);
     }
     const isSliceOver = this.#sliceEndMs === undefined;
-    const limit = isSliceOver ? 0 : Math.max(this.#limit, wave);
+    const limit = isSliceOver ? 0 : Math.max(this.#limit, Math.min(wave, this.#share));
     while (this.#load < limit) {
       const ticket = this.#queues.returning.shift() ?? this.#nextToStart(limit);
       if (ticket === undefined) break;
@@ -276,8 +295,10 @@ export class Admission {
   }
 
   #nextToStart(limit: number): Ticket | undefined {
+    const { urgent, unblocked, queued, held } = this.#queues;
+    if (urgent.size > 0 && this.#inProgress <= (this.#options.maxInProgress ?? 0))
+      return urgent.shift();
     if (this.isFull) return undefined;
-    const { unblocked, queued, held } = this.#queues;
     while (unblocked.size + queued.size > 0) {
       const ticket = (unblocked.shift() ?? queued.shift()) as Ticket;
       if (!this.#mustHold(ticket)) return ticket;
@@ -340,8 +361,8 @@ export class Admission {
   }
 
   #reportStall(nowMs: number): void {
-    const { unblocked, queued, held } = this.#queues;
-    for (const { items } of [unblocked, queued, held]) {
+    const { urgent, unblocked, queued, held } = this.#queues;
+    for (const { items } of [urgent, unblocked, queued, held]) {
       for (const { sinceMs, applicant } of items) {
         if (nowMs - sinceMs < this.#options.timeoutMs) break;
         applicant.onStall();
@@ -350,6 +371,14 @@ export class Admission {
   }
 }
 
-function waitsForSlot(state: TicketState): state is "returning" | "unblocked" | "queued" | "held" {
-  return state === "queued" || state === "returning" || state === "unblocked" || state === "held";
+function waitsForSlot(
+  state: TicketState,
+): state is "returning" | "urgent" | "unblocked" | "queued" | "held" {
+  return (
+    state === "queued" ||
+    state === "returning" ||
+    state === "unblocked" ||
+    state === "held" ||
+    state === "urgent"
+  );
 }

@@ -16,6 +16,7 @@ export class Lines implements LineGroup {
   readonly outsideQueue: OutsideQueue;
   calls = 0;
   linesInUse = 0;
+  load = 0;
   busyMs = 0;
 
   constructor(options: AdmissionOptions) {

@@ -13,6 +13,8 @@ export interface Applicant {
   readonly waitsFor: "request" | "callback" | "keys" | "line";
   /** The deadline that its caller gave, if any. */
   readonly ownTimeoutMs?: number | undefined;
+  /** Whether a call that is in progress may be waiting for it. */
+  readonly isUrgent?: boolean;
   /** The number of slots that it takes. @default 1 */
   readonly weight?: number;
   /** Called when its wait for a slot is over. It must not call the line before it returns. */
@@ -32,6 +34,8 @@ export type TicketState =
   | "queued"
   /** It belongs to a burst of which enough calls are parked. Calls outside the burst pass it. */
   | "held"
+  /** A call in progress may be waiting for it, so it starts next, even as one beyond `maxInProgress`. */
+  | "urgent"
   /** It has a slot. No other state has one. */
   | "running"
   /** It has started, and has given up its slot while it waits for something else. */
@@ -44,9 +48,10 @@ export type TicketState =
 const NEXT_STATES: Readonly<Record<TicketState, readonly TicketState[]>> = {
   new: ["running", "queued", "blocked"],
   blocked: ["unblocked", "ended"],
-  unblocked: ["running", "held", "ended"],
-  queued: ["running", "held", "ended"],
-  held: ["running", "queued", "ended"],
+  unblocked: ["running", "urgent", "held", "ended"],
+  queued: ["running", "urgent", "held", "ended"],
+  held: ["running", "urgent", "queued", "ended"],
+  urgent: ["running", "ended"],
   running: ["ended", "parked"],
   parked: ["running", "returning", "ended"],
   returning: ["running", "ended"],

@@ -73,6 +73,11 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     return this.#ticket?.state === "blocked";
   }
 
+  /** How an error names the calls that block it. */
+  protected get blocker(): string {
+    return "earlier writes of its record";
+  }
+
   protected get ageMs(): number {
     return this.clock.monotonicMs() - this.#madeMs;
   }
@@ -117,6 +122,10 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     if (!this.#hasStarted) this.#start();
     this.#slot = undefined;
     this.#wake?.();
+  }
+
+  onUrgent(): void {
+    if (this.#ticket !== undefined) this.#line.urge(this.#ticket);
   }
 
   onStall(): void {
@@ -230,7 +239,7 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
 
   #refuse(): void {
     let awaited = this.#line.isFull ? "others to end (maxConcurrentTransactions)" : "other calls";
-    if (this.isBlocked) awaited = "earlier writes of its record";
+    if (this.isBlocked) awaited = this.blocker;
     else if (this.idleReason === "keys") awaited = "others on the same keys";
     const message = `the call waited ${this.maxWaitMs} ms (maxWaitMs) for ${awaited}: ${TOO_MANY_CALLS}`;
     this.end(this.error("OVERLOADED", message, { cause: this.#line.failure }));

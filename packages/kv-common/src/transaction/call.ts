@@ -21,7 +21,13 @@ import type {
 } from "./backend.js";
 import { type Contenders, Contention } from "./contention.js";
 import type { RecordOrder, RecordTurn } from "./record-order.js";
-import { AFTER, RECORD_WRITE, type RecordWrite, type RunOptions } from "./record-write.js";
+import {
+  AFTER,
+  type EarlierCalls,
+  RECORD_WRITE,
+  type RecordWrite,
+  type RunOptions,
+} from "./record-write.js";
 
 /** After so many failed writes of a record in a row, those that have waited for long fail too. */
 const MAX_FAILURES_AHEAD = 2;
@@ -44,6 +50,8 @@ export interface Writers extends TransactionHost, Contenders {
 export interface Lane {
   readonly line: Admission;
   readonly records: RecordOrder;
+  /** Whether a callback that may count toward `maxConcurrentTransactions` has made the call. */
+  readonly isUrgent?: boolean;
 }
 
 export class Call<V, K extends Key, W, Read extends KeyRead>
@@ -60,8 +68,9 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
   onEndInCommit: ((error: Error) => void) | undefined;
   readonly #shared: Writers;
   readonly #records: RecordOrder;
+  readonly #urges: boolean;
   readonly #write: RecordWrite | undefined;
-  readonly #after: Promise<unknown> | undefined;
+  readonly #after: EarlierCalls | undefined;
   readonly #maxAttempts: number;
   #current: Attempt<V, K, W, Read> | undefined;
   /** Set from the first attempt on. */
@@ -84,6 +93,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     this.#maxAttempts = options.maxAttempts ?? Number.POSITIVE_INFINITY;
     this.mayGiveWay = options.maxAttempts === undefined;
     this.#records = lane.records;
+    this.#urges = lane.isUrgent === true;
     this.#write = options[RECORD_WRITE];
     this.#after = options[AFTER];
     this.writesRecords = this.#write !== undefined;
@@ -97,6 +107,14 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     return this.#current?.isIdle === true ? "callback" : undefined;
   }
 
+  protected override get blocker(): string {
+    return this.#after?.awaited ?? super.blocker;
+  }
+
+  get isUrgent(): boolean {
+    return this.#write?.turn?.isUrgent === true;
+  }
+
   get limits(): TransactionLimits {
     return this.backend.limits;
   }
@@ -105,7 +123,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     this.#shared.running.add(this);
     const work = (): Promise<T> => this.#runAttempts(callback);
     const write = this.#write;
-    void this.#after?.then(() => this.unblock());
+    void this.#after?.end.then(() => this.unblock());
     if (write === undefined) return this.whenAdmitted(work, this.#after !== undefined);
     this.#shared.recordBytes += write.bytes;
     const isFirstStep = write.turn === undefined;
@@ -113,7 +131,8 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
       this.backend.keyspace,
       write.keys,
     )) as RecordTurn;
-    if (!turn.hasBegun) turn.waiter = this;
+    if (this.#urges) turn.urge();
+    turn.waiter = this;
     if (isFirstStep || !turn.hasBegun) return this.whenAdmitted(work, !turn.hasBegun);
     // A later step of a write passes the queue and is not refused, since earlier steps are applied.
     this.maxWaitMs = undefined;
@@ -124,7 +143,6 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
 
   /** Called when the earlier writes of its records have ended. */
   onRecords(turn: RecordTurn): void {
-    turn.waiter = undefined;
     if (this.ended !== undefined) return;
     const isStuck = turn.failures >= MAX_FAILURES_AHEAD && this.ageMs >= this.timeoutMs;
     if (isStuck) this.end(this.timeoutError());
@@ -206,7 +224,9 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     const write = this.#write;
     if (this.#shared.running.delete(this) && write !== undefined) {
       this.#shared.recordBytes -= write.bytes;
-      this.#countFailure(write.turn as RecordTurn, error);
+      const turn = write.turn as RecordTurn;
+      turn.waiter = undefined;
+      this.#countFailure(turn, error);
     }
     this.#current?.close(false);
     this.#current = undefined;
@@ -253,7 +273,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     const conflicts = this.#conflicts;
     const busy = this.isCrowded ? ", and the program has too many calls in flight" : "";
     let reason = "its callback or a read did not finish";
-    if (this.isBlocked) reason = `it waited for earlier writes of its record${busy}`;
+    if (this.isBlocked) reason = `it waited for ${this.blocker}${busy}`;
     else if (this.#contention?.readsWait !== undefined)
       reason = `it waited for others on the same keys${busy}`;
     else if (conflicts !== undefined) reason = this.#describeConflicts(conflicts, busy);

@@ -33,8 +33,10 @@ export class RecordTurn {
   hasEnded = false;
   /** How many writes in a row have failed, up to this one. Its call counts them, and it passes them on. */
   failures = 0;
-  /** The call that is told when the turn begins. */
-  waiter: { onRecords(turn: RecordTurn): void } | undefined;
+  /** Whether a running callback may be waiting for this write. */
+  isUrgent = false;
+  /** The write's current transaction, which is told when the turn begins or becomes urgent. */
+  waiter: { onRecords(turn: RecordTurn): void; onUrgent(): void } | undefined;
 
   constructor(last: ChurnMap<string, Place>, keyspace: string, keys: readonly string[]) {
     this.#last = last;
@@ -59,6 +61,18 @@ export class RecordTurn {
     for (let place = this.#places; place !== undefined; place = place.sibling)
       if (place.behind !== undefined) return true;
     return false;
+  }
+
+  /** Makes this write urgent, and all those that it waits for. Each turn is visited only once. */
+  urge(): void {
+    const turns: RecordTurn[] = [this];
+    for (const turn of turns) {
+      if (turn.isUrgent) continue;
+      turn.isUrgent = true;
+      turn.waiter?.onUrgent();
+      for (let place = turn.#places; place !== undefined; place = place.sibling)
+        if (place.ahead !== undefined) turns.push(place.ahead.turn);
+    }
   }
 
   /** Ends the turn, or gives up waiting for it. Idempotent. */

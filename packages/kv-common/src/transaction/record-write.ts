@@ -25,6 +25,9 @@ export interface RecordWrite {
   turn?: {
     readonly hasEnded: boolean;
     readonly hasFollowers: boolean;
+    /** See `RecordTurn`. Releases up to 0.4.0 lack these two. */
+    readonly isUrgent?: boolean;
+    urge?(): void;
     end(): void;
   };
 }
@@ -32,11 +35,18 @@ export interface RecordWrite {
 /** In the options of a transaction or a query, the name of the collection in whose line it waits. */
 export const COLLECTION: unique symbol = Symbol.for("titan.collection");
 
-/** In the options of a transaction, the end of the calls that it has to wait for. It never rejects. */
+/** In the options of a transaction, the calls that it has to wait for. */
 export const AFTER: unique symbol = Symbol.for("titan.after");
 
+export interface EarlierCalls {
+  /** It never rejects. */
+  readonly end: Promise<unknown>;
+  /** How an error names them. */
+  readonly awaited: string;
+}
+
 export interface RunOptions extends TransactionOptions, PartOptions {
-  readonly [AFTER]?: Promise<unknown> | undefined;
+  readonly [AFTER]?: EarlierCalls | undefined;
   readonly [COLLECTION]?: string | undefined;
   readonly [RECORD_WRITE]?: RecordWrite | undefined;
 }
@@ -52,6 +62,7 @@ export interface Origin {
   readonly owner: object;
   readonly keyspace: string;
   readonly maxWaitMs: number | undefined;
+  readonly clock: { monotonicMs(): number };
 }
 
 /** A property of `tx` that is true if a write would fail the transaction. */

@@ -132,7 +132,11 @@ export class TransactionRunner {
       if (isInUpdate && write !== undefined) write.isInUpdate = true;
       return isInUpdate
         ? { line: this.#lines.inUpdate.of(name), records: this.#recordsInUpdate }
-        : { line: this.#lines.inner.of(name), records: this.#records };
+        : {
+            line: this.#lines.inner.of(name),
+            records: this.#records,
+            isUrgent: this.#counted !== undefined,
+          };
     }
     const hasCallback = collection === undefined || write?.hasCallback === true;
     const counted = hasCallback ? this.#counted?.of("") : undefined;

@@ -146,6 +146,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       owner: shared.caller,
       keyspace,
       maxWaitMs: shared.caller.options.maxWaitMs,
+      clock: shared.caller.context.clock,
     };
     Object.defineProperty(this, ORIGIN, { value: origin });
     offerScanAndFetch(this, (request, options) =>
