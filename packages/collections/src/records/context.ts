@@ -65,7 +65,7 @@ export function learnVersions(context: Context, definition: string | undefined):
 
 /** As `tx.getMany`, but reads bytes that are not UTF-8 as "", so that they can be replaced. */
 export async function readLeniently(
-  tx: TextTransaction,
+  tx: Pick<TextTransaction, "get" | "getMany">,
   keys: readonly string[],
 ): Promise<(string | undefined)[]> {
   const orEmpty = (error: unknown): string => {

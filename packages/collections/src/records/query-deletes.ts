@@ -8,6 +8,7 @@ import { dataOf } from "../format/layout.js";
 import { CollectionError, messageOf } from "../model/errors.js";
 import { BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
 import { nextTurn, readDefinition, readLeniently, type TextTransaction } from "./context.js";
+import type { Selection } from "./deletion-queue.js";
 import { checkBounds, type Querying } from "./query-bounds.js";
 import { listRange } from "./query-listing.js";
 import { type AnyQuery, BOUNDS, isInRange, planQuery, type QueryPlan } from "./query-plan.js";
@@ -69,11 +70,13 @@ export async function deleteInSteps(
   let deletion: Deletion | undefined;
   try {
     await querying.scope.inOrder((scope) => {
-      const start = (): Promise<void> => {
-        deletion = new Deletion({ ...querying, scope }, plan, writer, unread);
+      const start = (number: number): Promise<void> => {
+        deletion = new Deletion({ ...querying, scope }, plan, writer, unread, number);
         return deletion.ended;
       };
-      return scope.isShared ? start() : writer.inLine("deletion", plan.options, start);
+      return scope.isShared
+        ? start(Number.POSITIVE_INFINITY)
+        : writer.inLine(selectionOf(querying, plan), start);
     });
     await report(plan, unread);
     return deletion?.written ?? 0;
@@ -86,6 +89,20 @@ export async function deleteInSteps(
     const message = `the deletion failed after it had deleted at least ${written} records: ${messageOf(cause)}. Repeat the call to delete the rest${rest}`;
     throw new CollectionError("COLLECTION_PARTLY_WRITTEN", message, { written, cause });
   }
+}
+
+function selectionOf({ context, target }: Querying, plan: QueryPlan): Selection {
+  const inContext = captureContext();
+  const maySelect = (id: string, text: string): boolean => {
+    if (plan.filter === undefined) return true;
+    try {
+      return inContext(() => select(context, plan, { text, id }, [])) !== SKIPPED;
+    } catch {
+      // The deletion reports this error when it reads the record.
+      return true;
+    }
+  };
+  return { index: target.index?.name ?? "", plan, maySelect };
 }
 
 /** It follows the earlier writes. A later one does not wait for it, but has its own records decided first. */
@@ -104,6 +121,7 @@ class Deletion implements RunningDeletion {
   readonly #decided = new SeenRecords((limit) => {
     throw new RangeError(`over ${limit} writes were called meanwhile`);
   });
+  readonly #isDecided: (id: string) => boolean;
   readonly #decisions = new Set<Promise<unknown>>();
   readonly #first: Promise<Listed[]>;
   #source!: Source;
@@ -111,13 +129,20 @@ class Deletion implements RunningDeletion {
   #isOver = false;
   #failure: { readonly cause: unknown } | undefined;
 
-  constructor(querying: Querying, plan: QueryPlan, { calls }: RecordWriter, unread: Error[]) {
+  constructor(
+    querying: Querying,
+    plan: QueryPlan,
+    { calls }: RecordWriter,
+    unread: Error[],
+    readonly number: number,
+  ) {
     [this.#querying, this.#plan, this.#unread] = [querying, plan, unread];
+    this.#isDecided = (id) => this.#decided.has(id) || calls.queue.isSpared(id, number);
     this.hasHandler = plan.onError !== undefined;
     const { scope, target } = querying;
     // An independent call may come from within one of those writes.
     if (!scope.isShared && plan.options.independent !== true)
-      for (const { changes, end } of calls.writes.values()) {
+      for (const { changes, end } of calls.writes.before(number)) {
         const settled = Promise.allSettled([end]);
         for (const { id } of changes) {
           const other = this.#earlier.get(id);
@@ -138,7 +163,7 @@ class Deletion implements RunningDeletion {
   }
 
   async decide(all: string[], isIndependent: boolean): Promise<boolean> {
-    const ids = all.filter((id) => !this.#decided.has(id));
+    const ids = all.filter((id) => !this.#isDecided(id));
     if (this.#isOver || ids.length === 0) return false;
     if (!isIndependent) for (const id of ids) await this.#earlier.get(id);
     const plan = { ...this.#plan, options: { ...this.#plan.options, independent: true } };
@@ -197,7 +222,8 @@ class Deletion implements RunningDeletion {
     const [{ scope, target }, plan] = [this.#querying, this.#plan];
     let listed = await this.#first;
     if (this.#earlier.size > 0) {
-      await waitFor(scope, Promise.all(new Set(this.#earlier.values())), plan.options);
+      const earlier = Promise.all(new Set(this.#earlier.values()));
+      await waitFor(scope, earlier, "earlier writes of records that it may match", plan.options);
       this.#earlier.clear();
       listed = await this.#begin();
     }
@@ -221,7 +247,7 @@ class Deletion implements RunningDeletion {
   async #delete(all: readonly string[], plan: QueryPlan, isTrial = false): Promise<number> {
     const { scope } = this.#querying;
     const { options, limit = Number.POSITIVE_INFINITY } = plan;
-    const isSpared = (id: string): boolean => this.#isOver || this.#decided.has(id);
+    const isSpared = (id: string): boolean => this.#isOver || this.#isDecided(id);
     let [at, matches] = [0, 0];
     // Even without records, a step confirms that the index still exists.
     do {
