@@ -12,45 +12,58 @@ export class PendingWrite {
   next: PendingWrite | undefined;
   #ids: ReadonlySet<string> | undefined;
 
+  /** @param lastDeletion the number of the last deletion that was called before it */
   constructor(
     readonly changes: readonly RecordChange[],
     readonly order: RecordWrite,
+    readonly lastDeletion: number,
   ) {}
 
+  writesAny(ids: readonly string[]): boolean {
+    const written = (this.#ids ??= new Set(this.changes.map(({ id }) => id)));
+    return ids.some((id) => written.has(id));
+  }
+
   /** The results of the unfinished calls before this one that write any of these records. */
-  earlierWritesOf(ids: readonly string[]): Promise<unknown>[] {
+  awaitWritesOf(ids: readonly string[]): Promise<unknown>[] {
     const ends: Promise<unknown>[] = [];
     for (let other = this.previous; other !== undefined; other = other.previous) {
       // The other call may be the update that is waiting for this one, or be waiting for that update.
       if (this.order.isInUpdate === true && other.order.isInUpdate !== true) continue;
-      const written = (other.#ids ??= new Set(other.changes.map(({ id }) => id)));
-      if (ids.some((id) => written.has(id))) ends.push(other.end);
+      if (!other.writesAny(ids)) continue;
+      if (this.order.turn?.isUrgent === true) other.order.turn?.urge?.();
+      ends.push(other.end);
     }
     return ends;
   }
 }
 
 export class PendingWrites {
+  #first: PendingWrite | undefined;
   #last: PendingWrite | undefined;
 
   add(write: PendingWrite): void {
     write.previous = this.#last;
     if (this.#last !== undefined) this.#last.next = write;
+    this.#first ??= write;
     this.#last = write;
   }
 
   delete(write: PendingWrite): void {
     const { previous, next } = write;
-    if (previous !== undefined) previous.next = next;
+    if (previous === undefined) this.#first = next;
+    else previous.next = next;
     if (next === undefined) this.#last = previous;
     else next.previous = previous;
     write.previous = undefined;
     write.next = undefined;
   }
 
-  values(): PendingWrite[] {
+  /** The writes that were called before the deletion of that number. */
+  before(deletion: number): PendingWrite[] {
     const writes: PendingWrite[] = [];
-    for (let write = this.#last; write !== undefined; write = write.previous) writes.push(write);
-    return writes.reverse();
+    for (let write = this.#first; write && write.lastDeletion < deletion; write = write.next)
+      writes.push(write);
+    return writes;
   }
 }

@@ -2,9 +2,10 @@
  * Runs the transactions that write records, in the order of the calls. The store orders the calls that
  * name the same record or unique value. Which call frees a value is known only once its owner has been
  * read, so a write that meets a duplicate lets the earlier calls on the owner finish, and tries again.
+ * It does the same for a waiting deletion that matches its records.
  * A call waits only for earlier calls, so these waits form no cycle.
  */
-import { EXPECT, ORIGIN, type Origin, type RecordWrite } from "@titan/kv-common";
+import { EXPECT, ORIGIN, type Origin, type RecordWrite, withTimeLeft } from "@titan/kv-common";
 import { keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
@@ -12,6 +13,12 @@ import { type BoundedReader, LARGEST_STEP } from "./bounded-reads.js";
 import type { Invoke } from "./call-order.js";
 import { ownersIn } from "./changes.js";
 import type { Context, TextTransaction } from "./context.js";
+import {
+  DeletionAhead,
+  DeletionQueue,
+  type QueuedDeletion,
+  type Selection,
+} from "./deletion-queue.js";
 import { PendingWrite, PendingWrites } from "./pending-writes.js";
 import type { EncodedRecord } from "./record-codec.js";
 import { type Scope, waitFor } from "./scopes.js";
@@ -23,7 +30,7 @@ export type Transact = <R>(
   work: (tx: TextTransaction) => Promise<R>,
 ) => Promise<R>;
 
-/** Each write consults all deletions that run, so further ones wait, and with them all later calls. */
+/** Each write consults all deletions that run, so further ones wait. */
 const MAX_DELETIONS = 8;
 const MAX_WAITING = 2 ** 20;
 /** A write tries again only for a new owner, so this ends one whose value keeps changing hands. */
@@ -31,7 +38,18 @@ const MAX_HANDOVERS = 1_000;
 /** Each ordered value takes memory until its call ends, so a load orders those of so many records. */
 const MAX_RECORDS_WITH_VALUES = 10_000;
 
+const AWAITED = {
+  room: "other deletions of its collection",
+  deletion: "an earlier deletion that may match its records",
+  owner: "earlier writes of the record that has its unique value",
+};
+
+/** Wrappers and earlier releases do not tell their clock. */
+const HOST_CLOCK: Origin["clock"] = { monotonicMs: () => performance.now() };
+
 export interface RunningDeletion {
+  /** Its position among all deletions of the collection, from 1. */
+  readonly number: number;
   /** Whether its `onError` may wait for later calls. Such a deletion makes none of them wait. */
   readonly hasHandler: boolean;
   readonly ended: Promise<unknown>;
@@ -43,9 +61,22 @@ export interface RunningDeletion {
 interface Calls {
   readonly writes: PendingWrites;
   readonly deletions: Set<RunningDeletion>;
-  /** Resolves when the last call that waits behind deletions has started. */
+  readonly queue: DeletionQueue;
+  /** The number of the last deletion that was called. */
+  lastDeletion: number;
+  /** Resolves when the last deletion that waits has started. */
   line?: Promise<void> | undefined;
   waiting: number;
+}
+
+/** The unfinished deletions that were called before a write. */
+interface Ahead {
+  /** The number of the last one. */
+  readonly last: number;
+  /** Those that decide the write's records before it reads them. */
+  readonly running: RunningDeletion[];
+  readonly hasQueued: boolean;
+  readonly isIndependent: boolean;
 }
 
 /** By store or client, since a program may open a collection more than once. */
@@ -55,6 +86,7 @@ export class RecordWriter {
   readonly calls: Calls;
   readonly #context: Context;
   readonly #scope: Scope;
+  readonly #clock: Origin["clock"];
   /** Whether the last step of a `putMany` had only new records, as in a first load. */
   #isLoading = false;
 
@@ -63,12 +95,15 @@ export class RecordWriter {
     this.#scope = scope;
     // Wrappers, and the views of earlier releases, do not tell which store or client they belong to.
     const origin = Reflect.get(context.db, ORIGIN) as Origin | undefined;
+    this.#clock = origin?.clock ?? HOST_CLOCK;
     const owner = origin?.owner ?? context.db;
     const name = `${context.layout.name}#${origin?.keyspace ?? ""}`;
     const byName = calls.get(owner) ?? new Map<string, Calls>();
     this.calls = byName.get(name) ?? {
       writes: new PendingWrites(),
       deletions: new Set(),
+      queue: new DeletionQueue(),
+      lastDeletion: 0,
       waiting: 0,
     };
     calls.set(owner, byName.set(name, this.calls));
@@ -117,16 +152,15 @@ export class RecordWriter {
     if (existing !== undefined) throw alreadyExists(context, existing.id, "already exists");
   }
 
-  /** Starts a call after those that wait for running deletions to end. */
-  inLine<R>(
-    kind: "write" | "deletion",
-    options: RecordOptions | undefined,
-    start: () => Promise<R>,
-  ): Promise<R> {
+  /** Starts a deletion once few enough others run. */
+  inLine(selection: Selection, start: (number: number) => Promise<void>): Promise<void> {
     const { calls } = this;
+    const { options } = selection.plan;
+    const number = ++calls.lastDeletion;
     const blocking = (): RunningDeletion[] => [...calls.deletions].filter((one) => !one.hasHandler);
-    const isFull = (): boolean => kind === "deletion" && blocking().length >= MAX_DELETIONS;
-    if (options?.independent === true || (calls.line === undefined && !isFull())) return start();
+    const isFull = (): boolean => blocking().length >= MAX_DELETIONS;
+    if (options.independent === true || (calls.line === undefined && !isFull()))
+      return start(number);
     if (calls.waiting >= MAX_WAITING)
       throw new RangeError(
         `the program has too many calls in flight: ${calls.waiting} wait for deletions`,
@@ -139,8 +173,15 @@ export class RecordWriter {
       while (mustWait())
         await Promise.race(blocking().map(({ ended }) => ended)).catch(() => undefined);
     });
-    const waited = waitFor(this.#scope, turn, options);
-    const result = waited.then(start);
+    const waited = waitFor(this.#scope, turn, AWAITED.room, options);
+    const result = waited.then(() => start(number)).finally(() => calls.queue.delete(queued));
+    const queued: QueuedDeletion = {
+      ...selection,
+      number,
+      started: Promise.allSettled([waited]),
+      ended: Promise.allSettled([result]),
+    };
+    calls.queue.add(queued);
     // A call that gives up leaves the line without waiting for its turn.
     calls.line = Promise.allSettled([ahead, waited]).then(() => {
       hasLeft = true;
@@ -158,10 +199,7 @@ export class RecordWriter {
   ): Promise<R> {
     const start = (invoke: Invoke): Promise<R> =>
       this.#start(changes, options, updated !== undefined, (transact) => call(transact, invoke));
-    return this.#scope.inOrder(
-      (_, invoke) => this.inLine("write", options, () => start(invoke)),
-      updated,
-    );
+    return this.#scope.inOrder((_, invoke) => start(invoke), updated);
   }
 
   async #start<R>(
@@ -178,25 +216,16 @@ export class RecordWriter {
       isOneStep: changes.length === 1,
       hasCallback,
     };
-    const [scope, { writes }, deletions] = [this.#scope, this.calls, [...this.calls.deletions]];
-    // A wait within the transaction keeps the call's place in the order, its deadline and its signal.
+    const [scope, { writes, lastDeletion }] = [this.#scope, this.calls];
+    const ahead = this.#deletionsAhead(options);
     const transact: Transact = (step, work) =>
-      scope.transaction(
-        deletions.length === 0
-          ? work
-          : (tx) => this.#afterDeletions(deletions, step, options, () => work(tx)),
-        options,
-        order,
-      );
+      scope.transaction(this.#afterDeletions(ahead, step, work), options, order);
     if (scope.isShared) return call(transact);
-    const write = new PendingWrite(changes, order);
-    const isBehindDeletions = deletions.length > 0;
+    const write = new PendingWrite(changes, order, lastDeletion);
     writes.add(write);
     try {
-      const isFirst = write.previous === undefined && !isBehindDeletions;
-      const end = call(
-        isFirst ? transact : this.#afterOwners(write, isBehindDeletions, options, transact),
-      );
+      const isFirst = write.previous === undefined && ahead === undefined;
+      const end = call(isFirst ? transact : this.#retrying(write, ahead, options));
       write.end = end;
       return await end;
     } finally {
@@ -205,45 +234,109 @@ export class RecordWriter {
     }
   }
 
-  async #afterDeletions<R>(
-    deletions: readonly RunningDeletion[],
-    changes: readonly RecordChange[],
-    options: RecordOptions | undefined,
-    work: () => Promise<R>,
-  ): Promise<R> {
-    const [ids, isIndependent] = [changes.map(({ id }) => id), options?.independent === true];
-    for (const deletion of deletions) await deletion.decide(ids, isIndependent);
-    return work().catch(async (failure: unknown) => {
-      const owners = [...ownersIn(failure)];
-      for (const deletion of deletions) await deletion.decide(owners, isIndependent);
-      throw failure;
-    });
+  #deletionsAhead(options: RecordOptions | undefined): Ahead | undefined {
+    const { deletions, queue, lastDeletion: last } = this.calls;
+    if (deletions.size + queue.size === 0) return undefined;
+    const isIndependent = options?.independent === true;
+    return { last, running: [...deletions], hasQueued: queue.size > 0, isIndependent };
   }
 
-  /** A duplicate counts only if it was found after the earlier calls on its owner had finished. */
-  #afterOwners(
+  /** A wait within the transaction keeps the call's place in the order, its deadline and its signal. */
+  #afterDeletions<R>(
+    ahead: Ahead | undefined,
+    changes: readonly RecordChange[],
+    work: (tx: TextTransaction) => Promise<R>,
+  ): (tx: TextTransaction) => Promise<R> {
+    if (ahead === undefined) return work;
+    const ids = changes.map(({ id }) => id);
+    return async (tx) => {
+      if (await this.#decide(ahead, tx, ids)) this.calls.queue.pass(ids, ahead.last);
+      return work(tx).catch(async (failure: unknown) => {
+        await this.#decide(ahead, tx, [...ownersIn(failure)]);
+        throw failure;
+      });
+    };
+  }
+
+  /**
+   * Applies the earlier deletions to these records.
+   * @returns whether deletions are queued, and none of them matches
+   * @throws DeletionAhead if the write has to wait outside its transaction
+   */
+  async #decide(ahead: Ahead, tx: TextTransaction, ids: string[]): Promise<boolean> {
+    const isAhead = ({ number }: QueuedDeletion): boolean =>
+      number <= ahead.last && !ahead.running.some((one) => one.number === number);
+    const [context, { isShared }] = [this.#context, this.#scope];
+    // The store does not order a caller's transaction, which must not read a record before its deletion.
+    const reader = isShared ? context.store : tx;
+    if (isShared && ahead.hasQueued && !ahead.isIndependent) {
+      const earlier = this.calls.writes.before(ahead.last).filter((one) => one.writesAny(ids));
+      await Promise.allSettled(earlier.map(({ end }) => end));
+    }
+    for (;;) {
+      for (const deletion of ahead.running) await deletion.decide(ids, ahead.isIndependent);
+      if (!ahead.hasQueued) return false;
+      const match = await this.calls.queue.lastMatch(context, reader, ids, isAhead);
+      // An independent call may come from within a write that the deletions wait for.
+      if (match === undefined || ahead.isIndependent) return match === undefined;
+      if (!isShared) throw new DeletionAhead(match);
+      await this.#untilStarted(ahead, match);
+    }
+  }
+
+  /** Afterwards the deletion is among `ahead.running` or has ended, so no write waits for it twice. */
+  async #untilStarted(ahead: Ahead, deletion: QueuedDeletion): Promise<void> {
+    await deletion.started;
+    const running = [...this.calls.deletions].find(({ number }) => number === deletion.number);
+    if (running === undefined) await deletion.ended;
+    else ahead.running.push(running);
+  }
+
+  /**
+   * Runs a step again after the earlier calls that it has met, within what is left of its `timeoutMs`.
+   * A duplicate counts only if it was found after the earlier calls on its owner had finished.
+   */
+  #retrying(
     write: PendingWrite,
-    isBehindDeletions: boolean,
+    ahead: Ahead | undefined,
     options: RecordOptions | undefined,
-    transact: Transact,
   ): Transact {
+    const scope = this.#scope;
     return <R>(step: readonly RecordChange[], work: (tx: TextTransaction) => Promise<R>) => {
-      let isBehind = isBehindDeletions;
-      const noting = (tx: TextTransaction): Promise<R> => {
+      const startMs = options?.timeoutMs === undefined ? 0 : this.#clock.monotonicMs();
+      let isBehind = ahead !== undefined;
+      const noting = this.#afterDeletions(ahead, step, (tx) => {
         isBehind ||= write.previous !== undefined;
         return work(tx);
-      };
-      const run = (handovers: number, awaited?: ReadonlySet<string>): Promise<R> =>
-        transact(step, noting).catch(async (failure: unknown) => {
+      });
+      const run = (
+        limits: RecordOptions | undefined,
+        handovers: number,
+        awaited?: ReadonlySet<string>,
+      ): Promise<R> =>
+        scope.transaction(noting, limits, write.order).catch(async (failure: unknown) => {
+          const rest = (): RecordOptions | undefined => this.#timeLeft(options, startMs);
+          if (failure instanceof DeletionAhead) {
+            const started = this.#untilStarted(ahead as Ahead, failure.deletion);
+            await waitFor(scope, started, AWAITED.deletion, rest());
+            return run(rest(), handovers, awaited);
+          }
           const owners = ownersIn(failure);
           const isCertain = !isBehind || owners.every((id) => awaited?.has(id));
           if (isCertain || handovers === MAX_HANDOVERS) throw failure;
-          const earlier = write.earlierWritesOf(owners);
-          if (earlier.length > 0) await waitFor(this.#scope, Promise.allSettled(earlier), options);
-          return run(handovers + 1, new Set([...(awaited ?? []), ...owners]));
+          const earlier = write.awaitWritesOf(owners);
+          if (earlier.length > 0)
+            await waitFor(scope, Promise.allSettled(earlier), AWAITED.owner, rest());
+          return run(rest(), handovers + 1, new Set([...(awaited ?? []), ...owners]));
         });
-      return run(0);
+      return run(options, 0);
     };
+  }
+
+  #timeLeft(options: RecordOptions | undefined, startMs: number): RecordOptions | undefined {
+    if (options?.timeoutMs === undefined) return options;
+    const leftMs = options.timeoutMs - (this.#clock.monotonicMs() - startMs);
+    return withTimeLeft(options, options.timeoutMs, Math.max(1, Math.ceil(leftMs)));
   }
 
   #work(

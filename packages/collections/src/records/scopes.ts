@@ -56,10 +56,14 @@ export interface Scope {
   inOrder<R>(call: (inner: Scope, invoke: Invoke) => Promise<R>, updated?: string): Promise<R>;
 }
 
-/** Waits for other calls. The store enforces the deadline, the signal and `maxWaitMs`, with its own errors. */
+/**
+ * Waits for other calls. The store enforces the deadline, the signal and `maxWaitMs`, with its own errors.
+ * @param awaited how those errors name the other calls
+ */
 export async function waitFor(
   scope: Scope,
   end: Promise<unknown>,
+  awaited: string,
   options?: RecordOptions,
 ): Promise<void> {
   const { timeoutMs, signal } = options ?? {};
@@ -68,7 +72,11 @@ export async function waitFor(
     return;
   }
   // Earlier releases ignore `AFTER`, and wait in the callback instead.
-  const limits: RunOptions = { ...options, timeoutMs: timeoutMs ?? 2 ** 31 - 1, [AFTER]: end };
+  const limits: RunOptions = {
+    ...options,
+    timeoutMs: timeoutMs ?? 2 ** 31 - 1,
+    [AFTER]: { end, awaited },
+  };
   await scope.transaction(() => end, limits);
 }
 
