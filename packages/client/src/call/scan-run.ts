@@ -71,6 +71,7 @@ export class ScanRun implements SlotHolder {
     this.#scope = scope;
     this.#request = request;
     scope.onSlow = () => this.#leaveSilent();
+    scope.slot = { pause: () => this.giveUpSlot(), acquire: () => this.#regainSlot() };
     // Small pages are asked for by readers that expect several.
     this.#mayPipeline =
       request.pageSize === 0 || (request.limit > 0 && request.limit <= request.pageSize);
@@ -115,6 +116,13 @@ export class ScanRun implements SlotHolder {
     this.#stream = undefined;
     if (this.#hasSlot) this.#place.slots.release(this);
     this.#hasSlot = false;
+  }
+
+  /** After a pause for a quota, the page's deadline keeps running. */
+  async #regainSlot(): Promise<void> {
+    const { slots } = this.#place;
+    if (!slots.tryAcquire()) await slots.wait(this.#scope);
+    this.#hasSlot = true;
   }
 
   #afterPage(entries: number, isLast: boolean): void {

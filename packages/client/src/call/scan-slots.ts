@@ -9,7 +9,7 @@ import type { CallScope } from "../model/call-scope.js";
 import type { Clock } from "../model/ports.js";
 import { CallLimiter } from "./call-limiter.js";
 
-/** A scan first waits this long for a slot to become free by itself. */
+/** A scan first waits this long for a slot to become free by itself, or half of `maxWaitMs`. */
 const PATIENCE_MS = 50;
 /** Slots count as scarce for this long after a scan has had to take one from another. */
 const SCARCE_MS = 5_000;
@@ -21,6 +21,7 @@ export interface SlotHolder {
 
 export class ScanSlots {
   readonly #clock: Clock;
+  readonly #patienceMs: number;
   /** The lines of the `Scanner` bound the number of scans that wait here. */
   readonly #limiter: CallLimiter;
   /** The holders whose readers are busy with a page, longest first. */
@@ -29,7 +30,8 @@ export class ScanSlots {
   #impatient = 0;
   #scarceUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Clock, count: number) {
+  constructor(clock: Clock, count: number, maxWaitMs: number = Number.POSITIVE_INFINITY) {
+    this.#patienceMs = Math.min(PATIENCE_MS, Math.floor(maxWaitMs / 2));
     this.#clock = clock;
     this.#limiter = new CallLimiter(count, Number.POSITIVE_INFINITY);
   }
@@ -46,7 +48,7 @@ export class ScanSlots {
   /** Resolves with a slot, or rejects when the scope ends. */
   async wait(scope: CallScope): Promise<void> {
     let isImpatient = false;
-    const cancel = this.#clock.schedule(PATIENCE_MS, () => {
+    const cancel = this.#clock.schedule(this.#patienceMs, () => {
       isImpatient = true;
       this.#impatient += 1;
       this.#takeFromIdle();

@@ -11,7 +11,7 @@ import {
 } from "@titan/kv-common";
 import type { ScanRequest, ScanResponse } from "@titan/proto";
 import { hashTagOfRange } from "@titan/ring";
-import { type CallScope, listenTo, nothing } from "../model/call-scope.js";
+import { type CallScope, listenTo, nothing, ScopeEnd } from "../model/call-scope.js";
 import { type ClientError, notApplied } from "../model/errors.js";
 import { tracedStream } from "../model/interceptors.js";
 import { maxWaitingCalls } from "../model/options.js";
@@ -22,8 +22,10 @@ import { READ } from "./retry-policies.js";
 import { type ScanPlace, ScanRun } from "./scan-run.js";
 import { ScanSlots } from "./scan-slots.js";
 
-/** The lines that are in use divide this share of `maxConcurrentScans`. The rest is for a new line. */
+/** The lines that are in use divide this share of `maxConcurrentScans`. The rest is for new lines. */
 const LINES_SHARE = 0.75;
+/** A new line may get stuck as well, so it takes only this share of the slots that the others leave. */
+const REST_SHARE = 0.25;
 
 export class Scanner {
   readonly #caller: Caller;
@@ -31,13 +33,21 @@ export class Scanner {
   readonly #slots: ScanSlots;
 
   constructor(caller: Caller) {
-    const { timeoutMs, maxConcurrentScans } = caller.options;
+    const { timeoutMs, maxConcurrentScans, maxWaitMs } = caller.options;
     const { clock } = caller.context;
     const most = Math.ceil(LINES_SHARE * maxConcurrentScans);
     const slots = { first: most, least: most, most };
+    const slotsBeside = (used: number): number =>
+      Math.max(1, most - used, Math.ceil(REST_SHARE * (maxConcurrentScans - used)));
     this.#caller = caller;
-    this.#lines = new Lines({ clock, timeoutMs, slots, overdueMs: Number.POSITIVE_INFINITY });
-    this.#slots = new ScanSlots(clock, maxConcurrentScans);
+    this.#lines = new Lines({
+      clock,
+      timeoutMs,
+      slots,
+      slotsBeside,
+      overdueMs: Number.POSITIVE_INFINITY,
+    });
+    this.#slots = new ScanSlots(clock, maxConcurrentScans, maxWaitMs);
   }
 
   /**
@@ -80,6 +90,8 @@ class Place implements Applicant, ScanPlace {
   readonly #caller: Caller;
   readonly #line: Admission;
   readonly #scope: CallScope;
+  /** For how long it has waited for other scans since its last page. */
+  #waitedMs = 0;
 
   constructor(
     caller: Caller,
@@ -99,15 +111,8 @@ class Place implements Applicant, ScanPlace {
     const { options } = this.#caller;
     if (this.#line.group.calls > options.maxConcurrentScans + maxWaitingCalls(options))
       throw this.#refusal();
-    let cancel = nothing;
-    const refused = new Promise<never>((_, reject) => {
-      const { maxWaitMs } = options;
-      if (this.ownTimeoutMs === undefined) this.onStall = () => reject(this.#refusal());
-      if (maxWaitMs === undefined) return;
-      const detail = `, and this one has waited ${maxWaitMs} ms (maxWaitMs)`;
-      cancel = this.#scope.clock.schedule(maxWaitMs, () => reject(this.#refusal(detail)));
-    });
-    await Promise.race([this.#waitForLine(), refused]).finally(cancel);
+    if (this.ownTimeoutMs === undefined) this.onStall = () => this.#giveUp();
+    await this.#waitForLine();
   }
 
   beforePage(): Promise<void> | undefined {
@@ -117,6 +122,7 @@ class Place implements Applicant, ScanPlace {
 
   afterPage(isLast: boolean): void {
     this.waitsFor = "callback";
+    this.#waitedMs = 0;
     if (isLast) this.#line.leave(this.ticket);
     else this.#line.noteProgress(this.#scope.clock.monotonicMs());
   }
@@ -133,15 +139,35 @@ class Place implements Applicant, ScanPlace {
     return this.#wait(admitted);
   }
 
-  /** @param granted rejects only when the scope ends */
-  #wait(granted: Promise<void>): Promise<void> {
+  /** Ends the current wait, as the end of the scope would. */
+  #giveUp(): void {
+    this.#scope.onEnd?.(new ScopeEnd("timeout"));
+  }
+
+  /** @param granted rejects only when the scope ends or the scan gives up */
+  async #wait(granted: Promise<void>): Promise<void> {
     const scope = this.#scope;
     if (this.ownTimeoutMs === undefined) scope.disarm();
     else scope.arm();
-    return granted.catch(() => {
-      if (scope.end?.kind === "timeout") throw this.#refusal();
+    const { maxWaitMs } = this.#caller.options;
+    const sinceMs = scope.clock.monotonicMs();
+    let detail = "";
+    let cancel = nothing;
+    if (maxWaitMs !== undefined) {
+      cancel = scope.clock.schedule(Math.max(0, Math.ceil(maxWaitMs - this.#waitedMs)), () => {
+        detail = `, and this one has waited ${maxWaitMs} ms (maxWaitMs)`;
+        this.#giveUp();
+      });
+    }
+    try {
+      await granted;
+    } catch {
+      if (scope.end === undefined || scope.end.kind === "timeout") throw this.#refusal(detail);
       throw new Attempts(this.#caller.context, scope, READ).ended("queued");
-    });
+    } finally {
+      cancel();
+      this.#waitedMs += scope.clock.monotonicMs() - sinceMs;
+    }
   }
 
   #refusal(detail = ""): ClientError {
