@@ -5,7 +5,7 @@ import type { TypedBitcask } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
 import { WorkSlices } from "../../src/model/work-slices.js";
 import { Bench } from "../behaviour/bench-store.js";
-import { newDirectory, openPair, range } from "../shared/rig.js";
+import { newDirectory, open, openPair, range } from "../shared/rig.js";
 
 /** Two of these fill a batch, and "k9" comes after all of them. */
 const longKeys = (prefix: string, count: number): string[] =>
@@ -147,5 +147,33 @@ test("transactions that wait for a deletion give up their slots", async () => {
   await other;
 
   expect(db.getSync("k9")).toBe("5");
+  await Promise.all([deleted, ...waiting]);
+});
+
+test("a member's commits that wait for another's deletion give up their slots after 100 ms", async () => {
+  const [directory, { clock }] = [newDirectory(), new Bench()];
+  const owner = await open(directory, { maxBatchBytes: 1024 });
+  const member = await open(directory, { maxBatchBytes: 1024, ports: { clock } });
+  await Promise.all(KEYS.map((key) => owner.put(key, "5")));
+  let resume!: () => void;
+  const paused = new Promise<void>((resolve) => (resume = resolve));
+  const pause = vi.spyOn(WorkSlices.prototype, "pause").mockReturnValue(paused);
+  const deleted = owner.deleteRange({ prefix: "k" });
+  await member.get("a");
+  const waiting = range(64).map((at) => member.transaction((tx) => tx.put(`k9${at}`, "1")));
+  try {
+    await member.get("a");
+    clock.advance(100);
+    let hasStarted = false;
+    const other = member.transaction((tx) => tx.put("a", `${(hasStarted = true)}`));
+    clock.advance(10);
+    await member.get("a");
+    expect(hasStarted).toBe(true);
+    await other;
+    expect(await member.get("k9")).toBe("5");
+  } finally {
+    pause.mockRestore();
+    resume();
+  }
   await Promise.all([deleted, ...waiting]);
 });

@@ -69,12 +69,13 @@ export interface StoreRead extends KeyRead {
 export function createRunner(
   { clock, random, maxWaitMs, maxConcurrentTransactions }: ResolvedOptions,
   timeoutMs = DEFAULT_TIMEOUT_MS,
+  overdueMs = OVERDUE_MS,
 ): TransactionRunner {
   return new TransactionRunner({
     clock,
     random,
     timeoutMs,
-    overdueMs: OVERDUE_MS,
+    overdueMs,
     maxWaitMs,
     maxConcurrentTransactions,
     slots: { ...TRANSACTION_SLOTS, most: MOST_SLOTS },

@@ -10,6 +10,9 @@ import { type Settings, termsOf } from "../settings.js";
 import { identityOf, type Target } from "./connect.js";
 import { Member } from "./member.js";
 
+/** The owner does not tell that a commit waits for a range deletion, so only a late answer shows it. */
+const OVERDUE_MS = 100;
+
 export interface Membership {
   readonly member: Member;
   readonly transactions: TransactionRunner;
@@ -75,7 +78,7 @@ function create(name: string, target: Target): Membership & { handles: number } 
   const membership = {
     handles: 0,
     member: new Member(target),
-    transactions: createRunner(options, timeoutMs),
+    transactions: createRunner(options, timeoutMs, OVERDUE_MS),
     turns: new KeyTurns(options.clock),
     takeLines: new Map<string, Set<() => void>>(),
     async leave() {
