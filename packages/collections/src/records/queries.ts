@@ -2,7 +2,6 @@
 import { KEYS_ONLY, type Key, scanAndFetchOf } from "@titan/kv-common";
 import type { Index, Page, RecordOptions } from "../model/api.js";
 import { BoundedReader, LARGEST_READ, READ_BYTES, RECORD_OVERHEAD } from "./bounded-reads.js";
-import { coerced } from "./coerced-keys.js";
 import {
   type Context,
   learnVersions,
@@ -11,15 +10,17 @@ import {
   type TextTransaction,
   textOf,
 } from "./context.js";
+import { coerced } from "./guesses/coerced-keys.js";
+import { checkBounds } from "./guesses/query-bounds.js";
 import { entriesWith, type FindPending } from "./pending-entries.js";
 import { markProvisional, storeRows } from "./provisional-rows.js";
-import { checkBounds, type Querying } from "./query-bounds.js";
 import { deleteMatches } from "./query-deletes.js";
 import { fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
 import {
   type AnyQuery,
   cursorAt,
   planQuery,
+  type Querying,
   type QueryPlan,
   type QueryTarget,
 } from "./query-plan.js";

@@ -9,9 +9,16 @@ import { CollectionError, messageOf } from "../model/errors.js";
 import { BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
 import { nextTurn, readDefinition, readLeniently, type TextTransaction } from "./context.js";
 import type { Selection } from "./deletion-queue.js";
-import { checkBounds, type Querying } from "./query-bounds.js";
+import { checkBounds } from "./guesses/query-bounds.js";
 import { listRange } from "./query-listing.js";
-import { type AnyQuery, BOUNDS, isInRange, planQuery, type QueryPlan } from "./query-plan.js";
+import {
+  type AnyQuery,
+  BOUNDS,
+  isInRange,
+  planQuery,
+  type Querying,
+  type QueryPlan,
+} from "./query-plan.js";
 import {
   isSelective,
   readyIndex,

@@ -10,6 +10,7 @@ import { hashOf } from "../format/hash.js";
 import { AFTER_PARTS, compareKeys, kindOf, NULL_PART } from "../format/key-values.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
+import { type Context } from "./context.js";
 import { type FindPending } from "./pending-entries.js";
 import { RECORD_OPTIONS, type Scope } from "./scopes.js";
 
@@ -47,6 +48,12 @@ export interface QueryTarget {
     plan: QueryPlan,
     read: (findPending?: FindPending) => Promise<R>,
   ): Promise<R>;
+}
+
+export interface Querying {
+  readonly context: Context;
+  readonly scope: Scope;
+  readonly target: QueryTarget;
 }
 
 interface Bound {

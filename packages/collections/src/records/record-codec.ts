@@ -16,11 +16,12 @@ import {
 } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
-import { Description, fillDefault, pathsAlong } from "../format/defaults.js";
+import { fillDefault, pathsAlong } from "../format/defaults.js";
 import { kindOf } from "../format/key-values.js";
 import { keyOf, type Layout } from "../format/layout.js";
 import { CollectionError, messageOf } from "../model/errors.js";
 import type { AsJson } from "../model/field-types.js";
+import { Description } from "./guesses/description.js";
 import { toJsonData } from "./json-data.js";
 import { toStoredValue } from "./stored-bounds.js";
 

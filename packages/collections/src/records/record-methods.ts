@@ -2,9 +2,9 @@
 import { keyOf } from "../format/layout.js";
 import type { Index, Records } from "../model/api.js";
 import { writeMany } from "./bulk-writes.js";
-import { coercedKeys, keepAsSample } from "./coerced-keys.js";
 import type { Context } from "./context.js";
 import { readRecord } from "./generated-values.js";
+import { coercedKeys, keepAsSample } from "./guesses/coerced-keys.js";
 import type { EncodedRecord } from "./record-codec.js";
 import { updateMethods } from "./record-updates.js";
 import { alreadyExists, type RecordWriter } from "./record-writer.js";

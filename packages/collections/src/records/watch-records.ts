@@ -3,9 +3,9 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import { ABSENT_PART, SEPARATOR } from "../format/key-values.js";
 import { keyOf } from "../format/layout.js";
 import type { CollectionEvent, CollectionWatchOptions } from "../model/api.js";
-import { checkWatchedKey } from "./coerced-keys.js";
 import type { Context } from "./context.js";
 import { readRecord } from "./generated-values.js";
+import { checkWatchedKey } from "./guesses/coerced-keys.js";
 import { isKeyTooLarge } from "./key-limit.js";
 import { storeScope } from "./scopes.js";
 

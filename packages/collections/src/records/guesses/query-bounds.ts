@@ -3,14 +3,26 @@
  * bound of a type that the index does not hold would match all records or none. The result of the
  * query usually shows the type already.
  */
-import type { Field } from "../format/field-paths.js";
-import { AFTER_PARTS, decodeParts, encodeLookup, kindOf, SEPARATOR } from "../format/key-values.js";
-import { CollectionError, show } from "../model/errors.js";
+import type { Field } from "../../format/field-paths.js";
+import {
+  AFTER_PARTS,
+  decodeParts,
+  encodeLookup,
+  kindOf,
+  SEPARATOR,
+} from "../../format/key-values.js";
+import { CollectionError, show } from "../../model/errors.js";
+import { type Context, warnOnce } from "../context.js";
+import {
+  isInRange,
+  type Querying,
+  type QueryPlan,
+  type QueryTarget,
+  typeAt,
+} from "../query-plan.js";
+import { readyIndex, storedRange } from "../query-rows.js";
+import type { Scope } from "../scopes.js";
 import { coerced, probe } from "./coerced-keys.js";
-import { type Context, warnOnce } from "./context.js";
-import { isInRange, type QueryPlan, type QueryTarget, typeAt } from "./query-plan.js";
-import { readyIndex, storedRange } from "./query-rows.js";
-import type { Scope } from "./scopes.js";
 
 const TYPES = new Map([
   ["#b:", "booleans"],
@@ -24,12 +36,6 @@ const DATE_TEXT = /\d{4}-\d\d|\d\d:\d\d|\d[./]\d{4}|\d \d{4}/;
 /** What `toISOString` gives or its beginning, possibly followed by a character that sorts after all of it. */
 const ISO_BOUND =
   /^(\d{0,4}|\d{4}-([01]?|\d\d|\d\d-[0-3]?)|\d{4}-\d\d-\d\d(T[\d:.]*|T[\d:.]{12}Z)?)[z~-\uffff]*$/;
-
-export interface Querying {
-  readonly context: Context;
-  readonly scope: Scope;
-  readonly target: QueryTarget;
-}
 
 /** The types that each field has had. They spare a query without results any further read. */
 const known = new WeakMap<object, Set<string>>();

@@ -5,15 +5,15 @@
  */
 import { classifyError, conform } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
-import { fieldSchema } from "../format/field-schemas.js";
-import { encodePart, SEPARATOR } from "../format/key-values.js";
-import { dataOf, keyOf } from "../format/layout.js";
-import type { RecordOptions } from "../model/api.js";
-import { CollectionError, show } from "../model/errors.js";
-import type { Context } from "./context.js";
-import { readRecord } from "./generated-values.js";
-import type { EncodedRecord } from "./record-codec.js";
-import type { Scope } from "./scopes.js";
+import { fieldSchema } from "../../format/field-schemas.js";
+import { encodePart, SEPARATOR } from "../../format/key-values.js";
+import { dataOf, keyOf } from "../../format/layout.js";
+import type { RecordOptions } from "../../model/api.js";
+import { CollectionError, show } from "../../model/errors.js";
+import type { Context } from "../context.js";
+import { readRecord } from "../generated-values.js";
+import type { EncodedRecord } from "../record-codec.js";
+import type { Scope } from "../scopes.js";
 
 /** `complete` gives the data with its defaults and migrations, if it may lack some. */
 type Sample = { readonly data: unknown; readonly complete?: () => unknown } | undefined;
