@@ -118,8 +118,11 @@ export function withDeclarations<Stored extends StoredDeclarations>(
  * The number of migrations that a program needs in order to replace a record that has had them.
  * A declaration overrules what probing has found, but the bare functions before it remain in doubt.
  */
-export function oldestWriterOf({ declarations, oldestWriter = 0 }: StoredDeclarations): number {
+export function oldestWriterOf({
+  declarations = [],
+  oldestWriter = 0,
+}: StoredDeclarations): number {
   let version = oldestWriter;
-  while (version > 0 && declarations?.[version - 1]) version -= 1;
+  while (version > 0 && declarations[version - 1]) version -= 1;
   return version;
 }

@@ -1,5 +1,4 @@
 /** The methods that read and write records by primary key. */
-import { keyOf } from "../format/layout.js";
 import type { Index, Records } from "../model/api.js";
 import { writeMany } from "./bulk-writes.js";
 import type { Context } from "./context.js";

@@ -148,7 +148,8 @@ export async function migrateRecords(
   /** The data of the records that are then up to date for this program. */
   const done = new Map<string, unknown>();
   const report = (record: Pending, error: unknown): void => {
-    if (!isCollectionError(error)) throw error;
+    // A refusal of this program is no problem of the record.
+    if (!isCollectionError(error) || error.code === "COLLECTION_DEFINITION_CHANGED") throw error;
     problems.push({ ...record, ...problemOf(context, record.id, error) });
     done.delete(record.id);
   };

@@ -12,16 +12,9 @@ import {
   SEPARATOR,
 } from "../../format/key-values.js";
 import { CollectionError, show } from "../../model/errors.js";
-import { type Context, warnOnce } from "../context.js";
-import {
-  isInRange,
-  type Querying,
-  type QueryPlan,
-  type QueryTarget,
-  typeAt,
-} from "../query-plan.js";
+import { warnOnce } from "../context.js";
+import { isInRange, type Querying, type QueryPlan, typeAt } from "../query-plan.js";
 import { readyIndex, storedRange } from "../query-rows.js";
-import type { Scope } from "../scopes.js";
 import { coerced, probe } from "./coerced-keys.js";
 
 const TYPES = new Map([
