@@ -1,0 +1,126 @@
+/**
+ * Plays random deploy histories against a plain model. `TITAN_SEED` replays one seed and prints its
+ * whole history if it fails, and `TITAN_RUNS` sets the number of seeds.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { seedFrom } from "@titan/platform/testing";
+import { beforeAll, test, vi } from "vitest";
+import { anyItem, anyQuery, anyWrite, IDS, list, put, remove } from "./calls.js";
+import { duplicatesAt, hasOutdatedRecords } from "./model.js";
+import { Program } from "./program.js";
+import { FAULTY, PINNED_ID, planReleases, Release } from "./releases.js";
+import { World } from "./world.js";
+
+const FIRST_SEED = seedFrom(process.env, 1);
+const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["TITAN_SEED"] ? 1 : 60));
+const ROUNDS = 7;
+const CALLS_PER_ROUND = 8;
+
+async function createCollection(world: World, release: Release): Promise<Program> {
+  const program = new Program(world, release);
+  await program.open(true);
+  const pinned = { id: PINNED_ID, stamp: 0, email: "pinned", price: 7, group: 0 };
+  await program.call(put(release, pinned));
+  // With few records, a check sees no change of some indexes that its migration can change.
+  for (const id of world.dice.oneIn(6) ? [] : IDS)
+    await program.call(put(release, anyItem(world, release, id)));
+  return program;
+}
+
+async function serve(world: World, program: Program): Promise<void> {
+  const { dice } = world;
+  const writesInFour = dice.pick([1, 2, 4]);
+  for (let count = 0; count < CALLS_PER_ROUND && program.isAlive; count++) {
+    const call = (dice.nextInt(4) < writesInFour ? anyWrite : anyQuery)(world, program.release);
+    const isRead = call.writes === undefined && call.deletes === undefined;
+    const shared = isRead && dice.oneIn(2) ? "in a snapshot" : "in a transaction";
+    await program.call(call, dice.oneIn(3) ? shared : "alone");
+    if (dice.oneIn(30)) await program.build();
+  }
+}
+
+/** Starts a program, which may be killed at any step. Resolves to it if it keeps running. */
+async function deploy(world: World, release: Release): Promise<Program | undefined> {
+  const { dice } = world;
+  const program = new Program(world, release);
+  if (dice.oneIn(4)) program.stepsLeft = dice.nextInt(dice.pick([20, 60, 150]));
+  if (!(await program.open(!dice.oneIn(3)))) return undefined;
+  world.check("a faulty migration does not open", !release.changes.includes(FAULTY), program.name);
+  await serve(world, program);
+  return program.isAlive ? program : undefined;
+}
+
+/** The faulty migration follows all others, so that no record can seem to have had it. */
+function faultyAfter(releases: readonly Release[]): Release {
+  const { changes, isNamed } = releases.at(-1) as Release;
+  return new Release([...changes, FAULTY], isNamed);
+}
+
+async function failCheck(world: World, faulty: Release): Promise<void> {
+  const before = world.keys;
+  await deploy(world, faulty);
+  // A killed check leaves keys behind, which the next one removes.
+  const isUnchanged = world.hasKilled || isDeepStrictEqual(world.keys, before);
+  world.check("a failed check changes no key", isUnchanged, faulty.toString());
+}
+
+/** In each round, up to three programs keep serving while one or two others start. */
+async function playRounds(world: World, releases: readonly Release[]): Promise<void> {
+  const { dice } = world;
+  let running = [await createCollection(world, releases[0] as Release)];
+  let newest = 0;
+  const nextRelease = (): Release => {
+    const known = releases.slice(0, newest + 1);
+    if (dice.oneIn(4)) return dice.pick(known);
+    if (dice.oneIn(8)) return faultyAfter(releases);
+    newest = Math.min(newest + dice.pick([0, 1, 1, 2]), releases.length - 1);
+    return releases[newest] as Release;
+  };
+  for (let round = 0; round < ROUNDS; round++) {
+    if (dice.oneIn(8)) await failCheck(world, faultyAfter(releases.slice(0, newest + 1)));
+    const starting = Array.from({ length: dice.pick([1, 1, 2]) }, nextRelease);
+    const [started] = await Promise.all([
+      Promise.all(starting.map((release) => deploy(world, release))),
+      ...running.map((program) => serve(world, program)),
+    ]);
+    const alive = [...running, ...started].flatMap((program) => (program?.isAlive ? program : []));
+    running = dice.shuffled(alive).slice(0, dice.pick([2, 3]));
+  }
+}
+
+/** Once the others have stopped, the newest release that opens has to work without any refusal. */
+async function checkRecovery(world: World, releases: readonly Release[]): Promise<void> {
+  const rule = "nothing is refused after the last build";
+  for (const release of releases.toReversed()) {
+    const program = new Program(world, release);
+    if (!(await program.open(false))) continue;
+    for (const { id } of duplicatesAt(release, world.now)) await program.call(remove(id));
+    world.check(rule, await program.build(), "build");
+    world.check("a build leaves no record behind", !hasOutdatedRecords(release, world.now), "");
+    for (const index of ["id", ...release.indexes]) {
+      const all = list(release, { index, value: undefined });
+      world.check(rule, await program.call(all, "in a snapshot"), all.text);
+    }
+    const item = release.parse({ ...anyItem(world, release), email: "last", slug: "last" });
+    world.check(rule, await program.call(put(release, item)), "put");
+    return program.verify();
+  }
+  world.check("some release opens", false, releases.map(String));
+}
+
+beforeAll(() => {
+  // Every rollback gives a warning.
+  const warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
+  return () => warnings.mockRestore();
+});
+
+test.each(Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at))(
+  "the rules of schema changes hold with seed %i",
+  async (seed) => {
+    const world = new World(seed);
+    const releases = planReleases(world.dice);
+    await world.scheduler.run(playRounds(world, releases));
+    await world.scheduler.run(checkRecovery(world, releases));
+    if (world.failure !== undefined) throw world.failure;
+  },
+);

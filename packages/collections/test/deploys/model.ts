@@ -1,0 +1,85 @@
+/** The plain model: records with their versions, and what each release has to see of them. */
+import type { StoredDefinition } from "../../src/format/definition.js";
+import { type Item, migrated, type Release, UNIQUE } from "./releases.js";
+
+export interface Versioned {
+  /** How many migrations the record has had. */
+  readonly version: number;
+  readonly item: Item;
+}
+
+/** The collection between two commits. */
+export interface Instant {
+  readonly records: ReadonlyMap<number, Versioned>;
+  /** It only tells whether a refusal is justified, and never what an answer should be. */
+  readonly definition: StoredDefinition | undefined;
+}
+
+/** The records with one value of a field, or all of them in the order of that field. */
+export interface Selection {
+  readonly index: string;
+  readonly value: Item[string] | undefined;
+}
+
+/** Applies each migration that the record lacks, once, and then the defaults. */
+export function upgraded(release: Release, { version, item }: Versioned): Versioned {
+  return {
+    version: Math.max(version, release.version),
+    item: { ...release.defaults, ...release.migrations.slice(version).reduce(migrated, item) },
+  };
+}
+
+export function shownTo(release: Release, record: Versioned): Item {
+  return release.parse(upgraded(release, record).item);
+}
+
+export function matches({ index, value }: Selection, item: Item): boolean {
+  return value === undefined || item[index] === value;
+}
+
+export function select(release: Release, { records }: Instant, selection: Selection): Item[] {
+  const inOrder = (a: Item, b: Item): number => {
+    const [first = "", second = ""] = [a[selection.index], b[selection.index]];
+    if (first === second) return a.id - b.id;
+    return first < second ? -1 : 1;
+  };
+  return Array.from(records.values(), (record) => shownTo(release, record))
+    .filter((item) => matches(selection, item))
+    .sort(inOrder);
+}
+
+/** Whether another record has a unique value of `item`, before or after its migrations. */
+export function collides(release: Release, { records }: Instant, item: Item): boolean {
+  const sharesValue = (other: Item): boolean =>
+    other.id !== item.id && UNIQUE.some((field) => field in item && other[field] === item[field]);
+  return [...records.values()].some(
+    (record) => sharesValue(record.item) || sharesValue(upgraded(release, record).item),
+  );
+}
+
+/** An older release can write values that become duplicates only through a migration. */
+export function duplicatesAt(release: Release, instant: Instant): Item[] {
+  return Array.from(instant.records.values(), (record) => upgraded(release, record).item).filter(
+    (item) => collides(release, instant, item),
+  );
+}
+
+export function hasOutdatedRecords(release: Release, { records }: Instant): boolean {
+  const defaults = Object.keys(release.defaults);
+  return [...records.values()].some(
+    ({ version, item }) => version < release.version || defaults.some((field) => !(field in item)),
+  );
+}
+
+export function isBuilt({ definition }: Instant, index: string): boolean {
+  return definition?.indexes.find(({ name }) => name === index)?.state === "ready";
+}
+
+/** Whether the release has an unfinished migration, and changes the entries of the index. */
+export function awaitsMigration(release: Release, { definition }: Instant, index: string): boolean {
+  const own = definition?.migrations?.find(({ version }) => version === release.version);
+  const isChanged = release.changes.some(
+    (change) => change.index === index && (change.sets ?? change.defaults) !== undefined,
+  );
+  return isChanged && own?.state === "building";
+}

@@ -1,0 +1,190 @@
+/** One process of a release. It makes one call at a time, and checks each answer and each refusal. */
+import { type Collection, isCollectionError, openCollection } from "../../src/index.js";
+import { type Call, IDS } from "./calls.js";
+import { Connection } from "./memory-store.js";
+import {
+  awaitsMigration,
+  collides,
+  duplicatesAt,
+  hasOutdatedRecords,
+  type Instant,
+  isBuilt,
+} from "./model.js";
+import { type Change, FAULTY, type Item, migrated, type Release, UNIQUE } from "./releases.js";
+import { type Intent, NAME, type World, type Writer } from "./world.js";
+
+type Scope = "alone" | "in a transaction" | "in a snapshot";
+/** Whether the state of the collection justifies an error with this code. */
+type Excuse = (code: string, instant: Instant) => boolean;
+
+const KILLED = new Error("the program was killed");
+
+export class Program implements Writer {
+  readonly name: string;
+  readonly release: Release;
+  intent: Intent = {};
+  applied: number[] = [];
+  /** The program is killed after so many further steps. */
+  stepsLeft = Infinity;
+  readonly #world: World;
+  readonly #store: Connection;
+  #items!: Collection<Item, Item, "id">;
+
+  constructor(world: World, release: Release) {
+    this.name = `p${world.nextNumber()}${String(release)}`;
+    this.release = release;
+    this.#world = world;
+    this.#store = new Connection({
+      keys: () => world.keys,
+      commit: (writes) => world.commit(this, writes),
+      pause: () => this.#pause(),
+      rowsPerCall: world.dice.pick([0, 0, 2, 1000]),
+      recordsPerStep: world.dice.pick([2, 4, Infinity]),
+    });
+  }
+
+  get isAlive(): boolean {
+    return this.stepsLeft >= 0;
+  }
+
+  /** Like the other calls, it resolves to whether it has succeeded. */
+  open(build: boolean): Promise<boolean> {
+    const { release } = this;
+    const world = this.#world;
+    const indexOn = (field: string) => ({ fields: [field], unique: UNIQUE.includes(field) });
+    const options = {
+      schema: release.schema,
+      key: "id",
+      indexes: Object.fromEntries(release.indexes.map((field) => [field, indexOn(field)])),
+      migrations: release.migrations.map((change) => this.#migrationOf(change)),
+      build,
+    };
+    const isRefused = this.#isRefusedBy(world.opened);
+    if (!this.#isFaulty) world.attempted.add(release);
+    return this.#maintain(`open with build: ${build}`, async () => {
+      this.#items = (await openCollection(this.#store, NAME, options as never)) as never;
+      world.check("a refused release does not open", !isRefused, this.name);
+      world.opened.add(release);
+    });
+  }
+
+  build(): Promise<boolean> {
+    return this.#maintain("build", () => this.#items.build());
+  }
+
+  async verify(): Promise<void> {
+    const { problems } = await this.#items.verify();
+    this.#world.check("verify() finds no problem", problems.length === 0, problems);
+  }
+
+  async call(call: Call, scope: Scope = "alone"): Promise<boolean> {
+    const world = this.#world;
+    const first = world.instants.length - 1;
+    const isRefused = this.#isRefusedBy(world.opened);
+    this.intent = call;
+    this.applied = [];
+    const work = async (): Promise<void> => {
+      const options = { readOnly: scope === "in a snapshot" };
+      const answer = await (scope === "alone"
+        ? call.run(this.#items)
+        : this.#store.transaction((tx) => call.run(this.#items.in(tx)), options));
+      const details = { program: this.name, call: call.text, scope, answer };
+      const hasProceeded = call.index !== "id" || this.applied.length > 0;
+      world.check("a refused release stops", !(isRefused && hasProceeded), details);
+      const during = world.instants.slice(first);
+      world.check(call.rule, call.isRight(answer, during, this.applied), details);
+    };
+    const succeeded = await this.#attempt(`${call.text} ${scope}`, work, this.#excuse(call, scope));
+    if (!succeeded && this.isAlive)
+      world.check("a refused call changes nothing", this.applied.length === 0, call.text);
+    this.intent = {};
+    return succeeded;
+  }
+
+  get #isFaulty(): boolean {
+    return this.release.changes.includes(FAULTY);
+  }
+
+  #isRefusedBy(releases: ReadonlySet<Release>): boolean {
+    return [...releases].some((other) => this.release.isRefusedBy(other));
+  }
+
+  #migrationOf(change: Change): unknown {
+    const { name, olderVersions } = change;
+    if (!this.release.isNamed) return (item: Item) => migrated(item, change);
+    const up = (item: Item): Item => {
+      this.#world.check("a migration sees only records that lack it", !(name in item), item);
+      return migrated(item, change);
+    };
+    return { name, up, olderVersions };
+  }
+
+  #excuse(call: Call, scope: Scope): Excuse {
+    const { release } = this;
+    const excuseWrite: Excuse = (code, instant) => {
+      if (code === "COLLECTION_INDEX_NOT_READY")
+        return UNIQUE.some((index) => awaitsMigration(release, instant, index));
+      // A bare function that changes its own result locks older writers out.
+      if (code === "COLLECTION_DEFINITION_CHANGED")
+        return release.version < (instant.definition?.oldestWriter ?? 0) && this.#hasBareNewer;
+      const written = IDS.flatMap((id) => call.writes?.(id, instant.records.get(id))?.item ?? []);
+      const isTaken = written.some((item) => collides(release, instant, item));
+      return code === "COLLECTION_DUPLICATE" && isTaken;
+    };
+    const excuseQuery: Excuse = (code, instant) => {
+      if (call.index === "id") return false;
+      if (code === "COLLECTION_DUPLICATE") return duplicatesAt(release, instant).length > 0;
+      const isUnready =
+        !isBuilt(instant, call.index) ||
+        awaitsMigration(release, instant, call.index) ||
+        (scope === "in a snapshot" && hasOutdatedRecords(release, instant));
+      return code === "COLLECTION_INDEX_NOT_READY" && isUnready;
+    };
+    return call.writes === undefined ? excuseQuery : excuseWrite;
+  }
+
+  get #hasBareNewer(): boolean {
+    const { attempted } = this.#world;
+    return [...attempted].some(
+      ({ isNamed, version }) => !isNamed && version > this.release.version,
+    );
+  }
+
+  #maintain(text: string, work: () => Promise<void>): Promise<boolean> {
+    return this.#attempt(text, work, (code, instant) => {
+      if (this.#isFaulty)
+        return ["COLLECTION_DECODE_FAILED", "COLLECTION_DUPLICATE"].includes(code);
+      return code === "COLLECTION_DUPLICATE" && duplicatesAt(this.release, instant).length > 0;
+    });
+  }
+
+  async #attempt(text: string, work: () => Promise<void>, excuse: Excuse): Promise<boolean> {
+    const world = this.#world;
+    const first = world.instants.length - 1;
+    world.note(`${this.name} begins ${text}`);
+    try {
+      await work();
+      world.note(`${this.name} succeeds`);
+      return true;
+    } catch (error) {
+      if (world.failure !== undefined) throw world.failure;
+      world.note(`${this.name} fails with ${String(error)}`);
+      if (!this.isAlive) return false;
+      if (!isCollectionError(error)) throw error;
+      const { code, message } = error;
+      const isJustified =
+        (code === "COLLECTION_DEFINITION_CHANGED" && this.#isRefusedBy(world.attempted)) ||
+        world.instants.slice(first).some((instant) => excuse(code, instant));
+      world.check("a refusal has a reason", isJustified, { code, message, call: text });
+      return false;
+    }
+  }
+
+  async #pause(): Promise<void> {
+    await this.#world.scheduler.pause();
+    if (this.#world.failure !== undefined) throw this.#world.failure;
+    if (--this.stepsLeft >= 0) return;
+    this.#world.hasKilled = true;
+    throw KILLED;
+  }
+}

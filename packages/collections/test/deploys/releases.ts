@@ -1,0 +1,139 @@
+/** The releases of an imaginary application. Each makes one change to the release before it. */
+import type { StandardSchema } from "../../src/index.js";
+import type { Dice } from "./scheduler.js";
+
+export interface Item {
+  readonly id: number;
+  /** Identifies the last write. */
+  readonly stamp: number;
+  readonly email: string;
+  readonly price: number;
+  readonly group: number;
+  readonly [field: string]: string | number | boolean;
+}
+
+export interface Change {
+  /** A migration sets the field of this name, which shows that a record has had it. */
+  readonly name: string;
+  /** The other fields that its migration sets, if it has one. */
+  readonly sets?: (item: Item) => object;
+  /** The field that it fills in or changes. It has an index of the same name. */
+  readonly index?: string;
+  readonly defaults?: Readonly<Record<string, string>>;
+  readonly olderVersions?: "allow" | "refuse";
+}
+
+export const UNIQUE: readonly string[] = ["email", "slug"];
+/** No program changes this record, so the faulty migration always fails. */
+export const PINNED_ID = 5;
+
+const CHANGES: readonly Change[] = [
+  { name: "cents", index: "price", sets: ({ price }) => ({ price: price * 100 }) },
+  { name: "lowerCase", index: "email", sets: ({ email }) => ({ email: email.toLowerCase() }) },
+  { name: "slugs", index: "slug", sets: ({ email }) => ({ slug: `/${email}` }) },
+  { name: "shelves", index: "shelf", sets: ({ group }) => ({ shelf: group + 10 }) },
+  { name: "archive", sets: ({ group }) => ({ inNoSchema: group }) },
+  { name: "statuses", index: "status", defaults: { status: "new" } },
+  { name: "groups", index: "group" },
+];
+
+export const FAULTY: Change = {
+  name: "faulty",
+  index: "price",
+  olderVersions: "refuse",
+  sets({ id }) {
+    if (id === PINNED_ID) throw new Error("the migration cannot handle this record");
+    return { price: 0 };
+  },
+};
+
+export function migrated(item: Item, { name, sets }: Change): Item {
+  return { ...item, ...sets?.(item), [name]: true };
+}
+
+export class Release {
+  readonly changes: readonly Change[];
+  /** Whether its migrations have names, or are bare functions. */
+  readonly isNamed: boolean;
+  readonly migrations: readonly Change[];
+  readonly indexes: readonly string[];
+  readonly defaults: Readonly<Record<string, string>>;
+  readonly #fields: readonly string[];
+
+  constructor(changes: readonly Change[], isNamed: boolean) {
+    this.changes = changes;
+    this.isNamed = isNamed;
+    this.migrations = changes.filter(({ sets }) => sets !== undefined);
+    this.indexes = [...new Set(["email", "price", ...changes.flatMap(({ index }) => index ?? [])])];
+    this.defaults = Object.assign({}, ...changes.map(({ defaults }) => defaults));
+    const flags = this.migrations.map(({ name }) => name);
+    this.#fields = [...new Set(["id", "stamp", "group", ...this.indexes, ...flags])];
+  }
+
+  get version(): number {
+    return this.migrations.length;
+  }
+
+  /** Like an object of zod, it strips unknown fields, fills in defaults and describes itself. */
+  get schema(): StandardSchema<Item, Item> {
+    const describe = (field: string) => ({
+      type: ["string", "number", "boolean"],
+      default: this.defaults[field],
+    });
+    const properties = Object.fromEntries(this.#fields.map((field) => [field, describe(field)]));
+    const description = () => ({ type: "object", properties });
+    const standard = {
+      version: 1,
+      vendor: "deploys",
+      validate: (value: unknown) => ({ value: this.parse(value as Item) }),
+      jsonSchema: { input: description, output: description },
+    } as const;
+    return { "~standard": standard };
+  }
+
+  parse(item: Item): Item {
+    const parsed: Record<string, unknown> = {};
+    for (const field of this.#fields) {
+      const value = item[field] ?? this.defaults[field];
+      if (value !== undefined) parsed[field] = value;
+    }
+    return parsed as Item;
+  }
+
+  /** Whether this release must stop once the collection has the migrations of `other`. */
+  isRefusedBy(other: Release): boolean {
+    const refuses = (change: Change, at: number): boolean =>
+      at < this.version
+        ? this.isNamed && change.name !== this.migrations[at]?.name
+        : change.olderVersions === "refuse";
+    return other.isNamed && other.migrations.some(refuses);
+  }
+
+  toString(): string {
+    const describe = ({ name, sets, olderVersions }: Change): string =>
+      sets && this.isNamed ? `${name}:${olderVersions}` : name;
+    return `[${this.changes.map(describe).join(" ")}]`;
+  }
+}
+
+/**
+ * The releases, oldest first. Of four seeds, one has only bare functions, and one names them later.
+ * In one, two branches append different migrations, which only names can tell apart.
+ */
+export function planReleases(dice: Dice): Release[] {
+  const kind = ["bare", "named later", "named", "branched"][dice.seed % 4];
+  const unused = dice
+    .shuffled(CHANGES)
+    .map((change): Change => ({ ...change, olderVersions: dice.oneIn(5) ? "refuse" : "allow" }));
+  const changes = unused.splice(0, 2 + dice.nextInt(3));
+  const firstNamed = kind === "named later" ? 2 : 0;
+  const rival = kind === "branched" ? unused.find(({ sets }) => sets) : undefined;
+  const contested = dice.shuffled(changes).find(({ sets }) => sets);
+  const releases = [new Release([], false)];
+  for (const [at, change] of changes.entries()) {
+    const isNamed = kind !== "bare" && at + 1 >= firstNamed;
+    for (const last of rival && change === contested ? [change, rival] : [change])
+      releases.push(new Release([...changes.slice(0, at), last], isNamed));
+  }
+  return releases;
+}

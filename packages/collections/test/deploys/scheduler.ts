@@ -1,0 +1,49 @@
+/** Interleaves programs at their calls to the store, in an order that only the seed decides. */
+import { setImmediate as untilIdle } from "node:timers/promises";
+import { SeededRandom } from "@titan/platform/testing";
+
+const MAX_STEPS = 100_000;
+
+export class Dice extends SeededRandom {
+  oneIn(count: number): boolean {
+    return this.nextInt(count) === 0;
+  }
+
+  pick<T>(choices: readonly T[]): T {
+    return choices[this.nextInt(choices.length)] as T;
+  }
+
+  shuffled<T>(items: readonly T[]): T[] {
+    const left = [...items];
+    return items.flatMap(() => left.splice(this.nextInt(left.length), 1));
+  }
+}
+
+export class Scheduler {
+  readonly #dice: Dice;
+  readonly #paused: (() => void)[] = [];
+
+  constructor(dice: Dice) {
+    this.#dice = dice;
+  }
+
+  /** Lets other programs take any number of steps. */
+  pause(): Promise<void> {
+    return new Promise((resume) => this.#paused.push(resume));
+  }
+
+  /** Resumes one paused program after another, until none is left. */
+  async run(history: Promise<void>): Promise<void> {
+    const outcome = Promise.allSettled([history]);
+    // A program usually continues, so that whole calls fit between two steps of another.
+    const stepsPerTurn = this.#dice.pick([1, 2, 4, 12]);
+    for (let step = 0; step < MAX_STEPS; step++) {
+      await untilIdle();
+      const { length } = this.#paused;
+      if (length === 0) return outcome.then(() => history);
+      const at = this.#dice.oneIn(stepsPerTurn) ? this.#dice.nextInt(length) : length - 1;
+      this.#paused.splice(at, 1)[0]?.();
+    }
+    throw new Error(`the history has not ended after ${MAX_STEPS} steps`);
+  }
+}

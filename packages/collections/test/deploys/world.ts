@@ -1,0 +1,117 @@
+/** The store that all programs share. It accepts a change of a record only if the model explains it. */
+import { AssertionError } from "node:assert";
+import { isDeepStrictEqual } from "node:util";
+import { type Keys, type Writes, withWrites } from "./memory-store.js";
+import { type Instant, isBuilt, select, upgraded, type Versioned } from "./model.js";
+import { type Release, UNIQUE } from "./releases.js";
+import { Dice, Scheduler } from "./scheduler.js";
+
+export const NAME = "items";
+const LOG_LINES = process.env["TITAN_SEED"] === undefined ? 20 : Infinity;
+
+/** What a writing call may do, besides bringing records up to date. */
+export interface Intent {
+  writes?(id: number, old: Versioned | undefined): Versioned | undefined;
+  deletes?(old: Versioned): boolean;
+}
+
+export interface Writer {
+  readonly name: string;
+  readonly release: Release;
+  readonly intent: Intent;
+  /** Receives the ID of each record that is changed as the call intends. */
+  readonly applied: number[];
+}
+
+export class World {
+  readonly dice: Dice;
+  readonly scheduler: Scheduler;
+  keys: Keys = new Map();
+  readonly instants: Instant[] = [{ records: new Map(), definition: undefined }];
+  /** The releases whose migrations the collection may have, and those that it certainly has. */
+  readonly attempted = new Set<Release>();
+  readonly opened = new Set<Release>();
+  /** The first broken rule. It is kept here, since the product may catch what a check throws. */
+  failure: Error | undefined;
+  hasKilled = false;
+  readonly #log: string[] = [];
+  #lastNumber = 0;
+
+  constructor(seed: number) {
+    this.dice = new Dice(seed);
+    this.scheduler = new Scheduler(this.dice);
+  }
+
+  get now(): Instant {
+    return this.instants.at(-1) as Instant;
+  }
+
+  nextNumber(): number {
+    return ++this.#lastNumber;
+  }
+
+  note(line: string): void {
+    this.#log.push(line);
+  }
+
+  check(rule: string, holds: boolean, details: unknown): void {
+    if (holds) return;
+    const history = this.#log.slice(-LOG_LINES).join("\n");
+    const message = `${rule}: ${JSON.stringify(details)}, after\n${history}`;
+    this.failure ??= new AssertionError({ message });
+    throw this.failure;
+  }
+
+  commit(writer: Writer, writes: Writes): void {
+    const records = new Map(this.now.records);
+    let { definition } = this.now;
+    for (const [key, text] of writes) {
+      const before = this.keys.get(key);
+      if (text === before || key.startsWith(`${NAME}#i#`)) continue;
+      this.note(`  ${writer.name} commits ${key} = ${text}`);
+      if (key === `${NAME}#definition`) definition = JSON.parse(text as string);
+      if (!key.startsWith(`${NAME}#r#`)) continue;
+      const { "#version": version = 0, ...item } = JSON.parse((text ?? before) as string);
+      if (text === undefined) {
+        this.#checkDeletion(writer, { version, item });
+        records.delete(item.id);
+      } else {
+        this.#checkWrite(writer, { version, item });
+        records.set(item.id, { version, item });
+      }
+    }
+    this.keys = withWrites(this.keys, writes);
+    this.instants.push({ records, definition });
+    for (const index of UNIQUE.filter((name) => isBuilt(this.now, name))) {
+      const values = [...records.values()].flatMap(({ item }) => item[index] ?? []);
+      this.check("stored unique values differ", new Set(values).size === values.length, values);
+    }
+  }
+
+  #checkDeletion({ intent, applied }: Writer, old: Versioned): void {
+    this.check("only matching records are deleted", intent.deletes?.(old) === true, old);
+    applied.push(old.item.id);
+  }
+
+  #checkWrite({ release, intent, applied }: Writer, stored: Versioned): void {
+    const { id, stamp } = stored.item;
+    const old = this.now.records.get(id);
+    const current = old && upgraded(release, old);
+    if (stamp === old?.item.stamp) {
+      const rule = "a record gets the result of each migration once";
+      this.check(rule, isDeepStrictEqual(stored, current), { stored, expected: current });
+      return;
+    }
+    const expected = intent.writes?.(id, old);
+    const rule = "a write stores its fields, and an update keeps the others";
+    this.check(rule, isDeepStrictEqual(stored, expected), { stored, expected });
+    applied.push(id);
+    for (const index of UNIQUE.filter((name) => release.indexes.includes(name))) {
+      const value = stored.item[index];
+      const isKept = value === old?.item[index] || value === current?.item[index];
+      if (isKept || !isBuilt(this.now, index)) continue;
+      const owners = select(release, this.now, { index, value });
+      this.check("a write takes no unique value of another record", owners.length === 0, owners);
+    }
+  }
+}
