@@ -37,8 +37,9 @@ export class SimClient {
     this.name = name;
     this.options = options;
     this.process = new Machine(cluster.world, name).spawn();
-    // Collections run in browsers too, and have no clock port.
+    // Collections run in browsers too, and have no ports for the clock and for randomness.
     this.process.hasGlobalClock = cluster.scenario.collections !== undefined;
+    this.process.hasGlobalRandom = this.process.hasGlobalClock;
     this.dice = this.process.machine.dice.fork();
   }
 

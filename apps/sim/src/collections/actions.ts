@@ -10,6 +10,8 @@ export interface Item {
   readonly email: string;
   readonly group: number;
   readonly rank: number;
+  /** Only the newer version writes it, and its migration derives it from `group`. */
+  readonly shelf?: number;
 }
 
 /** The model of one collection. */
@@ -23,6 +25,8 @@ export interface Table {
 export const FIRST_INDEXES = {
   email: { fields: ["email"], unique: true },
   group: { fields: ["group", "rank"] },
+  // It exists before the migration that gives it entries, so no index build hides an early answer.
+  shelf: { fields: ["shelf", "rank"] },
 } as const;
 export const ALL_INDEXES = { ...FIRST_INDEXES, rank: { fields: ["rank"] } } as const;
 export type Items = Records<Item, Item, "id", typeof ALL_INDEXES>;
@@ -31,13 +35,15 @@ export interface Action {
   readonly text: string;
   readonly isWrite?: true;
   readonly needsRank?: boolean;
+  /** Whether the newer version makes the call. */
+  readonly isUpgraded?: boolean;
   run(items: Items, options: CallOptions): Promise<string>;
   model(table: Table): readonly [answer: string, next: Table];
 }
 
 export interface Query {
   /** Without one, the query is by primary key. */
-  readonly index: "group" | "rank" | undefined;
+  readonly index: "group" | "rank" | "shelf" | undefined;
   readonly group: number;
   readonly reverse: boolean;
   readonly limit: number;
@@ -52,6 +58,19 @@ const GROUPS = 2;
 const RANKS = 5;
 const REMOVE = Symbol.for("titan.remove") as never;
 const NOT_READY = "not ready";
+const FIRST_SHELF = 10;
+/** The answer of a call that is refused because records lack the migration. */
+export const NOT_MIGRATED = "not migrated";
+
+/** A bare function has to be repeatable. A second run of the named migration gives a wrong shelf. */
+export const MIGRATIONS = {
+  bare: withShelf,
+  named: {
+    name: "shelves",
+    up: (item: Item): Item => ({ ...item, shelf: FIRST_SHELF + (item.shelf ?? item.group) }),
+    olderVersions: "allow",
+  },
+} as const;
 
 /** What a callback throws. Its message says what the callback has read. */
 export class Refusal extends Error {}
@@ -78,7 +97,7 @@ export function anyWrite(dice: Dice, item: Item): Action {
     () => put(item),
     () => putMany([item, anyItem(dice, `${item.version}b`)]),
     () => remove(item.id),
-    () => remove(item.id),
+    () => (dice.chance(0.5) ? remove(item.id) : deleteMany("group", item.group, item.id)),
     () => update(item, "replace"),
     () => update(item, dice.pick(["replace", "remove", "keep", "throw"])),
   ])();
@@ -96,12 +115,26 @@ export function anyRead(dice: Dice, item: Item, mayUseRank: boolean): Action {
   ])();
 }
 
+/** A call of the newer version. It sees each record on its shelf, whichever version wrote it. */
+export function anyUpgraded(dice: Dice, item: Item, mayWrite: boolean): Action {
+  const query = { ...anyQuery(dice, false), index: "shelf", group: item.group } as const;
+  if (!mayWrite || dice.chance(0.6)) return dice.pick([page, count])(query);
+  if (dice.chance(0.5)) return deleteMany("shelf", item.group, item.id);
+  const write = dice.chance(0.5) ? put(withShelf(item)) : update(withShelf(item), "replace");
+  return { ...write, text: `${write.text} with its shelf`, isUpgraded: true };
+}
+
+function withShelf(item: Item): Item {
+  return { ...item, shelf: FIRST_SHELF + item.group };
+}
+
 /** Turns the errors that are answers into the text that the model gives. */
 export function answerOf(error: unknown): string {
   if (error instanceof Refusal) return error.message;
   const { code, index = "id" } = Object(error) as { code?: string; index?: string };
   if (code === "COLLECTION_DUPLICATE") return `duplicate ${index}`;
   if (code === "COLLECTION_INDEX_NOT_READY" && index === "rank") return NOT_READY;
+  if (code === "COLLECTION_INDEX_NOT_READY" && index === "shelf") return NOT_MIGRATED;
   throw error;
 }
 
@@ -157,6 +190,29 @@ export function remove(id: number): Action {
     isWrite: true,
     run: async (items, options) => String(await items.delete(id, options)),
     model: (table) => [String(table.items[id] !== undefined), without(table, id)],
+  };
+}
+
+/** @param onlyId outside a transaction, a deletion is atomic only if it can match just one record */
+export function deleteMany(index: "group" | "shelf", group: number, onlyId?: number): Action {
+  const filter = ({ id }: Item): boolean => id === (onlyId ?? id);
+  const query = { prefix: prefixOf({ index, group }), ...(onlyId !== undefined && { filter }) };
+  const countOf = (error: unknown): number => {
+    // If the call fails after its only deletion, it has had its whole effect.
+    const { code, written } = Object(error) as { code?: string; written: number };
+    if (code === "COLLECTION_PARTLY_WRITTEN") return written;
+    throw error;
+  };
+  return {
+    text: `delete ${onlyId ?? "all"} by ${index} ${group}`,
+    isWrite: true,
+    isUpgraded: index === "shelf",
+    run: async (items, options) =>
+      String(await items.by[index].deleteMany({ ...options, ...query } as object).catch(countOf)),
+    model(table) {
+      const ids = table.items.flatMap((one) => (one?.group === group && filter(one) ? one.id : []));
+      return [String(ids.length), ids.reduce(without, table)];
+    },
   };
 }
 
@@ -228,8 +284,12 @@ function indexOf(items: Items, { index }: Query): Pick<Items, "list" | "count"> 
 }
 
 function argumentOf({ index, group, reverse, limit, after }: Query, options: CallOptions): object {
-  const prefix = index === "group" ? [group] : [];
-  return { ...options, prefix, reverse, limit, cursor: after?.cursor };
+  return { ...options, prefix: prefixOf({ index, group }), reverse, limit, cursor: after?.cursor };
+}
+
+function prefixOf({ index, group }: Pick<Query, "index" | "group">): number[] {
+  if (index === "shelf") return [FIRST_SHELF + group];
+  return index === "group" ? [group] : [];
 }
 
 function querying(
@@ -237,16 +297,18 @@ function querying(
   { index, group, reverse, limit, after }: Query,
   answer: (matches: readonly Item[]) => string,
 ): Omit<Action, "run"> {
+  const isOfGroup = index === "group" || index === "shelf";
   const position = ({ id, rank }: Item): number =>
     (reverse ? -1 : 1) * (index === undefined ? id : rank * IDS + id);
   const matches = (item: Item | undefined): item is Item =>
     item !== undefined &&
-    (index !== "group" || item.group === group) &&
+    (!isOfGroup || item.group === group) &&
     (after === undefined || position(item) > position(after.item));
-  const source = index === "group" ? `group ${group}` : (index ?? "id");
+  const source = isOfGroup ? `${index} ${group}` : (index ?? "id");
   return {
     text: `${verb} ${limit} by ${source}${reverse ? " down" : ""}${after ? ` after ${show(after.item)}` : ""}`,
     needsRank: index === "rank",
+    isUpgraded: index === "shelf",
     model(table) {
       if (index === "rank" && !table.hasRank) return [NOT_READY, table];
       return [answer(table.items.filter(matches).sort((a, b) => position(a) - position(b))), table];

@@ -1,6 +1,7 @@
 /**
- * Clients use two collections while one of them adds and drops an index. All answers, including the
- * errors of collections and callbacks, must fit one serial order of a model.
+ * Clients use two collections. The first gains and loses an index, and the second is migrated while the
+ * older version keeps writing it. All answers, including the errors of collections and callbacks,
+ * must fit one serial order of a model.
  */
 import type { CallOptions, TitanClient } from "@titan/client";
 import type { Collection } from "@titan/collections";
@@ -15,11 +16,15 @@ import {
   anyItem,
   anyQuery,
   anyRead,
+  anyUpgraded,
   anyWrite,
+  deleteMany,
   FIRST_INDEXES,
   IDS,
   type Item,
   lookUp,
+  MIGRATIONS,
+  NOT_MIGRATED,
   page,
   put,
   type Query,
@@ -36,12 +41,16 @@ type Handle = Collection<Item, Item, "id", typeof ALL_INDEXES>;
 type State = readonly Table[];
 /** An action on the collection with this number. */
 type Step = readonly [at: number, action: Action];
+type Needs = Pick<Action, "needsRank" | "isUpgraded">;
 type Entry = { -readonly [Field in keyof Operation<State>]: Operation<State>[Field] };
 
+/** The collection that is migrated. */
+const UPGRADED = 1;
 const STEPS_PER_BURST = 2;
 const LAGGING_READS = 5;
 /** Ends a build or a check, whose `timeoutMs` bounds only each step. */
 const MAINTENANCE_MS = 10_000;
+const ALL: Query = { index: undefined, group: 0, reverse: false, limit: IDS };
 const FIRST_ITEMS = Array.from({ length: IDS }, (_, id): Item | undefined =>
   id % 2 === 0 ? { id, version: `v${id}`, email: `e${id}`, group: id >> 2, rank: 2 } : undefined,
 );
@@ -76,6 +85,7 @@ class Application {
   readonly #written: Item[] = [];
   /** Only the first collection gets the index `rank`. No client declares it before its first build. */
   #isRankDeclared = false;
+  #migration: "unknown" | "registered" | "complete" = "unknown";
 
   constructor(cluster: SimCluster, names: readonly string[]) {
     this.#cluster = cluster;
@@ -85,6 +95,7 @@ class Application {
   async step(client: SimClient): Promise<void> {
     const { dice } = client;
     const at = dice.pick([0, 0, 0, 1]);
+    if (this.#hasNewerVersion(at) && dice.chance(0.7)) return this.useBothVersions(client);
     const write = (): Promise<void> => this.#call(client, [at, this.#anyWrite(client, at)]);
     const read = (): Promise<void> => this.#call(client, [at, this.#anyRead(client, at)]);
     const pages = (): Promise<void> => this.#pages(client, at, anyQuery(dice, this.#mayRank(at)));
@@ -101,6 +112,38 @@ class Application {
     ])();
   }
 
+  /** The older version rewrites a record, which then lacks the migration, during a call of the newer. */
+  async useBothVersions(client: SimClient): Promise<void> {
+    const { dice } = client;
+    const item = { ...anyItem(dice, client.unique()), email: client.unique() };
+    const write = (): Promise<void> =>
+      this.#call(client, [UPGRADED, put({ ...item, version: client.unique() })]);
+    await write();
+    await Promise.all([
+      this.#call(client, [UPGRADED, anyUpgraded(dice, item, true)]),
+      client
+        .sleep(dice.between(0, 20 * this.#cluster.scenario.latencyMs))
+        .then(write)
+        .then(write),
+    ]);
+  }
+
+  /** The newer version serves from its open, and completes the migration later. */
+  async upgrade(client: SimClient): Promise<void> {
+    const register = (sdk: TitanClient, options: CallOptions): Promise<Handle> =>
+      this.#handle(sdk, UPGRADED, { isUpgraded: true }, options);
+    const build = async (sdk: TitanClient, options: CallOptions): Promise<void> =>
+      (await register(sdk, options)).build(options);
+    while (!(await this.#maintain(client, "check the migration", register)))
+      await client.sleep(500);
+    this.#migration = "registered";
+    await this.#call(client, [UPGRADED, page({ ...ALL, index: "shelf" })]);
+    while (!(await this.#maintain(client, "migrate", build))) await client.sleep(500);
+    this.#migration = "complete";
+    this.#cluster.count("collections: migrated");
+    await this.useBothVersions(client);
+  }
+
   /** Repeats the change until it succeeds. It takes effect at some instant in between. */
   async changeIndex(client: SimClient, hasRank: boolean): Promise<void> {
     const text = hasRank ? "build the index rank" : "drop the index rank";
@@ -108,7 +151,7 @@ class Application {
     entry.apply = (state) => state.with(0, { ...(state[0] as Table), hasRank });
     this.#isRankDeclared = true;
     const change = async (sdk: TitanClient, options: CallOptions): Promise<unknown> => {
-      const items = await this.#handle(sdk, 0, hasRank, options);
+      const items = await this.#handle(sdk, 0, { needsRank: hasRank }, options);
       return hasRank ? items.build(options) : items.dropIndex("rank", options);
     };
     while ((await this.#maintain(client, text, change)) === undefined) await client.sleep(500);
@@ -118,8 +161,9 @@ class Application {
 
   /** @returns false if a fault has interrupted it */
   async verify(client: SimClient, at: number): Promise<boolean> {
+    const isUpgraded = this.#hasNewerVersion(at);
     const report = await this.#maintain(client, `verify ${this.#names[at]}`, async (sdk, options) =>
-      (await this.#handle(sdk, at, false, options)).verify(options),
+      (await this.#handle(sdk, at, { isUpgraded }, options)).verify(options),
     );
     for (const { message } of report?.answer.problems ?? []) client.fail("indexes match", message);
     if (report) this.#cluster.count("collections: verified");
@@ -151,8 +195,8 @@ class Application {
   async judge(judge: SimClient): Promise<void> {
     for (const at of this.#names.keys()) {
       while (!(await this.verify(judge, at))) await judge.sleep(500);
-      const all = { index: undefined, group: 0, reverse: false, limit: IDS };
-      for (const action of [page(all), lookUp("e0")]) {
+      const shelves = this.#hasNewerVersion(at) ? [page({ ...ALL, index: "shelf" })] : [];
+      for (const action of [page(ALL), lookUp("e0"), ...shelves]) {
         const answered = this.#answered;
         while (this.#answered === answered) await this.#call(judge, [at, action]);
       }
@@ -175,6 +219,10 @@ class Application {
 
   #mayRank(at: number): boolean {
     return at === 0 && this.#isRankDeclared;
+  }
+
+  #hasNewerVersion(at: number): boolean {
+    return at === UPGRADED && this.#migration !== "unknown";
   }
 
   #anyWrite(client: SimClient, at: number): Action {
@@ -206,7 +254,7 @@ class Application {
   #call(client: SimClient, step: Step): Promise<void> {
     const [at, action] = step;
     return this.#record(client, [step], true, async (sdk, options, mayCommit) => {
-      const items = await this.#handle(sdk, at, action.needsRank === true, options);
+      const items = await this.#handle(sdk, at, action, options);
       mayCommit(undefined);
       return [await action.run(items, options).catch(answerOf)];
     });
@@ -218,12 +266,18 @@ class Application {
     const mayWrite = kind === "commit" || kind === "throw";
     const steps = [0, 1, dice.nextInt(2)].map((at): Step => {
       const isWrite = mayWrite && dice.chance(0.7);
+      const isUpgraded = this.#hasNewerVersion(at) && dice.chance(0.3);
+      const item = anyItem(dice, client.unique());
+      if (isWrite && dice.chance(0.1))
+        return [at, deleteMany(isUpgraded ? "shelf" : "group", item.group)];
+      // A snapshot cannot migrate what the older version has written, so it may always be refused.
+      if (isUpgraded && kind !== "snapshot") return [at, anyUpgraded(dice, item, isWrite)];
       return [at, isWrite ? this.#anyWrite(client, at) : this.#anyRead(client, at)];
     });
     return this.#record(client, steps, kind === "commit", async (sdk, options, mayCommit) => {
       const handles: Handle[] = [];
-      for (const [at, { needsRank = false }] of steps) {
-        handles.push(await this.#handle(sdk, at, needsRank, options));
+      for (const [at, action] of steps) {
+        handles.push(await this.#handle(sdk, at, action, options));
       }
       const work = async (tx: Parameters<Handle["in"]>[0]): Promise<string[]> => {
         const answers: string[] = [];
@@ -260,11 +314,14 @@ class Application {
         return next && (commits ? next : state);
       };
     };
+    const isMigrated = this.#migration === "complete";
     const result = await client.call(text, (sdk, options) =>
       run(sdk, options, entry.isReadOnly ? () => undefined : expect),
     );
     if (result.outcome === "not-applied") this.#history.delete(entry);
     if (result.outcome !== "ok") return;
+    if (isMigrated && result.answer.includes(NOT_MIGRATED))
+      client.fail("migrated indexes answer", `${text} was refused after the migration`);
     expect(result.answer);
     entry.returnedAt = client.nowMs;
     entry.text += `: ${result.answer.join(", ")}`;
@@ -297,11 +354,18 @@ class Application {
     return result.outcome === "ok" ? result : undefined;
   }
 
-  async #handle(sdk: TitanClient, at: number, hasRank: boolean, options: CallOptions) {
+  async #handle(sdk: TitanClient, at: number, needs: Needs, options: CallOptions) {
+    const { needsRank = false, isUpgraded = false } = needs;
     const handles = this.#handles.get(sdk) ?? new Map<string, Handle>();
     this.#handles.set(sdk, handles);
-    const key = `${at} ${hasRank}`;
-    const declared = { ...options, indexes: hasRank ? ALL_INDEXES : FIRST_INDEXES, build: false };
+    const key = `${at} ${needsRank} ${isUpgraded}`;
+    const migration = MIGRATIONS[this.#cluster.scenario.seed % 5 < 2 ? "bare" : "named"];
+    const declared = {
+      ...options,
+      indexes: needsRank ? ALL_INDEXES : FIRST_INDEXES,
+      migrations: isUpgraded ? [migration] : [],
+      build: false,
+    };
     const handle =
       handles.get(key) ?? (await open(this.#cluster, sdk, this.#names[at] as string, declared));
     if (!handles.has(key)) handles.set(key, handle);
@@ -317,6 +381,7 @@ function applySteps(
 ): State | undefined {
   let current = state;
   for (const [number, [at, action]] of steps.entries()) {
+    if (answers?.[number] === NOT_MIGRATED) continue;
     const [answer, table] = action.model(current[at] as Table);
     if (answers !== undefined && answer !== answers[number]) return undefined;
     if (table !== current[at]) current = current.with(at, table);
@@ -350,6 +415,8 @@ export const collections: Workload = (cluster) => {
       if (hasRank) await application.verify(builder, 0);
     }
   });
+  const upgrader = world.dice.pick(clients);
+  upgrader.run(() => upgrader.burst(times[0] ?? 0, 1, () => application.upgrade(upgrader)));
   return async (judge) => {
     // These writes could repair an index, so it is checked before them too.
     await application.verify(judge, 0);

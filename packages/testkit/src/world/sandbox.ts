@@ -107,6 +107,11 @@ function performanceNow(): number {
   return hasGlobalClock ? ports.clock.monotonicMs() : trip("performance.now");
 }
 
+function mathRandom(): number {
+  if (currentWorld() === undefined || !currentProcess().hasGlobalRandom) trip("Math.random");
+  return currentProcess().ports.random.nextInt(2 ** 32) / 2 ** 32;
+}
+
 /** A copy of a module in which functions trip the guard, unless they are known to be pure. */
 function guarded(name: string, real: object): object {
   const copy: Record<string, unknown> = {};
@@ -149,7 +154,7 @@ function globals(require: (id: string) => unknown): Record<string, unknown> {
         super(value);
       }
     },
-    Math: Object.create(Math, { random: { value: tripwire("Math.random") } }) as object,
+    Math: Object.create(Math, { random: { value: mathRandom } }) as object,
     AbortSignal: new Proxy(AbortSignal, {
       get: (target, key) => (key === "timeout" ? timeoutSignal : Reflect.get(target, key)),
     }),
