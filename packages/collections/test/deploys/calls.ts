@@ -185,7 +185,7 @@ function describe(method: string, { index, value }: Selection): Pick<Call, "text
 }
 
 function indexOf(items: Items, { index }: Selection): UniqueIndex<Item, [unknown]> {
-  return index === "id" ? (items as never) : Reflect.get(items.by, index);
+  return index === "id" ? items : Reflect.get(items.by, index);
 }
 
 function queryOf({ value }: Selection): object {

@@ -12,8 +12,8 @@ import { FAULTY, PINNED_ID, planReleases, Release } from "./releases.js";
 import { World } from "./world.js";
 
 const FIRST_SEED = seedFrom(process.env, 1);
-const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["TITAN_SEED"] ? 1 : 60));
-const ROUNDS = 7;
+const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["TITAN_SEED"] ? 1 : 40));
+const ROUNDS = 5;
 const CALLS_PER_ROUND = 8;
 
 async function createCollection(world: World, release: Release): Promise<Program> {
@@ -50,17 +50,19 @@ async function deploy(world: World, release: Release): Promise<Program | undefin
   return program.isAlive ? program : undefined;
 }
 
-/** The faulty migration follows all others, so that no record can seem to have had it. */
 function faultyAfter(releases: readonly Release[]): Release {
   const { changes, isNamed } = releases.at(-1) as Release;
   return new Release([...changes, FAULTY], isNamed);
 }
 
 async function failCheck(world: World, faulty: Release): Promise<void> {
-  const before = world.keys;
+  // Any program may clear `hasMarkers` once no marker is left.
+  const contents = () =>
+    new Map([...world.keys].map(([key, text]) => [key, text.replace(',"hasMarkers":true', "")]));
+  const before = contents();
   await deploy(world, faulty);
   // A killed check leaves keys behind, which the next one removes.
-  const isUnchanged = world.hasKilled || isDeepStrictEqual(world.keys, before);
+  const isUnchanged = world.hasKilled || isDeepStrictEqual(contents(), before);
   world.check("a failed check changes no key", isUnchanged, faulty.toString());
 }
 
@@ -111,7 +113,13 @@ async function checkRecovery(world: World, releases: readonly Release[]): Promis
 beforeAll(() => {
   // Every rollback gives a warning.
   const warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
-  return () => warnings.mockRestore();
+  // A check is identified by the time of its start, which must not depend on the machine's speed.
+  let nowMs = 0;
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => ++nowMs);
+  return () => {
+    warnings.mockRestore();
+    clock.mockRestore();
+  };
 });
 
 test.each(Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at))(

@@ -71,6 +71,11 @@ export function hasOutdatedRecords(release: Release, { records }: Instant): bool
   );
 }
 
+/** Whether a record is stored with another value of the field than the release has to see. */
+export function hasOutdatedValues(release: Release, { records }: Instant, field: string): boolean {
+  return [...records.values()].some((one) => one.item[field] !== shownTo(release, one)[field]);
+}
+
 export function isBuilt({ definition }: Instant, index: string): boolean {
   return definition?.indexes.find(({ name }) => name === index)?.state === "ready";
 }

@@ -6,7 +6,7 @@ import {
   awaitsMigration,
   collides,
   duplicatesAt,
-  hasOutdatedRecords,
+  hasOutdatedValues,
   type Instant,
   isBuilt,
 } from "./model.js";
@@ -59,12 +59,11 @@ export class Program implements Writer {
       migrations: release.migrations.map((change) => this.#migrationOf(change)),
       build,
     };
-    const isRefused = this.#isRefusedBy(world.opened);
-    if (!this.#isFaulty) world.attempted.add(release);
+    const isRefused = this.#isRefused;
     return this.#maintain(`open with build: ${build}`, async () => {
       this.#items = (await openCollection(this.#store, NAME, options as never)) as never;
       world.check("a refused release does not open", !isRefused, this.name);
-      world.opened.add(release);
+      world.registered.add(release);
     });
   }
 
@@ -80,7 +79,7 @@ export class Program implements Writer {
   async call(call: Call, scope: Scope = "alone"): Promise<boolean> {
     const world = this.#world;
     const first = world.instants.length - 1;
-    const isRefused = this.#isRefusedBy(world.opened);
+    const isRefused = this.#isRefused;
     this.intent = call;
     this.applied = [];
     const work = async (): Promise<void> => {
@@ -105,8 +104,8 @@ export class Program implements Writer {
     return this.release.changes.includes(FAULTY);
   }
 
-  #isRefusedBy(releases: ReadonlySet<Release>): boolean {
-    return [...releases].some((other) => this.release.isRefusedBy(other));
+  get #isRefused(): boolean {
+    return [...this.#world.registered].some((other) => this.release.isRefusedBy(other));
   }
 
   #migrationOf(change: Change): unknown {
@@ -137,15 +136,14 @@ export class Program implements Writer {
       const isUnready =
         !isBuilt(instant, call.index) ||
         awaitsMigration(release, instant, call.index) ||
-        (scope === "in a snapshot" && hasOutdatedRecords(release, instant));
+        (scope === "in a snapshot" && hasOutdatedValues(release, instant, call.index));
       return code === "COLLECTION_INDEX_NOT_READY" && isUnready;
     };
     return call.writes === undefined ? excuseQuery : excuseWrite;
   }
 
   get #hasBareNewer(): boolean {
-    const { attempted } = this.#world;
-    return [...attempted].some(
+    return [...this.#world.registered].some(
       ({ isNamed, version }) => !isNamed && version > this.release.version,
     );
   }
@@ -173,7 +171,7 @@ export class Program implements Writer {
       if (!isCollectionError(error)) throw error;
       const { code, message } = error;
       const isJustified =
-        (code === "COLLECTION_DEFINITION_CHANGED" && this.#isRefusedBy(world.attempted)) ||
+        (code === "COLLECTION_DEFINITION_CHANGED" && this.#isRefused) ||
         world.instants.slice(first).some((instant) => excuse(code, instant));
       world.check("a refusal has a reason", isJustified, { code, message, call: text });
       return false;

@@ -23,14 +23,20 @@ export interface Writer {
   readonly applied: number[];
 }
 
+/** Counts the names of migrations, and the versions that have passed their check. */
+function countMigrations(definition: Instant["definition"]): number {
+  const { migrations = [], declarations = [] } = definition ?? {};
+  const passed = migrations.filter(({ state }) => state !== "checking");
+  return passed.length + declarations.filter((one) => one !== null).length;
+}
+
 export class World {
   readonly dice: Dice;
   readonly scheduler: Scheduler;
   keys: Keys = new Map();
   readonly instants: Instant[] = [{ records: new Map(), definition: undefined }];
-  /** The releases whose migrations the collection may have, and those that it certainly has. */
-  readonly attempted = new Set<Release>();
-  readonly opened = new Set<Release>();
+  /** The releases that have opened the collection, or have at least added their migrations to it. */
+  readonly registered = new Set<Release>();
   /** The first broken rule. It is kept here, since the product may catch what a check throws. */
   failure: Error | undefined;
   hasKilled = false;
@@ -80,6 +86,8 @@ export class World {
         records.set(item.id, { version, item });
       }
     }
+    if (countMigrations(definition) > countMigrations(this.now.definition))
+      this.registered.add(writer.release);
     this.keys = withWrites(this.keys, writes);
     this.instants.push({ records, definition });
     for (const index of UNIQUE.filter((name) => isBuilt(this.now, name))) {

@@ -1,0 +1,24 @@
+/** Deliberate bugs in schema changes, each with the rule that the deploy model finds broken. */
+export const DEPLOY_BUGS = [
+  {
+    name: "markers are checked before a read, but not at its instant",
+    file: "src/maintenance/current-reads.ts",
+    before: "await read((tx, index) => query.findPending(tx, index));",
+    after: "await read();",
+    breaks: "a query is right or refused",
+  },
+  {
+    name: "an index is ready before the migration that changes it",
+    file: "src/format/migration-states.ts",
+    before: "?.check?.unchanged.includes(index.id) !== true;",
+    after: "?.check === undefined;",
+    breaks: "a query is right or refused",
+  },
+  {
+    name: "a migration runs twice",
+    file: "src/records/migrating-codec.ts",
+    before: "of this.migrations.slice(first))",
+    after: "of this.migrations)",
+    breaks: "a migration sees only records that lack it",
+  },
+] as const;
