@@ -51,7 +51,8 @@ export function anyQuery(world: World, release: Release): Call {
   const some = dice.oneIn(3) ? { index, value: undefined } : one;
   if (["id", ...UNIQUE].includes(index) && dice.oneIn(2)) return get(release, one);
   if (dice.oneIn(6)) return deleteMany(world, release, one);
-  return dice.pick([list, list, count, iterate])(release, some);
+  if (dice.oneIn(4)) return firstPage(release, some, 1 + dice.nextInt(4), dice.oneIn(2));
+  return dice.pick([list, count, iterate])(release, some);
 }
 
 export function put({ version }: Release, item: Item): Call {
@@ -109,6 +110,15 @@ export function list(release: Release, selection: Selection): Call {
   return {
     ...atOneInstant("list", release, selection, (found) => found),
     run: async (items) => (await indexOf(items, selection).list(queryOf(selection))).items,
+  };
+}
+
+function firstPage(release: Release, selection: Selection, limit: number, reverse: boolean): Call {
+  const pageOf = (found: Item[]): Item[] => (reverse ? found.toReversed() : found).slice(0, limit);
+  const query = { ...queryOf(selection), limit, reverse };
+  return {
+    ...atOneInstant(`list ${reverse ? "last" : "first"} ${limit}`, release, selection, pageOf),
+    run: async (items) => (await indexOf(items, selection).list(query)).items,
   };
 }
 

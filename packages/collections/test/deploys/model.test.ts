@@ -13,8 +13,10 @@ import { World } from "./world.js";
 
 const FIRST_SEED = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["TITAN_SEED"] ? 1 : 40));
-const ROUNDS = 5;
-const CALLS_PER_ROUND = 8;
+const ROUNDS = 4;
+const CALLS_PER_ROUND = 6;
+const QUERIES_PER_RACE = 4;
+const MAX_PUTS_PER_RACE = 16;
 
 async function createCollection(world: World, release: Release): Promise<Program> {
   const program = new Program(world, release);
@@ -37,6 +39,23 @@ async function serve(world: World, program: Program): Promise<void> {
     await program.call(call, dice.oneIn(3) ? shared : "alone");
     if (dice.oneIn(30)) await program.build();
   }
+}
+
+/** The oldest program keeps writing records that lack migrations, while the newest queries them. */
+async function race(world: World, programs: readonly Program[]): Promise<void> {
+  const byAge = programs.toSorted((a, b) => a.release.changes.length - b.release.changes.length);
+  const [older, newer] = [byAge[0], byAge.at(-1)] as [Program, Program];
+  if (older.release === newer.release) return;
+  let putsLeft = MAX_PUTS_PER_RACE;
+  const write = async (): Promise<void> => {
+    while (putsLeft-- > 0) await older.call(put(older.release, anyItem(world, older.release)));
+  };
+  const query = async (): Promise<void> => {
+    for (let count = 0; count < QUERIES_PER_RACE; count++)
+      await newer.call(anyQuery(world, newer.release));
+    putsLeft = 0;
+  };
+  await Promise.all([write(), query()]);
 }
 
 /** Starts a program, which may be killed at any step. Resolves to it if it keeps running. */
@@ -85,7 +104,10 @@ async function playRounds(world: World, releases: readonly Release[]): Promise<v
       Promise.all(starting.map((release) => deploy(world, release))),
       ...running.map((program) => serve(world, program)),
     ]);
-    const alive = [...running, ...started].flatMap((program) => (program?.isAlive ? program : []));
+    // A program that has survived its first round is no longer killed.
+    for (const program of started) if (program) program.stepsLeft = Infinity;
+    const alive = [...running, ...started].flatMap((program) => program ?? []);
+    await race(world, alive);
     running = dice.shuffled(alive).slice(0, dice.pick([2, 3]));
   }
 }

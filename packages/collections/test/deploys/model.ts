@@ -80,6 +80,17 @@ export function isBuilt({ definition }: Instant, index: string): boolean {
   return definition?.indexes.find(({ name }) => name === index)?.state === "ready";
 }
 
+/** Whether the release has an unfinished migration, whose check began before the index was added. */
+export function isUnchecked(release: Release, history: readonly Instant[], index: string): boolean {
+  const entriesAt = (instant?: Instant) => instant?.definition?.migrations ?? [];
+  const own = entriesAt(history.at(-1)).find(({ version }) => version === release.version)?.check;
+  if (own === undefined) return false;
+  const start = history.find((instant) =>
+    entriesAt(instant).some(({ check }) => check?.startedMs === own.startedMs),
+  );
+  return start?.definition?.indexes.every(({ name }) => name !== index) === true;
+}
+
 /** Whether the release has an unfinished migration, and changes the entries of the index. */
 export function awaitsMigration(release: Release, { definition }: Instant, index: string): boolean {
   const own = definition?.migrations?.find(({ version }) => version === release.version);

@@ -9,6 +9,7 @@ import {
   hasOutdatedValues,
   type Instant,
   isBuilt,
+  isUnchecked,
 } from "./model.js";
 import { type Change, FAULTY, type Item, migrated, type Release, UNIQUE } from "./releases.js";
 import { type Intent, NAME, type World, type Writer } from "./world.js";
@@ -133,9 +134,11 @@ export class Program implements Writer {
     const excuseQuery: Excuse = (code, instant) => {
       if (call.index === "id") return false;
       if (code === "COLLECTION_DUPLICATE") return duplicatesAt(release, instant).length > 0;
+      const { instants } = this.#world;
       const isUnready =
         !isBuilt(instant, call.index) ||
         awaitsMigration(release, instant, call.index) ||
+        isUnchecked(release, instants.slice(0, instants.indexOf(instant) + 1), call.index) ||
         (scope === "in a snapshot" && hasOutdatedValues(release, instant, call.index));
       return code === "COLLECTION_INDEX_NOT_READY" && isUnready;
     };
