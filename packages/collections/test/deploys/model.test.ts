@@ -2,17 +2,18 @@
  * Plays random deploy histories against a plain model. `TITAN_SEED` replays one seed and prints its
  * whole history if it fails, and `TITAN_RUNS` sets the number of seeds.
  */
-import { isDeepStrictEqual } from "node:util";
 import { seedFrom } from "@titan/platform/testing";
 import { beforeAll, test, vi } from "vitest";
 import { anyItem, anyQuery, anyWrite, IDS, list, put, remove } from "./calls.js";
+import type { Keys } from "./memory-store.js";
 import { duplicatesAt, hasOutdatedRecords } from "./model.js";
 import { Program } from "./program.js";
 import { FAULTY, PINNED_ID, planReleases, Release } from "./releases.js";
-import { World } from "./world.js";
+import { NAME, World } from "./world.js";
 
 const FIRST_SEED = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["TITAN_SEED"] ? 1 : 40));
+const CHECK_KEYS = `${NAME}#build#check`;
 const ROUNDS = 4;
 const CALLS_PER_ROUND = 6;
 const QUERIES_PER_RACE = 4;
@@ -75,14 +76,17 @@ function faultyAfter(releases: readonly Release[]): Release {
 }
 
 async function failCheck(world: World, faulty: Release): Promise<void> {
-  // Any program may clear `hasMarkers` once no marker is left.
-  const contents = () =>
-    new Map([...world.keys].map(([key, text]) => [key, text.replace(',"hasMarkers":true', "")]));
-  const before = contents();
+  const before = world.keys;
   await deploy(world, faulty);
-  // A killed check leaves keys behind, which the next one removes.
-  const isUnchanged = world.hasKilled || isDeepStrictEqual(contents(), before);
-  world.check("a failed check changes no key", isUnchanged, faulty.toString());
+  // It may take over a killed check, and then withdraws that too.
+  if (world.hasKilled) return;
+  // It may also clear `hasMarkers` if no marker is left, and delete the keys of other ended checks.
+  const valueIn = (keys: Keys, key: string) => keys.get(key)?.replace(',"hasMarkers":true', "");
+  const lasting = [...before.keys()].filter((key) => !key.startsWith(CHECK_KEYS));
+  const changed = [...lasting, ...world.keys.keys()].filter(
+    (key) => valueIn(before, key) !== valueIn(world.keys, key),
+  );
+  world.check("a failed check changes no key", changed.length === 0, changed);
 }
 
 /** In each round, up to three programs keep serving while one or two others start. */

@@ -89,9 +89,10 @@ export class Program implements Writer {
         ? call.run(this.#items)
         : this.#store.transaction((tx) => call.run(this.#items.in(tx)), options));
       const details = { program: this.name, call: call.text, scope, answer };
-      const hasProceeded = call.index !== "id" || this.applied.length > 0;
-      world.check("a refused release stops", !(isRefused && hasProceeded), details);
       const during = world.instants.slice(first);
+      const hasProceeded =
+        call.index !== "id" || this.applied.length > 0 || this.#showsRefused(answer, during);
+      world.check("a refused release stops", !(isRefused && hasProceeded), details);
       world.check(call.rule, call.isRight(answer, during, this.applied), details);
     };
     const succeeded = await this.#attempt(`${call.text} ${scope}`, work, this.#excuse(call, scope));
@@ -107,6 +108,24 @@ export class Program implements Writer {
 
   get #isRefused(): boolean {
     return [...this.#world.registered].some((other) => this.release.isRefusedBy(other));
+  }
+
+  /**
+   * Whether an answer has a record with a migration that has refused this release from the start. A read
+   * by primary key consults the definition only for a new version, so it can miss a later "refuse".
+   */
+  #showsRefused(answer: unknown, during: readonly Instant[]): boolean {
+    const isRefusedAt = ({ records }: Instant, id: number): boolean => {
+      const version = records.get(id)?.version ?? 0;
+      const registration = this.#world.instants.find(({ definition }) =>
+        definition?.migrations?.some((one) => one.state !== "checking" && one.version >= version),
+      );
+      return (registration?.definition?.declarations ?? [])
+        .slice(this.release.version, version)
+        .some((declaration) => declaration?.olderVersions === "refuse");
+    };
+    const items: Item[] = Array.isArray(answer) ? answer : [];
+    return items.some(({ id }) => during.every((instant) => isRefusedAt(instant, id)));
   }
 
   #migrationOf(change: Change): unknown {
