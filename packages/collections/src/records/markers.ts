@@ -16,14 +16,17 @@ import type { EncodedRecord } from "./record-codec.js";
 type Fields = Record<string, unknown> | undefined;
 export type Write = readonly [key: string, before: string | undefined, after: string | undefined];
 
-/** @param writer its schema has been applied to `data`, so its own defaults need no marker */
+/**
+ * @param own the record's version
+ * @param writer its schema has been applied to `data`, so its own defaults need no marker
+ */
 function reasonsFor(
   { migrations = [], indexes }: StoredDefinition,
   data: Fields,
+  own: number,
   writer?: Context,
 ): string[] {
   if (data === undefined) return [];
-  const own = versionOf(data);
   const reasons: string[] = [];
   for (const { id, version } of migrations) if (version > own) reasons.push(id);
   for (const { id, name, fields, defaults } of indexes) {
@@ -53,20 +56,21 @@ export function markerWrites(
   const writes: Write[] = [];
   const oldestWriter = oldestWriterOf(stored);
   let next = stored;
-  for (const [at, { id, data, isCopy, isUpgrade }] of changes.entries()) {
-    const copiedVersion = isCopy ? versionOf(data as Fields) : 0;
+  for (const [at, change] of changes.entries()) {
+    const { id, data, isCopy, isUpgrade, version = versionOf(data as Fields) } = change;
+    const copiedVersion = isCopy ? version : 0;
     if (copiedVersion > (next.copiedVersion ?? 0) && copiedVersion > newestVersionOf(next))
       next = { ...next, copiedVersion };
     const isOutdated = data !== undefined && !isUpgrade && codec.version < oldestWriter;
     const old = stored.hasMarkers || isOutdated ? dataOf(replaced[at]) : undefined;
     // Whatever a program writes after it has read a migrated record may be a copy of that.
-    const mayBeCopy = codec.newestRead >= oldestWriter && versionOf(data as Fields) < oldestWriter;
+    const mayBeCopy = codec.newestRead >= oldestWriter && version < oldestWriter;
     if (isOutdated && (mayBeCopy || versionOf(old) >= oldestWriter)) {
       const message = `${layout.describe(id)}, or a record that this program has read, has had migration ${oldestWriter}, which the program lacks and which cannot be repeated; to write the record, open the collection with its migrations`;
       throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { key: keyOf(id) });
     }
-    const before = stored.hasMarkers ? reasonsFor(stored, old) : [];
-    const after = reasonsFor(stored, data as Fields, context);
+    const before = stored.hasMarkers ? reasonsFor(stored, old, versionOf(old)) : [];
+    const after = reasonsFor(stored, data as Fields, version, context);
     if (before.length + after.length === 0) continue;
     for (const reason of new Set([...before, ...after])) {
       const value = (reasons: string[]): string | undefined =>

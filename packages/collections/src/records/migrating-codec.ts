@@ -82,7 +82,7 @@ export class MigratingCodec extends RecordCodec {
     const version = Math.max(this.version, keepsVersion ? versionOf(stored) : 0);
     const id = this.#layout.idIn(stored);
     if (this.unmigratable(update.text, id)) {
-      const { data } = withVersion(super.encode(record), versionOf(stored));
+      const data = dataOf(withVersion(super.encode(record), versionOf(stored)).text);
       return this.migrate(data as Fields, id) ?? super.encode(data);
     }
     const migrated = this.migrate(stored, id);
@@ -91,7 +91,9 @@ export class MigratingCodec extends RecordCodec {
     const shown = migrated ? undefined : update.shown;
     const encoded = withVersion(super.encode(record, { ...update, text, shown }), version);
     const output =
-      !this.hasSchema && version > this.version ? hideVersion(encoded.data) : encoded.output;
+      !this.hasSchema && version > this.version
+        ? hideVersion(dataOf(encoded.text))
+        : encoded.output;
     return { ...encoded, output };
   }
 
@@ -229,14 +231,16 @@ function endingOf(version: number): string {
   return `,"${VERSION}":${version}}`;
 }
 
+/** Every write comes here, so this only extends the text, and leaves the data without the field. */
 function withVersion(encoded: EncodedRecord, version: number): EncodedRecord {
-  const fields = encoded.data as Fields;
-  if (versionOf(fields) >= version) return encoded;
-  const data = { ...fields, [VERSION]: version };
-  // Extending the text saves each write a second `JSON.stringify`.
+  const { id, output } = encoded;
+  const data = encoded.data as Fields;
+  if (versionOf(data) >= version) return encoded;
   const text =
-    VERSION in fields ? JSON.stringify(data) : encoded.text.slice(0, -1) + endingOf(version);
-  return { ...encoded, data, text };
+    data[VERSION] === undefined
+      ? encoded.text.slice(0, -1) + endingOf(version)
+      : JSON.stringify({ ...data, [VERSION]: version });
+  return { id, text, data, output, version };
 }
 
 function hideVersion(record: unknown): unknown {

@@ -42,6 +42,8 @@ export interface EncodedRecord {
   readonly data: unknown;
   /** What a read would return. */
   readonly output: unknown;
+  /** The `#version` of `text`, if `data` lacks it. */
+  readonly version?: number;
   /** Whether it has brought its version from the collection that it was read from. */
   readonly isCopy?: true;
   /** Whether it is the stored record, brought up to date, and no write of the program. */

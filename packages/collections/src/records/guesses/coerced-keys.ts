@@ -16,7 +16,9 @@ import type { EncodedRecord } from "../record-codec.js";
 import type { Scope } from "../scopes.js";
 
 /** `complete` gives the data with its defaults and migrations, if it may lack some. */
-type Sample = { readonly data: unknown; readonly complete?: () => unknown } | undefined;
+type Sample =
+  | { readonly data: unknown; readonly text?: string; readonly complete?: () => unknown }
+  | undefined;
 
 /** Gives the schema's output for values of fields, if it is indexable. */
 type Probe = (values: readonly unknown[]) => unknown[] | undefined;
@@ -134,7 +136,8 @@ export async function probe(
   if (sample === undefined && samples.get(context) === pending) samples.delete(context);
   if (sample?.data === undefined) return () => undefined;
   return (
-    fieldProbe(context, paths) ?? recordProbe(context, paths, sample.complete?.() ?? sample.data)
+    fieldProbe(context, paths) ??
+    recordProbe(context, paths, sample.complete?.() ?? dataOf(sample.text))
   );
 }
 
@@ -185,7 +188,7 @@ function storedSample({ codec, layout }: Context, text: string): Sample {
   let completed: unknown;
   const complete = (): unknown => {
     try {
-      completed ??= codec.encode(codec.decode(text, layout.idIn(data))).data;
+      completed ??= dataOf(codec.encode(codec.decode(text, layout.idIn(data))).text);
     } catch {
       // The record may still fit the schema once the probed field is replaced.
       completed = data;
