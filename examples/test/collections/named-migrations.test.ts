@@ -145,7 +145,7 @@ describe("a migration says what it is", () => {
     const { deploy } = await withItems(300);
     const up = vi.fn(upperSku.up);
     for (const id of range(30)) await (await deploy([up])).put(item(-1 - id));
-    expect(up).toHaveBeenCalledTimes(2 * 300 + 100 + 2 * 16);
+    expect(up).toHaveBeenCalledTimes(2 * 300 + 100 + 40);
   });
 
   test.each([
@@ -172,6 +172,18 @@ describe("a query is right or refused", () => {
     expect(await items.by.sku.get("sku-1")).toMatchObject({ price: 400 });
     await items.build();
     expect(await items.by.price.deleteMany({ lt: 100 })).toBe(0);
+  });
+
+  test("a migration that is corrected before its end deletes nothing by old values", async () => {
+    const { deploy } = await withItems(3);
+    const times = (factor: number) =>
+      refuse("cents", (old) => ({ ...old, price: old.price * factor }));
+    await deploy([times(1)], { build: false });
+    const sameSource = await deploy([times(100)], { build: false });
+    expect(await sameSource.by.price.deleteMany({ lt: 100 })).toBe(0);
+    const edited = await deploy([toCents], { build: false });
+    await expect(edited.by.price.count()).rejects.toMatchObject(code("INDEX_NOT_READY"));
+    expect(await edited.by.sku.count()).toBe(3);
   });
 
   test("a unique value belongs to the record that is going to have it", async () => {
@@ -218,17 +230,19 @@ describe("a query is right or refused", () => {
 
 describe("the check", () => {
   test("resumes, and finds a duplicate of a record that an earlier process has checked", async () => {
-    const { deploy, older, dump } = await withItems(510);
-    await older.put(item(509, "Sku-0"));
+    const { deploy, older, dump } = await withItems(1010);
+    await older.put(item(1009, "Sku-0"));
     const before = await dump();
     const up = vi.fn(upperSku.up);
-    await expect(deploy([refuse("upper", up)], stopAt("(check)"))).rejects.toThrow("stopped");
+    for (const _ of range(2))
+      await expect(deploy([refuse("upper", up)], stopAt("(check)"))).rejects.toThrow("stopped");
     await older.put(item(1));
     up.mockClear();
     await expect(deploy([refuse("upper", up)])).rejects.toMatchObject(
       code("DUPLICATE", "not begun"),
     );
-    expect(up).toHaveBeenCalledTimes(10 + 1);
+    // The first step is repeated, and the owner of the value is examined.
+    expect(up).toHaveBeenCalledTimes(500 + 10 + 1);
     expect(await dump()).toEqual(before);
   });
 
@@ -247,7 +261,31 @@ describe("the check", () => {
     await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
     await older.put(item(0, "jam"));
     const items = await deploy([upperSku], { build: false });
-    expect(await items.by.sku.get("JAM")).toMatchObject({ id: 0 });
+    await expect(items.by.sku.get("JAM")).rejects.toMatchObject(code("INDEX_NOT_READY"));
+  });
+
+  test("fails on a duplicate that an older version has written behind it", async () => {
+    const { deploy, older } = await withItems(502);
+    for (const _ of range(2))
+      await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
+    await older.put(item(500, "Sku-501"));
+    await expect(deploy([upperSku])).rejects.toMatchObject(code("DUPLICATE", "not begun"));
+  });
+
+  test("is discarded a day after its deploy was given up", async () => {
+    const { deploy, older, dump } = await withItems();
+    const before = await dump();
+    await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
+    await older.put(item(0));
+    vi.spyOn(Date, "now").mockReturnValue(Date.now() + 25 * 3_600_000);
+    await deploy([]);
+    expect(await dump()).toEqual(before);
+  });
+
+  test("names every migration that can have caused a faulty result", async () => {
+    const { deploy } = await withItems();
+    const opening = deploy([allow("key", (old) => ({ ...old, id: 9 })), upperSku]);
+    await expect(opening).rejects.toThrow('migration "key" or migration "upper" failed');
   });
 
   test.each(["sku", "text"])("finds a %s that would exceed the store's limits", async (field) => {
@@ -266,56 +304,71 @@ describe("the check", () => {
   });
 });
 
-test.each([
-  [
-    "named",
-    allow("same", (old) => old),
-    {
-      role: "owner",
-      lines: [
-        { n: 2, x: 2 },
-        { n: 1, x: 1 },
-      ],
-    },
-  ],
-  [
-    "bare",
-    (old: object) => old,
-    {
-      role: "user",
-      lines: [
-        { n: 1, x: 1 },
-        { n: 2, x: 2 },
-      ],
-    },
-  ],
-])("a %s migration keeps the fields that the schema lacks", async (_, migration, expected) => {
-  const { deploy, json } = await withItems(0);
-  const given = {
-    ...item(1),
-    credit: 250,
-    role: "owner",
-    lines: [
-      { n: 2, x: 2 },
-      { n: 1, x: 1 },
+describe("a migration stores what it returns", () => {
+  const same = allow("same", (old) => old);
+  const lines = [
+    { n: "B", x: 2 },
+    { n: "A", x: 1 },
+  ];
+  const Lines = z.array(z.object({ n: z.string().toLowerCase() })).min(1);
+
+  test.each([
+    ["named", same, {}],
+    [
+      "bare",
+      same.up,
+      {
+        role: "user",
+        at: { city: "", zip: "" },
+        lines: [
+          { n: "b", x: 2 },
+          { n: "a", x: 1 },
+        ],
+      },
     ],
-  };
-  await (await deploy([])).put(given);
-  const schema = Item.extend({
-    sku: z.string().toUpperCase(),
-    role: z.enum(["user"]).catch("user"),
-    plan: z.string().default("free"),
-    lines: z
-      .array(z.object({ n: z.number() }))
-      .transform((all) => all.toSorted((a, b) => a.n - b.n)),
+  ])("a %s one keeps the fields that the schema lacks", async (_, migration, converted) => {
+    const { deploy, json } = await withItems(0);
+    const given = { ...item(1), credit: 250, role: "owner", at: { city: "Bern" }, lines };
+    await (await deploy([])).put(given);
+    const schema = Item.extend({
+      sku: z.string().toUpperCase(),
+      role: z.enum(["user"]).catch("user"),
+      at: z.object({ city: z.string(), zip: z.string() }).catch({ city: "", zip: "" }),
+      plan: z.string().default("free"),
+      lines: Lines,
+    });
+    await deploy([migration], { schema, indexes: {} });
+    expect(await json("c#r#n:a1")).toEqual({
+      ...given,
+      ...converted,
+      sku: "SKU-1",
+      plan: "free",
+      "#version": 1,
+    });
   });
-  await deploy([migration], { schema });
-  expect(await json("c#r#n:a1")).toEqual({
-    ...given,
-    ...expected,
-    sku: "SKU-1",
-    plan: "free",
-    "#version": 1,
+
+  test("it is refused if the schema's order would separate items from their fields", async () => {
+    const { deploy } = await withItems(0);
+    await (await deploy([])).put({ ...item(1), lines });
+    const schema = Item.extend({
+      lines: Lines.transform((all) => all.toSorted((a, b) => a.n.localeCompare(b.n))),
+    });
+    const opening = deploy([same], { schema, indexes: { n: { fields: ["lines[].n"] } } });
+    await expect(opening).rejects.toThrow('"lines[].x" would be lost');
+  });
+
+  test("an older version's update is converted for the index, but not migrated again", async () => {
+    const { deploy, older } = await withItems();
+    const items = await deploy([addToken], {
+      schema: Item.extend({ sku: z.string().toUpperCase(), token: z.string() }),
+    });
+    const before = await items.get(0);
+    await older.patch(0, { sku: "tea" });
+    await (await deploy([])).update(0, (old) => structuredClone(old));
+    await expect(items.insert({ ...before, id: 1, sku: "TEA" })).rejects.toMatchObject(
+      code("DUPLICATE"),
+    );
+    expect(await items.by.sku.get("TEA")).toEqual({ ...before, sku: "TEA" });
   });
 });
 

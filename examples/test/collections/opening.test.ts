@@ -62,6 +62,7 @@ test("a default of an existing index is stored without build, and an older versi
   const older = await openCollection(db, "c", { ...BY_STATE, schema: Optional });
   await older.put({ id: 1 });
   const tasks = await openCollection(db, "c", { ...WITH_DEFAULT, build: false });
+  expect(await db.transaction((tx) => tasks.in(tx).by.state.count())).toBe(1);
   await older.put({ id: 2 });
   await older.by.state.list();
   await older.build();

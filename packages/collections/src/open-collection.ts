@@ -8,6 +8,7 @@ import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { parseMigrations } from "./format/migration-list.js";
 import { deployOnOpen } from "./maintenance/deploy.js";
+import { checkIdOf } from "./maintenance/migration-check.js";
 import type {
   CheckedIndexes,
   Collection,
@@ -15,6 +16,8 @@ import type {
   GenericOptions,
   IndexOptions,
   LooseIndexes,
+  Migration,
+  NamedMigration,
 } from "./model/api.js";
 import { CollectionError, messageOf, show } from "./model/errors.js";
 import type { Context } from "./records/context.js";
@@ -72,7 +75,7 @@ export function openCollection<
 >(
   db: Database,
   name: string,
-  options: CollectionOptions<T, W, K, I>,
+  options: CollectionOptions<T, W, K, I, NamedMigration | Migration>,
 ): Promise<Collection<T, W, K, I>>;
 /** For a function that is generic in its records. The types of keys and query values are not checked. */
 export function openCollection<
@@ -95,12 +98,12 @@ export function openCollection<
 >(
   db: Database,
   name: string,
-  options: CollectionOptions<T, W, K, I>,
+  options: CollectionOptions<T, W, K, I, NamedMigration | Migration>,
 ): Promise<Collection<T, W, K, I>>;
 export async function openCollection(
   db: Database,
   name: string,
-  options: CollectionOptions<unknown, unknown, string, unknown>,
+  options: CollectionOptions<unknown, unknown, string, unknown, unknown>,
 ): Promise<unknown> {
   if (typeof db?.view !== "function") {
     throw new TypeError(
@@ -136,6 +139,7 @@ export async function openCollection(
     definitions,
     codec: new MigratingCodec(layout, schema, { db, migrations, definitions, indexedPaths: paths }),
     seenDefaults: seenDefaults.of(db, name, schema),
+    check: { id: checkIdOf(migrations, declared), unchanged: [] },
     wallClockMs: () => Date.now(),
     defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
     keyLimit: new KeyLimit(store),

@@ -43,6 +43,12 @@ export function declaresDefault(schema: StandardSchema, path: string): Answer {
   return isZod(schema) ? inZod(schema, stepsOf(path)) : inValibot(schema as never, stepsOf(path));
 }
 
+/** Whether no transform or fallback applies to the array at `path`, its items, or an object around it. */
+export function hasPlainItems(schema: StandardSchema, path: string): boolean {
+  // Only those could fill in a field that the items do not declare.
+  return hasKnownStructure(schema) && declaresDefault(schema, `${path}[].#undeclared`) === false;
+}
+
 function isZod(schema: StandardSchema): schema is ZodSchema {
   return schema["~standard"].vendor === "zod" && "def" in schema;
 }
@@ -105,7 +111,7 @@ function inValibot(schema: ValibotSchema | undefined, steps: readonly string[]):
   const part = step === "[]" ? schema.item : schema.entries?.[step];
   let answer: Answer;
   if (schema.wrapped !== undefined) answer = inValibot(schema.wrapped, steps);
-  else if (part !== undefined) answer = inValibot(part, rest);
+  else if (part !== undefined || schema.entries !== undefined) answer = inValibot(part, rest);
   const mayChangeIt =
     schema.fallback !== undefined ||
     schema.pipe?.slice(1).some(({ kind }) => kind === "transformation" || kind === "schema");

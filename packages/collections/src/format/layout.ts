@@ -6,7 +6,7 @@
  *   NAME#i#INDEX.N VALUES ID     an index entry, whose value is the ID
  *   NAME#i#INDEX.N VALUES        an entry of a unique index, whose value is the ID
  *   NAME#build#INDEX.N           how far the build of an index has come, or why it has failed
- *   NAME#build#check#CHECK…      the progress and the claims of a migration's check
+ *   NAME#build##CHECK…           the progress and the claims of a migration's check
  *   NAME#unverified              present from an import, restore or direct write until the next rebuild
  *   NAME#marker#REASON ID        a record that an older program has written
  *
@@ -72,7 +72,7 @@ export class Layout {
 
   /** The checkpoint of a migration's check, and the start of its other keys. */
   checkKey(checkId: string): string {
-    return this.buildKey(`check#${checkId}`);
+    return this.buildKey(`#${checkId}`);
   }
 
   markerPrefix(reason: string): string {

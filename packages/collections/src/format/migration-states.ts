@@ -27,6 +27,8 @@ export interface StoredCheck {
   readonly id: string;
   /** Tells this check from an earlier one with the same ID, which has failed. */
   readonly startedMs: number;
+  /** The IDs of earlier checks of the same version, whose results `unchanged` includes. */
+  readonly repeats?: readonly string[];
   /** The IDs of the indexes whose entries the migrations leave as they are. */
   readonly unchanged: readonly string[];
 }

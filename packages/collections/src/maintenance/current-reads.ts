@@ -16,9 +16,11 @@ import {
 import { ownReasons } from "../records/markers.js";
 import type { FindPending, PendingEntries } from "../records/pending-entries.js";
 import { isInRange, type QueryPlan } from "../records/query-plan.js";
-import type { Scope } from "../records/scopes.js";
+import { type Scope, storeScope, waitFor } from "../records/scopes.js";
+import { lacksDefault } from "../records/unstored-defaults.js";
 import { type Pending, problemOf, settleWithin, type Unmigrated } from "../records/writes.js";
 import { settleForQuery } from "./marker-sweeps.js";
+import { migrate } from "./migrations.js";
 import { codeOf } from "./sweep.js";
 
 /** Bounds the memory of a query beside an older program's bulk load. */
@@ -35,6 +37,7 @@ export async function whenCurrent<R>(
   const { definitions } = context;
   const last = (): Definition => definitions.last as Definition;
   const hasReasons = (): boolean => ownReasons(context, last().stored).length > 0;
+  if (context.indexed.unstored.length > 0) await storeDefaults(context, name, plan);
   // Every read includes the definition, so it costs nothing to learn that there were no markers.
   const { markersSeen } = definitions;
   if (last().stored.hasMarkers !== true || !hasReasons()) {
@@ -53,11 +56,31 @@ export async function whenCurrent<R>(
   return result;
 }
 
+/** With `build: false`, the first query of an index stores its new default, and others wait for that. */
+async function storeDefaults(
+  context: Context,
+  name: string,
+  { options }: QueryPlan,
+): Promise<void> {
+  const { indexed, definitions } = context;
+  const { stored } = definitions.last as Definition;
+  const index = stored.indexes.find((one) => one.name === name);
+  if (index?.state !== "ready" || !lacksDefault(context, stored, index)) return;
+  // After a failure, the read says that the index is not ready, and `build()` says why.
+  indexed.storing ??= migrate(context, stored, {})
+    .catch(() => undefined)
+    .finally(() => {
+      indexed.storing = undefined;
+    });
+  const awaited = `the default of index "${name}" to be stored`;
+  await waitFor(storeScope(context), indexed.storing, awaited, { ...options, independent: true });
+}
+
 /** A marked record that the index lacks, because it cannot be brought up to date. */
 interface Omitted {
   readonly id: string;
   readonly problem: Problem;
-  /** False if a migration fails on it, so that nobody knows which queries it would match. */
+  /** Whether it is known to be in the query's range. If a migration fails, only its stored values tell. */
   readonly isMatch: boolean;
 }
 
@@ -169,13 +192,13 @@ class MarkedQuery {
   }
 
   #omittedOf(records: readonly Unmigrated[]): Omitted[] {
-    return records.flatMap(({ id, before, after, ...problem }) => {
-      const isMatch = after !== undefined;
-      // If a migration fails, a read that meets the stored record reports that itself.
-      const isOmitted = isMatch
-        ? this.#changesRange({ id, before, after })
-        : this.#index?.entriesOfStored(before, id).length === 0;
-      return isOmitted ? [{ id, problem, isMatch }] : [];
+    return records.flatMap(({ id, before, after, ...problem }): Omitted[] => {
+      if (after !== undefined)
+        return this.#changesRange({ id, before, after }) ? [{ id, problem, isMatch: true }] : [];
+      // A migration fails on it. A read that meets the stored record passes it to `onError` itself.
+      if (this.#plan.onError && this.#index?.entriesOfStored(before, id).length !== 0) return [];
+      const isMatch = this.#context.codec.isStrict && this.#matches(before, id).length > 0;
+      return [{ id, problem, isMatch }];
     });
   }
 

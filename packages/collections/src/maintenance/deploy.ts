@@ -29,7 +29,13 @@ import {
   withDefaults,
 } from "./indexed-defaults.js";
 import { clearHasMarkers, settleMarkers } from "./marker-sweeps.js";
-import { checkMigrations, isUnchecked, withPassed } from "./migration-check.js";
+import {
+  abandonOldChecks,
+  checkMigrations,
+  checkWithoutWriting,
+  isUnchecked,
+  withPassed,
+} from "./migration-check.js";
 import { migrate } from "./migrations.js";
 import { retrying } from "./sweep.js";
 
@@ -49,10 +55,12 @@ export async function deployOnOpen(
   warnIfOlder(context, stored);
   try {
     stored = await registerDefaults(context, stored, found, call);
-    // Without its defaults an index would miss records, so they are stored even without `build`.
-    if (build || (indexed.filled.length > 0 && !isMigrating(stored, codec.version)))
-      stored = await migrate(context, stored, options);
-    if (!build) return;
+    stored = await abandonOldChecks(context, stored, call);
+    if (!build) {
+      if (!isMigrating(stored, codec.version)) indexed.unstored = indexed.filled;
+      return;
+    }
+    stored = await migrate(context, stored, options);
     // Nothing depends on these keys being gone, and the next open tries again.
     await deleteDropped(context, stored, call).catch(() => undefined);
     await buildIndexes(context, stored, declared, options);
@@ -60,6 +68,7 @@ export async function deployOnOpen(
     // A program that may not write leaves the rest to the writers.
     if (!isReadOnly(error)) throw error;
     await noteUnstoredDefaults(context, stored, call);
+    if (build) await checkWithoutWriting(context, call);
   }
 }
 
@@ -72,6 +81,7 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
   const found = await findDefaults(context, "all", call);
   let stored = await register(context, definition, found, false, options);
   stored = await registerDefaults(context, stored, found, call);
+  stored = await abandonOldChecks(context, stored, call);
   stored = await migrate(context, stored, options);
   await deleteDropped(context, stored, call);
   await buildIndexes(context, stored, stored.indexes, options);
@@ -111,7 +121,10 @@ async function register(
     }
   } catch (error) {
     if (!isReadOnly(error)) throw error;
-    if (definition && !lacking) return definition.stored;
+    if (definition && !lacking) {
+      if (servesEarly) await checkWithoutWriting(context, call);
+      return definition.stored;
+    }
     (error as Error).message +=
       `; the collection ${layout.name} lacks ${lacking}, so open it first with a program that may write`;
     throw error;

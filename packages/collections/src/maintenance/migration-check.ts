@@ -2,8 +2,16 @@
  * Tries migrations on all records before any is stored, so that a faulty one changes nothing. The check
  * is listed in the definition, so it can be resumed, and older programs mark what they write behind it.
  */
-import type { Definition, StoredDefinition } from "../format/definition.js";
+
+import { type CallOptions } from "@titan/kv-common";
+import {
+  type DeclaredIndex,
+  type Definition,
+  type StoredDefinition,
+} from "../format/definition.js";
 import { hashOf } from "../format/hash.js";
+import { SEPARATOR } from "../format/key-values.js";
+import { type ListedMigration } from "../format/migration-list.js";
 import {
   checkingEntry,
   entryOf,
@@ -12,22 +20,26 @@ import {
   type StoredCheck,
   type StoredMigration,
 } from "../format/migration-states.js";
-import type { BuildOptions } from "../model/api.js";
+import { type BuildOptions, type Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import type { Context, TextTransaction } from "../records/context.js";
+import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
 import { type Build, runBuild } from "./builds.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
 import { deleteDropped, withEndedCheck } from "./dropped-keys.js";
 import { clearHasMarkers } from "./marker-sweeps.js";
-import { tryMigrations } from "./migration-trial.js";
-import { codeOf, listOf } from "./sweep.js";
+import { examine, tryMigrations } from "./migration-trial.js";
+import { codeOf, listOf, retrying, type Sweep, sweep } from "./sweep.js";
 
 /** Beyond so many unfinished checks, the oldest is abandoned. */
 const MAX_CHECKS = 16;
+/** After this time, other programs take an unfinished check for that of a deploy that was given up. */
+const ABANDONED_MS = 24 * 3_600_000;
 
-/** Whether nothing says yet which indexes the program's unfinished migrations change. */
-export function isUnchecked({ codec: { version } }: Context, stored: StoredDefinition): boolean {
-  return isMigrating(stored, version) && entryOf(stored, version)?.check === undefined;
+/** Whether the program's migrations are unfinished, and have not been checked as it has them. */
+export function isUnchecked({ codec, check: own }: Context, stored: StoredDefinition): boolean {
+  const check = entryOf(stored, codec.version)?.check;
+  const isChecked = check?.id === own.id || check?.repeats?.includes(own.id) === true;
+  return isMigrating(stored, codec.version) && !isChecked;
 }
 
 /**
@@ -39,8 +51,10 @@ export async function checkMigrations(
   { onProgress, ...options }: BuildOptions,
 ): Promise<StoredCheck | undefined> {
   const { layout, codec } = context;
-  const id = checkIdOf(context);
-  const started = await editDefinition(context, options, (old, tx) => start(context, tx, old, id));
+  const { id } = context.check;
+  const started = await editDefinition(context, options, (old, tx) =>
+    withStarted(context, tx, old, id),
+  );
   const check = started.migrations?.find((one) => isChecking(one) && one.check?.id === id)?.check;
   if (check === undefined) return undefined;
   const build: Build = {
@@ -52,16 +66,81 @@ export async function checkMigrations(
       const { problems, changed } = await tryMigrations(context, tx, keys, definition, id);
       const next = withChanged(stored, check, changed);
       if (next !== stored) tx.put(layout.definitionKey, JSON.stringify(next));
-      // A migration that release 0.4.0 has begun cannot be withdrawn, and reports its own problems.
+      // A migration that has begun cannot be withdrawn, and reports its own problems.
       return entryOf(stored, codec.version) === undefined ? problems : [];
     },
   };
-  const examples = await runBuild(context, build, options, onProgress);
+  const isResumed = (await retrying(() => context.store.get(build.key, options))) !== undefined;
+  // The ID does not show a change of the schema, which the first records usually do.
+  let examples = isResumed ? await checkAgain(context, build, layout.recordPrefix, 1, options) : [];
+  if (examples.length === 0) examples = await runBuild(context, build, options, onProgress);
+  // Older programs have marked what they wrote behind the check.
+  if (examples.length === 0 && context.definitions.last?.stored.hasMarkers) {
+    const markers = layout.markerPrefix(`${codec.version}`);
+    examples = await checkAgain(context, build, markers, Number.POSITIVE_INFINITY, options);
+  }
   if (examples[0] === undefined) return check;
   // If this fails, the check only counts as interrupted. The reason for its failure matters more.
   await withdraw(context, check, options).catch(() => undefined);
   const message = `the migration of ${layout.name} has not begun. If it moves unique values between records, drop their index first. Otherwise correct it, or open the collection without it and without a schema, and correct records such as these:${listOf(examples)}`;
   throw new CollectionError(codeOf(examples[0]), message);
+}
+
+/** Checks the records whose IDs follow `start` in some keys, and returns the first problems. */
+async function checkAgain(
+  context: Context,
+  build: Build,
+  start: string,
+  steps: number,
+  options: CallOptions,
+): Promise<Problem[]> {
+  const step: Sweep["step"] = async (tx, keys) => {
+    const definition = await readDefinition(context, tx);
+    const records = keys.map((key) => context.layout.recordPrefix + key.slice(start.length));
+    return build.isBuilding(definition) ? build.step(tx, records, definition) : undefined;
+  };
+  const job = { prefix: start + SEPARATOR, after: undefined, readOnly: false, options, step };
+  let done = 0;
+  for await (const { problems } of sweep(context, job)) {
+    if (problems.length > 0 || ++done === steps) return problems;
+  }
+  return [];
+}
+
+/** A program that may only read finds out by itself which indexes a migration without a check changes. */
+export async function checkWithoutWriting(context: Context, options: CallOptions): Promise<void> {
+  const { layout, codec, definitions } = context;
+  const { stored, indexes } = definitions.last as Definition;
+  if (!isMigrating(stored, codec.version) || entryOf(stored, codec.version)?.check) return;
+  let unchanged = indexes;
+  const step: Sweep["step"] = async (tx, keys) => {
+    const { changed } = await examine(context, tx, keys, unchanged);
+    unchanged = unchanged.filter((index) => !changed.has(index.stored.id));
+    return unchanged.length > 0 ? [] : undefined;
+  };
+  const job = {
+    prefix: layout.recordPrefix + SEPARATOR,
+    after: undefined,
+    readOnly: true,
+    options,
+    step,
+  };
+  for await (const _ of sweep(context, job));
+  context.check.unchanged = unchanged.map((index) => index.stored.id);
+}
+
+/** Without this, the running version would mark its writes forever after a deploy was given up. */
+export async function abandonOldChecks(
+  context: Context,
+  stored: StoredDefinition,
+  options: CallOptions,
+): Promise<StoredDefinition> {
+  let next = stored;
+  for (const { check } of stored.migrations?.filter(isChecking) ?? []) {
+    if (check && context.wallClockMs() - check.startedMs > ABANDONED_MS)
+      next = await editDefinition(context, options, (old) => without(old.stored, check));
+  }
+  return next;
 }
 
 /** Makes the migrations part of the collection, unless another process has ended their check. */
@@ -73,21 +152,36 @@ export function withPassed(
   const { version } = context.codec;
   const check = running(old, passed)?.check;
   if (check === undefined) return old;
-  const migrations = old.migrations?.filter((one) => !isChecking(one) || one.version > version);
-  if (!isUnchecked(context, old)) return withEndedCheck({ ...old, migrations });
-  return withEntry({ ...old, migrations }, { id: `${version}`, version, state: "building", check });
+  const entry = entryOf(old, version);
+  if (entry === undefined) {
+    const migrations = old.migrations?.filter((one) => !isChecking(one) || one.version > version);
+    return withEntry(
+      { ...old, migrations },
+      { id: `${version}`, version, state: "building", check },
+    );
+  }
+  const next = without(old, passed);
+  if (!isUnchecked(context, old)) return next;
+  // Programs with the earlier functions may still run, so an index has to be unchanged by both.
+  const { check: earlier = check } = entry;
+  const unchanged = check.unchanged.filter((id) => earlier.unchanged.includes(id));
+  const repeats = [earlier.id, ...(earlier.repeats ?? [])].slice(0, MAX_CHECKS);
+  return withEntry(next, { ...entry, check: { ...check, unchanged, repeats } });
 }
 
 /**
- * A migration that is corrected after an interruption has to be checked from the start, so the ID
+ * A migration that is corrected before it is complete has to be checked from the start, so the ID
  * depends on the source of the functions. If a bundler changes that, a check is merely repeated.
  */
-function checkIdOf({ codec, declared }: Context): string {
-  const sources = codec.migrations.map(({ declaration, source }) => [declaration?.name, source]);
+export function checkIdOf(
+  migrations: readonly ListedMigration[],
+  declared: readonly DeclaredIndex[],
+): string {
+  const sources = migrations.map(({ declaration, source }) => [declaration?.name, source]);
   return hashOf(JSON.stringify([sources, declared]));
 }
 
-function start(
+function withStarted(
   context: Context,
   tx: TextTransaction,
   { stored }: Definition,
@@ -124,16 +218,18 @@ function withChanged(
   return { ...old, migrations: old.migrations?.map((one) => (one === entry ? next : one)) };
 }
 
+function without(old: StoredDefinition, check: StoredCheck): StoredDefinition {
+  const others = old.migrations?.filter((one) => one !== running(old, check)) ?? [];
+  return withEndedCheck({ ...old, migrations: others.length > 0 ? others : undefined });
+}
+
 /** Removes every trace of a check that has failed. */
 async function withdraw(
   context: Context,
   check: StoredCheck,
   options: BuildOptions,
 ): Promise<void> {
-  const stored = await editDefinition(context, options, ({ stored: old }) => {
-    const others = old.migrations?.filter((one) => one !== running(old, check)) ?? [];
-    return withEndedCheck({ ...old, migrations: others.length > 0 ? others : undefined });
-  });
+  const stored = await editDefinition(context, options, (old) => without(old.stored, check));
   await deleteDropped(context, stored, options);
   if (stored.hasMarkers) await clearHasMarkers(context, options);
 }

@@ -10,12 +10,20 @@ import { type Context, readLeniently, type TextTransaction } from "../records/co
 import { currentData, problemOf, updatedRecord } from "../records/writes.js";
 import { missingIndexes } from "./index-changes.js";
 
+/** Every store accepts a transaction with so many writes. */
+const FEW_WRITES = 100;
+
 const encoder = new TextEncoder();
 
 export interface Trial {
   readonly problems: Problem[];
   /** The IDs of the indexes in which the records would get other entries. */
   readonly changed: Set<string>;
+  /** The entries that are not stored yet, and the records as they would be stored. */
+  readonly entries: Entry[];
+  readonly texts: string[];
+  /** The most entries that one record would add and remove. */
+  mostWrites: number;
 }
 
 export async function tryMigrations(
@@ -25,40 +33,57 @@ export async function tryMigrations(
   definition: Definition,
   checkId: string,
 ): Promise<Trial> {
-  const { layout, codec } = context;
+  const { layout } = context;
   const added = missingIndexes(context, definition).map((index, at) => {
     const id = `${index.name}.${definition.stored.lastIndex + at + 1}`;
     return new IndexLayout(layout, { ...index, id, state: "building" });
   });
-  const trial: Trial = { problems: [], changed: new Set() };
-  const entries: Entry[] = [];
-  const texts: string[] = [];
+  const trial = await examine(context, tx, keys, [...definition.indexes, ...added]);
+  const { entries, texts, mostWrites } = trial;
+  const unique = entries.filter(({ index }) => index.stored.unique);
+  for (const problem of await claim(context, tx, checkId, unique)) trial.problems.push(problem);
+  // Only a write shows whether the store accepts the largest key, record and transaction.
+  const start = layout.checkKey(checkId) + SEPARATOR;
+  const padding = Math.max(0, mostBytes(entries.map(({ key }) => key)) - mostBytes([start]));
+  tx.put(start + "-".repeat(padding), "");
+  tx.put(start, "-".repeat(mostBytes(texts)));
+  for (let count = mostWrites > FEW_WRITES ? mostWrites : 0; count > 0; count--)
+    tx.delete(start + count);
+  return trial;
+}
+
+/** The part of a trial that only reads. */
+export async function examine(
+  context: Context,
+  tx: TextTransaction,
+  keys: readonly string[],
+  indexes: readonly IndexLayout[],
+): Promise<Trial> {
+  const { layout, codec } = context;
+  const trial: Trial = { problems: [], changed: new Set(), entries: [], texts: [], mostWrites: 0 };
   for (const [at, text] of (await readLeniently(tx, keys)).entries()) {
     const [id, data] = [(keys[at] as string).slice(layout.recordPrefix.length), dataOf(text)];
     if (text === undefined || data === undefined) continue;
     try {
       codec.refuseOwnVersionField(data, id);
       const next = updatedRecord(context, text, id) ?? { text, data };
-      texts.push(next.text);
-      for (const index of [...definition.indexes, ...added]) {
+      trial.texts.push(next.text);
+      let writes = 0;
+      for (const index of indexes) {
         const [before, after] = [index.entriesOfStored(data, id), index.entriesOf(next.data, id)];
         const gained = without(after, before);
-        if (gained.length + without(before, after).length > 0) trial.changed.add(index.stored.id);
+        const changes = gained.length + without(before, after).length;
+        writes += changes;
+        if (changes > 0) trial.changed.add(index.stored.id);
         for (const key of index.stored.state === "ready" ? gained : after)
-          entries.push({ key, id, index });
+          trial.entries.push({ key, id, index });
       }
+      trial.mostWrites = Math.max(trial.mostWrites, writes);
     } catch (error) {
       if (!isCollectionError(error)) throw error;
       trial.problems.push(problemOf(context, id, error));
     }
   }
-  const unique = entries.filter(({ index }) => index.stored.unique);
-  for (const problem of await claim(context, tx, checkId, unique)) trial.problems.push(problem);
-  // Only a write shows whether the store accepts the largest key and record.
-  const start = layout.checkKey(checkId) + SEPARATOR;
-  const padding = Math.max(0, mostBytes(entries.map(({ key }) => key)) - mostBytes([start]));
-  tx.put(start + "-".repeat(padding), "");
-  tx.put(start, "-".repeat(mostBytes(texts)));
   return trial;
 }
 

@@ -43,10 +43,7 @@ export type RecordOptions = Pick<TransactionOptions, "timeoutMs" | "signal" | "i
 // biome-ignore lint/suspicious/noExplicitAny: the program no longer has the types of earlier records
 export type Migration = (record: any) => object; // oxlint-disable-line no-explicit-any
 
-/**
- * A change of the stored records.
- * @example { name: "add-plan", up: (user) => ({ plan: "free", ...user }), olderVersions: "allow" }
- */
+/** A change of the stored records, such as adding a field. */
 export interface NamedMigration {
   /** Stored with the collection, which then refuses a list that has another name at this position. */
   readonly name: string;
@@ -74,14 +71,15 @@ export interface BuildOptions extends CallOptions {
   readonly onProgress?: ((progress: BuildProgress) => void) | undefined;
 }
 
-export interface CollectionOptions<T, W, K, I> extends BuildOptions {
+/** `M` is the type of the migrations. `openCollection` accepts both `NamedMigration` and `Migration`. */
+export interface CollectionOptions<T, W, K, I, M = Migration> extends BuildOptions {
   /** A synchronous Standard Schema that checks each write and read, or `unchecked<T>()`. */
   readonly schema?: StandardSchema<W, T> | undefined;
   /** The field with the primary key, which is a string or a number. */
   readonly key: KeyPath<T, K>;
   readonly indexes?: I | undefined;
   /** Each stored record passes through those that it has not had yet. Only ever append to the list. */
-  readonly migrations?: readonly (NamedMigration | Migration)[] | undefined;
+  readonly migrations?: readonly M[] | undefined;
   /** With `false`, new migrations and indexes are only registered, and `build()` completes them. @default true */
   readonly build?: boolean | undefined;
 }
@@ -91,7 +89,7 @@ export interface CollectionOptions<T, W, K, I> extends BuildOptions {
  * but it can check that the type's constraint has the top-level fields `K` and `F`.
  */
 export type GenericOptions<T, W, K extends string, F extends string, I> = Omit<
-  CollectionOptions<T, W, K, I>,
+  CollectionOptions<T, W, K, I, NamedMigration | Migration>,
   "schema" | "key" | "indexes"
 > & {
   readonly schema: StandardSchema<W, T> &

@@ -30,8 +30,10 @@ export interface Context {
     filled: readonly string[];
     /** Those that it is known not to fill in. */
     unfilled: readonly string[];
-    /** Those that records lacked when this program, which may only read, opened the collection. */
+    /** Those that records may lack, because opening did not build or could not write. */
     unstored: readonly string[];
+    /** Resolves when the sweep that a query has started for those has ended. */
+    storing?: Promise<unknown> | undefined;
     /** The last names, as in JSON, of those that it may fill in. */
     names: readonly string[];
   };
@@ -40,6 +42,12 @@ export interface Context {
   readonly defaultTtl: DefaultTtlCheck;
   readonly keyLimit: KeyLimit;
   readonly seenDefaults: SeenDefaults;
+  readonly check: {
+    /** The ID that a check of this program's migrations has. */
+    readonly id: string;
+    /** The IDs of the indexes that it has found them not to change, if it could not store that. */
+    unchanged: readonly string[];
+  };
   readonly wallClockMs: () => number;
 }
 

@@ -70,7 +70,17 @@ export function markerWrites(
       throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { key: keyOf(id) });
     }
     const before = stored.hasMarkers ? reasonsFor(stored, old, versionOf(old)) : [];
-    const after = reasonsFor(stored, data as Fields, version, context);
+    // An update keeps a newer version, whose schema may still convert the indexed values that it sets.
+    const isUnconverted =
+      version > codec.version &&
+      stored.declarations !== undefined &&
+      changesEntries(context, id, dataOf(replaced[at]), data);
+    const after = reasonsFor(
+      stored,
+      data as Fields,
+      isUnconverted ? codec.version : version,
+      context,
+    );
     if (before.length + after.length === 0) continue;
     for (const reason of new Set([...before, ...after])) {
       const value = (reasons: string[]): string | undefined =>
@@ -87,6 +97,17 @@ export function markerWrites(
   if (next !== stored)
     writes.push([layout.definitionKey, JSON.stringify(stored), JSON.stringify(next)]);
   return writes;
+}
+
+export function changesEntries(
+  { definitions }: Context,
+  id: string,
+  before: unknown,
+  after: unknown,
+): boolean {
+  return (definitions.last?.indexes ?? []).some(
+    (index) => index.entriesOfStored(before, id).join() !== index.entriesOfStored(after, id).join(),
+  );
 }
 
 /** Marks records without changing them. */

@@ -4,8 +4,10 @@
  * newer program has a symbol instead, unless the schema strips the fields of that version. In a
  * collection without migrations, `#version` is a field like any other.
  */
-import { isSameJson, type StandardSchema } from "@titan/kv-common";
+import { attempt, isSameJson, type StandardSchema } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
+import { hasPlainItems } from "../format/declared-defaults.js";
+import { pathsAlong } from "../format/defaults.js";
 import type { DefinitionParser } from "../format/definition.js";
 import { dataOf, keyOf, type Layout } from "../format/layout.js";
 import { describeMigration, type ListedMigration } from "../format/migration-list.js";
@@ -61,9 +63,16 @@ export class MigratingCodec extends RecordCodec {
     this.#lastBare = migrations.findLastIndex(({ declaration }) => declaration === null) + 1;
   }
 
-  /** Whether the last migration has a name. No program for release 0.4.0 has one, so checks can be strict. */
+  /**
+   * Whether the last migration has a name. Such a program is newer than release 0.4.0, so it can be refused
+   * what that release allowed: a field `#version`, or counting and deleting by values that fail a migration.
+   */
   get isStrict(): boolean {
     return this.#lastBare < this.version;
+  }
+
+  get #hasNames(): boolean {
+    return this.#program.definitions.last?.stored.declarations !== undefined;
   }
 
   override encode(record: unknown, update?: Parameters<RecordCodec["encode"]>[1]): EncodedRecord {
@@ -78,7 +87,11 @@ export class MigratingCodec extends RecordCodec {
         : { ...encoded, output: hideVersion(encoded.output), isCopy: true };
     }
     // `update` keeps the fields that a schema strips, and a newer version stays with its fields.
-    const keepsVersion = this.hasSchema || HIDDEN_VERSION in Object(record);
+    const keepsVersion =
+      this.hasSchema ||
+      HIDDEN_VERSION in Object(record) ||
+      (this.#hasNames &&
+        Object.keys(stored).every((name) => name === VERSION || name in Object(record)));
     const version = Math.max(this.version, keepsVersion ? versionOf(stored) : 0);
     const id = this.#layout.idIn(stored);
     if (this.unmigratable(update.text, id)) {
@@ -99,7 +112,7 @@ export class MigratingCodec extends RecordCodec {
 
   override decode(text: string, id: string, data?: unknown): unknown {
     const stored = this.#ifVersioned(text, data);
-    if (stored === undefined) return super.decode(text, id, data);
+    if (stored === undefined) return this.#decodeUnversioned(text, id, data);
     if (versionOf(stored) <= this.version)
       return this.migrate(stored, id)?.output ?? super.decode(text, id, withoutVersion(stored));
     this.newestRead = Math.max(this.newestRead, versionOf(stored));
@@ -107,6 +120,17 @@ export class MigratingCodec extends RecordCodec {
       return hideVersion(super.decode(text, id, stored));
     } catch {
       // A schema may refuse unknown fields.
+      return super.decode(text, id, withoutVersion(stored));
+    }
+  }
+
+  #decodeUnversioned(text: string, id: string, data: unknown): unknown {
+    try {
+      return super.decode(text, id, data);
+    } catch (error) {
+      // Release 0.4.0 copied records with their versions, and did not note that in the definition.
+      const stored = dataOf(text);
+      if (stored === undefined || versionOf(stored) === 0) throw error;
       return super.decode(text, id, withoutVersion(stored));
     }
   }
@@ -157,23 +181,37 @@ export class MigratingCodec extends RecordCodec {
   migrate(stored: Fields, id: string): EncodedRecord | undefined {
     const first = versionOf(stored);
     if (first >= this.version) return undefined;
-    let at = first - 1;
+    // The result of several migrations is checked once, so a fault in it can be that of any.
+    let [from, at] = [first, first - 1];
     try {
       let record = toJsonData(withoutVersion(stored));
       for (const { up, declaration } of this.migrations.slice(first)) {
         at += 1;
+        from = at;
         record = declaration
           ? apply(up, record)
           : this.#repeatability.observe(at, record, (given) => apply(up, given));
       }
+      from = first;
       const encoded = this.#encodeResult(record, first < this.#lastBare);
       if (encoded.id !== id) throw new TypeError("it must not change the primary key");
       return withVersion(encoded, this.version);
     } catch (cause) {
-      const migration = describeMigration(this.migrations[at]?.declaration, at);
+      const migration = this.migrations
+        .map(({ declaration }, position) => describeMigration(declaration, position))
+        .slice(from, at + 1)
+        .join(" or ");
       const message = `${migration} failed for ${this.#layout.describe(id)}: ${messageOf(cause)}`;
       throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id), cause });
     }
+  }
+
+  /** What an `update` without a change would store. It converts the values that an older program has set. */
+  convertIndexed(text: string, id: string): EncodedRecord | undefined {
+    if (!this.hasSchema || !this.isStrict) return undefined;
+    return attempt(() =>
+      this.encode(this.decode(text, id), { text, indexed: this.#program.indexedPaths }),
+    );
   }
 
   /** The last bare function that changes its own result, counted from 1, or else `known`. */
@@ -190,25 +228,30 @@ export class MigratingCodec extends RecordCodec {
   #encodeResult(returned: unknown, convertsAll: boolean): EncodedRecord {
     const encoded = this.encodeData(returned);
     if (!this.hasSchema || isSameJson(encoded.data, returned)) return encoded;
-    const { indexedPaths } = this.#program;
-    const prefersOutput = (path: string): boolean =>
-      convertsAll || path === this.#layout.keyPath || indexedPaths.includes(path);
-    const readsBack = (data: unknown): boolean => {
-      try {
-        return isSameJson(this.encodeData(data).data, encoded.data);
-      } catch {
-        return false;
-      }
+    const { indexedPaths, definitions } = this.#program;
+    // A script may migrate without declaring the indexes.
+    const stored = definitions.last?.stored.indexes.flatMap(({ fields }) => fields) ?? [];
+    const paths = [...indexedPaths, ...pathsAlong([this.#layout.keyPath, ...stored])];
+    const how = {
+      converts: (path: string) => convertsAll || paths.includes(path),
+      keepsPlaces: (path: string) => hasPlainItems(this.schema as StandardSchema, path),
+      mayLoseFields: convertsAll,
     };
-    // A schema that derives one field from another may read a mixture of both forms differently.
-    const data = [
-      combine(returned, encoded.data, prefersOutput),
-      combine(returned, encoded.data, () => true),
-    ].find(readsBack);
+    const ifItReadsBack = (addsDefaults: (path: string) => boolean): unknown => {
+      const combined = combine(returned, encoded.data, { ...how, addsDefaults });
+      return isSameJson(
+        attempt(() => this.encodeData(combined).data),
+        encoded.data,
+      )
+        ? combined
+        : undefined;
+    };
+    // What looks like a default within an object can be part of a fallback for that whole object.
+    const data = ifItReadsBack(() => true) ?? ifItReadsBack((path) => path === "");
     if (data !== undefined) return { ...encoded, data, text: JSON.stringify(data) };
     if (convertsAll) return encoded;
     throw new TypeError(
-      "its result would not read back, because the schema replaces some of its fields by others; return the fields of the schema's output instead",
+      "its result would not read back, because the schema replaces some of its fields; return those as the schema gives them",
     );
   }
 

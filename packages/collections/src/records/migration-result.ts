@@ -3,53 +3,63 @@
  * that the schema lacks, which may belong to another program, and gains the schema's defaults.
  */
 import { isRecord } from "@titan/platform";
+import { show } from "../model/errors.js";
 
-/**
- * @param prefersOutput whether the output is stored at a path at which the two have different values
- */
+/** Each function takes a path, such as `items[].sku`. */
+export interface Combining {
+  /** Whether the output is stored there, if it differs from what was returned. */
+  converts(path: string): boolean;
+  /** Whether the output's defaults are added within the object there. */
+  addsDefaults(path: string): boolean;
+  /** Whether the schema is known to keep the items of the array there in their places. */
+  keepsPlaces(path: string): boolean;
+  /** Whether fields may be lost that cannot be told to belong to one item or another. */
+  readonly mayLoseFields: boolean;
+}
+
+/** @throws TypeError if fields would be lost */
 export function combine(
   returned: unknown,
   output: unknown,
-  prefersOutput: (path: string) => boolean,
+  how: Combining,
   path: string = "",
 ): unknown {
+  const converts = how.converts(path.replace(/(\[\])+$/, ""));
+  if (!converts && !how.addsDefaults(path)) return returned;
   if (isRecord(returned) && isRecord(output)) {
     const fields = Object.entries(output).map(([name, value]) => {
       if (!Object.hasOwn(returned, name)) return [name, value];
-      const inner = path === "" ? name : `${path}.${name}`;
-      return [name, combine(returned[name], value, prefersOutput, inner)];
+      return [name, combine(returned[name], value, how, path === "" ? name : `${path}.${name}`)];
     });
     return { ...returned, ...Object.fromEntries(fields) };
   }
   if (Array.isArray(returned) && Array.isArray(output)) {
-    const sources = sourcesOf(output, returned);
-    const isInPlace = returned.length === output.length && sources.every((from, at) => from === at);
-    if (!isInPlace && !prefersOutput(path)) return returned;
-    return output.map((item: unknown, at) => {
-      const from = sources[at];
-      return from === undefined ? item : combine(returned[from], item, prefersOutput, `${path}[]`);
-    });
+    if (returned.length === output.length && (how.keepsPlaces(path) || agree(returned, output)))
+      return output.map((item, at) => combine(returned[at], item, how, `${path}[]`));
+    // The schema may have sorted or filtered the items.
+    const kept = new Set(fieldsIn(output, path));
+    const lost = fieldsIn(returned, path).find((field) => !kept.has(field));
+    if (converts && lost !== undefined && !how.mayLoseFields) {
+      throw new TypeError(
+        `${show(lost)} would be lost, because the schema rearranges an indexed array; return its items as the schema gives them`,
+      );
+    }
   }
-  return prefersOutput(path.replace(/(\[\])+$/, "")) ? output : returned;
+  return converts ? output : returned;
 }
 
-/**
- * For each item of the output, the position of the returned item that it comes from. A schema can sort
- * or filter an array, so an item with the same values counts before the one at the same position.
- */
-function sourcesOf(output: unknown[], returned: unknown[]): (number | undefined)[] {
-  const names = Object.keys(isRecord(output[0]) ? output[0] : {}).filter((name) =>
-    returned.every((item) => isRecord(item) && name in item && typeof item[name] !== "object"),
-  );
-  const valuesOf = (item: unknown): string =>
-    JSON.stringify(isRecord(item) ? names.map((name) => item[name]) : item);
-  const positions = new Map<string, number[]>();
-  for (const [at, item] of [...returned.entries()].toReversed()) {
-    const same = positions.get(valuesOf(item)) ?? [];
-    same.push(at);
-    positions.set(valuesOf(item), same);
-  }
-  const sources = output.map((item) => positions.get(valuesOf(item))?.pop());
-  const areConverted = sources.includes(undefined) && output.length === returned.length;
-  return areConverted ? [...output.keys()] : sources;
+/** Whether two values are the same wherever both have a field. */
+function agree(a: unknown, b: unknown): boolean {
+  if (Array.isArray(a) && Array.isArray(b))
+    return a.length === b.length && a.every((item, at) => agree(item, b[at]));
+  if (!isRecord(a) || !isRecord(b)) return a === b;
+  return Object.keys(a).every((name) => !Object.hasOwn(b, name) || agree(a[name], b[name]));
+}
+
+function fieldsIn(value: unknown, path: string): string[] {
+  if (Array.isArray(value)) return value.flatMap((item) => fieldsIn(item, `${path}[]`));
+  return Object.entries(isRecord(value) ? value : {}).flatMap(([name, part]) => [
+    `${path}.${name}`,
+    ...fieldsIn(part, `${path}.${name}`),
+  ]);
 }

@@ -5,6 +5,7 @@
 import { classifyError } from "@titan/kv-common";
 import { captureContext, type InContext } from "@titan/platform";
 import { dataOf } from "../format/layout.js";
+import { isMigrating } from "../format/migration-states.js";
 import { CollectionError, messageOf } from "../model/errors.js";
 import { BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
 import { nextTurn, readDefinition, readLeniently, type TextTransaction } from "./context.js";
@@ -305,14 +306,15 @@ async function deleteStep(
     throw new CollectionError("COLLECTION_INDEX_NOT_READY", message);
   }
   const [matches, errors] = [[] as { id: string }[], [] as Error[]];
-  const mayBeOutdated = definition.stored.hasMarkers === true;
+  const mayBeOutdated =
+    definition.stored.hasMarkers === true || isMigrating(definition.stored, context.codec.version);
   const matchesRange = (text: string, id: string): boolean => {
     const isMatch = (data: unknown): boolean =>
       (index?.entriesOfStored(data, id) ?? [start + id]).some((key) =>
         isInRange(plan, key.slice(start.length)),
       );
     if (!index || !mayBeOutdated) return isMatch(index && dataOf(text));
-    // An older program may have written the record since it was listed.
+    // The record may lack a migration, as when an older program has written it since it was listed.
     const current = currentData(context, text, id);
     if (current !== undefined) return isMatch(current);
     // A migration fails on it, so its stored values may mean something else.

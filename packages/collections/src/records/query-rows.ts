@@ -1,15 +1,15 @@
 /** What a query reads, and how stored entries become its rows. */
 import { type FetchedRow, isThenable, type TransactionRange } from "@titan/kv-common";
-import { pathsAlong } from "../format/defaults.js";
 import { type Definition, type StoredDefinition } from "../format/definition.js";
 import { compareKeys } from "../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js";
-import { awaitsMigration, entryOf } from "../format/migration-states.js";
+import { awaitsMigration } from "../format/migration-states.js";
 import { CollectionError, show } from "../model/errors.js";
 import type { Context } from "./context.js";
 import { decodeSettled } from "./generated-values.js";
 import { type PendingEntries } from "./pending-entries.js";
 import { isInRange, type QueryPlan, type QueryTarget } from "./query-plan.js";
+import { lacksDefault } from "./unstored-defaults.js";
 import { decodeShown } from "./varying-defaults.js";
 
 export interface Row {
@@ -60,18 +60,16 @@ export function readyIndex(
 }
 
 function whyNotReady(
-  { codec, indexed }: Context,
+  context: Context,
   stored: StoredDefinition,
   index: StoredIndex,
 ): string | undefined {
+  const { codec, check } = context;
   if (index.state !== "ready") return "is not built yet";
-  if (awaitsMigration(stored, codec.version, index)) return "is changed by an unfinished migration";
-  if (indexed.unstored.length === 0) return undefined;
-  const isSweeping = entryOf(stored, codec.version)?.state === "building";
-  const isLacking = (path: string): boolean =>
-    indexed.unstored.includes(path) && (isSweeping || index.defaults?.includes(path) !== true);
-  return pathsAlong(index.fields).some(isLacking)
-    ? "lacks a default that only a program that may write can store"
+  if (awaitsMigration(stored, codec.version, index) && !check.unchanged.includes(index.id))
+    return "is changed by an unfinished migration";
+  return lacksDefault(context, stored, index)
+    ? "lacks a default, which a read-only transaction or program cannot store"
     : undefined;
 }
 

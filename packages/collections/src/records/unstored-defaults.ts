@@ -1,12 +1,27 @@
 /** Searches the stored records for indexed values that only the schema's defaults give them. */
 import type { CallOptions } from "@titan/kv-common";
-import { lacks } from "../format/defaults.js";
+import { lacks, pathsAlong } from "../format/defaults.js";
+import { type StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
-import { dataOf } from "../format/layout.js";
+import { dataOf, type StoredIndex } from "../format/layout.js";
+import { entryOf } from "../format/migration-states.js";
 import { LARGEST_STEP } from "./bounded-reads.js";
 import { type Context, nextTurn, textOf } from "./context.js";
 import { versionOf } from "./migrating-codec.js";
 import { fillDefaults } from "./writes.js";
+
+/** Whether an index still waits for a default that opening has not stored. */
+export function lacksDefault(
+  { codec, indexed }: Context,
+  stored: StoredDefinition,
+  index: StoredIndex,
+): boolean {
+  if (indexed.unstored.length === 0) return false;
+  const isSweeping = entryOf(stored, codec.version)?.state === "building";
+  return pathsAlong(index.fields).some(
+    (path) => indexed.unstored.includes(path) && (isSweeping || !index.defaults?.includes(path)),
+  );
+}
 
 /** Those of `paths` that one of the first `limit` records lacks, and that the schema fills in. */
 export async function findUnstored(

@@ -18,7 +18,7 @@ import {
 import { readClaims } from "./claims.js";
 import { type Context, readLeniently, type TextTransaction, textOf } from "./context.js";
 import { isKeyTooLarge } from "./key-limit.js";
-import { foreignDefaults, ownReasons, putMarkers } from "./markers.js";
+import { changesEntries, foreignDefaults, ownReasons, putMarkers } from "./markers.js";
 import { versionOf } from "./migrating-codec.js";
 import type { EncodedRecord } from "./record-codec.js";
 
@@ -194,7 +194,7 @@ export async function migrateRecords(
 }
 
 /**
- * What to store in place of a record, if it lacks migrations or indexed defaults.
+ * What to store in place of a record, if it lacks migrations, indexed defaults or conversions.
  * @throws CollectionError `COLLECTION_DECODE_FAILED`
  */
 export function updatedRecord(
@@ -204,9 +204,11 @@ export function updatedRecord(
 ): EncodedRecord | undefined {
   const { codec, indexed, definitions } = context;
   const data = dataOf(text);
-  if (data === undefined) return undefined;
+  if (text === undefined || data === undefined) return undefined;
   if (versionOf(data) < codec.version) return codec.migrate(data, id);
   if (versionOf(data) > codec.version && definitions.newestVersion > 0) return undefined;
+  const converted = definitions.last?.stored.hasMarkers && codec.convertIndexed(text, id);
+  if (converted && changesEntries(context, id, data, converted.data)) return converted;
   const paths = indexed.paths.filter((path) => lacks(data, path));
   if (paths.length === 0 || !codec.hasSchema || !fillDefaults(context, data)) return undefined;
   return { id, data, text: JSON.stringify(data), output: undefined };

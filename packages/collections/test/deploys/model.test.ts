@@ -13,7 +13,7 @@ import { NAME, World } from "./world.js";
 
 const FIRST_SEED = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["TITAN_SEED"] ? 1 : 40));
-const CHECK_KEYS = `${NAME}#build#check`;
+const CHECK_KEYS = `${NAME}#build##`;
 const ROUNDS = 4;
 const CALLS_PER_ROUND = 6;
 const QUERIES_PER_RACE = 4;

@@ -10,13 +10,13 @@ import { Memory } from "../../model/memory.js";
 import { toJsonData } from "../json-data.js";
 
 interface Probe {
-  /** How many more records that it has changed, and how many new ones, the function is tried on. */
+  /** How often the function may still be called for the results of its migration, and for written records. */
   results: number;
   writes: number;
   isUnrepeatable: boolean;
 }
 
-const probes = new Memory<Probe>(() => ({ results: 100, writes: 16, isUnrepeatable: false }));
+const probes = new Memory<Probe>(() => ({ results: 100, writes: 40, isUnrepeatable: false }));
 
 export class Repeatability {
   readonly #bare: { readonly at: number; readonly up: Migration; readonly probe: Probe }[];
@@ -50,9 +50,12 @@ export class Repeatability {
     for (const { at, up, probe } of this.#bare) {
       if (at < known) continue;
       for (const record of probe.writes > 0 && !probe.isUnrepeatable ? written(probe.writes) : []) {
-        probe.writes -= 1;
+        if (probe.writes-- <= 0) break;
         try {
-          probe.isUnrepeatable ||= !leavesUnchanged(up, toJsonData(up(toJsonData(record))));
+          const result = toJsonData(up(toJsonData(record)));
+          if (isSameJson(result, record)) continue;
+          probe.writes -= 1;
+          probe.isUnrepeatable ||= !leavesUnchanged(up, result);
         } catch {
           // A function that refuses the record cannot change it unnoticed.
         }
