@@ -77,3 +77,27 @@ test.each([
   await titan(["put", RECORD, "2"], { client });
   expect(await client.other.has(MARK)).toBe(isMarked);
 });
+
+const ENTRY = "users#i#age.1#n:a1#s:ada";
+
+test.each([
+  [RECORD, ENTRY, "users#definition"],
+  [RECORD, "users#definition", ENTRY],
+  [ENTRY, "users#definition", RECORD],
+])("the mark goes with the last key of %s, %s and %s", async (...keys) => {
+  const client = await withCollection();
+  const marks: boolean[] = [];
+  for (const key of keys) {
+    await titan(["delete", key], { client });
+    marks.push(await client.other.has(MARK));
+  }
+  expect(marks).toEqual([true, true, false]);
+});
+
+test("a key that only has the name of a mark stays", async () => {
+  const client = testClient();
+  await client.seed(RECORD, "1");
+  await client.seed(MARK, "mine");
+  await titan(["delete", RECORD], { client });
+  expect(await client.other.has(MARK)).toBe(true);
+});

@@ -10,7 +10,11 @@ export async function noteWrites(
   writes: readonly DirectWrite[],
 ): Promise<void> {
   const collections = new LiveCollections((range) => client.keys({ ...call, ...range }));
-  await collections.markWritten(writes, (mark) => client.put(mark, new Uint8Array(), call));
+  await collections.markWritten(
+    writes,
+    (mark) => client.put(mark, new Uint8Array(), call),
+    (mark) => client.cas(mark, { expected: { value: new Uint8Array() }, remove: true }, call),
+  );
   for (const warning of collections.warnings()) await print.warn(warning);
 }
 

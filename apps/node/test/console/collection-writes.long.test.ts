@@ -28,4 +28,10 @@ test("a change of a collection's keys marks it, unless it deletes the whole coll
   expect(await effects(deleted)).toEqual(marked);
   expect(await effects(await deletePrefix("users#r"))).toEqual(marked);
   expect(await effects(await deletePrefix("users#"))).toEqual([undefined, false]);
+
+  for (const key of ["definition", "r#s:a"]) await client.put(`users#${key}`, "{}");
+  await deletePrefix("users#r");
+  expect(await client.has("users#unverified")).toBe(true);
+  await deletePrefix("users#definition");
+  expect(await client.has("users#unverified")).toBe(false);
 });

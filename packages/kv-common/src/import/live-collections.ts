@@ -49,13 +49,17 @@ export class LiveCollections {
   /**
    * Marks the collections that `writes` have changed. Call it afterwards, so that a collection that
    * they have deleted gets no mark. It never rejects: without the mark, the warning remains.
+   * @param removeIfEmpty removes the mark of a deleted collection. A key with a value is no mark.
    */
   async markWritten(
     writes: readonly DirectWrite[],
     put: (mark: Buffer) => Promise<unknown>,
+    removeIfEmpty: (mark: Buffer) => Promise<unknown>,
   ): Promise<void> {
     for (const [name, includesDefinition] of collectionsIn(writes)) {
       const hasDefinition = await this.#has(name, DEFINITION);
+      if (hasDefinition === false && (await this.#hasOnlyMark(name)))
+        await removeIfEmpty(keyOf(name, UNVERIFIED)).catch(() => undefined);
       // The written key itself proves nothing, since any program may use such a name.
       const exists = includesDefinition ? await this.#has(name, "#r#") : hasDefinition;
       if (exists === false) continue;
@@ -72,6 +76,11 @@ export class LiveCollections {
     return [
       `writing into an existing collection bypasses its indexes: afterwards, call rebuild() on ${names.join(", ")}${where}`,
     ];
+  }
+
+  async #hasOnlyMark(name: string): Promise<boolean> {
+    if (!(await this.#has(name, UNVERIFIED))) return false;
+    return (await this.#has(name, "#r#")) === false && (await this.#has(name, "#i#")) === false;
   }
 
   /** A caller who may only write cannot tell. That gives `undefined`, and so the warning. */

@@ -97,7 +97,17 @@ async function noteWrite(
     const request = { keyspace, range: { prefix }, keysOnly: true, limit };
     for await (const { entries } of gateway.stream("scan", request)) yield* entries;
   });
-  await collections.markWritten([written], (key) => gateway.call("put", { keyspace, key }));
+  await collections.markWritten(
+    [written],
+    (key) => gateway.call("put", { keyspace, key }),
+    (key) =>
+      gateway.call("compareAndSet", {
+        keyspace,
+        key,
+        expected: { $case: "value", value: new Uint8Array() },
+        update: { $case: "remove", value: true },
+      }),
+  );
   return collections.warnings()[0];
 }
 
