@@ -31,9 +31,9 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
 
   test("a value that would not read back is refused, and the old one stays", async () => {
     const db = json.view({ values: superjson });
+    await expect(db.put("kept", Buffer.of(1))).rejects.toThrow("would not read back");
     await db.put("kept", 1);
-    for (const part of [Buffer.of(1), new ArrayBuffer(1), new Set([Promise.resolve()])])
-      await expect(db.put("kept", { part })).rejects.toThrow("would not read back");
+    await expect(db.put("kept", { part: Buffer.of(1) })).rejects.toThrow("would not read back");
     expect(await db.get("kept")).toBe(1);
   });
 
@@ -186,5 +186,28 @@ test("a collection without a schema warns once of dates, and update of an ambigu
   expect(printed.trim().split("\n")).toEqual([
     "list[0]: a collection stores a Date as JSON",
     "update() got a copy of an array item that resembles two stored items",
+  ]);
+});
+
+test("emptied parts and a write-only serializer are stored, with one warning each", () => {
+  const program = `
+    import { Bitcask } from "@titan/bitcask";
+    import superjson from "superjson";
+    process.emitWarning = (message) => console.log(message.split(";")[0]);
+    const db = await Bitcask.open(":memory:", { values: superjson });
+    const parse = () => { throw new Error("no private key"); };
+    const writer = db.view({ values: { stringify: superjson.stringify, parse } });
+    for (const n of [1, 2]) {
+      await db.put("a", { n, bytes: new ArrayBuffer(1), all: new Set([Promise.resolve()]) });
+      await writer.put("b", n);
+    }
+    console.log(JSON.stringify([(await db.get("a")).n, await db.get("b")]));`;
+  const options = { cwd: import.meta.dirname, encoding: "utf8" } as const;
+  const printed = execFileSync(process.execPath, ["--input-type=module", "-e", program], options);
+  expect(printed.trim().split("\n")).toEqual([
+    "bytes: the serializer reads this ArrayBuffer back as {}",
+    "all[0]: the serializer reads this Promise back as {}",
+    "a serialized value would not read back: no private key",
+    "[2,2]",
   ]);
 });

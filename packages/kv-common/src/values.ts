@@ -1,11 +1,12 @@
 /** How values are turned into bytes and back. */
 import { isDeepStrictEqual, TextDecoder } from "node:util";
 import { isBytes, reasonOf } from "@titan/platform";
+import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "./json-path.js";
 import { decodeJson, encodeJson, stringifyJson } from "./json-values.js";
 import { decodeWithSchema, encodingWithSchema } from "./schema-values.js";
 import { isStandardSchema, type StandardSchema } from "./standard-schema.js";
-import { hasParts } from "./value-parts.js";
+import { attempt, hasParts } from "./value-parts.js";
 
 /**
  * Turns values into bytes and back: `decode(encode(value))` equals `value`.
@@ -166,6 +167,9 @@ function hasMethods<T>(option: unknown, ...names: readonly (keyof T)[]): option 
   return names.every((name) => typeof (option as T | undefined)?.[name] === "function");
 }
 
+const SERIALIZER_ADVICE =
+  "convert the value, or use another serializer, such as devalue for a Buffer";
+
 /** `undefined` stands for a missing key, so it is neither stored nor read. */
 function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
   const decodeText = (text: string): unknown => {
@@ -173,6 +177,22 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
     // superjson returns this for the JSON of other writers, which `update` would then overwrite.
     if (value === undefined) throw new TypeError("parse() returned undefined");
     return value;
+  };
+  // A serializer may be unable to read any of its own text, as one with only a public key is.
+  let canRead: boolean | undefined;
+  const readBack = (text: string): unknown => {
+    try {
+      const read = decodeText(text);
+      canRead = true;
+      return read;
+    } catch (cause) {
+      canRead ??= attempt(() => decodeText(serializer.stringify({}))) !== undefined;
+      const problem = `would not read back: ${reasonOf(cause)}`;
+      if (canRead) throw new TypeError(`it ${problem}; ${SERIALIZER_ADVICE}`, { cause });
+      const message = `a serialized value ${problem}; ignore this if the serializer is meant only to write`;
+      warnOnce(message, "TitanValueWarning", "write-only serializer");
+      return undefined;
+    }
   };
   return {
     kind: "custom",
@@ -187,12 +207,9 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
       const text = serializer.stringify(value);
       if (typeof text !== "string")
         throw new TypeError(`stringify() must return a string, got ${kindOf(text)}`);
-      try {
-        checkNotEmptied(value, decodeText(text), [], new Set());
-      } catch (cause) {
-        const advice = "convert the value, or use another serializer, such as devalue for a Buffer";
-        throw new TypeError(`it would not read back: ${reasonOf(cause)}; ${advice}`, { cause });
-      }
+      const read = readBack(text);
+      // The search runs getters that the serializer may have skipped, and must not fail the write.
+      attempt(() => warnIfEmptied(value, read, [], new Set()));
       return utf8ToBytes(text);
     },
     decode: (bytes) => decodeText(decoder.decode(bytes)),
@@ -201,23 +218,18 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
 }
 
 /** superjson writes an empty object for a built-in one that it does not know, such as an `ArrayBuffer`. */
-function checkNotEmptied(
-  given: unknown,
-  read: unknown,
-  path: JsonPath,
-  visited: Set<unknown>,
-): void {
+function warnIfEmptied(given: unknown, read: unknown, path: JsonPath, visited: Set<unknown>): void {
   if (typeof given !== "object" || given === null || visited.has(read)) return;
   visited.add(read);
   const isCollection = (one: unknown): one is Iterable<unknown> =>
     one instanceof Map || one instanceof Set;
   if (isCollection(given) && isCollection(read))
-    checkNotEmptied([...given], [...read], path, visited);
+    warnIfEmptied([...given], [...read], path, visited);
   if (!hasParts(read) || "toJSON" in given) return;
   if (hasParts(given)) {
     for (const [name, part] of Object.entries(given)) {
       if (typeof part !== "object") continue;
-      checkNotEmptied(
+      warnIfEmptied(
         part,
         read[name],
         [...path, Array.isArray(given) ? Number(name) : name],
@@ -225,7 +237,9 @@ function checkNotEmptied(
       );
     }
   } else if (isDeepStrictEqual(read, {}) && Reflect.get(given, "size") !== 0) {
-    throw new TypeError(`${formatPath(path) || "the value"}: ${kindOf(given)} becomes {}`);
+    const problem = `the serializer reads this ${kindOf(given)} back as {}`;
+    const message = `${formatPath(path) || "the value"}: ${problem}; ${SERIALIZER_ADVICE}`;
+    warnOnce(message, "TitanValueWarning", problem);
   }
 }
 
