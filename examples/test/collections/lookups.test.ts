@@ -90,10 +90,13 @@ test.each([
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   const { db } = await openStore();
-  const plain = await openCollection(db, "users", OPTIONS);
-  await plain.put({ id: 1, name });
   const schema = z.object({ id: z.number(), name: type });
-  for (const { by } of [plain, await openCollection(db, "users", { ...OPTIONS, schema })]) {
+  for (const one of ["plain", "typed"])
+    await (await openCollection(db, one, OPTIONS)).put({ id: 1, name });
+  const plain = await openCollection(db, "plain", OPTIONS);
+  const typed = await openCollection(db, "typed", { ...OPTIONS, schema });
+  warn.mockClear();
+  for (const { by } of [plain, typed, await openCollection(db, "plain", OPTIONS)]) {
     expect(await by.name.count(query)).toBe(1);
     await expect(by.name.deleteMany(query)).rejects.toMatchObject(NOT_INDEXABLE);
   }
@@ -119,6 +122,13 @@ describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
     expect(await users.by.name.get("abc")).toBeUndefined();
     expect(await users.by.name.count({ prefix: ["abc"] })).toBe(0);
     expect(await users.delete("abc")).toBe(false);
+  });
+
+  test("a key is found although the empty string is another form of it", async () => {
+    const path = z.string().transform((text) => `/${text.split("/").filter(Boolean).join("/")}`);
+    const pages = await open((await openStore()).db, { id: path, name: path });
+    const root = await pages.put({ id: "/", name: "/" });
+    expect([await pages.get("//"), await pages.by.name.get("//")]).toEqual([root, root]);
   });
 
   test("each method finds a converted key or refuses it", async () => {
@@ -166,4 +176,22 @@ test("a watch refuses a converted key, unless an older record has that key", asy
   await users.delete(key);
   expect((await watch.next()).value).toEqual({ type: "delete", key });
   await watch.return?.();
+});
+
+test.each(["u_7", 7 as never])("each method takes a key that has a codec as %o", async (key) => {
+  const id = z.codec(z.number(), z.string(), {
+    decode: (stored) => `u_${stored}`,
+    encode: (text) => Number(text.slice(2)),
+  });
+  const schema = z.object({ id, n: z.number() });
+  const users = await openCollection((await openStore()).db, "users", { key: "id", schema });
+  await using watch = users.watch({ key });
+  await watch.next();
+  const record = await users.insert({ id: "u_7", n: 1 });
+  expect((await watch.next()).value).toEqual({ type: "put", key: "u_7", record });
+  expect(await users.get(key)).toEqual(record);
+  expect(await users.getMany([key, "x_7", "u_8"])).toEqual([record, undefined, undefined]);
+  expect(await users.update(key, (old) => old && { ...old, n: 2 })).toEqual({ id: "u_7", n: 2 });
+  expect(await users.patch(key, { n: 3 })).toEqual({ id: "u_7", n: 3 });
+  expect([await users.delete(key), await users.delete(key)]).toEqual([true, false]);
 });

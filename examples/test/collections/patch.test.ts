@@ -50,7 +50,9 @@ test.each([
   [{ "#version": 9 }, '"#version"'],
   [JSON.parse('{"__proto__":{}}'), '"__proto__"'],
   [() => ({}), "requires a plain object"],
-  [new Map(), "requires a plain object"],
+  [new Map(), "requires a plain object of fields, not an instance of Map"],
+  [new FormData(), "FormData; convert it with Object.fromEntries()"],
+  [Promise.resolve({}), "not a promise; await it first"],
   [null, "requires a plain object"],
 ])("a patch of %o is refused", async (fields, message) => {
   const { bare, users } = await open();
@@ -118,4 +120,15 @@ test("a patch is refused if another stored field would override it", async () =>
     schema: z.preprocess(rename, schema),
   });
   await expect(users.patch(1, { name: "bob" })).rejects.toThrow("would not read back");
+});
+
+test("a patch that repairs a record fails if the migration would overwrite it", async () => {
+  const { db, bare } = await open();
+  const up = (old: Record<string, unknown>) => ({ ...old, size: (old["name"] as string).length });
+  const migrations = [{ name: "size", up, olderVersions: "allow" }] as const;
+  const users = await openCollection(db, "users", { key: "id", migrations });
+  await bare.put({ id: 2 });
+  await expect(users.patch(2, { name: "Bob", size: 9 })).rejects.toThrow("size: a migration");
+  expect(await bare.get(2)).toEqual({ id: 2 });
+  expect(await users.patch(2, { name: "Bob" })).toEqual({ id: 2, name: "Bob", size: 3 });
 });

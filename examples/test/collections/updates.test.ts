@@ -222,6 +222,48 @@ describe.each([
     expect(moved).toEqual([added, ...swapped.toReversed()]);
   });
 
+  test("takes an item whose id is changed in place for a new one", async () => {
+    const items = z.array(z.object({ id: z.number() }));
+    const replace: Change = ([item]) => [Object.assign(item, { id: 3 })];
+    expect(await changed(items, [{ id: 1, x: 1 }], replace)).toEqual([{ id: 3 }]);
+  });
+
+  test("follows items to other arrays, if their unknown fields fit there", async () => {
+    const list = z.array(member);
+    const lists = z.object({
+      from: list,
+      to: list.optional(),
+      strict: z.array(member.strict()).optional(),
+    });
+    const [a, b] = [
+      { ...ada, x: 1 },
+      { ...bob, x: 2 },
+    ];
+    const move: Change = ({ from, to = [] }) => ({ from: [bob], to: [...to, ...from] });
+    for (const to of [undefined, [], [b]]) {
+      expect(await changed(lists, { from: [a], to }, move)).toEqual({
+        from: [bob],
+        to: [...(to ?? []), a],
+      });
+    }
+    const swap: Change = ({ from, to }) => ({ from: to, to: from });
+    expect(await changed(lists, { from: [a], to: [b] }, swap)).toEqual({ from: [b], to: [a] });
+    const copy: Change = ({ from }) => ({ from, to: from });
+    expect(await changed(lists, { from: [b] }, copy)).toEqual({ from: [b], to: [bob] });
+    const narrow: Change = ({ from }) => ({ strict: [from.pop()], from });
+    expect(await changed(lists, { from: [a, b] }, narrow)).toEqual({ from: [a], strict: [bob] });
+  });
+
+  test("drops only empty items if the function returns its argument", async () => {
+    const tidied = async (field: unknown, a: unknown) =>
+      (await updated(recordOf(field), { id: 1, n: 1, a }, (old) => old)).a;
+    const tags = z.array(z.string()).transform((all) => [...new Set(all)].filter(Boolean));
+    expect(await tidied(tags, ["a", ""])).toEqual(["a"]);
+    expect(await tidied(tags, ["a", "a"])).toEqual(["a", "a"]);
+    expect(await tidied(known, ["a", "new", "new"])).toEqual(["a", "new", "new"]);
+    expect(await tidied(pair, [1, 2, null])).toEqual([1, 2, null]);
+  });
+
   test("follows a nested item whose change the schema transforms", async () => {
     const lists = z.array(z.object({ steps: z.array(z.object({ text: lower })) }));
     const stored = (text: string) => [
@@ -360,3 +402,24 @@ test("a watch resumes at its handledPosition, which a store refuses", async () =
   const refused = stopped(await openStore()).then((watch) => watch.next());
   await expect(refused).rejects.toMatchObject({ code: "BITCASK_COMPACTED" });
 });
+
+test.each([openStore, connect])(
+  "update keeps an untouched value whose output is taken: %#",
+  async (open) => {
+    const db: Data = await open();
+    const indexes = { email: { fields: ["team", "email"], unique: true } } as const;
+    const bare = await openCollection(db, "users", { key: "id", indexes });
+    await bare.putMany([
+      { id: 1, team: 1, email: "A", n: 1 },
+      { id: 2, team: 1, email: "a", n: 1 },
+      { id: 3, team: 2, email: "a", n: 1 },
+    ]);
+    const schema = z.object({ id: z.number(), team: z.number(), email: lower, n: z.number() });
+    const users = await openCollection(db, "users", { schema, key: "id", indexes });
+    await users.update(1, (user) => user && { ...user, n: 2 });
+    const moved = users.update(1, (user) => user && { ...user, team: 2 });
+    await expect(moved).rejects.toMatchObject({ code: "COLLECTION_DUPLICATE" });
+    expect(await bare.get(1)).toEqual({ id: 1, team: 1, email: "A", n: 2 });
+    expect((await bare.verify()).problems).toEqual([]);
+  },
+);

@@ -1,9 +1,15 @@
 /** Follows the items of arrays through the function of an `update` by their object identity. */
+import { idFieldOf } from "./guesses/array-items.js";
 import type { JsonPath } from "./json-path.js";
 import { attempt, contentOf, hasParts } from "./value-parts.js";
 
-/** Where each object was in the function's argument, before the function could change that. */
-export type ItemPlaces = ReadonlyMap<unknown, JsonPath>;
+interface Place {
+  readonly path: JsonPath;
+  readonly id?: string | undefined;
+}
+
+/** The place and id of each object in the function's argument, before the function could change them. */
+export type ItemPlaces = ReadonlyMap<unknown, Place>;
 
 export interface ItemTrace {
   readonly places: ItemPlaces;
@@ -14,32 +20,41 @@ export interface ItemTrace {
 }
 
 export function placesIn(argument: unknown): ItemPlaces {
-  const places = new Map<unknown, JsonPath>(hasParts(argument) ? [[argument, []]] : []);
-  for (const [parent, path] of places) {
+  const places = new Map<unknown, Place>(hasParts(argument) ? [[argument, { path: [] }]] : []);
+  for (const [parent, { path }] of places) {
     for (const [name, part] of Object.entries(parent as object)) {
-      if (hasParts(part) && !places.has(part)) places.set(part, [...path, name]);
+      if (hasParts(part) && !places.has(part))
+        places.set(part, { path: [...path, name], id: idOf(part) });
     }
   }
   return places;
 }
 
+function idOf(item: unknown): string | undefined {
+  const field = idFieldOf(item);
+  const id: unknown = field && Object(item)[field];
+  return id === undefined || id === null ? undefined : attempt(() => contentOf(id));
+}
+
 /**
- * Maps items of `next` to the items of `seen` that were the same object.
+ * Maps array items of `next` to the items of `seen` that were the same object, unless its id has changed.
  * @param seen the function's argument as JSON data
  * @param next the trace's output as JSON data
  */
 export function traceItems(trace: ItemTrace, seen: unknown, next: unknown): Map<unknown, unknown> {
   const origins = new Map<unknown, unknown>();
-  const visit = (given: unknown, output: unknown, data: unknown): void => {
+  const visit = (given: unknown, output: unknown, data: unknown, isItem: boolean): void => {
     if (!hasParts(given) || !hasParts(output) || !hasParts(data)) return;
-    const path = trace.places.get(given);
-    const origin = path?.reduce((parent: unknown, step) => Object(parent)[step], seen);
-    if (hasParts(origin)) origins.set(data, origin);
+    const place = isItem ? trace.places.get(given) : undefined;
+    const origin = place?.path.reduce((parent: unknown, step) => Object(parent)[step], seen);
+    const keepsId = place?.id === undefined || place.id === idOf(given);
+    if (hasParts(origin) && keepsId) origins.set(data, origin);
     const areArrays = Array.isArray(given) && Array.isArray(output);
     const parts: unknown = areArrays ? attempt(() => inOrderOf(output, given)) : given;
-    for (const name of Object.keys(data)) visit(Object(parts)[name], output[name], data[name]);
+    for (const name of Object.keys(data))
+      visit(Object(parts)[name], output[name], data[name], Array.isArray(data));
   };
-  visit(trace.result, trace.output, next);
+  visit(trace.result, trace.output, next, false);
   return origins;
 }
 

@@ -1,8 +1,9 @@
 /** Decides which of a schema's effects an `update` stores, so that it keeps what its function could not see. */
 import { isRecord } from "@titan/platform";
+import { warnOnce } from "@titan/platform/portable-checks";
 import { Prober } from "./guesses/schema-probes.js";
 import { type ItemTrace, traceItems } from "./item-identity.js";
-import { differences, type Effect, isSameJson, mergeJson } from "./json-merge.js";
+import { differences, type Effect, isSameJson, mergeJson, movableItems } from "./json-merge.js";
 import { formatPath, type JsonPath } from "./json-path.js";
 
 /** All values are JSON data. */
@@ -35,8 +36,9 @@ export function mergeUpdate(update: Update): unknown {
   const seen: unknown = shown ? JSON.parse(shown) : read(stored);
   if (isSameJson(stored, seen)) return next;
   const identities = trace && traceItems(trace, seen, next);
+  const movable = identities && movableItems(stored, seen, identities);
   const merge = (undoes: (effect: Effect) => boolean): unknown =>
-    mergeJson([stored, seen, next], [], { undoes, identities });
+    mergeJson([stored, seen, next], [], { undoes, identities, movable });
   const groups = new Map<string, Group>();
   merge((effect) => {
     addTo(groups, effect);
@@ -65,16 +67,18 @@ export function mergeUpdate(update: Update): unknown {
     }
   };
   const isUnchanged = isSameJson(seen, next) || update.returned === JSON.stringify(next);
-  const dropsOldNames = isUnchanged && update.returned !== undefined && indexed === undefined;
+  const tidies = isUnchanged && update.returned !== undefined;
+  const dropsOldNames = tidies && indexed === undefined;
   const isWanted = (group: Group): boolean => {
-    const [{ kind, path, lostItem }] = group;
+    const [{ kind, path, lostItem, hasMoved }] = group;
     if (lostItem !== undefined) return false;
-    if (kind === "omitted") return true;
+    if (kind === "omitted") return !tidies || group.some(holdsData) || prober.ignores(group);
     if (kind === "stripped") return !dropsOldNames || prober.ignores(group);
     const isIndexed = indexed?.some((field) => isWithin(`.${field}`, path)) === true;
     // An added field is a default, unless it is part of a fallback for the object around it.
     if (kind === "added") return !isIndexed && prober.ignoresAny(group.map(parentOf) as Group);
-    return !(isUnchanged || isIndexed) || prober.ignoresAny(group);
+    // The new place of a moved item may be indexed.
+    return !(isUnchanged || isIndexed || hasMoved) || prober.ignoresAny(group);
   };
   undo([...groups].filter(([, group]) => isWanted(group)).map(([name]) => name));
   for (const [name, group] of groups) {
@@ -90,8 +94,17 @@ function addTo(groups: Map<string, Group>, effect: Effect): void {
   if (groups.get(name)?.push(effect) === undefined) groups.set(name, [effect]);
 }
 
-function nameOf({ kind, path, lostItem }: Effect): string {
-  return JSON.stringify([kind, !lostItem, path.map((step) => typeof step === "string" && step)]);
+function nameOf({ kind, path, lostItem, hasMoved }: Effect): string {
+  return JSON.stringify([
+    kind,
+    !lostItem,
+    !hasMoved,
+    path.map((step) => typeof step === "string" && step),
+  ]);
+}
+
+function holdsData({ value }: Effect): boolean {
+  return value !== "" && value !== null;
 }
 
 function parentOf(effect: Effect): Effect {
@@ -106,7 +119,7 @@ function isWithin(place: string, path: JsonPath): boolean {
 
 /** A stored value may go if it affects what is read, since the schema's output then stands for it. */
 function checkDroppable(group: Group, prober: Prober, isCollection: boolean): void {
-  const [{ kind, path, value, lostItem }] = group;
+  const [{ kind, path, value, lostItem, hasMoved }] = group;
   const parts = new Map<string, Group>();
   if (kind === "stripped") for (const part of group.flatMap(fieldsBelow)) addTo(parts, part);
   // In a collection, a plain top-level field that is in the way counts as an older name.
@@ -114,6 +127,12 @@ function checkDroppable(group: Group, prober: Prober, isCollection: boolean): vo
   if (isCollection && isPlain) return;
   const lost = [group, ...parts.values()].find((one) => prober.ignores(one));
   if (lost === undefined) return;
+  if (hasMoved) {
+    const problem =
+      "update() drops this stored value, which does not fit the array that its item has moved to";
+    warnOnce(`${formatPath(lost[0].path)}: ${problem}`, "TitanValueWarning", problem);
+    return;
+  }
   let reason =
     lost === group ? "they do not fit the new value" : "it renames the field that holds them";
   if (lostItem)

@@ -4,6 +4,7 @@ import { writeMany } from "./bulk-writes.js";
 import type { Context } from "./context.js";
 import { readRecord } from "./generated-values.js";
 import { coercedKeys, keepAsSample } from "./guesses/coerced-keys.js";
+import { keyForms } from "./key-forms.js";
 import type { EncodedRecord } from "./record-codec.js";
 import { updateMethods } from "./record-updates.js";
 import { alreadyExists, type RecordWriter } from "./record-writer.js";
@@ -15,11 +16,12 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
   const { layout, codec } = context;
   const encode = (record: unknown): EncodedRecord => keepAsSample(context, codec.encode(record));
   const { getCoerced, refuseCoerced } = coercedKeys(context, scope);
+  const { toStored } = keyForms(context);
   const bulk = { scope, writer, encode };
   return {
     async get(key, options) {
       checkCall(options, "get()");
-      const id = layout.lookupId(key);
+      const id = layout.lookupId(toStored(key));
       const text = await scope.get(layout.recordPrefix + id, options);
       return text === undefined
         ? getCoerced(key, options)
@@ -30,7 +32,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       checkCall(options, "getMany()");
       if (!Array.isArray(keys)) throw new TypeError("getMany() requires an array of primary keys");
       const given: unknown[] = Array.from(keys);
-      const ids = given.map((key) => layout.lookupId(key));
+      const ids = given.map((key) => layout.lookupId(toStored(key)));
       const storedKeys = ids.map((id) => layout.recordPrefix + id);
       const texts = await scope.getMany(storedKeys, options);
       const read = (id: string, text: string | undefined): unknown =>
@@ -67,7 +69,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
 
     async delete(key, options) {
       checkCall(options, "delete()");
-      const id = layout.lookupId(key);
+      const id = layout.lookupId(toStored(key));
       const [existing] = await writer.write({ id }, "present", options);
       if (existing === undefined) await refuseCoerced(key, options);
       return existing !== undefined;

@@ -3,14 +3,15 @@ import { attempt, type Change, contentOf, EXPECT, hasParts, placesIn } from "@ti
 import { kindOf } from "../format/key-values.js";
 import { keyOf } from "../format/layout.js";
 import type { RecordOptions, Records } from "../model/api.js";
-import { CollectionError, show } from "../model/errors.js";
+import { CollectionError, isCollectionError, show } from "../model/errors.js";
 import type { Invoke } from "./call-order.js";
 import { type Context, learnVersions, type TextTransaction } from "./context.js";
 import { isProvisional } from "./generated-values.js";
 import { coercedKeys } from "./guesses/coerced-keys.js";
+import { keyForms } from "./key-forms.js";
 import type { RecordWriter, Transact } from "./record-writer.js";
 import { checkCall, type Scope } from "./scopes.js";
-import { writeRecords } from "./writes.js";
+import { type Replaced, writeRecords } from "./writes.js";
 
 /** The `REMOVE` of the store and the SDK. */
 const REMOVE = Symbol.for("titan.remove");
@@ -34,6 +35,7 @@ export function updateMethods(
 ): Pick<Records<unknown>, "update" | "patch"> {
   const { layout } = context;
   const { refuseCoerced } = coercedKeys(context, scope);
+  const { toStored } = keyForms(context);
   const run = async (key: unknown, edit: Edit, options?: RecordOptions): Promise<unknown> => {
     const { id, change } = edit;
     let existed = false as boolean;
@@ -55,7 +57,7 @@ export function updateMethods(
   return {
     async update(key, change, options) {
       checkCall(options, "update()");
-      const id = layout.lookupId(key);
+      const id = layout.lookupId(toStored(key));
       if (typeof change !== "function") {
         throw new TypeError("update() requires a function: (old) => next");
       }
@@ -64,14 +66,16 @@ export function updateMethods(
 
     async patch(key, fields, options) {
       checkCall(options, "patch()");
-      return run(key, toPatch(layout.lookupId(key), fields), options);
+      return run(key, toPatch(layout.lookupId(toStored(key)), fields), options);
     },
   };
 }
 
 function toPatch(id: string, given: unknown): Edit {
   if (!hasParts(given) || Array.isArray(given)) {
-    throw new TypeError(`patch() requires a plain object of fields, not ${kindOf(given)}`);
+    throw new TypeError(
+      `patch() requires a plain object of fields, not ${describeArgument(given)}`,
+    );
   }
   const fields = snapshot({ ...given }) as Fields;
   const patched = Object.keys(fields);
@@ -84,6 +88,16 @@ function toPatch(id: string, given: unknown): Edit {
     return next;
   };
   return { id, change, patched };
+}
+
+function describeArgument(given: unknown): string {
+  const kind = kindOf(given);
+  if (kind !== "an object") return kind;
+  if (given instanceof Promise) return "a promise; await it first";
+  const { constructor: type, entries, toJSON } = Object(given);
+  if (typeof toJSON === "function") return "an object with toJSON()";
+  const advice = typeof entries === "function" ? "; convert it with Object.fromEntries()" : "";
+  return `an instance of ${type?.name ?? "a class"}${advice}`;
 }
 
 /** Copies arrays, plain objects and dates, which the caller may reuse while the call waits its turn. */
@@ -116,14 +130,14 @@ async function updateRecord(
     if (text !== undefined && codec.hasUnknownVersion(text)) learnVersions(context, definition);
     const unfit = text === undefined ? undefined : codec.unmigratable(text, id);
     const old = unfit ?? (text === undefined ? undefined : codec.decode(text, id));
-    const before = textOf(old);
+    const before = fingerprintOf(old);
     // A record whose JSON is the stored text hides nothing, so there is nothing to merge.
     const needsMerge = codec.hasSchema && patched === undefined && before !== text;
     const shown = needsMerge ? attempt(() => JSON.stringify(codec.toData(old))) : text;
     const places = needsMerge ? placesIn(old) : undefined;
     let next = await change(old);
     if (next === undefined) {
-      if (textOf(old) !== before)
+      if (fingerprintOf(old) !== before)
         throw new TypeError("the update() callback changed its argument but did not return it");
       if (text === undefined || !isProvisional(context, text, id))
         return unfit ? codec.decode(text as string, id) : old;
@@ -133,21 +147,66 @@ async function updateRecord(
     const returned = next === old ? shown : undefined;
     const update =
       text === undefined ? undefined : { text, shown, returned, indexed, places, patched };
-    const encoded = next === REMOVE ? undefined : codec.encode(next, update);
+    let encoded = next === REMOVE ? undefined : codec.encode(next, update);
     if (encoded !== undefined && encoded.id !== id) {
       const message = `${patched ? "patch" : "update"}() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
       throw new CollectionError("COLLECTION_KEY_CHANGED", message, { key: keyOf(id) });
     }
-    const [replaced] = await scope.exclusively(tx, (own) =>
-      writeRecords(context, own, [encoded ?? { id }], ([stored]) => stored === text),
-    );
+    if (unfit && patched) checkPatchSurvives(patched, next as Fields, encoded?.output as Fields);
+    const write = (own: TextTransaction): Promise<Replaced> =>
+      writeRecords(context, own, [encoded ?? { id }], ([stored]) => stored === text);
+    const writeOrKeepForms = async (own: TextTransaction): Promise<Replaced> => {
+      try {
+        return await write(own);
+      } catch (error) {
+        const isDuplicate = isCollectionError(error) && error.code === "COLLECTION_DUPLICATE";
+        if (!isDuplicate || !update?.shown || !encoded) throw error;
+        // The schema may have normalized an untouched value into that of another record.
+        const kept = untouchedFields(
+          context,
+          JSON.parse(update.shown),
+          codec.toData(encoded.output),
+        );
+        if (kept.length === 0) throw error;
+        const others = indexed.filter((field) => !kept.includes(field));
+        encoded = codec.encode(next, { ...update, indexed: others });
+        return write(own);
+      }
+    };
+    const [replaced] = await scope.exclusively(tx, needsMerge ? writeOrKeepForms : write);
     if (replaced === text) return encoded?.output;
   }
   throw new TypeError("the update() callback must not write the record that it updates");
 }
 
+/** A record on which a migration fails is patched first, so the migration sees the patched fields. */
+function checkPatchSurvives(patched: readonly string[], given: Fields, migrated: Fields): void {
+  const lost = patched.find((name) => contentOf(given[name]) !== contentOf(migrated[name]));
+  if (lost === undefined) return;
+  throw new TypeError(
+    `${lost}: a migration that has failed for this record would overwrite the patched field; correct the record with update() first, or replace it with put()`,
+  );
+}
+
+/** The fields of unique indexes that can keep their stored form without hiding a new duplicate. */
+function untouchedFields({ declared }: Context, before: unknown, after: unknown): string[] {
+  const isChanged = (field: string): boolean => {
+    const steps = field.replaceAll("[]", "").split(".");
+    return contentOf(valuesAt(before, steps)) !== contentOf(valuesAt(after, steps));
+  };
+  const indexes = declared.filter(({ unique }) => unique).map(({ fields }) => fields);
+  const touched = indexes.filter((fields) => fields.some(isChanged)).flat();
+  return indexes.flat().filter((field) => !touched.includes(field));
+}
+
+function valuesAt(data: unknown, steps: readonly string[]): unknown {
+  if (Array.isArray(data)) return data.map((item) => valuesAt(item, steps));
+  const [name, ...rest] = steps;
+  return name === undefined ? data : valuesAt(Object(data)[name], rest);
+}
+
 /** JSON is faster, but it refuses bigints and shows maps and sets as empty objects. */
-function textOf(record: unknown): string {
+function fingerprintOf(record: unknown): string {
   const json = attempt(() => JSON.stringify(record));
   return json === undefined || json.includes("{}") ? contentOf(record) : json;
 }

@@ -6,6 +6,7 @@ import type { CollectionEvent, CollectionWatchOptions } from "../model/api.js";
 import type { Context } from "./context.js";
 import { readRecord } from "./generated-values.js";
 import { checkWatchedKey } from "./guesses/coerced-keys.js";
+import { keyForms } from "./key-forms.js";
 import { isKeyTooLarge } from "./key-limit.js";
 import { storeScope } from "./scopes.js";
 
@@ -23,6 +24,7 @@ export function watchRecords(
   const { key, ...rest } = options ?? {};
   const { store, layout } = context;
   const { recordPrefix } = layout;
+  const { toRead } = keyForms(context);
   const source: Source =
     key === undefined
       ? store.watch({ ...rest, prefix: recordPrefix + SEPARATOR })
@@ -30,7 +32,7 @@ export function watchRecords(
   const toEvent = async (event: WatchEvent<string>): Promise<Event> => {
     if (event.type === "progress") return event;
     const id = event.key.slice(recordPrefix.length);
-    const key = keyOf(id) as string | number;
+    const key = toRead(keyOf(id)) as string | number;
     if (event.type !== "put") return { type: "delete", key };
     const row = { text: event.value, id };
     const record = await readRecord(context, storeScope(context), row, { signal: rest.signal });
@@ -90,7 +92,7 @@ function watchKey(
   };
   let source: Source;
   try {
-    source = open(layout.lookupId(key));
+    source = open(layout.lookupId(keyForms(context).toStored(key)));
   } catch (error) {
     source = openAbsent(error);
   }

@@ -96,7 +96,7 @@ function indexesBy(
   return found;
 }
 
-function idFieldOf(item: unknown): string | undefined {
+export function idFieldOf(item: unknown): string | undefined {
   return isRecord(item) ? ID_FIELDS.find((field) => Object.hasOwn(item, field)) : undefined;
 }
 

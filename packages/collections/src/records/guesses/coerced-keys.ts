@@ -12,6 +12,7 @@ import type { RecordOptions } from "../../model/api.js";
 import { CollectionError, show } from "../../model/errors.js";
 import type { Context } from "../context.js";
 import { readRecord } from "../generated-values.js";
+import { keyForms } from "../key-forms.js";
 import type { EncodedRecord } from "../record-codec.js";
 import type { Scope } from "../scopes.js";
 
@@ -23,8 +24,10 @@ type Sample =
 /** Gives the schema's output for values of fields, if it is indexable. */
 type Probe = (values: readonly unknown[]) => unknown[] | undefined;
 
-/** These are no form of any key, so whatever a schema makes of them is a fallback. */
-const NON_KEYS: readonly unknown[] = [Object.freeze(Object.create(null)), ""];
+/** This is no form of any key, so whatever a schema makes of it is a fallback. */
+const NON_KEY: unknown = Object.freeze(Object.create(null));
+/** A result that these share is a fallback too. The empty string alone may be a form of a key, such as "/". */
+const SHORT_KEYS: readonly string[] = ["", "1"];
 
 const samples = new WeakMap<Context, Sample | Promise<Sample>>();
 
@@ -41,6 +44,7 @@ export function coercedKeys(
   scope: Scope,
 ): { getCoerced: OnMiss<unknown>; refuseCoerced: OnMiss<void> } {
   const { layout } = context;
+  const { toStored } = keyForms(context);
   const find: OnMiss<{ id: string; text: string } | undefined> = async (key, options) => {
     const [output = key] = (await coerced(context, [layout.keyPath], [key], options)) ?? [];
     // A record from before the schema may be stored under a key of the other type.
@@ -48,6 +52,7 @@ export function coercedKeys(
     const [shown] = (await coerced(context, [layout.keyPath], [older], options)) ?? [];
     for (const other of shown === output ? [output, older] : [output]) {
       if (other === key || (typeof other !== "string" && !Number.isFinite(other))) continue;
+      if (other === toStored(key) || toStored(other) !== other) continue;
       const id = layout.idOf(other);
       const text = await scope.get(layout.recordPrefix + id, options);
       if (text !== undefined) return { id, text };
@@ -80,7 +85,12 @@ export async function checkWatchedKey(
   const outputOf = fieldProbe(context, paths) ?? (await probe(context, paths, options));
   const [stored] = conversion(outputOf, [key]) ?? [];
   if (typeof stored !== "string" && typeof stored !== "number") return;
-  if ((await scope.get(layout.recordPrefix + layout.lookupId(key), options)) === undefined)
+  // A codec may store its input instead of this output.
+  const { toStored } = keyForms(context);
+  if (toStored(stored) !== stored) return;
+  if (
+    (await scope.get(layout.recordPrefix + layout.lookupId(toStored(key)), options)) === undefined
+  )
     throw keyChanged(context, key, layout.idOf(stored), "watch");
 }
 
@@ -109,8 +119,10 @@ function conversion(outputOf: Probe, values: readonly unknown[]): unknown[] | un
   const follows = (value: unknown, at: number): boolean => {
     if (JSON.stringify(value) === JSON.stringify(output[at])) return true;
     const next = typeof value === "number" ? value + 1 : `1${String(value)}`;
-    const others = isRespelled(value, output[at]) ? [next] : [next, ...NON_KEYS];
-    return others.every((other) => JSON.stringify(outputOf(values.with(at, other))) !== text);
+    const givesSame = (other: unknown): boolean =>
+      JSON.stringify(outputOf(values.with(at, other))) === text;
+    if (givesSame(next)) return false;
+    return isRespelled(value, output[at]) || !(givesSame(NON_KEY) || SHORT_KEYS.every(givesSame));
   };
   // A generated fallback differs each time.
   return values.every(follows) && JSON.stringify(outputOf(values)) === text ? output : undefined;

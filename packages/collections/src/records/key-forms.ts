@@ -1,0 +1,29 @@
+/** A codec gives a primary key two forms, such as the stored 7 and the "u_7" that reads return. */
+import { attempt, codecsAt, conform } from "@titan/kv-common";
+import type { Context } from "./context.js";
+
+/** Both functions return a key as it is if it has no exact counterpart. */
+interface KeyForms {
+  readonly toStored: (key: unknown) => unknown;
+  readonly toRead: (stored: unknown) => unknown;
+}
+
+const known = new WeakMap<Context, KeyForms>();
+
+export function keyForms(context: Context): KeyForms {
+  const forms = known.get(context) ?? createForms(context);
+  known.set(context, forms);
+  return forms;
+}
+
+function createForms({ codec, layout }: Context): KeyForms {
+  const convert = codec.queryConverter([layout.keyPath]);
+  if (convert === undefined) return { toStored: (key) => key, toRead: (stored) => stored };
+  const codecs = codecsAt(codec.schema, layout.keyPath.split("."));
+  const toStored = (key: unknown): unknown => attempt(() => convert(0, key, false)) ?? key;
+  const toRead = (stored: unknown): unknown => {
+    const outputs = codecs.map((one) => attempt(() => conform(one, stored)));
+    return outputs.find((output) => toStored(output) === stored) ?? stored;
+  };
+  return { toStored, toRead };
+}
