@@ -140,3 +140,111 @@ test("a migration's result is not encoded a second time", async () => {
   const newer = await openCollection(db, "things", { key: "id", schema, migrations });
   expect(await newer.get(1)).toEqual({ id: 1, a: "hi!" });
 });
+
+const withId = (shape: z.ZodRawShape) => z.object({ id: z.number(), ...shape });
+const uniqueA = { indexes: { a: { fields: ["a"], unique: true } } };
+const textCodec = (decode: (text: string) => string, encode: (text: string) => string) =>
+  z.codec(z.string(), z.string(), { decode, encode });
+
+test.each<[Data, unknown]>([
+  [z.coerce.string(), date(1)],
+  [z.string().catch(""), date(1)],
+  [z.iso.datetime().nullable().catch(null), date(1)],
+  [z.number().catch(0), { toJSON: () => 5 }],
+  [z.object({ b: z.number().optional() }), { toJSON: () => ({ b: 1 }) }],
+  [z.record(z.string(), z.string()).catch({}), { b: "x", c: undefined }],
+  [z.record(z.string(), z.coerce.string()), { b: "x", c: undefined }],
+])("an update stores the JSON of what the schema does not convert: %#", async (field, a) => {
+  const { things } = await open(withId({ a: field.optional() }));
+  await things.put({ id: 1 });
+  await things.update(1, (old: Data) => ({ ...old, a }));
+  expect((await things.get(1)).a).toEqual(JSON.parse(JSON.stringify(a)));
+});
+
+test("a put applies a transform from a date to a date", async () => {
+  const midnight = z.date().transform((at) => toDate(toDay(at)));
+  const { things, view } = await open(withId({ a: midnight.or(z.string().transform(toDate)) }));
+  const record = { id: 1, a: new Date(5000) };
+  await Promise.all([things.put(record), view.put("k", record)]);
+  expect([(await things.get(1)).a, (await view.get("k")).a]).toEqual([toDate(0), toDate(0)]);
+});
+
+test.each([z.coerce.number(), iso, millis])("a nested default runs once: %#", async (a) => {
+  let count = 0;
+  const lines = z.array(z.object({ no: z.number().default(() => ++count) }));
+  const { things, view } = await open(withId({ a, lines }));
+  const record = { id: 1, a: date(1), lines: [{}] };
+  expect((await things.put(record)).lines).toEqual([{ no: 1 }]);
+  await view.put("k", record);
+  expect([(await view.get("k")).lines, count]).toEqual([[{ no: 2 }], 2]);
+});
+
+test("a lookup accepts the input of a codec that normalizes", async () => {
+  const lower = (text: string) => text.toLowerCase();
+  const { things } = await open(withId({ a: textCodec(lower, lower) }), uniqueA);
+  await things.put({ id: 1, a: "ab" });
+  expect(await things.by.a.get("AB")).toEqual({ id: 1, a: "ab" });
+});
+
+test("euros beside another codec are never divided again", async () => {
+  const a = z.codec(z.number(), z.number(), { decode: (n) => n / 100, encode: (n) => n * 100 });
+  const { things, bare, view } = await open(withId({ a, at: millis }));
+  const message = "a: the codec's input and output cannot be told apart";
+  const setInput = (old: Data) => ({ ...old, at: 8 });
+  await expect(things.put({ id: 1, a: 4, at: date(1) })).rejects.toThrow(message);
+  await bare.put({ id: 1, a: 400, at: 5 });
+  await expect(things.update(1, setInput)).rejects.toThrow(message);
+  await expect(things.patch(1, { at: 8 })).rejects.toThrow(message);
+  await view.put("k", { id: 1, a: 4, at: date(1) });
+  await view.update("k", (old: Data) => ({ ...old, at: date(2) }));
+  await expect(view.update("k", setInput)).rejects.toThrow(message);
+  expect(await view.get("k")).toEqual({ id: 1, a: 4, at: date(2) });
+});
+
+test("a field's stored form does not depend on its siblings", async () => {
+  const a = z.codec(z.number().or(z.string()), z.date(), { decode: toDate, encode: Number });
+  const { things } = await open(withId({ a, at: millis.optional() }), uniqueA);
+  await things.put({ id: 1, a: date(1), at: date(1) });
+  expect(await things.by.a.count({ prefix: [date(1)] })).toBe(1);
+  await expect(things.put({ id: 2, a: date(1) })).rejects.toThrow(/unique/);
+});
+
+test("a date that equals its fallback is stored in the codec's form", async () => {
+  const schema = withId({ a: millis.catch(date(2)) });
+  await expectRoundTrips(schema, date(1), date(2), date(2).getTime());
+});
+
+test("the refusal of a salted codec names the cause", async () => {
+  let salt = 0;
+  const a = z.codec(z.string(), z.number(), {
+    decode: parseFloat,
+    encode: (n) => `${n}:${salt++}`,
+  });
+  const { things, view } = await open(withId({ a }));
+  await expect(things.put({ id: 1, a: 1 })).rejects.toThrow("differently each time");
+  await expect(view.put("k", { id: 1, a: 1 })).rejects.toThrow("differently each time");
+});
+
+test("an update refuses a text that its codec would read as another", async () => {
+  const { things, view } = await open(withId({ a: textCodec(decodeURI, encodeURI) }));
+  const record = { id: 1, a: "a%20b" };
+  expect(await things.put(record)).toEqual({ id: 1, a: "a b" });
+  await view.put("k", record);
+  await expect(things.update(1, () => record)).rejects.toThrow("told apart");
+  await expect(view.update("k", () => record)).rejects.toThrow("told apart");
+});
+
+describe.each([millis, millis.nullable().catch(null)])("a nested codec: %#", (at) => {
+  const inner = z.object({ kind: z.literal("b"), at });
+  test.each([
+    ["a union", z.discriminatedUnion("kind", [z.object({ kind: z.literal("a"), at: day }), inner])],
+    ["an intersection", z.object({ kind: z.string() }).and(z.object({ at }))],
+    ["a lazy schema", z.lazy(() => inner)],
+    ["a preprocessor", z.preprocess((given) => given, inner)],
+    ["a transform", inner.transform((given) => given)],
+    ["a fallback", inner.nullable().catch(null)],
+  ])("works in %s", (_, a) => {
+    const of = (at: unknown) => ({ kind: "b", at });
+    return expectRoundTrips(withId({ a }), of(date(1)), of(date(2)), of(date(2).getTime()));
+  });
+});

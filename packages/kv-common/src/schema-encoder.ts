@@ -1,13 +1,13 @@
 /**
  * Finds the JSON to store under a schema, for plain values and for the records of collections.
- * A write may be given an input of the schema, or an output that was read before. The output is
- * stored, so defaults are settled once. If its JSON would not read back, a codec's input is stored.
+ * A write may be given inputs of the schema, or outputs that were read before. Each field's own
+ * schema decides which it has got. The output is stored, so defaults are settled once.
  */
-import { isRecord } from "@titan/platform";
 import { isSameJson } from "./json-merge.js";
+import { featuresOf, mapFields, outputOf, unwrapped } from "./schema-fields.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
-import { attempt, contentOf, hasParts, isPlainData, mapParts } from "./value-parts.js";
-import { featuresOf, reverseParts, reverseWhole } from "./zod-codecs.js";
+import { attempt, hasParts, isPlainData, mapParts } from "./value-parts.js";
+import { checkUnambiguous, isSame, readsBack, reverse, storedForm } from "./zod-codecs.js";
 
 /** How the caller writes JSON. The first two methods throw for a value that JSON would damage. */
 export interface JsonWriter<Json> {
@@ -23,14 +23,8 @@ export interface Encoded<Json> {
   readonly output: unknown;
 }
 
-interface Parsed {
-  readonly output: unknown;
-  /** Set if the schema accepted the value only after a conversion. */
-  readonly refusal?: Error;
-}
-
 /** A transform whose second application changes the value again, such as `n => n * 2`. */
-class UnstableTransform extends TypeError {}
+export class UnstableTransform extends TypeError {}
 
 export class SchemaEncoder<Json extends { readonly text: string }> {
   readonly #schema: StandardSchema;
@@ -45,93 +39,78 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
   }
 
   /**
-   * Validates an input, an output or a mixture of both.
-   * @param expectsOutput saves a run of the schema for a value that was read before
+   * Validates an input, an output or a mixture of both, and returns the output.
+   * @param wasRead whether the value continues one that was read before
    * @throws TypeError if the value does not fit
    */
-  parse(value: unknown, expectsOutput: boolean = false): Parsed {
-    if (expectsOutput && !isPlainData(value)) {
-      const output = this.#readJsonOf(value);
-      if (this.#keeps(value, output)) return { output };
-    }
-    let output: unknown;
+  parse(value: unknown, wasRead: boolean = this.holdsOutput(value)): unknown {
     try {
-      output = conform(this.#schema, value);
+      return conform(this.#schema, wasRead ? this.#toInput(value) : value);
     } catch (refusal) {
-      const converted = this.#parseConverted(value, true);
-      if (converted === undefined) throw refusal;
-      return { output: converted, refusal: refusal as Error };
+      const output =
+        outputOf(this.#schema, wasRead ? this.#toData(value) : this.#toInput(value)) ??
+        outputOf(this.#schema, wasRead ? value : this.#toData(value));
+      if (output === undefined) throw refusal;
+      return output;
     }
-    // That the schema accepts a value proves little, since a fallback accepts anything.
-    if (this.#keeps(value, output)) return { output };
-    return { output: this.#parseConverted(withDefaults(value, output), false) ?? output };
+  }
+
+  /** Whether some field has an output that its schema would refuse, or replace by a fallback. */
+  holdsOutput(value: unknown): boolean {
+    if (isPlainInput(this.#schema, value)) return false;
+    const converted = mapFields(this.#schema, value, (field, part) => {
+      if (field === undefined || isPlainInput(field, part)) return part;
+      // A trial with a whole object would call the functions of its defaults.
+      if (hasParts(part) && !featuresOf(field).hasCodec) return part;
+      return takes(unwrapped(field), part) ? part : (this.#inputOf(unwrapped(field), part) ?? part);
+    });
+    return !Object.is(converted, value);
+  }
+
+  /**
+   * Refuses a field that means one thing as its codec's input, and another as its output.
+   * @param isUpdate if false, a field counts as an input if the codec leaves the result unchanged
+   */
+  checkCodecs(value: unknown, isUpdate: boolean): void {
+    this.#mapCodecs(value, (field, part, name) => {
+      if (isUpdate || (isPlainData(part) && !readsBack(field, outputOf(unwrapped(field), part))))
+        checkUnambiguous(field, part, name);
+      return part;
+    });
   }
 
   /**
    * @param given what `output` was parsed from, if that may have been an output itself
    * @throws TypeError unless the result reads back
    */
-  encode(output: unknown, given: unknown = output): Encoded<Json> {
+  encode(output: unknown, given?: unknown): Encoded<Json> {
     try {
-      return this.#encodeAsIs(output);
+      return this.encodeAsIs(output);
     } catch (error) {
-      // With an unstable codec, such as one from cents to euros, nothing tells an input from an output.
-      const isAmbiguous = error instanceof UnstableTransform && isPlainData(output);
-      const whole = isAmbiguous
-        ? undefined
-        : (this.#encodeReversed(given, reverseWhole) ?? this.#encodeReversed(output, reverseWhole));
-      const encoded = whole ?? this.#encodeReversed(output, reverseParts);
-      if (encoded === undefined) throw error;
-      return encoded;
+      if (!featuresOf(this.#schema).hasCodec) throw error;
+      this.checkCodecs(given, false);
+      return this.encodeBy(output, (value) => this.#mapCodecs(value, storedForm));
     }
   }
 
-  /** Parses `value` with the outputs in it turned into inputs. Returns `undefined` if that fails. */
-  #parseConverted(value: unknown, isRefused: boolean): unknown {
-    const schema = this.#schema;
-    if (this.#writer.writeExact?.(value) !== undefined) return value;
-    const fromJson = this.#readJsonOf(value);
-    if (this.#keeps(value, fromJson)) return fromJson;
-    const whole = isRefused || !isPlainData(value) ? reverseWhole(schema, value) : undefined;
-    const input = whole ?? attempt(() => reverseParts(schema, value)) ?? value;
-    const read = input === value ? fromJson : this.#readJsonOf(input);
-    const output = attempt(() => conform(schema, this.#withJsonOfOutputs(input, read)));
-    return output === undefined && isRefused ? read : output;
+  encodeAsIs(output: unknown): Encoded<Json> {
+    const json = this.#writer.writeExact?.(output);
+    const encoded = json === undefined ? this.encodeBy(output, (value) => value) : { json, output };
+    const { hasCodec, hasFallback } = featuresOf(this.#schema);
+    // A fallback, such as the current time, may equal the output by chance.
+    if (hasCodec && hasFallback && !Object.is(this.#mapCodecs(output, storedForm), output))
+      throw new TypeError(`${this.#noun} would not read back without its codecs`);
+    return encoded;
   }
 
-  /**
-   * Converts to JSON those parts, such as dates, that the schema builds from JSON according to `read`.
-   * The schema gets the others as they were given, since it may convert them in its own way.
-   */
-  #withJsonOfOutputs(value: unknown, read: unknown): unknown {
-    if (isPlainData(read)) return value;
-    if (!hasParts(value)) return attempt(() => this.#writer.toData(value)) ?? value;
-    // The schema may have sorted or filtered an array.
-    const item: unknown = Array.isArray(read) ? read.find((one) => !isPlainData(one)) : undefined;
-    return mapParts(value, (part, name) =>
-      this.#withJsonOfOutputs(part, Object(read)[name] ?? item),
-    );
-  }
-
-  #readJsonOf(value: unknown): unknown {
-    return attempt(() => conform(this.#schema, this.#writer.toData(value)));
-  }
-
-  #keeps(given: unknown, output: unknown): boolean {
-    const { hasCodecAndFallback } = featuresOf(this.#schema);
-    return (
-      output !== undefined && attempt(() => keeps(given, output, hasCodecAndFallback)) === true
-    );
-  }
-
-  #encodeAsIs(given: unknown): Encoded<Json> {
-    const exact = this.#writer.writeExact?.(given);
-    if (exact !== undefined) return { json: exact, output: given };
-    const json = this.#writer.write(given);
+  /** @throws TypeError unless reading the result and storing it again gives the same JSON */
+  encodeBy(given: unknown, toStored: (output: unknown) => unknown): Encoded<Json> {
+    const json = this.#writer.write(toStored(given));
     try {
       const output = conform(this.#schema, JSON.parse(json.text));
-      if (JSON.stringify(output) === json.text || this.#isWrittenAs(output, json))
-        return { json, output };
+      const again = toStored(output);
+      if (JSON.stringify(again) === json.text) return { json, output };
+      if (isSameJson(this.#writer.toData(again), JSON.parse(json.text))) return { json, output };
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
       const advice =
@@ -143,43 +122,71 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
     );
   }
 
-  #encodeReversed(given: unknown, reverse: typeof reverseWhole): Encoded<Json> | undefined {
-    const schema = this.#schema;
-    if (!featuresOf(schema).hasCodec) return undefined;
-    return attempt(() => {
-      const json = this.#writer.write(reverse(schema, given));
-      const output = conform(schema, JSON.parse(json.text));
-      return this.#isWrittenAs(reverse(schema, output), json) ? { json, output } : undefined;
+  #mapCodecs(value: unknown, map: typeof storedForm): unknown {
+    if (!featuresOf(this.#schema).hasCodec) return value;
+    return mapFields(this.#schema, value, (field, part, path) =>
+      field && part !== undefined && featuresOf(field).hasCodec
+        ? map(field, part, path.join(".") || "the value")
+        : part,
+    );
+  }
+
+  /** The JSON of `value`, except for the outputs of codecs and for what the schema converts itself. */
+  #toInput(value: unknown): unknown {
+    if (isPlainInput(this.#schema, value)) return this.#toData(value);
+    return mapFields(this.#schema, withoutUndefined(value), (wrapped, part) => {
+      if (wrapped === undefined || isPlainInput(wrapped, part)) return this.#toData(part);
+      const field = unwrapped(wrapped);
+      return this.#inputOf(field, part) ?? (takes(field, part) ? part : this.#toData(part));
     });
   }
 
-  #isWrittenAs(value: unknown, { text }: Json): boolean {
-    return isSameJson(this.#writer.toData(value), JSON.parse(text));
+  /** The input from which the field builds `part`, if that is one of its outputs. */
+  #inputOf(field: StandardSchema, part: unknown): unknown {
+    const json = this.#toData(part);
+    const read = outputOf(field, json);
+    if (isPlainData(part) ? read !== undefined : !isPlainData(read) && isSame(read, part))
+      return json;
+    return reverse(field, part);
   }
+
+  #toData(value: unknown): unknown {
+    return attempt(() => this.#writer.toData(value)) ?? value;
+  }
+}
+
+/** Without a codec, plain data has no other form that the schema could need. */
+function isPlainInput(schema: StandardSchema, value: unknown): boolean {
+  return value === undefined || (!featuresOf(schema).hasCodec && isPlainData(value));
 }
 
 /**
- * Whether `output` still has each part of `given` that may be an output itself.
- * @param checksPlain whether plain data may be one, such as a boolean that a codec stores as text
+ * Whether the field accepts `part` for what it is, such as a date. A fallback or a coercion to a
+ * string does not: it gives the same result for an ordinary object that imitates the part.
  */
-function keeps(given: unknown, output: unknown, checksPlain: boolean): boolean {
-  if (given === output || given === undefined) return true;
-  if (Array.isArray(given) && Array.isArray(output))
-    return given.every((item, at) => keeps(item, output[at], checksPlain));
-  if (hasParts(given) && hasParts(output)) {
-    for (const name in given) {
-      if (!keeps(given[name], output[name], checksPlain)) return false;
-    }
-    return true;
-  }
-  if (isPlainData(given)) return !checksPlain;
-  if (given instanceof Date && output instanceof Date) return given.getTime() === output.getTime();
-  return !isPlainData(output) && contentOf(given) === contentOf(output);
+function takes(field: StandardSchema, part: unknown): boolean {
+  const output = outputOf(field, part);
+  if (output === undefined) return false;
+  if (isPlainData(part) || isSame(output, part)) return true;
+  const imitated = outputOf(field, imitationOf(part));
+  // A fallback may differ from call to call, as the current time does.
+  return (
+    imitated === undefined || (!isSame(output, imitated) && isSame(output, outputOf(field, part)))
+  );
 }
 
-/** Adds the fields that the schema has filled in, so that another run does not generate them again. */
-function withDefaults(given: unknown, output: unknown): unknown {
-  if (!hasParts(given) || !isRecord(given) || !isRecord(output)) return given;
-  const added = Object.entries(output).filter(([name]) => given[name] === undefined);
-  return added.length === 0 ? given : { ...given, ...Object.fromEntries(added) };
+function imitationOf(value: unknown): unknown {
+  if (hasParts(value)) return mapParts(value, imitationOf);
+  if (isPlainData(value)) return value;
+  const fields: object = { ...(value as object) };
+  return Object.defineProperty(fields, "toString", { value: () => String(value) });
+}
+
+/** Omits the fields that JSON omits. `ancestors` ends the walk through a circular reference. */
+function withoutUndefined(value: unknown, ancestors: readonly unknown[] = []): unknown {
+  if (!hasParts(value) || ancestors.includes(value)) return value;
+  const inner = [...ancestors, value];
+  const copy = mapParts(value, (part) => withoutUndefined(part, inner)) as object;
+  if (Array.isArray(copy) || !Object.values(copy).includes(undefined)) return copy;
+  return Object.fromEntries(Object.entries(copy).filter(([, part]) => part !== undefined));
 }

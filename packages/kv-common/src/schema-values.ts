@@ -1,17 +1,39 @@
 /** Plain values as JSON that a schema checks on every write and read. */
 import { isDeepStrictEqual } from "node:util";
 import { decodeJson, stringifyJson } from "./json-values.js";
-import { type JsonWriter, SchemaEncoder } from "./schema-encoder.js";
+import {
+  type Encoded,
+  type JsonWriter,
+  SchemaEncoder,
+  UnstableTransform,
+} from "./schema-encoder.js";
+import { featuresOf } from "./schema-fields.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
 import { attempt } from "./value-parts.js";
+import { isSame, reverse } from "./zod-codecs.js";
+
+type Json = { readonly text: string };
+
+/** Whether `value` holds an object of a class without `toJSON`, which the writer warns of or refuses. */
+function hasInstance(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || "toJSON" in value) return false;
+  const isLiteral = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
+  return !isLiteral || Object.values(value).some(hasInstance);
+}
 
 export function decodeWithSchema(schema: StandardSchema, bytes: Uint8Array): unknown {
   return conform(schema, decodeJson(bytes));
 }
 
-/** The function throws a `TypeError` if a value does not fit, or would not read back. */
-export function encodingWithSchema(schema: StandardSchema): (value: unknown) => Uint8Array {
-  const writer: JsonWriter<{ text: string }> = {
+interface Encoding {
+  /** @throws TypeError if the value does not fit, or would not read back */
+  encode(value: unknown): Uint8Array;
+  /** @throws TypeError if `bytes` took a field for an input that the update may have read as an output */
+  checkUpdate(value: unknown, bytes: Uint8Array): void;
+}
+
+export function encodingWithSchema(schema: StandardSchema): Encoding {
+  const writer: JsonWriter<Json> = {
     toData: (value) => JSON.parse(stringifyJson(value)),
     write: (value) => ({ text: stringifyJson(value) }),
     // The schema may rebuild what JSON cannot hold, such as an instance of a class.
@@ -22,11 +44,42 @@ export function encodingWithSchema(schema: StandardSchema): (value: unknown) => 
       }),
   };
   const encoder = new SchemaEncoder(schema, writer, "it");
-  return (value) => {
-    const parsed = encoder.parse(value);
-    const { json, output } = encoder.encode(parsed.output, value);
-    // If reading converts nothing, the value was no output of a transform, but an invalid input.
-    if (parsed.refusal && isDeepStrictEqual(output, JSON.parse(json.text))) throw parsed.refusal;
-    return Buffer.from(json.text, "utf8");
+  // Plain values have no indexes, so all their codecs can be reversed together.
+  const reversed = (output: unknown): Encoded<Json> | undefined =>
+    attempt(() => encoder.encodeBy(output, (whole) => reverse(schema, whole)));
+
+  /** Encodes a value that is no input, or whose output `parsed` does not read back as JSON. */
+  function encodeConverted(value: unknown, parsed?: unknown): Encoded<Json> {
+    const exact = attempt(() => hasInstance(value) && writer.writeExact?.(value));
+    const output = exact ? value : attempt(() => encoder.parse(value, true));
+    return (
+      attempt(() => encoder.encodeAsIs(output)) ??
+      reversed(value) ??
+      (parsed === undefined ? undefined : reversed(parsed)) ??
+      encoder.encode(parsed ?? output ?? encoder.parse(value), value)
+    );
+  }
+
+  function encode(value: unknown): Encoded<Json> {
+    if (encoder.holdsOutput(value)) return encodeConverted(value);
+    let parsed: unknown;
+    try {
+      parsed = conform(schema, value);
+      return encoder.encodeAsIs(parsed);
+    } catch (error) {
+      if (error instanceof UnstableTransform) return encoder.encode(parsed, value);
+      const converted = encodeConverted(value, parsed);
+      // If reading converts nothing, the value was no output of a transform, but an invalid input.
+      if (isDeepStrictEqual(converted.output, JSON.parse(converted.json.text))) throw error;
+      return converted;
+    }
+  }
+
+  return {
+    encode: (value) => Buffer.from(encode(value).json.text, "utf8"),
+    checkUpdate(value, bytes) {
+      if (featuresOf(schema).hasCodec && !isSame(reverse(schema, value), decodeJson(bytes)))
+        encoder.checkCodecs(value, true);
+    },
   };
 }

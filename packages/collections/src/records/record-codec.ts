@@ -100,7 +100,8 @@ export class RecordCodec {
       return this.#toRecord({ data, text: JSON.stringify(data) }, data);
     }
     if (update?.patched) return this.#patch(this.#encoder, record as Fields, update);
-    const parsed = this.#encoder.parse(record, update !== undefined).output;
+    if (update) this.#encoder.checkCodecs(record, true);
+    const parsed = update ? this.#encoder.parse(record, true) : this.#encoder.parse(record);
     const { json, output } = this.#encoder.encode(parsed, record);
     const encoded = this.#toRecord(json, output);
     if (update === undefined) return encoded;
@@ -112,8 +113,8 @@ export class RecordCodec {
   }
 
   /**
-   * As `encode`, for JSON data in the stored form, such as a migration's result. `encode` would take
-   * a value that a codec accepts on both sides for an output, and encode it a second time.
+   * As `encode`, for JSON data in the stored form, such as a migration's result. `encode` would refuse
+   * a value that a codec accepts on both sides.
    */
   encodeData(data: unknown): EncodedRecord {
     if (this.#encoder === undefined) return this.#toRecord(toJson(data), data);
@@ -159,7 +160,8 @@ export class RecordCodec {
     const given = { ...(this.#read(data) as Fields) };
     const seen = this.toData(given) as Fields;
     copyFields(patched, record, given);
-    const parsed = encoder.parse(given, true).output as Fields;
+    encoder.checkCodecs(given, true);
+    const parsed = encoder.parse(given, true) as Fields;
     const stripped = patched.find(
       (name) => Object.hasOwn(given, name) && !Object.hasOwn(parsed, name),
     );

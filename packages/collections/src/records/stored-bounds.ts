@@ -1,10 +1,10 @@
 /** An index holds a codec's stored form, such as a date's milliseconds, so a query must use it too. */
-import { attempt, conform, isDate, reverseWhole, type StandardSchema } from "@titan/kv-common";
+import { isDate, outputOf, type StandardSchema, storedForm, unwrapped } from "@titan/kv-common";
 import { notIndexable } from "../format/key-values.js";
 import { show } from "../model/errors.js";
 
 /**
- * The stored form of a value in a query. A value that has that form already is returned as it is.
+ * The stored form of a value in a query. An input of the codec is returned as it is.
  * @param codecs those of the field at `path`
  * @param isBound whether the query compares the value by order
  * @throws CollectionError `COLLECTION_NOT_INDEXABLE` if the stored form could match other records
@@ -17,10 +17,11 @@ export function toStoredValue(
 ): unknown {
   for (const codec of codecs) {
     const json = jsonOf(value);
-    if (jsonOf(attempt(() => conform(codec, json))) === json) continue;
-    const stored = reverseWhole(codec, value);
-    if (stored === undefined || stored === json) continue;
-    const isExact = jsonOf(attempt(() => conform(codec, stored))) === json;
+    const read = json === value ? outputOf(unwrapped(codec), value) : undefined;
+    if (read !== undefined && (!isBound || storedForm(codec, read, path) === read)) continue;
+    const stored = storedForm(codec, value, path);
+    if (jsonOf(stored) === json) continue;
+    const isExact = jsonOf(outputOf(codec, stored)) === json;
     if (isExact && (!isBound || keepsOrder(value, stored))) return stored;
     const problem = isExact ? "may sort in another order" : "stands for another value";
     throw notIndexable(
