@@ -76,7 +76,9 @@ export function applyChange<V, W>(
       checkUntouched(argument, () => decode(old));
       return { next: undefined, result: decode(old) };
     }
-    const bytes = completeUpdate(coding.codec, old, coding.encode(value as W), shown, value);
+    const encoded = coding.encode(value as W);
+    if (old !== undefined) coding.codec.checkUpdate?.(value, encoded);
+    const bytes = completeUpdate(coding.codec, old, encoded, shown, value);
     const next = coding.accept?.(bytes) ?? bytes;
     return { next, result: decode(next) };
   };

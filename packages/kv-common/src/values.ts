@@ -129,6 +129,8 @@ export interface ResolvedCodec<V> extends ValueCodec<V> {
   readonly decodeText?: (text: string) => V;
   /** As `encode`, but leaves the conversion to UTF-8 to the caller. The text is well-formed. */
   readonly encodeText?: (value: unknown) => string;
+  /** Throws if `bytes`, which `encode` gave for an update's result, may have misread that result. */
+  readonly checkUpdate?: (value: unknown, bytes: Uint8Array) => void;
 }
 
 /** The codec that `option` names. @param warns whether plain JSON reports what it converts */
@@ -146,7 +148,7 @@ export function resolveValues(option: ValuesOption, warns = true): ResolvedCodec
     return {
       kind: "schema",
       name: `JSON that fits the ${option["~standard"].vendor} schema`,
-      encode: encodingWithSchema(option),
+      ...encodingWithSchema(option),
       decode: (bytes) => decodeWithSchema(option, bytes),
     };
   }
