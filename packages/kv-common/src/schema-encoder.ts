@@ -57,7 +57,7 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
 
   /** Whether some field has an output that its schema would refuse, or replace by a fallback. */
   holdsOutput(value: unknown): boolean {
-    if (isPlainInput(this.#schema, value)) return false;
+    if (!featuresOf(this.#schema).mayTransform || isPlainInput(this.#schema, value)) return false;
     const converted = mapFields(this.#schema, value, (field, part) => {
       if (field === undefined || isPlainInput(field, part)) return part;
       // A trial with a whole object would call the functions of its defaults.

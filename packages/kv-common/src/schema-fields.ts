@@ -28,6 +28,8 @@ interface Schema extends StandardSchema {
 interface Features {
   readonly hasCodec: boolean;
   readonly hasFallback: boolean;
+  /** It is also true for the schemas of other libraries, which are not inspected. */
+  readonly mayTransform: boolean;
 }
 
 type Path = readonly string[];
@@ -67,6 +69,8 @@ export function featuresOf(schema: Schema): Features {
   const found = {
     hasCodec: has(({ def }) => def?.reverseTransform !== undefined),
     hasFallback: has(({ def }) => def?.type === "catch"),
+    mayTransform:
+      all.size === 0 || has(({ def }) => def?.type === "pipe" || def?.type === "transform"),
   };
   features.set(schema, found);
   return found;
