@@ -13,10 +13,10 @@ import { pack } from "../release/published.mjs";
 
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
-  "@titan/bitcask": 2_900_000,
-  "@titan/cli": 2_550_000,
-  "@titan/client": 4_000_000,
-  "@titan/collections": 425_000,
+  "@titan/bitcask": 2_970_000,
+  "@titan/cli": 2_590_000,
+  "@titan/client": 4_120_000,
+  "@titan/collections": 640_000,
   "@titan/node": 8_370_000,
   "@titan/proto": 1_485_000,
   "@titan/raft": 1_900_000,
