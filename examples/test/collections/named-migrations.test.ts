@@ -189,6 +189,7 @@ describe("a query is right or refused", () => {
   test("a unique value belongs to the record that is going to have it", async () => {
     const { deploy, dump } = await withItems(3);
     const items = await deploy([upperSku], { build: false });
+    await deploy([allow("upper", (old) => old)], { build: false });
     await expect(items.insert(item(7, "SKU-2"))).rejects.toMatchObject({
       ...code("DUPLICATE"),
       key: 2,
@@ -355,6 +356,16 @@ describe("a migration stores what it returns", () => {
     });
     const opening = deploy([same], { schema, indexes: { n: { fields: ["lines[].n"] } } });
     await expect(opening).rejects.toThrow('"lines[].x" would be lost');
+  });
+
+  test("converting an indexed value leaves the other fields as the older version needs them", async () => {
+    const { deploy, older } = await withItems();
+    await older.dropIndex("price");
+    const schema = Item.extend({ sku: z.string().toUpperCase(), price: z.coerce.string() });
+    const items = await deploy([same], { schema, indexes: { sku: indexes.sku } });
+    await older.patch(0, { sku: "tea" });
+    expect(await items.by.sku.count({ prefix: ["TEA"] })).toBe(1);
+    expect(await older.get(0)).toEqual(item(0, "TEA"));
   });
 
   test("an older version's update is converted for the index, but not migrated again", async () => {

@@ -69,6 +69,14 @@ test("a default of an existing index is stored without build, and an older versi
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
 });
 
+test("a new default of a unique index admits no duplicate, even without build", async () => {
+  const { db } = await openStore();
+  const indexes = { state: { fields: ["state"], unique: true } } as const;
+  await (await openCollection(db, "c", { key: "id", indexes })).put({ id: 1 });
+  const tasks = await openCollection(db, "c", { ...WITH_DEFAULT, indexes, build: false });
+  await expect(tasks.insert({ id: 2 })).rejects.toMatchObject({ code: "COLLECTION_DUPLICATE" });
+});
+
 test("a program that may only read says what a writer has to do first", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
   {

@@ -45,6 +45,11 @@ export function checkingEntry(version: number, check: StoredCheck): StoredMigrat
   return { id: `${version}`, version: version - 0.5, state: "checking", check };
 }
 
+/** The IDs under which a check and those that it has repeated keep their claims. */
+export function checkIdsOf(check: StoredCheck | undefined): string[] {
+  return check ? [check.id, ...(check.repeats ?? [])] : [];
+}
+
 /** The entry of a version that has passed its check. */
 export function entryOf(stored: StoredMigrations, version: number): StoredMigration | undefined {
   return stored.migrations?.find((one) => one.version === version);

@@ -18,6 +18,7 @@ import {
 import type { BuildOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { type Context, isReadOnly, type TextTransaction, warnOnce } from "../records/context.js";
+import { lacksDefault } from "../records/unstored-defaults.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
 import { deleteDropped } from "./dropped-keys.js";
 import { buildIndex, missingIndexes, withDeclaredIndexes } from "./index-changes.js";
@@ -57,7 +58,12 @@ export async function deployOnOpen(
     stored = await registerDefaults(context, stored, found, call);
     stored = await abandonOldChecks(context, stored, call);
     if (!build) {
-      if (!isMigrating(stored, codec.version)) indexed.unstored = indexed.filled;
+      if (isMigrating(stored, codec.version)) return;
+      indexed.unstored = indexed.filled;
+      // Other indexes can wait for their first query, but every write relies on a unique one.
+      const unique = stored.indexes.filter((index) => index.unique && index.state === "ready");
+      if (unique.some((index) => lacksDefault(context, stored, index)))
+        await migrate(context, stored, options);
       return;
     }
     stored = await migrate(context, stored, options);

@@ -2,6 +2,7 @@
 import type { CallOptions } from "@titan/kv-common";
 import type { StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
+import { checkIdsOf } from "../format/migration-states.js";
 import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
 import { editDefinition } from "./definition-edits.js";
 import { retrying, sweep } from "./sweep.js";
@@ -39,7 +40,7 @@ async function deleteEndedChecks(context: Context, options: CallOptions): Promis
     const { migrations = [], indexes } = (await readDefinition(context, tx)).stored;
     const used = [
       ...[...migrations, ...indexes].map(({ id }) => layout.markerPrefix(id) + SEPARATOR),
-      ...migrations.flatMap(({ check }) => (check ? [layout.checkKey(check.id)] : [])),
+      ...migrations.flatMap(({ check }) => checkIdsOf(check)).map((id) => layout.checkKey(id)),
     ];
     for (const key of keys) if (!used.some((start) => key.startsWith(start))) tx.delete(key);
     return [];

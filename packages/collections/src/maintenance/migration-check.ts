@@ -13,6 +13,7 @@ import { hashOf } from "../format/hash.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { type ListedMigration } from "../format/migration-list.js";
 import {
+  checkIdsOf,
   checkingEntry,
   entryOf,
   isChecking,
@@ -38,7 +39,7 @@ const ABANDONED_MS = 24 * 3_600_000;
 /** Whether the program's migrations are unfinished, and have not been checked as it has them. */
 export function isUnchecked({ codec, check: own }: Context, stored: StoredDefinition): boolean {
   const check = entryOf(stored, codec.version)?.check;
-  const isChecked = check?.id === own.id || check?.repeats?.includes(own.id) === true;
+  const isChecked = checkIdsOf(check).includes(own.id);
   return isMigrating(stored, codec.version) && !isChecked;
 }
 
@@ -165,7 +166,7 @@ export function withPassed(
   // Programs with the earlier functions may still run, so an index has to be unchanged by both.
   const { check: earlier = check } = entry;
   const unchanged = check.unchanged.filter((id) => earlier.unchanged.includes(id));
-  const repeats = [earlier.id, ...(earlier.repeats ?? [])].slice(0, MAX_CHECKS);
+  const repeats = checkIdsOf(entry.check).slice(0, MAX_CHECKS);
   return withEntry(next, { ...entry, check: { ...check, unchanged, repeats } });
 }
 

@@ -206,12 +206,21 @@ export class MigratingCodec extends RecordCodec {
     }
   }
 
-  /** What an `update` without a change would store. It converts the values that an older program has set. */
+  /** The record with the schema's conversions of the indexed values that an older program has set. */
   convertIndexed(text: string, id: string): EncodedRecord | undefined {
     if (!this.hasSchema || !this.isStrict) return undefined;
-    return attempt(() =>
-      this.encode(this.decode(text, id), { text, indexed: this.#program.indexedPaths }),
-    );
+    const indexed = this.#program.indexedPaths;
+    return attempt(() => {
+      // An update without a change converts values, but never stores a fallback.
+      const updated = this.encode(this.decode(text, id), { text, indexed });
+      const data = combine(dataOf(text), updated.data, {
+        converts: (path) => indexed.includes(path) && path !== this.#layout.keyPath,
+        addsDefaults: (path) => path === "",
+        keepsPlaces: (path) => hasPlainItems(this.schema as StandardSchema, path),
+        mayLoseFields: false,
+      });
+      return { id, text: JSON.stringify(data), data, output: undefined };
+    });
   }
 
   /** The last bare function that changes its own result, counted from 1, or else `known`. */

@@ -4,7 +4,7 @@ import { fillDefault, lacks } from "../format/defaults.js";
 import type { StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { dataOf } from "../format/layout.js";
-import { entryOf } from "../format/migration-states.js";
+import { checkIdsOf, entryOf } from "../format/migration-states.js";
 import type { Problem } from "../model/api.js";
 import { type CollectionError, isCollectionError } from "../model/errors.js";
 import { BoundedReader, READ_BYTES } from "./bounded-reads.js";
@@ -94,9 +94,10 @@ async function holdersOf(
   taken: readonly Entry[],
 ): Promise<Set<string>> {
   const check = entryOf(stored, context.codec.version)?.check;
+  const checkId = checkIdsOf(check).find((id) => id === context.check.id) ?? check?.id;
   const [owners, claims] = await Promise.all([
     readOwners(context, tx, taken),
-    check && readClaims(context, tx, check.id, taken),
+    checkId === undefined ? undefined : readClaims(context, tx, checkId, taken),
   ]);
   const ids = [...owners.values(), ...(claims?.values() ?? [])].flat();
   return new Set(ids.filter((id) => id !== undefined));
