@@ -66,6 +66,7 @@ test("a caller who may not read the collection succeeds, with the warning", asyn
   };
   const { code, stderr } = await titan(["put", RECORD, "2"], { client });
   expect([code, stderr]).toEqual([0, expect.stringContaining(WARNING)]);
+  expect(await client.other.has(MARK)).toBe(false);
 });
 
 test.each([

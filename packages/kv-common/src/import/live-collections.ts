@@ -64,7 +64,7 @@ export class LiveCollections {
       const exists = includesDefinition ? await this.#has(name, "#r#") : hasDefinition;
       if (exists === false) continue;
       this.#live.push(keyOf(name).toString());
-      if (hasDefinition !== false) await put(keyOf(name, UNVERIFIED)).catch(() => undefined);
+      if (hasDefinition === true) await put(keyOf(name, UNVERIFIED)).catch(() => undefined);
     }
   }
 
