@@ -3,7 +3,7 @@ import { CALL_OPTIONS, type CallOptions } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import { indexFields } from "./format/layout.js";
 import { awaitsMigration } from "./format/migration-states.js";
-import { whenCurrent } from "./maintenance/current-reads.js";
+import { storeDefaults, whenCurrent } from "./maintenance/current-reads.js";
 import { deployAll } from "./maintenance/deploy.js";
 import { dropIndex } from "./maintenance/index-changes.js";
 import { verify } from "./maintenance/verify.js";
@@ -87,6 +87,7 @@ function targetsOf(context: Context): { primary: QueryTarget; targets: Required<
       label: `index "${index.name}" of ${name}`,
       fields: indexFields(name, index),
       toStored: context.codec.queryConverter(index.fields),
+      storeDefaults: (scope, plan) => storeDefaults({ context, scope, name: index.name }, plan),
       whenCurrent: (scope, plan, read) =>
         whenCurrent({ context, scope, name: index.name }, plan, read),
     }),

@@ -8,7 +8,6 @@ import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { parseMigrations } from "./format/migration-list.js";
 import { deployOnOpen } from "./maintenance/deploy.js";
-import { checkIdOf } from "./maintenance/migration-check.js";
 import type {
   CheckedIndexes,
   Collection,
@@ -90,6 +89,7 @@ export function openCollection<
   options: GenericOptions<T, W, K, F, I>,
 ): Promise<Collection<T, W, string, LooseIndexes<I>>>;
 // The first signature is repeated, because the compiler reports the errors of the last one.
+// `Parameters<typeof openCollection>` also takes this one, with an unknown `T`, and keeps its released type.
 export function openCollection<
   T = Record<string, unknown>,
   W = object,
@@ -98,7 +98,13 @@ export function openCollection<
 >(
   db: Database,
   name: string,
-  options: CollectionOptions<T, W, K, I, NamedMigration | Migration>,
+  options: CollectionOptions<
+    T,
+    W,
+    K,
+    I,
+    unknown extends T ? Migration : NamedMigration | Migration
+  >,
 ): Promise<Collection<T, W, K, I>>;
 export async function openCollection(
   db: Database,
@@ -139,7 +145,7 @@ export async function openCollection(
     definitions,
     codec: new MigratingCodec(layout, schema, { db, migrations, definitions, indexedPaths: paths }),
     seenDefaults: seenDefaults.of(db, name, schema),
-    check: { id: checkIdOf(migrations, declared), unchanged: [] },
+    check: { id: "", unchanged: [] },
     wallClockMs: () => Date.now(),
     defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
     keyLimit: new KeyLimit(store),

@@ -80,7 +80,7 @@ export { Lines } from "./scheduling/lines.js";
 export { TRANSACTION_SLOTS } from "./scheduling/slot-limit.js";
 export type { Applicant, Ticket } from "./scheduling/ticket.js";
 export { SchemaEncoder } from "./schema-encoder.js";
-export { codecsAt, featuresOf, outputOf, unwrapped } from "./schema-fields.js";
+export { codecsAt, featuresOf, mapFields, outputOf, unwrapped } from "./schema-fields.js";
 export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
 export { SpanTree } from "./span-tree.js";
 export { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
@@ -150,4 +150,4 @@ export {
   type ValuesOption,
 } from "./values.js";
 export { WaitingTake } from "./waiting-take.js";
-export { storedForm } from "./zod-codecs.js";
+export { reverse, storedForm } from "./zod-codecs.js";

@@ -144,6 +144,12 @@ export class IndexLayout {
     }
   }
 
+  /** A record that lacks the migrations for which the index was made need not fit it yet. */
+  entriesOfVersion(data: unknown, id: string, version: number): string[] {
+    const isOlder = version < (this.stored.version ?? 0);
+    return isOlder ? this.entriesOfStored(data, id) : this.entriesOf(data, id);
+  }
+
   /** The error for the record `id`, whose unique `entry` belongs to `ownerId`. */
   duplicate(entry: string, id: string, ownerId: string): CollectionError {
     const values = decodeParts(entry.slice(this.prefix.length));

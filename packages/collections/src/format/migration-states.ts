@@ -29,6 +29,8 @@ export interface StoredCheck {
   readonly startedMs: number;
   /** The IDs of earlier checks of the same version, whose results `unchanged` includes. */
   readonly repeats?: readonly string[];
+  /** The definition's `lastIndex` when the check began. It says nothing about later indexes. */
+  readonly lastIndex: number;
   /** The IDs of the indexes whose entries the migrations leave as they are. */
   readonly unchanged: readonly string[];
 }

@@ -60,7 +60,7 @@ export async function checkRecords(
     if (!isMigrated) outdated.push({ id, data });
     for (const index of indexes) {
       try {
-        const entries = index.entriesOf(data, id);
+        const entries = index.entriesOfVersion(data, id, versionOf(data));
         for (const key of entries) expected.push({ key, id, index });
         const { name } = index.stored;
         if (!isMigrated || !declared.some((one) => one.name === name)) continue;

@@ -1,9 +1,9 @@
 /** Makes a read of an index include the records that older programs have written; see `markers.ts`. */
 import { READ_ONLY } from "@titan/kv-common";
 import type { Definition } from "../format/definition.js";
-import { compareKeys } from "../format/key-values.js";
+import { compareKeys, SEPARATOR } from "../format/key-values.js";
 import { type IndexLayout, keyOf } from "../format/layout.js";
-import { type Problem } from "../model/api.js";
+import type { Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { type Entry, readOwners } from "../records/changes.js";
 import {
@@ -11,13 +11,14 @@ import {
   isReadOnly,
   readDefinition,
   type TextTransaction,
+  textOf,
   warnOnce,
 } from "../records/context.js";
 import { ownReasons } from "../records/markers.js";
 import type { FindPending, PendingEntries } from "../records/pending-entries.js";
 import { isInRange, type QueryPlan } from "../records/query-plan.js";
 import { type Scope, storeScope, waitFor } from "../records/scopes.js";
-import { lacksDefault } from "../records/unstored-defaults.js";
+import { lacksDefault, unstoredIn } from "../records/unstored-defaults.js";
 import { type Pending, problemOf, settleWithin, type Unmigrated } from "../records/writes.js";
 import { settleForQuery } from "./marker-sweeps.js";
 import { migrate } from "./migrations.js";
@@ -29,15 +30,22 @@ const MAX_PENDING = 100_000;
 /** The marked records that each query has passed to `onError`. It may meet one several times. */
 const reported = new WeakMap<QueryPlan, Set<string>>();
 
+interface IndexRead {
+  readonly context: Context;
+  readonly scope: Scope;
+  /** The name of the index. */
+  readonly name: string;
+}
+
 export async function whenCurrent<R>(
-  { context, scope, name }: { context: Context; scope: Scope; name: string },
+  { context, scope, name }: IndexRead,
   plan: QueryPlan,
   read: (findPending?: FindPending) => Promise<R>,
 ): Promise<R> {
   const { definitions } = context;
   const last = (): Definition => definitions.last as Definition;
   const hasReasons = (): boolean => ownReasons(context, last().stored).length > 0;
-  if (context.indexed.unstored.length > 0) await storeDefaults(context, name, plan);
+  if (context.indexed.unstored.length > 0) await storeDefaults({ context, scope, name }, plan);
   // Every read includes the definition, so it costs nothing to learn that there were no markers.
   const { markersSeen } = definitions;
   if (last().stored.hasMarkers !== true || !hasReasons()) {
@@ -57,15 +65,16 @@ export async function whenCurrent<R>(
 }
 
 /** With `build: false`, the first query of an index stores its new default, and others wait for that. */
-async function storeDefaults(
-  context: Context,
-  name: string,
+export async function storeDefaults(
+  { context, scope, name }: IndexRead,
   { options }: QueryPlan,
 ): Promise<void> {
   const { indexed, definitions } = context;
   const { stored } = definitions.last as Definition;
   const index = stored.indexes.find((one) => one.name === name);
   if (index?.state !== "ready" || !lacksDefault(context, stored, index)) return;
+  if (scope.isShared && (await scope.snapshot((tx) => searchIfReadOnly(context, tx), options)))
+    return;
   // After a failure, the read says that the index is not ready, and `build()` says why.
   indexed.storing ??= migrate(context, stored, {})
     .catch(() => undefined)
@@ -74,6 +83,17 @@ async function storeDefaults(
     });
   const awaited = `the default of index "${name}" to be stored`;
   await waitFor(storeScope(context), indexed.storing, awaited, { ...options, independent: true });
+}
+
+/** A snapshot would not see what is stored now, but it can show that no record lacks a default. */
+async function searchIfReadOnly(context: Context, tx: TextTransaction): Promise<boolean> {
+  if (!(READ_ONLY in tx)) return false;
+  async function* texts(): AsyncGenerator<string> {
+    const range = { prefix: context.layout.recordPrefix + SEPARATOR };
+    for await (const { value } of tx.view({ values: "bytes" }).entries(range)) yield textOf(value);
+  }
+  context.indexed.unstored = await unstoredIn(context, context.indexed.unstored, texts());
+  return true;
 }
 
 /** A marked record that the index lacks, because it cannot be brought up to date. */

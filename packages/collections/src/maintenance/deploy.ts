@@ -32,6 +32,7 @@ import {
 import { clearHasMarkers, settleMarkers } from "./marker-sweeps.js";
 import {
   abandonOldChecks,
+  checkIdOf,
   checkMigrations,
   checkWithoutWriting,
   isUnchecked,
@@ -52,6 +53,7 @@ export async function deployOnOpen(
   const { declared, definitions, codec, indexed } = context;
   const { onProgress: _, ...call } = options;
   const found = await findDefaults(context, build ? "new" : "none", call);
+  if (codec.version > 0) context.check.id = checkIdOf(context);
   let stored = await register(context, definitions.last, found, !build, options);
   warnIfOlder(context, stored);
   try {

@@ -33,6 +33,15 @@ export async function deleteDropped(
   }
 }
 
+/** Makes room in a keyspace that has reached its quota. Without claims, the migration itself finds duplicates. */
+export async function deleteCheckKeys(
+  { store, layout }: Context,
+  id: string,
+  options: CallOptions,
+): Promise<void> {
+  await retrying(() => store.deleteRange({ ...options, prefix: layout.checkKey(id) }));
+}
+
 /** A check can begin again under the same keys, so each step confirms that they are not in use. */
 async function deleteEndedChecks(context: Context, options: CallOptions): Promise<void> {
   const { layout } = context;

@@ -3,15 +3,10 @@
  * is listed in the definition, so it can be resumed, and older programs mark what they write behind it.
  */
 
-import { type CallOptions } from "@titan/kv-common";
-import {
-  type DeclaredIndex,
-  type Definition,
-  type StoredDefinition,
-} from "../format/definition.js";
+import type { CallOptions } from "@titan/kv-common";
+import type { Definition, StoredDefinition } from "../format/definition.js";
 import { hashOf } from "../format/hash.js";
 import { SEPARATOR } from "../format/key-values.js";
-import { type ListedMigration } from "../format/migration-list.js";
 import {
   checkIdsOf,
   checkingEntry,
@@ -21,18 +16,24 @@ import {
   type StoredCheck,
   type StoredMigration,
 } from "../format/migration-states.js";
-import { type BuildOptions, type Problem } from "../model/api.js";
+import type { BuildOptions, Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
+import {
+  type Context,
+  exceedsQuota,
+  readDefinition,
+  type TextTransaction,
+} from "../records/context.js";
 import { type Build, runBuild } from "./builds.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
-import { deleteDropped, withEndedCheck } from "./dropped-keys.js";
+import { deleteCheckKeys, deleteDropped, withEndedCheck } from "./dropped-keys.js";
 import { clearHasMarkers } from "./marker-sweeps.js";
-import { examine, tryMigrations } from "./migration-trial.js";
+import { examine, tryMigrations, withKeysInMemory } from "./migration-trial.js";
 import { codeOf, listOf, retrying, type Sweep, sweep } from "./sweep.js";
 
 /** Beyond so many unfinished checks, the oldest is abandoned. */
 const MAX_CHECKS = 16;
+const ALL_STEPS = Number.POSITIVE_INFINITY;
 /** After this time, other programs take an unfinished check for that of a deploy that was given up. */
 const ABANDONED_MS = 24 * 3_600_000;
 
@@ -71,6 +72,34 @@ export async function checkMigrations(
       return entryOf(stored, codec.version) === undefined ? problems : [];
     },
   };
+  const examples = await findProblems(context, build, options, onProgress).catch(
+    async (error: unknown) => {
+      if (!exceedsQuota(error)) throw error;
+      await deleteCheckKeys(context, id, options);
+      const kept = new Map<string, string>();
+      const step: Build["step"] = (tx, ...rest) =>
+        build.step(withKeysInMemory(context, tx, kept), ...rest);
+      return checkAgain(context, { ...build, step }, layout.recordPrefix, ALL_STEPS, options);
+    },
+  );
+  if (examples[0] === undefined) return check;
+  // If this fails, the check only counts as interrupted. The reason for its failure matters more.
+  await withdraw(context, check, options).catch(() => undefined);
+  const advice =
+    examples[0].type === "duplicate"
+      ? "If it moves unique values between records, drop their index first. Otherwise correct it"
+      : "Correct it";
+  const message = `the migration of ${layout.name} has not begun. ${advice}, or open the collection without it and without a schema, and correct records such as these:${listOf(examples)}`;
+  throw new CollectionError(codeOf(examples[0]), message);
+}
+
+async function findProblems(
+  context: Context,
+  build: Build,
+  options: CallOptions,
+  onProgress: BuildOptions["onProgress"],
+): Promise<Problem[]> {
+  const { layout, codec } = context;
   const isResumed = (await retrying(() => context.store.get(build.key, options))) !== undefined;
   // The ID does not show a change of the schema, which the first records usually do.
   let examples = isResumed ? await checkAgain(context, build, layout.recordPrefix, 1, options) : [];
@@ -78,13 +107,9 @@ export async function checkMigrations(
   // Older programs have marked what they wrote behind the check.
   if (examples.length === 0 && context.definitions.last?.stored.hasMarkers) {
     const markers = layout.markerPrefix(`${codec.version}`);
-    examples = await checkAgain(context, build, markers, Number.POSITIVE_INFINITY, options);
+    examples = await checkAgain(context, build, markers, ALL_STEPS, options);
   }
-  if (examples[0] === undefined) return check;
-  // If this fails, the check only counts as interrupted. The reason for its failure matters more.
-  await withdraw(context, check, options).catch(() => undefined);
-  const message = `the migration of ${layout.name} has not begun. If it moves unique values between records, drop their index first. Otherwise correct it, or open the collection without it and without a schema, and correct records such as these:${listOf(examples)}`;
-  throw new CollectionError(codeOf(examples[0]), message);
+  return examples;
 }
 
 /** Checks the records whose IDs follow `start` in some keys, and returns the first problems. */
@@ -165,7 +190,8 @@ export function withPassed(
   if (!isUnchecked(context, old)) return next;
   // Programs with the earlier functions may still run, so an index has to be unchanged by both.
   const { check: earlier = check } = entry;
-  const unchanged = check.unchanged.filter((id) => earlier.unchanged.includes(id));
+  const isLater = (id: string): boolean => Number(id.split(".").at(-1)) > earlier.lastIndex;
+  const unchanged = check.unchanged.filter((id) => earlier.unchanged.includes(id) || isLater(id));
   const repeats = checkIdsOf(entry.check).slice(0, MAX_CHECKS);
   return withEntry(next, { ...entry, check: { ...check, unchanged, repeats } });
 }
@@ -174,12 +200,9 @@ export function withPassed(
  * A migration that is corrected before it is complete has to be checked from the start, so the ID
  * depends on the source of the functions. If a bundler changes that, a check is merely repeated.
  */
-export function checkIdOf(
-  migrations: readonly ListedMigration[],
-  declared: readonly DeclaredIndex[],
-): string {
+export function checkIdOf({ codec: { migrations }, declared, indexed }: Context): string {
   const sources = migrations.map(({ declaration, source }) => [declaration?.name, source]);
-  return hashOf(JSON.stringify([sources, declared]));
+  return hashOf(JSON.stringify([sources, declared, indexed.filled]));
 }
 
 function withStarted(
@@ -188,11 +211,16 @@ function withStarted(
   { stored }: Definition,
   id: string,
 ): StoredDefinition {
-  const { migrations = [], indexes } = stored;
+  const { migrations = [], indexes, lastIndex } = stored;
   const checks = migrations.filter(isChecking);
   if (!isUnchecked(context, stored) || checks.some(({ check }) => check?.id === id)) return stored;
   tx.delete(context.layout.checkKey(id));
-  const check = { id, startedMs: context.wallClockMs(), unchanged: indexes.map((one) => one.id) };
+  const check = {
+    id,
+    startedMs: context.wallClockMs(),
+    lastIndex,
+    unchanged: indexes.map((one) => one.id),
+  };
   const kept = migrations.filter((one) => checks.length < MAX_CHECKS || one !== checks[0]);
   return { ...stored, migrations: [...kept, checkingEntry(context.codec.version, check)] };
 }

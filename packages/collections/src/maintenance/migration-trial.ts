@@ -12,6 +12,7 @@ import { missingIndexes } from "./index-changes.js";
 
 /** Every store accepts a transaction with so many writes. */
 const FEW_WRITES = 100;
+const MAX_KEYS_IN_MEMORY = 2_000_000;
 
 const encoder = new TextEncoder();
 
@@ -42,14 +43,37 @@ export async function tryMigrations(
   const { entries, texts, mostWrites } = trial;
   const unique = entries.filter(({ index }) => index.stored.unique);
   for (const problem of await claim(context, tx, checkId, unique)) trial.problems.push(problem);
-  // Only a write shows whether the store accepts the largest key, record and transaction.
+  // Only a write shows whether the store accepts the largest key, record and transaction. The values are
+  // JSON, since a program may watch or scan the whole store as JSON.
   const start = layout.checkKey(checkId) + SEPARATOR;
   const padding = Math.max(0, mostBytes(entries.map(({ key }) => key)) - mostBytes([start]));
-  tx.put(start + "-".repeat(padding), "");
-  tx.put(start, "-".repeat(mostBytes(texts)));
+  tx.put(start + "-".repeat(padding), "0");
+  tx.put(start, "0".padEnd(mostBytes(texts)));
   for (let count = mostWrites > FEW_WRITES ? mostWrites : 0; count > 0; count--)
     tx.delete(start + count);
   return trial;
+}
+
+/** A transaction that keeps the keys of checks in `kept`, for a keyspace that has no room for them. */
+export function withKeysInMemory(
+  { layout }: Context,
+  tx: TextTransaction,
+  kept: Map<string, string>,
+): TextTransaction {
+  const isKept = (key: unknown): key is string => String(key).startsWith(layout.checkKey(""));
+  return {
+    ...tx,
+    getMany: async (keys) =>
+      isKept(keys[0]) ? keys.map((key) => kept.get(key as string)) : tx.getMany(keys),
+    put(key, text) {
+      if (!isKept(key)) tx.put(key, text);
+      else if (kept.set(key, text).size > MAX_KEYS_IN_MEMORY) {
+        throw new RangeError(
+          `the check of the migrations of ${layout.name} needs a temporary key for each changed unique value; raise the keyspace's quota`,
+        );
+      }
+    },
+  };
 }
 
 /** The part of a trial that only reads. */

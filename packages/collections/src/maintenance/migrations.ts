@@ -1,14 +1,14 @@
 /** Stores the results of the program's migrations, and its indexed defaults, in the existing records. */
 import type { Definition, StoredDefinition } from "../format/definition.js";
-import { entryOf, isChecking } from "../format/migration-states.js";
+import { entryOf, isChecking, isMigrating } from "../format/migration-states.js";
 import type { BuildOptions, Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import type { Context, TextTransaction } from "../records/context.js";
+import { type Context, exceedsQuota, type TextTransaction } from "../records/context.js";
 import { putMarkers } from "../records/markers.js";
 import { migrateRecords } from "../records/writes.js";
 import { type Build, runBuild } from "./builds.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
-import { withEndedCheck } from "./dropped-keys.js";
+import { deleteCheckKeys, withEndedCheck } from "./dropped-keys.js";
 import { codeOf, listOf } from "./sweep.js";
 
 /** @throws CollectionError with examples if records cannot be migrated; the next call resumes there */
@@ -28,21 +28,44 @@ export async function migrate(
       entryOf(now.stored, version)?.state === "building" && !hasNewDefaults(now.stored, stored),
     step: (tx, keys, definition) => migrateStep(context, tx, keys, definition),
   };
-  const problems = await runBuild(context, build, options, onProgress);
+  const run = (): Promise<Problem[]> => runBuild(context, build, options, onProgress);
+  const problems = await run().catch(async (error: unknown) => {
+    const check = entryOf(stored, version)?.check;
+    if (check === undefined || !exceedsQuota(error)) throw error;
+    await deleteCheckKeys(context, check.id, options);
+    return run();
+  });
   if (problems[0] !== undefined) {
     const message = `the migration of ${layout.name} is incomplete. Correct it, or open the collection with build: false and replace or delete records such as these:${listOf(problems)}`;
     throw new CollectionError(codeOf(problems[0]), message);
   }
   const next = await editDefinition(context, options, (old, tx) => {
     if (!build.isBuilding(old)) return old.stored;
-    tx.delete(build.key);
-    const { migrations = [] } = old.stored;
-    const others = migrations.filter((one) => !isChecking(one) || one.id !== id);
-    const ready = withEntry({ ...old.stored, migrations: others }, { id, version, state: "ready" });
-    return migrations.some((one) => one.id === id && one.check) ? withEndedCheck(ready) : ready;
+    return withFinished(context, tx, old.stored);
   });
   // If another program has added a default meanwhile, the sweep has to begin again.
   return migrate(context, next, { ...options, onProgress });
+}
+
+function withFinished(
+  { layout, codec: { version } }: Context,
+  tx: TextTransaction,
+  old: StoredDefinition,
+): StoredDefinition {
+  const { migrations = [], hasMarkers } = old;
+  const kept = migrations.filter((one) => !isChecking(one) || one.id !== `${version}`);
+  // Without markers, every record has now had the unfinished migrations of earlier versions too.
+  const finished = kept.filter(
+    (one) =>
+      one.version === version ||
+      (one.version < version && !hasMarkers && !isChecking(one) && isMigrating(old, one.version)),
+  );
+  let next: StoredDefinition = { ...old, migrations: kept };
+  for (const one of finished) {
+    tx.delete(layout.buildKey(one.id));
+    next = withEntry(next, { id: one.id, version: one.version, state: "ready" });
+  }
+  return migrations.some(({ check }) => check) ? withEndedCheck(next) : next;
 }
 
 function hasNewDefaults(now: StoredDefinition, earlier: StoredDefinition): boolean {

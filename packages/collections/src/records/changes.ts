@@ -3,11 +3,12 @@
  * was, so a caller that catches the error can still commit.
  */
 import { EXPECT } from "@titan/kv-common";
-import type { StoredDefinition } from "../format/definition.js";
+import type { Definition, StoredDefinition } from "../format/definition.js";
 import { dataOf, type IndexLayout } from "../format/layout.js";
 import { isMigrating } from "../format/migration-states.js";
 import { type Context, readLeniently, type TextTransaction } from "./context.js";
 import { markerWrites, type Write } from "./markers.js";
+import { versionOf } from "./migrating-codec.js";
 import type { EncodedRecord } from "./record-codec.js";
 
 /** Without `text`, the record is deleted. */
@@ -53,7 +54,7 @@ export async function applyChanges(
 
   const writes = changes.map(({ text }, at): Write => [keys[at] as string, replaced[at], text]);
   for (const write of markerWrites(context, stored, changes, replaced)) writes.push(write);
-  const { removed: outdated, added } = changedEntries(indexes, changes, replaced);
+  const { removed: outdated, added } = changedEntries({ stored, indexes }, changes, replaced);
   const mayBeOutdated = stored.hasMarkers || isMigrating(stored, context.codec.version);
   const taken = mayBeOutdated && added.filter(({ index }) => index.stored.unique);
   if (settle && taken && taken.length > 0) {
@@ -126,19 +127,27 @@ export async function staleEntries(
 }
 
 function changedEntries(
-  indexes: readonly IndexLayout[],
+  { stored, indexes }: Definition,
   changes: readonly RecordChange[],
   replaced: Replaced,
 ): { removed: Entry[]; added: Entry[] } {
   const removed: Entry[] = [];
   const added: Entry[] = [];
   if (indexes.length === 0) return { removed, added };
+  // Only a named migration promises older programs that they can keep writing their form.
+  const versionFor = ({ version, data }: EncodedRecord): number =>
+    stored.declarations
+      ? (version ?? versionOf(data as Record<string, unknown>))
+      : Number.POSITIVE_INFINITY;
   for (const [at, change] of changes.entries()) {
     const { id } = change;
     const old = dataOf(replaced[at]);
     for (const index of indexes) {
       const before = index.entriesOfStored(old, id);
-      const after = change.text === undefined ? [] : index.entriesOf(change.data, id);
+      const after =
+        change.text === undefined
+          ? []
+          : index.entriesOfVersion(change.data, id, versionFor(change));
       for (const key of without(before, after)) removed.push({ key, id, index });
       for (const key of without(after, before)) added.push({ key, id, index });
     }

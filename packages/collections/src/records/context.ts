@@ -11,7 +11,7 @@ import { Memory } from "../model/memory.js";
 import type { DefaultTtlCheck } from "./default-ttl-check.js";
 import type { KeyLimit } from "./key-limit.js";
 import type { MigratingCodec } from "./migrating-codec.js";
-import { type SeenDefaults } from "./varying-defaults.js";
+import type { SeenDefaults } from "./varying-defaults.js";
 
 /** A caller's transaction may return its keys as bytes. */
 export type TextTransaction = Transaction<string, Key> & Expecting;
@@ -43,8 +43,8 @@ export interface Context {
   readonly keyLimit: KeyLimit;
   readonly seenDefaults: SeenDefaults;
   readonly check: {
-    /** The ID that a check of this program's migrations has. */
-    readonly id: string;
+    /** The ID that a check of this program's migrations has. Opening sets it. */
+    id: string;
     /** The IDs of the indexes that it has found them not to change, if it could not store that. */
     unchanged: readonly string[];
   };
@@ -121,4 +121,8 @@ export function warnOnce(context: Context, topic: string, message: string): void
 export function isReadOnly(error: unknown): boolean {
   const { metadata } = Object(error) as { metadata?: { standby?: string } };
   return classifyError(error).kind === "denied" || metadata?.standby === "write";
+}
+
+export function exceedsQuota(error: unknown): boolean {
+  return (Object(error) as { reason?: string }).reason === "QUOTA_EXCEEDED";
 }

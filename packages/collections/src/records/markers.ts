@@ -7,7 +7,7 @@ import { lacks, pathsAlong } from "../format/defaults.js";
 import type { StoredDefinition } from "../format/definition.js";
 import { dataOf, keyOf, type StoredIndex } from "../format/layout.js";
 import { oldestWriterOf } from "../format/migration-list.js";
-import { newestVersionOf } from "../format/migration-states.js";
+import { entryOf, newestVersionOf } from "../format/migration-states.js";
 import { CollectionError } from "../model/errors.js";
 import { type Context, readDefinition, type TextTransaction } from "./context.js";
 import { versionOf } from "./migrating-codec.js";
@@ -49,6 +49,10 @@ export function markerWrites(
   changes: readonly (Pick<EncodedRecord, "id"> & Partial<Omit<EncodedRecord, "text">>)[],
   replaced: readonly (string | undefined)[],
 ): Write[] {
+  if (context.codec.isStrict && entryOf(stored, context.codec.version) === undefined) {
+    const message = `the collection ${context.layout.name} has been replaced by one without this program's migrations; open it again`;
+    throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message);
+  }
   const mayMark =
     stored.migrations !== undefined || stored.indexes.some(({ defaults }) => defaults);
   if (!mayMark && !changes.some(({ isCopy }) => isCopy)) return [];

@@ -112,7 +112,7 @@ export class MigratingCodec extends RecordCodec {
 
   override decode(text: string, id: string, data?: unknown): unknown {
     const stored = this.#ifVersioned(text, data);
-    if (stored === undefined) return this.#decodeUnversioned(text, id, data);
+    if (stored === undefined) return super.decode(text, id, data);
     if (versionOf(stored) <= this.version)
       return this.migrate(stored, id)?.output ?? super.decode(text, id, withoutVersion(stored));
     this.newestRead = Math.max(this.newestRead, versionOf(stored));
@@ -120,17 +120,6 @@ export class MigratingCodec extends RecordCodec {
       return hideVersion(super.decode(text, id, stored));
     } catch {
       // A schema may refuse unknown fields.
-      return super.decode(text, id, withoutVersion(stored));
-    }
-  }
-
-  #decodeUnversioned(text: string, id: string, data: unknown): unknown {
-    try {
-      return super.decode(text, id, data);
-    } catch (error) {
-      // Release 0.4.0 copied records with their versions, and did not note that in the definition.
-      const stored = dataOf(text);
-      if (stored === undefined || versionOf(stored) === 0) throw error;
       return super.decode(text, id, withoutVersion(stored));
     }
   }
@@ -160,7 +149,7 @@ export class MigratingCodec extends RecordCodec {
   refuseOwnVersionField(stored: Fields, id: string): void {
     if (!this.isStrict || this.#program.definitions.newestVersion > 0 || !(VERSION in stored))
       return;
-    const message = `${this.#layout.describe(id)}: ${RESERVED}, so rename it first`;
+    const message = `${this.#layout.describe(id)}: ${RESERVED}. If it is your own field, rename it first. If the record has been migrated, and an older definition was restored since, delete the key ${this.#layout.definitionKey}, open the collection and call rebuild()`;
     throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id) });
   }
 
@@ -264,10 +253,17 @@ export class MigratingCodec extends RecordCodec {
     );
   }
 
+  #isReservedIn(text: string): boolean {
+    if (this.#program.definitions.newestVersion > 0) return true;
+    // Release 0.4.0 copied records with their versions, and did not note that in the definition. A field
+    // that the schema refuses cannot be the program's own.
+    return this.hasSchema && attempt(() => super.decode(text, "")) === undefined;
+  }
+
   /** The data of a stored record, unless neither it nor this program has a version. */
   #ifVersioned(text: string, data?: unknown): Fields | undefined {
-    const isReserved = this.#program.definitions.newestVersion > 0;
-    if (this.version === 0 && !(isReserved && text.includes(VERSION))) return undefined;
+    if (this.version === 0 && !(text.includes(VERSION) && this.#isReservedIn(text)))
+      return undefined;
     return (data as Fields | undefined) ?? dataOf(text);
   }
 }

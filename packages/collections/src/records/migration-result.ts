@@ -56,7 +56,8 @@ function agree(a: unknown, b: unknown): boolean {
   return Object.keys(a).every((name) => !Object.hasOwn(b, name) || agree(a[name], b[name]));
 }
 
-function fieldsIn(value: unknown, path: string): string[] {
+/** The paths of all fields within a value. */
+export function fieldsIn(value: unknown, path: string): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldsIn(item, `${path}[]`));
   return Object.entries(isRecord(value) ? value : {}).flatMap(([name, part]) => [
     `${path}.${name}`,

@@ -2,7 +2,7 @@
 import { dataOf } from "../format/layout.js";
 import type { Context } from "./context.js";
 import { isProvisional, storeGenerated } from "./generated-values.js";
-import { type Querying, type QueryPlan } from "./query-plan.js";
+import type { Querying, QueryPlan } from "./query-plan.js";
 import type { Row } from "./query-rows.js";
 
 const ROWS_PER_STEP = 50;

@@ -196,6 +196,7 @@ class Deletion implements RunningDeletion {
   async #begin(): Promise<Listed[]> {
     const [{ context, scope, target }, plan] = [this.#querying, this.#plan];
     const onError = plan.onError && ((error: Error): unknown => this.#unread.push(error));
+    if (context.indexed.unstored.length > 0) await target.storeDefaults?.(scope, plan);
     const definition = await scope.get(context.layout.definitionKey, plan.options);
     const index = readyIndex(context, context.definitions.parse(definition), target);
     const start = index?.prefix ?? context.layout.recordPrefix;

@@ -4,7 +4,7 @@ import type { Definition } from "../format/definition.js";
 import { readDefinition, type TextTransaction, textOf } from "./context.js";
 import { ownReasons } from "./markers.js";
 import { entriesWith, type FindPending } from "./pending-entries.js";
-import { type Querying } from "./query-plan.js";
+import type { Querying } from "./query-plan.js";
 import type { Source } from "./query-rows.js";
 import { inOwnLine, type Listed } from "./scopes.js";
 

@@ -10,8 +10,8 @@ import { hashOf } from "../format/hash.js";
 import { AFTER_PARTS, compareKeys, kindOf, NULL_PART } from "../format/key-values.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { type Context } from "./context.js";
-import { type FindPending } from "./pending-entries.js";
+import type { Context } from "./context.js";
+import type { FindPending } from "./pending-entries.js";
 import { RECORD_OPTIONS, type Scope } from "./scopes.js";
 
 const NOT_ASCII = /[^ -~]/;
@@ -39,6 +39,8 @@ export interface QueryTarget {
   readonly fields: readonly Field[];
   /** Gives a value for the field at position `at` the form that its codec stores. */
   readonly toStored: ((at: number, value: unknown, isBound: boolean) => unknown) | undefined;
+  /** Stores the index's new defaults, if opening has left that to the first query. */
+  storeDefaults?(scope: Scope, plan: QueryPlan): Promise<void>;
   /**
    * Runs `read`, possibly twice, so that it sees the records that older programs have written. It has
    * to parse the definition of its instant. Given `findPending`, it has to call that in a snapshot.

@@ -1,13 +1,13 @@
 /** What a query reads, and how stored entries become its rows. */
 import { type FetchedRow, isThenable, type TransactionRange } from "@titan/kv-common";
-import { type Definition, type StoredDefinition } from "../format/definition.js";
+import type { Definition, StoredDefinition } from "../format/definition.js";
 import { compareKeys } from "../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js";
 import { awaitsMigration } from "../format/migration-states.js";
 import { CollectionError, show } from "../model/errors.js";
 import type { Context } from "./context.js";
 import { decodeSettled } from "./generated-values.js";
-import { type PendingEntries } from "./pending-entries.js";
+import type { PendingEntries } from "./pending-entries.js";
 import { isInRange, type QueryPlan, type QueryTarget } from "./query-plan.js";
 import { lacksDefault } from "./unstored-defaults.js";
 import { decodeShown } from "./varying-defaults.js";

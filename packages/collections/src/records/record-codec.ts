@@ -21,6 +21,7 @@ import { kindOf } from "../format/key-values.js";
 import { keyOf, type Layout } from "../format/layout.js";
 import { CollectionError, messageOf } from "../model/errors.js";
 import type { AsJson } from "../model/field-types.js";
+import { keepEncodedObjects } from "./encoded-objects.js";
 import { Description } from "./guesses/description.js";
 import { toJsonData } from "./json-data.js";
 import { toStoredValue } from "./stored-bounds.js";
@@ -108,7 +109,14 @@ export class RecordCodec {
     const read = (stored: unknown): unknown => this.toData(this.#read(stored));
     const trace = update.places && { places: update.places, result: record, output };
     const stored: unknown = JSON.parse(update.text);
-    const whole = mergeUpdate({ ...update, stored, next: json.data, read, trace });
+    const merged = mergeUpdate({ ...update, stored, next: json.data, read, trace });
+    let seen: unknown;
+    const whole = keepEncodedObjects(
+      this.#schema as StandardSchema,
+      stored,
+      () => (seen ??= read(stored)),
+      merged,
+    );
     return whole === json.data ? encoded : { ...encoded, text: JSON.stringify(whole), data: whole };
   }
 

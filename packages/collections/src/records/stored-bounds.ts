@@ -1,5 +1,13 @@
 /** An index holds a codec's stored form, such as a date's milliseconds, so a query must use it too. */
-import { isDate, outputOf, type StandardSchema, storedForm, unwrapped } from "@titan/kv-common";
+import {
+  isDate,
+  outputOf,
+  reverse,
+  type StandardSchema,
+  storedForm,
+  unwrapped,
+} from "@titan/kv-common";
+import { warnOnce } from "@titan/platform/portable-checks";
 import { notIndexable } from "../format/key-values.js";
 import { show } from "../model/errors.js";
 
@@ -20,7 +28,10 @@ export function toStoredValue(
     const read = json === value ? outputOf(unwrapped(codec), value) : undefined;
     if (read !== undefined && (!isBound || storedForm(codec, read, path) === read)) continue;
     const stored = storedForm(codec, value, path);
-    if (jsonOf(stored) === json) continue;
+    if (jsonOf(stored) === json) {
+      if (json !== value) warnOfTwoForms(codec, path, value);
+      continue;
+    }
     const isExact = jsonOf(outputOf(codec, stored)) === json;
     if (isExact && (!isBound || keepsOrder(value, stored))) return stored;
     const problem = isExact ? "may sort in another order" : "stands for another value";
@@ -30,6 +41,14 @@ export function toStoredValue(
     );
   }
   return value;
+}
+
+/** Release 0.4.0 stored the JSON under such a codec too, so this cannot be refused. */
+function warnOfTwoForms(codec: StandardSchema, path: string, value: unknown): void {
+  const encoded = reverse(codec, value);
+  if (encoded === undefined || jsonOf(encoded) === jsonOf(value)) return;
+  const message = `the codec of the indexed field "${path}" accepts its own output as JSON, so that is stored and queried instead of what it encodes. If records have the encoded form, convert them by a migration with up: (record) => record`;
+  warnOnce(message, "TitanCollectionWarning", `two forms of ${path}`);
 }
 
 function jsonOf(value: unknown): unknown {

@@ -1,7 +1,7 @@
 /** Searches the stored records for indexed values that only the schema's defaults give them. */
 import type { CallOptions } from "@titan/kv-common";
 import { lacks, pathsAlong } from "../format/defaults.js";
-import { type StoredDefinition } from "../format/definition.js";
+import type { StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { dataOf, type StoredIndex } from "../format/layout.js";
 import { entryOf } from "../format/migration-states.js";
@@ -24,15 +24,23 @@ export function lacksDefault(
 }
 
 /** Those of `paths` that one of the first `limit` records lacks, and that the schema fills in. */
-export async function findUnstored(
+export function findUnstored(
   context: Context,
   paths: readonly string[],
   limit: number,
   options: CallOptions,
 ): Promise<string[]> {
+  return unstoredIn(context, paths, recordTexts(context, limit, options));
+}
+
+export async function unstoredIn(
+  context: Context,
+  paths: readonly string[],
+  texts: AsyncIterable<string>,
+): Promise<string[]> {
   if (paths.length === 0) return [];
   const open = new Set(paths);
-  for await (const text of recordTexts(context, limit, options)) {
+  for await (const text of texts) {
     const data = dataOf(text);
     // A migration stores the defaults of the records that it reaches.
     if (versionOf(data) !== context.codec.version) continue;

@@ -1,0 +1,135 @@
+/** Schema changes in unusual surroundings: quotas, replaced collections, and deploys that never build. */
+import { type Migration, openCollection } from "@titan/collections";
+import { beforeEach, expect, test, vi } from "vitest";
+import { z } from "zod";
+import { openStore } from "./open-store.js";
+
+const allow = (name: string, up: Migration) => ({ name, up, olderVersions: "allow" }) as const;
+const lower = allow("lower", (user) => ({ ...user, mail: user.mail.toLowerCase() }));
+const same = allow("same", (user) => user);
+const BY_MAIL = { key: "id", indexes: { mail: { fields: ["mail"] } } } as const;
+const WithDefault = z.object({ id: z.number(), mail: z.string().default("none") });
+
+beforeEach(() => void vi.spyOn(process, "emitWarning").mockReturnValue());
+
+test("a check works without room for its keys, and still finds duplicates", async () => {
+  const { db } = await openStore();
+  const view = db.view({ values: "string" });
+  const transaction = view.transaction.bind(view);
+  view.transaction = (work, options) =>
+    transaction((tx) => {
+      const put: typeof tx.put = (key, ...rest) => {
+        if (!String(key).startsWith("c#build##")) return tx.put(key, ...rest);
+        throw Object.assign(new Error("full"), { reason: "QUOTA_EXCEEDED" });
+      };
+      return work({ ...tx, put });
+    }, options);
+  const options = { key: "id", indexes: { mail: { fields: ["mail"], unique: true } } } as const;
+  const older = await openCollection(db, "c", options);
+  await older.putMany(
+    Array.from({ length: 501 }, (_, id) => ({ id, mail: id < 500 ? `Ab${id}` : "AB0" })),
+  );
+  const deploy = () =>
+    openCollection({ view: () => view } as never, "c", { ...options, migrations: [lower] });
+  await expect(deploy()).rejects.toThrow("not begun");
+  await older.delete(500);
+  expect(await (await deploy()).by.mail.get("ab7")).toMatchObject({ id: 7 });
+});
+
+test("the keys of a check hold JSON", async () => {
+  const { db, dump } = await openStore();
+  await (await openCollection(db, "c", { key: "id" })).put({ id: 1 });
+  await openCollection(db, "c", { key: "id", migrations: [same], build: false });
+  const rows = (await dump("c#build")) as [string, string][];
+  expect(rows.map(([, value]) => JSON.parse(value))).toMatchObject([{ done: 1 }, 0]);
+});
+
+test("a version that never builds gets the indexes that others complete", async () => {
+  const { db } = await openStore();
+  await (await openCollection(db, "c", BY_MAIL)).put({ id: 1, mail: "A", n: 1 });
+  const lazy = { ...BY_MAIL, migrations: [lower], build: false };
+  const users = await openCollection(db, "c", lazy);
+  const indexes = { n: { fields: ["n"] } } as const;
+  await openCollection(db, "c", { key: "id", indexes });
+  expect(await (await openCollection(db, "c", { ...lazy, indexes })).by.n.count()).toBe(1);
+  await openCollection(db, "c", { ...BY_MAIL, migrations: [lower, same] });
+  expect(await users.by.mail.count({ prefix: ["a"] })).toBe(1);
+});
+
+test.each([undefined, "none"])("a new default without build, beside the value %s", async (mail) => {
+  const { db } = await openStore();
+  await (await openCollection(db, "c", BY_MAIL)).put({ id: 1, mail });
+  const users = await openCollection(db, "c", { ...BY_MAIL, schema: WithDefault, build: false });
+  const count = db.transaction((tx) => users.in(tx).by.mail.count(), { readOnly: true });
+  expect(await count.catch(({ code }) => code)).toBe(mail ? 1 : "COLLECTION_INDEX_NOT_READY");
+  expect(await users.by.mail.deleteMany({ prefix: ["none"] })).toBe(1);
+});
+
+test("an older version can write a form that only its migration makes indexable", async () => {
+  const { db } = await openStore();
+  const older = await openCollection(db, "c", { key: "id" });
+  const migrations = [allow("flat", (user) => ({ ...user, mail: user.mail.to ?? user.mail }))];
+  const users = await openCollection(db, "c", { ...BY_MAIL, migrations });
+  await older.put({ id: 1, mail: { to: "a" } });
+  expect(await users.verify()).toMatchObject({ problems: [] });
+  expect(await users.by.mail.count({ prefix: ["a"] })).toBe(1);
+});
+
+test("an open collection does not migrate the records of one that has replaced it", async () => {
+  const { db } = await openStore();
+  const users = await openCollection(db, "c", { ...BY_MAIL, migrations: [lower] });
+  await db.deleteRange({ prefix: "c#" });
+  const older = await openCollection(db, "c", BY_MAIL);
+  await older.put({ id: 1, mail: "A" });
+  await expect(users.get(1)).rejects.toThrow("open it again");
+  expect(await older.get(1)).toEqual({ id: 1, mail: "A" });
+});
+
+test("a record that release 0.4.0 has copied keeps its version under a strict schema", async () => {
+  const { db, json } = await openStore();
+  const users = await openCollection(db, "c", { key: "id", schema: WithDefault.strict() });
+  await db.put("c#r#n:a1", '{"id":1,"mail":"A","#version":1}');
+  await users.update(1, (user) => user && { ...user, mail: "B" });
+  expect(await json("c#r#n:a1")).toEqual({ id: 1, mail: "B", "#version": 1 });
+
+  // Nothing tells it from a program's own field, so the error has a remedy for both.
+  const deploy = () => openCollection(db, "c", { ...BY_MAIL, migrations: [lower] });
+  await expect(deploy()).rejects.toThrow("delete the key c#definition");
+  await db.delete("c#definition");
+  expect((await (await deploy()).by.mail.list()).items).toEqual([{ id: 1, mail: "B" }]);
+});
+
+test("update loses no unknown field within JSON text", async () => {
+  const { db, json } = await openStore();
+  const stored = { id: 1, data: '{"n":1,"newer":7}' };
+  await (await openCollection(db, "c", { key: "id" })).put(stored);
+  const data = z.codec(z.string(), z.object({ n: z.number() }), {
+    decode: (text) => JSON.parse(text),
+    encode: (value) => JSON.stringify(value),
+  });
+  const things = await openCollection(db, "c", {
+    key: "id",
+    schema: z.object({ id: z.number(), data }),
+  });
+  await things.update(1, (thing) => thing);
+  await expect(things.update(1, () => ({ id: 1, data: { n: 2 } }))).rejects.toThrow("data.newer");
+  expect(await json("c#r#n:a1")).toEqual(stored);
+  await things.patch(1, { data: { n: 2 } });
+  expect(await things.update(1, () => ({ id: 1, data: { n: 3 } }))).toMatchObject({
+    data: { n: 3 },
+  });
+});
+
+test("a codec that accepts a second form warns that its index needs a migration", async () => {
+  const { db } = await openStore();
+  const options = { key: "id", indexes: { widened: { fields: ["widened"] } } } as const;
+  await (await openCollection(db, "c", options)).put({ id: 1, widened: 5 });
+  const widened = z.codec(z.union([z.number(), z.string()]), z.date(), {
+    decode: (stored) => new Date(stored),
+    encode: (date) => date.getTime(),
+  });
+  const schema = z.object({ id: z.number(), widened });
+  const events = await openCollection(db, "c", { ...options, schema, migrations: [same] });
+  expect(await events.by.widened.count({ prefix: [new Date(5)] })).toBe(1);
+  expect(vi.mocked(process.emitWarning).mock.calls.join()).toContain("convert them by a migration");
+});
