@@ -242,8 +242,8 @@ describe("the check", () => {
     await expect(deploy([refuse("upper", up)])).rejects.toMatchObject(
       code("DUPLICATE", "not begun"),
     );
-    // The first step is repeated, and the owner of the value is examined.
-    expect(up).toHaveBeenCalledTimes(500 + 10 + 1);
+    // The first records are checked again, and the owner of the value is examined.
+    expect(up).toHaveBeenCalledTimes(50 + 10 + 1);
     expect(await dump()).toEqual(before);
   });
 
@@ -271,6 +271,26 @@ describe("the check", () => {
       await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
     await older.put(item(500, "Sku-501"));
     await expect(deploy([upperSku])).rejects.toMatchObject(code("DUPLICATE", "not begun"));
+  });
+
+  test("ends after enough short starts, however much an older version has written behind it", async () => {
+    const { deploy, older } = await withItems(1200);
+    const start = () => {
+      const limit = new AbortController();
+      let calls = 0;
+      const migration = allow("limited", (old) => {
+        if (++calls > 600) limit.abort();
+        return old;
+      });
+      return deploy([migration], { build: false, signal: limit.signal }).then(
+        () => true,
+        () => false,
+      );
+    };
+    const results = [await start()];
+    await older.putMany(range(1200).map((id) => item(id)));
+    for (const _ of range(5)) results.push(await start());
+    expect(results).toEqual([false, false, false, false, false, true]);
   });
 
   test("is discarded a day after its deploy was given up", async () => {

@@ -23,6 +23,8 @@ export interface Build {
   /** The key of the checkpoint. */
   readonly key: string;
   readonly name: string;
+  /** The prefix of some markers, if it visits only the records that have one. */
+  readonly markers?: string;
   isBuilding(definition: Definition): boolean;
   step(tx: TextTransaction, keys: readonly string[], definition: Definition): Promise<Problem[]>;
 }
@@ -35,16 +37,17 @@ export async function runBuild(
   onProgress: BuildOptions["onProgress"],
 ): Promise<Problem[]> {
   const { store, layout } = context;
-  const { key } = build;
+  const { key, markers: start = layout.recordPrefix } = build;
   const saved = toCheckpoint(await retrying(() => store.get(key, options)));
   const job: Sweep = {
-    prefix: layout.recordPrefix + SEPARATOR,
+    prefix: start + SEPARATOR,
     after: saved?.after,
     readOnly: false,
     options,
     async step(tx, keys) {
       const definition = await readDefinition(context, tx);
-      return build.isBuilding(definition) ? build.step(tx, keys, definition) : undefined;
+      const records = keys.map((one) => layout.recordPrefix + one.slice(start.length));
+      return build.isBuilding(definition) ? build.step(tx, records, definition) : undefined;
     },
   };
   /** Returns the furthest checkpoint, which may be that of another process. */

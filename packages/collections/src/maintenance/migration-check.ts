@@ -33,7 +33,10 @@ import { codeOf, listOf, retrying, type Sweep, sweep } from "./sweep.js";
 
 /** Beyond so many unfinished checks, the oldest is abandoned. */
 const MAX_CHECKS = 16;
-const ALL_STEPS = Number.POSITIVE_INFINITY;
+/** So many records are checked again when a check resumes. A short-lived process must get past them. */
+const REPEATED_RECORDS = 50;
+/** Follows the key of a check in the checkpoint of its pass over the marked records. */
+const MARKED = ".marked";
 /** After this time, other programs take an unfinished check for that of a deploy that was given up. */
 const ABANDONED_MS = 24 * 3_600_000;
 
@@ -79,7 +82,7 @@ export async function checkMigrations(
       const kept = new Map<string, string>();
       const step: Build["step"] = (tx, ...rest) =>
         build.step(withKeysInMemory(context, tx, kept), ...rest);
-      return checkAgain(context, { ...build, step }, layout.recordPrefix, ALL_STEPS, options);
+      return checkFirst(context, { ...build, step }, Number.POSITIVE_INFINITY, options);
     },
   );
   if (examples[0] === undefined) return check;
@@ -102,33 +105,40 @@ async function findProblems(
   const { layout, codec } = context;
   const isResumed = (await retrying(() => context.store.get(build.key, options))) !== undefined;
   // The ID does not show a change of the schema, which the first records usually do.
-  let examples = isResumed ? await checkAgain(context, build, layout.recordPrefix, 1, options) : [];
+  let examples = isResumed ? await checkFirst(context, build, REPEATED_RECORDS, options) : [];
   if (examples.length === 0) examples = await runBuild(context, build, options, onProgress);
   // Older programs have marked what they wrote behind the check.
   if (examples.length === 0 && context.definitions.last?.stored.hasMarkers) {
     const markers = layout.markerPrefix(`${codec.version}`);
-    examples = await checkAgain(context, build, markers, ALL_STEPS, options);
+    examples = await runBuild(
+      context,
+      { ...build, key: build.key + MARKED, markers },
+      options,
+      undefined,
+    );
   }
   return examples;
 }
 
-/** Checks the records whose IDs follow `start` in some keys, and returns the first problems. */
-async function checkAgain(
+/** Checks the first `count` records without a checkpoint, and returns the first problems. */
+async function checkFirst(
   context: Context,
   build: Build,
-  start: string,
-  steps: number,
+  count: number,
   options: CallOptions,
 ): Promise<Problem[]> {
+  let left = count;
   const step: Sweep["step"] = async (tx, keys) => {
     const definition = await readDefinition(context, tx);
-    const records = keys.map((key) => context.layout.recordPrefix + key.slice(start.length));
-    return build.isBuilding(definition) ? build.step(tx, records, definition) : undefined;
+    return build.isBuilding(definition)
+      ? build.step(tx, keys.slice(0, left), definition)
+      : undefined;
   };
-  const job = { prefix: start + SEPARATOR, after: undefined, readOnly: false, options, step };
-  let done = 0;
-  for await (const { problems } of sweep(context, job)) {
-    if (problems.length > 0 || ++done === steps) return problems;
+  const prefix = context.layout.recordPrefix + SEPARATOR;
+  const job = { prefix, after: undefined, readOnly: false, options, step };
+  for await (const { keys, problems } of sweep(context, job)) {
+    left -= keys.length;
+    if (problems.length > 0 || left <= 0) return problems;
   }
   return [];
 }
@@ -215,6 +225,7 @@ function withStarted(
   const checks = migrations.filter(isChecking);
   if (!isUnchecked(context, stored) || checks.some(({ check }) => check?.id === id)) return stored;
   tx.delete(context.layout.checkKey(id));
+  tx.delete(context.layout.checkKey(id) + MARKED);
   const check = {
     id,
     startedMs: context.wallClockMs(),
