@@ -53,15 +53,17 @@ export function markerWrites(
     const message = `the collection ${context.layout.name} has been replaced by one without this program's migrations; open it again`;
     throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message);
   }
-  const mayMark =
-    stored.migrations !== undefined || stored.indexes.some(({ defaults }) => defaults);
-  if (!mayMark && !changes.some(({ isCopy }) => isCopy)) return [];
+  const hasDefaults = stored.indexes.some(({ defaults }) => defaults);
+  if (!stored.migrations && !hasDefaults && !changes.some(({ isCopy }) => isCopy)) return [];
   const { layout, codec } = context;
   const writes: Write[] = [];
   const oldestWriter = oldestWriterOf(stored);
+  const isNewest = stored.migrations?.every(({ version }) => version <= codec.version) === true;
+  const marksOwnRecords = !isNewest || hasDefaults || stored.hasMarkers === true;
   let next = stored;
   for (const [at, change] of changes.entries()) {
     const { id, data, isCopy, isUpgrade, version = versionOf(data as Fields) } = change;
+    if (!marksOwnRecords && version === codec.version) continue;
     const copiedVersion = isCopy ? version : 0;
     if (copiedVersion > (next.copiedVersion ?? 0) && copiedVersion > newestVersionOf(next))
       next = { ...next, copiedVersion };
