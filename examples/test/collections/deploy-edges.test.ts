@@ -121,6 +121,7 @@ test("update loses no unknown field within JSON text", async () => {
 });
 
 test("a codec that accepts a second form warns that its index needs a migration", async () => {
+  const warn = vi.spyOn(process, "emitWarning");
   const { db } = await openStore();
   const options = { key: "id", indexes: { widened: { fields: ["widened"] } } } as const;
   await (await openCollection(db, "c", options)).put({ id: 1, widened: 5 });
@@ -131,5 +132,8 @@ test("a codec that accepts a second form warns that its index needs a migration"
   const schema = z.object({ id: z.number(), widened });
   const events = await openCollection(db, "c", { ...options, schema, migrations: [same] });
   expect(await events.by.widened.count({ prefix: [new Date(5)] })).toBe(1);
-  expect(vi.mocked(process.emitWarning).mock.calls.join()).toContain("convert them by a migration");
+  expect(warn).toHaveBeenCalledWith(
+    expect.stringContaining("convert them by a migration"),
+    expect.anything(),
+  );
 });
