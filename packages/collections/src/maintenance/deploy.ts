@@ -20,7 +20,7 @@ import { CollectionError } from "../model/errors.js";
 import { type Context, isReadOnly, type TextTransaction, warnOnce } from "../records/context.js";
 import { lacksDefault } from "../records/unstored-defaults.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
-import { deleteDropped } from "./dropped-keys.js";
+import { deleteDropped, ENDED_CHECKS } from "./dropped-keys.js";
 import { buildIndex, missingIndexes, withDeclaredIndexes } from "./index-changes.js";
 import {
   type Defaults,
@@ -60,6 +60,9 @@ export async function deployOnOpen(
     stored = await registerDefaults(context, stored, found, call);
     stored = await abandonOldChecks(context, stored, call);
     if (!build) {
+      // The markers of an ended check would slow every query until the next build.
+      const dropped = stored.dropped.filter((id) => id === ENDED_CHECKS);
+      await deleteDropped(context, { ...stored, dropped }, call).catch(() => undefined);
       if (isMigrating(stored, codec.version)) return;
       indexed.unstored = indexed.filled;
       // Other indexes can wait for their first query, but every write relies on a unique one.

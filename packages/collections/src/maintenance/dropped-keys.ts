@@ -8,7 +8,7 @@ import { editDefinition } from "./definition-edits.js";
 import { retrying, sweep } from "./sweep.js";
 
 /** Stands in `dropped` for all checks that have ended. The ID of an index always has a number. */
-const ENDED_CHECKS = "check";
+export const ENDED_CHECKS = "check";
 
 export function withEndedCheck(old: StoredDefinition): StoredDefinition {
   return { ...old, dropped: [...new Set([...old.dropped, ENDED_CHECKS])] };

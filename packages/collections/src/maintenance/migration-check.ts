@@ -191,8 +191,9 @@ export function withPassed(
   const entry = entryOf(old, version);
   if (entry === undefined) {
     const migrations = old.migrations?.filter((one) => !isChecking(one) || one.version > version);
+    const endsOthers = (old.migrations?.length ?? 0) - (migrations?.length ?? 0) > 1;
     return withEntry(
-      { ...old, migrations },
+      { ...(endsOthers ? withEndedCheck(old) : old), migrations },
       { id: `${version}`, version, state: "building", check },
     );
   }
