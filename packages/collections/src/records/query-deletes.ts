@@ -136,6 +136,8 @@ class Deletion implements RunningDeletion {
   #size = LARGEST_STEP;
   #isOver = false;
   #failure: { readonly cause: unknown } | undefined;
+  /** The failure of a step that may have deleted records. It counts before that of any other step. */
+  #uncertain: { readonly cause: unknown } | undefined;
 
   constructor(
     querying: Querying,
@@ -166,7 +168,8 @@ class Deletion implements RunningDeletion {
         this.#isOver = true;
         calls.deletions.delete(this);
         await Promise.allSettled(this.#decisions);
-        if (this.#failure !== undefined) throw this.#failure.cause;
+        const failure = this.#uncertain ?? this.#failure;
+        if (failure !== undefined) throw failure.cause;
       });
   }
 
@@ -279,6 +282,7 @@ class Deletion implements RunningDeletion {
         if (plan === this.#plan) for (const error of errors) this.#unread.push(error);
         this.#size = Math.min(this.#size + (this.#size >> 2) + 1, LARGEST_STEP);
       } catch (error) {
+        if (!isTrial && Object(error).outcome === "unknown") this.#uncertain ??= { cause: error };
         this.#size = ids.length >> 1;
         if (this.#size === 0 || scope.isShared || classifyError(error).kind !== "too-large")
           throw error;
