@@ -29,3 +29,21 @@ test.each([
 ])("refuses %s", (_, history) => {
   expect(findContradiction("", history, String)).toMatch(/^no order explains.*\n {2}read/);
 });
+
+test("abandons an order that overwrites a version before its reader", () => {
+  let steps = 0;
+  const overwrite = (version: string) => {
+    steps++;
+    return version;
+  };
+  const versions = [..."abcdefghijklmnop"];
+  const history = versions.flatMap((version, at) => [
+    { ...append(version, 0, 100), apply: () => overwrite(version) },
+    { ...read(version, 2 * at + 1, 2 * at + 2), seen: [version] },
+  ]);
+  const replaced = (before: string, after: string) => (before === after ? [] : [before]);
+  expect(findContradiction("", history, String, replaced)).toBeUndefined();
+  expect(steps).toBeLessThan(versions.length ** 3);
+  const stale = { ...read("a", 40, 41), seen: ["a"] };
+  expect(findContradiction("", [...history, stale], String, replaced)).toMatch(/^no order/);
+});

@@ -11,6 +11,8 @@ export interface Operation<State> {
   readonly returnedAt: number;
   /** True if it leaves every state as it is. */
   readonly isReadOnly: boolean;
+  /** The versions of records that its answer shows. Each version is written only once. */
+  readonly seen?: readonly string[];
   /**
    * Returns the next state, or nothing if the answer is impossible in this one. It returns `state`
    * itself only if the answer shows that nothing was changed.
@@ -28,11 +30,16 @@ interface Position<State> {
 
 const MAX_POSITIONS = 1_000_000;
 
-/** @returns a description of the furthest position, if no order exists */
+/**
+ * @param replacedBetween lists the versions that a step has overwritten or deleted. They never return,
+ *   so the search abandons an order as soon as a remaining operation still has to see one of them.
+ * @returns a description of the furthest position, if no order exists
+ */
 export function findContradiction<State>(
   initial: State,
   operations: readonly Operation<State>[],
   render: (state: State) => string,
+  replacedBetween: (before: State, after: State) => readonly string[] = () => [],
 ): string | undefined {
   const sorted = operations.toSorted((a, b) => a.invokedAt - b.invokedAt);
   const numbers = new Map(sorted.map((one, at) => [one, at]));
@@ -59,14 +66,20 @@ export function findContradiction<State>(
       const next = one.apply(state);
       return next === state || (one.isReadOnly && next !== undefined);
     });
-    for (const one of read ? [read] : candidates) {
+    const stateAfter = (one: Operation<State>): State | undefined => {
       const next = one.apply(state);
+      const isNeeded = (version: string): boolean =>
+        rest.some((other) => other !== one && other.seen?.includes(version));
+      return next === undefined || replacedBetween(state, next).some(isNeeded) ? undefined : next;
+    };
+    for (const one of read ? [read] : candidates) {
+      const next = stateAfter(one);
       if (next === undefined) continue;
       stack.push({ state: next, rest: rest.filter((other) => other !== one), assumed });
     }
     for (const [at, one] of read ? [] : unknown.entries()) {
       const bit = 1n << BigInt(at);
-      const next = one.invokedAt > untilMs || assumed & bit ? undefined : one.apply(state);
+      const next = one.invokedAt > untilMs || assumed & bit ? undefined : stateAfter(one);
       if (next !== undefined) nextRound.push({ state: next, rest, assumed: assumed | bit });
     }
   }

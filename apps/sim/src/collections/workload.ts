@@ -209,7 +209,7 @@ class Application {
             `[${items.map(versionOf).join(" ")}]${hasRank ? " with rank" : ""}`,
         )
         .join(" ");
-    const problem = findContradiction<State>(initial, [...this.#history], render);
+    const problem = findContradiction<State>(initial, [...this.#history], render, replacedBetween);
     if (problem !== undefined) this.#cluster.world.fail("strictly serializable", problem);
   }
 
@@ -323,6 +323,7 @@ class Application {
     if (isMigrated && result.answer.includes(NOT_MIGRATED))
       client.fail("migrated indexes answer", `${text} was refused after the migration`);
     expect(result.answer);
+    entry.seen = steps.flatMap(([at], number) => versionsIn(at, result.answer[number] ?? ""));
     entry.returnedAt = client.nowMs;
     entry.text += `: ${result.answer.join(", ")}`;
     this.#cluster.count("collections: answers checked");
@@ -387,6 +388,19 @@ function applySteps(
     if (table !== current[at]) current = current.with(at, table);
   }
   return current;
+}
+
+/** Both collections begin with the same versions, so each version gets its collection's number. */
+function versionsIn(at: number, text: string): string[] {
+  return (text.match(/\b[a-z]+[\d.]+b?/g) ?? []).map((version) => `${at} ${version}`);
+}
+
+function replacedBetween(before: State, after: State): string[] {
+  return before.flatMap(({ items }, at) =>
+    items.flatMap((item, id) =>
+      item && item.version !== after[at]?.items[id]?.version ? `${at} ${item.version}` : [],
+    ),
+  );
 }
 
 export const collections: Workload = (cluster) => {
