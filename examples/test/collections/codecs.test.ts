@@ -2,7 +2,7 @@
 import { Bitcask } from "@titan/bitcask";
 import { openCollection } from "@titan/collections";
 import * as v from "valibot";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -225,13 +225,16 @@ test("the refusal of a salted codec names the cause", async () => {
   await expect(view.put("k", { id: 1, a: 1 })).rejects.toThrow("differently each time");
 });
 
-test("an update refuses a text that its codec would read as another", async () => {
+test("an update takes an ambiguous text for an input, as a put does, and warns", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
   const { things, view } = await open(withId({ a: textCodec(decodeURI, encodeURI) }));
   const record = { id: 1, a: "a%20b" };
   expect(await things.put(record)).toEqual({ id: 1, a: "a b" });
   await view.put("k", record);
-  await expect(things.update(1, () => record)).rejects.toThrow("told apart");
-  await expect(view.update("k", () => record)).rejects.toThrow("told apart");
+  expect(await things.update(1, () => record)).toEqual({ id: 1, a: "a b" });
+  expect(await view.update("k", () => record)).toEqual({ id: 1, a: "a b" });
+  expect(warn.mock.calls.join()).toContain("decoded this value as an input");
 });
 
 describe.each([millis, millis.nullable().catch(null)])("a nested codec: %#", (at) => {

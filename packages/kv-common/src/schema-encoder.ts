@@ -3,11 +3,23 @@
  * A write may be given inputs of the schema, or outputs that were read before. Each field's own
  * schema decides which it has got. The output is stored, so defaults are settled once.
  */
+
+import { warnOnce } from "@titan/platform/portable-checks";
 import { isSameJson } from "./json-merge.js";
 import { featuresOf, mapFields, outputOf, unwrapped } from "./schema-fields.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
 import { attempt, hasParts, isPlainData, mapParts } from "./value-parts.js";
-import { checkUnambiguous, isSame, readsBack, reverse, storedForm } from "./zod-codecs.js";
+import {
+  checkUnambiguous,
+  isAmbiguous,
+  isSame,
+  readsBack,
+  reverse,
+  storedForm,
+} from "./zod-codecs.js";
+
+const TAKEN_AS_INPUT =
+  "the codec's input and output cannot be told apart, so the update has decoded this value as an input; give them different types";
 
 /** How the caller writes JSON. The first two methods throw for a value that JSON would damage. */
 export interface JsonWriter<Json> {
@@ -68,13 +80,17 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
   }
 
   /**
-   * Refuses a field that means one thing as its codec's input, and another as its output.
-   * @param isUpdate if false, a field counts as an input if the codec leaves the result unchanged
+   * Refuses a field that means one thing as its codec's input, and another as its output. If the
+   * codec leaves its own result unchanged, the field counts as an input instead.
+   * @param isUpdate whether that causes a warning, since an update's callback usually returns outputs
    */
   checkCodecs(value: unknown, isUpdate: boolean): void {
     this.#mapCodecs(value, (field, part, name) => {
-      if (isUpdate || (isPlainData(part) && !readsBack(field, outputOf(unwrapped(field), part))))
+      if (isPlainData(part) && !readsBack(field, outputOf(unwrapped(field), part))) {
         checkUnambiguous(field, part, name);
+      } else if (isUpdate && isAmbiguous(field, part)) {
+        warnOnce(`${name}: ${TAKEN_AS_INPUT}`, "TitanValueWarning", TAKEN_AS_INPUT);
+      }
       return part;
     });
   }

@@ -26,14 +26,18 @@ export function storedForm(field: StandardSchema, output: unknown, name: string)
   );
 }
 
-/** @throws TypeError if `value` is an output of the field's codec, and also the input for another */
-export function checkUnambiguous(field: StandardSchema, value: unknown, name: string): void {
-  if (!featuresOf(field).hasCodec || !isPlainData(value)) return;
+/** Whether `value` is an output of the field's codec, and also the input for another output. */
+export function isAmbiguous(field: StandardSchema, value: unknown): boolean {
+  if (!featuresOf(field).hasCodec || !isPlainData(value)) return false;
   const asInput = outputOf(unwrapped(field), value);
-  if (asInput === undefined || isSame(asInput, value)) return;
+  if (asInput === undefined || isSame(asInput, value)) return false;
   const input = reverse(field, value);
   const asOutput = input === undefined ? undefined : outputOf(unwrapped(field), input);
-  if (asOutput === undefined || isSame(asOutput, asInput)) return;
+  return asOutput !== undefined && !isSame(asOutput, asInput);
+}
+
+export function checkUnambiguous(field: StandardSchema, value: unknown, name: string): void {
+  if (!isAmbiguous(field, value)) return;
   throw new TypeError(
     `${name}: the codec's input and output cannot be told apart, so it would change the value again at each write; give them different types`,
   );
