@@ -28,7 +28,7 @@ export class KeyCursor implements IndexCursor {
   #index = 0;
   #leafVersion = -1;
   #orderVersion = -1;
-  /** How many of the prefetched rows are left. */
+  /** How many of the prefetched rows are left. They are known to be within the range. */
   #ahead = 0;
   #expected: number;
   readonly #onPrefetch: CursorOptions["onPrefetch"];
@@ -78,8 +78,10 @@ export class KeyCursor implements IndexCursor {
         continue;
       }
       const id = leaf.ids[this.#index] as number;
-      if (this.#last !== undefined && this.#isBeyond(id, this.#last)) return this.#finish();
-      if (skipped < ROWS_AHEAD && --this.#ahead < 0) this.#prefetch(leaf);
+      if (--this.#ahead < 0) {
+        if (this.#last !== undefined && this.#isBeyond(id, this.#last)) return this.#finish();
+        if (skipped < ROWS_AHEAD) this.#prefetch(leaf);
+      }
       if (this.#isHidden(id, skipped)) {
         skipped += 1 + this.#skipBlock(leaf);
         continue;
