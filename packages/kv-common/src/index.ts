@@ -113,10 +113,13 @@ export { Priority } from "./transaction/priority.js";
 export {
   AFTER,
   COLLECTION,
+  COUNT,
+  type Counting,
   EXPECT,
   type Expectation,
   type Expecting,
   KEYS_ONLY,
+  ONLY_PREFIX,
   ORIGIN,
   type Origin,
   READ_ONLY,

@@ -3,7 +3,7 @@
  * so this is a contract. A store or client that does not know a symbol ignores it.
  */
 import type { PartOptions } from "../partial-call.js";
-import type { TransactionOptions } from "./api.js";
+import type { TransactionOptions, TransactionRange } from "./api.js";
 
 export const RECORD_WRITE: unique symbol = Symbol.for("titan.recordWrite");
 
@@ -45,14 +45,26 @@ export interface EarlierCalls {
   readonly awaited: string;
 }
 
+/** In the options of a read-only transaction, a prefix of all keys that it will read. */
+export const ONLY_PREFIX: unique symbol = Symbol.for("titan.onlyPrefix");
+
 export interface RunOptions extends TransactionOptions, PartOptions {
   readonly [AFTER]?: EarlierCalls | undefined;
   readonly [COLLECTION]?: string | undefined;
+  readonly [ONLY_PREFIX]?: string | undefined;
   readonly [RECORD_WRITE]?: RecordWrite | undefined;
 }
 
 /** In the range of `tx.entries`, it lets a read-only transaction give empty values. */
 export const KEYS_ONLY: unique symbol = Symbol.for("titan.keysOnly");
+
+/** A method of a `tx` that reads a snapshot. It counts the keys of a range where they are stored. */
+export const COUNT: unique symbol = Symbol.for("titan.count");
+
+export interface Counting {
+  /** @returns undefined if a node or an owner is too old, so that the caller has to list the keys */
+  readonly [COUNT]?: ((range: TransactionRange) => Promise<number | undefined>) | undefined;
+}
 
 /** A property of stores, clients and their views, by which the handles of a collection find each other. */
 export const ORIGIN: unique symbol = Symbol.for("titan.origin");
