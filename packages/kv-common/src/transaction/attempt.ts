@@ -19,6 +19,7 @@ import {
   type KeyRead,
   type PageRequest,
   type RangePage,
+  type SnapshotBackend,
   type TransactionBackend,
   type TransactionCall,
   type TransactionCoding,
@@ -26,7 +27,15 @@ import {
   type TransactionLimits,
 } from "./backend.js";
 import { RangeReader } from "./range-reader.js";
-import { EXPECT, type Expectation, type Expecting, KEYS_ONLY, READ_ONLY } from "./record-write.js";
+import {
+  COUNT,
+  type Counting,
+  EXPECT,
+  type Expectation,
+  type Expecting,
+  KEYS_ONLY,
+  READ_ONLY,
+} from "./record-write.js";
 import { Rows, type Step } from "./rows.js";
 
 type Expiry = Pick<BufferedWrite, "ttlMs" | "keepTtl">;
@@ -41,7 +50,8 @@ const PUT_OPTIONS: OptionNames<TransactionPutOptions> = {
 const CALLS_PER_CHECK = 64;
 
 export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends TransactionCall {
-  readonly backend: Pick<TransactionBackend<Read>, "read" | "scan" | "expect">;
+  readonly backend: Pick<TransactionBackend<Read>, "read" | "scan" | "expect"> &
+    Pick<SnapshotBackend<Read>, "count">;
   /** A read-only transaction has none, since it keeps no reads and makes no writes. */
   readonly limits: TransactionLimits | undefined;
   /** A validated transaction is read-only, too, if it stands in for a snapshot. */
@@ -105,6 +115,11 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       },
     };
     if (this.#owner.isReadOnly) Object.assign(tx, { [READ_ONLY]: true });
+    // A commit could not validate a count, so only a snapshot offers it.
+    if (this.#owner.limits === undefined) {
+      const counting: Counting = { [COUNT]: (range) => this.#track(this.#countKeys(range)) };
+      Object.assign(tx, counting);
+    }
     if (this.#owner.backend.expect === undefined) return tx;
     const expect = (keys: readonly string[], expected: Expectation): void => {
       for (const key of keys)
@@ -238,6 +253,21 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       return reader.current && this.#entryOf(coding, reader.current);
     };
     return new Rows(step, (row) => this.#track(row));
+  }
+
+  async #countKeys(range: TransactionRange): Promise<number | undefined> {
+    this.#checkOpen();
+    const owner = this.#owner;
+    const limit = toLimit(range);
+    const span = owner.coding.spanOf(range);
+    if (span === undefined || limit === 0) return 0;
+    try {
+      await owner.resume();
+      owner.check();
+      return await owner.backend.count?.(span, limit, owner);
+    } catch (error) {
+      throw this.#fail(error);
+    }
   }
 
   #openRange(range: PageRequest): RangeReader<Read> {

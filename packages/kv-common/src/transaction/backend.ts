@@ -78,6 +78,8 @@ export interface TransactionCall extends WholeCall {
   readonly attempt: number;
   /** Whether it is a read-only transaction that a collection has begun. */
   readonly isQuery?: boolean;
+  /** A prefix of all keys that a read-only transaction will read, if that is known. */
+  readonly onlyPrefix?: string | undefined;
   readonly signal: AbortSignal | undefined;
   /** Whether it may report a conflict that is only likely, since its attempts are not counted. */
   readonly mayGiveWay?: boolean;
@@ -145,6 +147,11 @@ export interface SnapshotBackend<Read extends KeyRead>
   readonly keyspace?: string;
   /** Takes the snapshot, before the callback starts. */
   open?(call: TransactionCall): Promise<unknown>;
+  /**
+   * Counts the keys of a span, up to `limit`, which is positive and may be infinite.
+   * @returns undefined if the other side is too old to count
+   */
+  count?(span: KeySpan, limit: number, call: TransactionCall): Promise<number | undefined>;
   /** Called when the call has ended, which may be before or during `open`. */
   release(): void;
 }

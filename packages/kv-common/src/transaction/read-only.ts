@@ -7,7 +7,7 @@ import { AdmittedCall } from "./admitted-call.js";
 import type { ActiveTransactionCallback, Key } from "./api.js";
 import { Attempt, type AttemptOwner } from "./attempt.js";
 import type { KeyRead, SnapshotBackend, TransactionCoding, TransactionHost } from "./backend.js";
-import { COLLECTION, type RunOptions } from "./record-write.js";
+import { COLLECTION, ONLY_PREFIX, type RunOptions } from "./record-write.js";
 
 /** The pause before a call asks again for a snapshot, when too many are open. */
 const REOPEN_MS = 50;
@@ -32,6 +32,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   readonly limits = undefined;
   readonly isReadOnly = true;
   readonly isQuery: boolean;
+  readonly onlyPrefix: string | undefined;
   readonly writesRecords = false;
   onEndInCommit: undefined;
   readonly #readers: Readers;
@@ -50,6 +51,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
     this.backend = backend;
     this.coding = coding;
     this.isQuery = options[COLLECTION] !== undefined;
+    this.onlyPrefix = options[ONLY_PREFIX];
   }
 
   protected get idleReason(): "callback" | undefined {

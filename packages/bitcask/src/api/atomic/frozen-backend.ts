@@ -1,7 +1,14 @@
 /** The store's side of a read-only transaction. */
 
-import type { PageRequest, RangePage, SnapshotBackend, TransactionCall } from "@titan/kv-common";
+import type {
+  KeySpan,
+  PageRequest,
+  RangePage,
+  SnapshotBackend,
+  TransactionCall,
+} from "@titan/kv-common";
 import { turnOfEventLoop } from "@titan/platform";
+import type { CountedKeys } from "../../engine/read/scan.js";
 import type { StoreBackend, StoreRead } from "./transaction-backend.js";
 
 /** Reads need no I/O, so a long loop of them has to give writers a turn. */
@@ -31,6 +38,15 @@ export class FrozenBackend implements SnapshotBackend<StoreRead> {
     const page = this.#store.scan(request);
     const isShort = "entries" in page && !page.hasMore;
     return this.#paced(page, isShort ? page.entries.length + 1 : request.limit);
+  }
+
+  async count(span: KeySpan, limit: number): Promise<number> {
+    return (await this.countPart(span, limit)).count;
+  }
+
+  async countPart(span: KeySpan, limit: number): Promise<CountedKeys> {
+    const part = await this.#store.countFrozen(span, limit);
+    return this.#paced(part, part.count + 1);
   }
 
   release(): void {

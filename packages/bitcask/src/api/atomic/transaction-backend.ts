@@ -23,7 +23,7 @@ import {
 } from "@titan/kv-common";
 import { turnOfEventLoop } from "@titan/platform";
 import { ScanProgress } from "../../engine/read/read-ahead.js";
-import { FrozenView, toRange } from "../../engine/read/scan.js";
+import { type CountedKeys, FrozenView, Scans, toRange } from "../../engine/read/scan.js";
 import { AFTER_HELD_CALLS } from "../../engine/write/fences.js";
 import { plainBytes } from "../../engine/write/record-buffer.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
@@ -228,6 +228,16 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     if (!store.isReadOnly) await this.#state.inTurn(0, earlier, isQuery ? [] : AFTER_HELD_CALLS);
     if (!this.#isReleased) this.#view = this.#reading(() => new FrozenView(store));
     this.#groupCountOfView = store.queue.written.groupCount;
+  }
+
+  /** Counts in the view that `freeze` has taken. Releasing the view ends the count. */
+  async countFrozen({ from, to }: KeySpan, limit: number): Promise<CountedKeys> {
+    const range = { gte: from, lt: to.length === 0 ? undefined : to, limit };
+    try {
+      return await new Scans(this.#state.store, this.#view).countPart(range);
+    } catch (error) {
+      throw asNotApplied(error);
+    }
   }
 
   release(): void {

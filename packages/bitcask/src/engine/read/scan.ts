@@ -43,6 +43,12 @@ export interface EncodedRow {
   readonly expiresAtMs?: number | undefined;
 }
 
+export interface CountedKeys {
+  readonly count: number;
+  /** The key at which the count reached its limit, or undefined if the range ended before. */
+  readonly last: Uint8Array | undefined;
+}
+
 export type Row = Pick<KeyedEntry, "key" | "value">;
 
 /** Rows without a promise for each. `take` returns one only when it has to wait. */
@@ -101,6 +107,10 @@ export class Scans {
   }
 
   async count(options?: ScanOptions): Promise<number> {
+    return (await this.countPart(options)).count;
+  }
+
+  async countPart(options?: ScanOptions): Promise<CountedKeys> {
     return this.#walk(options, false).count();
   }
 
@@ -221,11 +231,13 @@ class Walk {
   }
 
   /** Passes all rows without copying their keys, and lets the event loop turn meanwhile. */
-  async count(): Promise<number> {
+  async count(): Promise<CountedKeys> {
     try {
       for (let count = 0; ; count += 1, this.#remaining -= 1) {
         for (let wait = this.pause(); wait; wait = this.pause()) await this.limit(wait);
-        if (this.#cursorIfUnfinished()?.next() !== true) return count;
+        const cursor = this.#cursorIfUnfinished();
+        if (cursor?.next() !== true) return { count, last: undefined };
+        if (this.#remaining === 1) return { count: count + 1, last: cursor.key() };
       }
     } finally {
       this.end();

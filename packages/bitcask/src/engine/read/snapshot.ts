@@ -7,7 +7,7 @@ import { lenientOptions, toArray, toOnDamage } from "../call-arguments.js";
 import { limitWait } from "../call-deadline.js";
 import type { Store } from "../store.js";
 import type { RecordReader } from "./record-reader.js";
-import { FrozenView, Scans } from "./scan.js";
+import { type CountedKeys, FrozenView, Scans } from "./scan.js";
 
 /**
  * Marks a snapshot as serving one scan, so that it may be ended when too many are open. Adapters
@@ -123,6 +123,11 @@ export class Snapshot {
   /** As {@link Bitcask.count}. */
   count(options?: ScanOptions): Promise<number> {
     return this.#scans.count(options);
+  }
+
+  /** @internal As `count`, with the key after which another call can continue. Nodes use it. */
+  countPart(options?: ScanOptions): Promise<CountedKeys> {
+    return this.#scans.countPart(options);
   }
 
   /** As {@link Bitcask.entriesSync}. */

@@ -62,7 +62,10 @@ interface Calls {
   ): number;
   stats(): BitcaskStats;
   readLatest(id: number, keys: Keys, isFrozen?: boolean): WireRead[];
-  /** With `fetch`, the span is empty. An owner that declines it, or is older, sends no `page`. */
+  /**
+   * With `fetch`, the span is empty. An owner that declines it, or is older, sends no `page`.
+   * Owners before 0.5.0 ignore `countUpTo`, and send entries instead of `counted`.
+   */
   scanLatest(
     id: number,
     from: Bytes,
@@ -73,8 +76,14 @@ interface Calls {
       isFrozen: boolean,
       fetch?: WireFetch | undefined,
       keysOnly?: boolean,
+      countUpTo?: number,
     ]
-  ): readonly [entries: WireRead[], hasMore: boolean, page?: WirePage | undefined];
+  ): readonly [
+    entries: WireRead[],
+    hasMore: boolean,
+    page?: WirePage | undefined,
+    counted?: readonly [count: number, last: Bytes | undefined],
+  ];
   /** Owners before 0.5.0 ignore `isQuery`. */
   freeze(id: number, isQuery: boolean): void;
   /** @returns the keys in conflict, if any */

@@ -1,0 +1,35 @@
+import { COUNT, type Counting } from "@titan/kv-common";
+import { afterEach, expect, test, vi } from "vitest";
+import { Commits } from "../../src/shared/owner/commits.js";
+import { openPair, range } from "./rig.js";
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** @param stepKeys replaces the size of a step. Owners before 0.5.0 see none. */
+async function open(stepKeys: number | undefined) {
+  const pair = await openPair();
+  await pair.owner.putMany(range(10).map((at) => [`k${at}`, "v"] as const));
+  const scan = Reflect.get(Commits.prototype, "scan");
+  vi.spyOn(Commits.prototype, "scan").mockImplementation(function (this: Commits, resources, args) {
+    const countUpTo = stepKeys && Math.min(stepKeys, args[8] as number);
+    return scan.call(this, resources, [...args.slice(0, 8), countUpTo] as never);
+  });
+  return pair;
+}
+
+test("the owner counts in steps, all in the snapshot of the transaction", async () => {
+  const { owner, follower } = await open(2);
+  const count = async (tx: object): Promise<unknown> => {
+    await owner.delete("k5");
+    const ranges = [{}, { gt: "k1", lte: "k7" }, { limit: 5 }, { limit: 0 }, { prefix: "x" }];
+    return Promise.all(ranges.map((one) => (tx as Counting)[COUNT]!(one)));
+  };
+  expect(await follower.transaction(count, { readOnly: true })).toEqual([10, 6, 5, 0, 0]);
+});
+
+test("an older owner gives no count, and neither does a transaction that may write", async () => {
+  const { follower } = await open(undefined);
+  const count = (tx: object): Promise<unknown> => (tx as Counting)[COUNT]!({});
+  expect(await follower.transaction(count, { readOnly: true })).toBeUndefined();
+  expect(await follower.transaction((tx) => COUNT in tx)).toBe(false);
+});
