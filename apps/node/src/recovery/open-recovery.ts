@@ -13,6 +13,7 @@ import { Cuts } from "./cuts/cuts.js";
 import { ClusterChanges } from "./feed/cluster-changes.js";
 import { ClusterSnapshots } from "./snapshots/cluster-snapshots.js";
 import { serveSnapshots } from "./snapshots/local-reads.js";
+import { serveCounts } from "./snapshots/snapshot-counts.js";
 import { SnapshotLeases } from "./snapshots/snapshot-leases.js";
 
 interface RecoverySetup extends Pick<RoutingSetup, "settings" | "ports" | "peers"> {
@@ -67,6 +68,7 @@ export function openRecovery(setup: RecoverySetup): Recovery {
   });
   stopping.addEventListener("abort", () => leases.stop(), { once: true });
   serveSnapshots(peers, leases);
+  serveCounts(peers, leases, clock);
   const snapshots = new ClusterSnapshots({ view, clock, random, cuts, leases });
   const changes = new ClusterChanges({ routing, snapshots, leases });
   changes.serve(peers);

@@ -1,7 +1,7 @@
 /** The test server's snapshots, with the leases and default limits of a node. */
 
 import { randomBytes } from "node:crypto";
-import { fromEntry, fromRead, spanOf } from "@titan/kv-common";
+import { fromEntry, fromRead, type KeySpan, spanOf } from "@titan/kv-common";
 import type {
   GetResponse,
   OpenSnapshotRequest,
@@ -10,6 +10,8 @@ import type {
   ReadSnapshotResponse,
   ScanSnapshotRequest,
   ScanSnapshotResponse,
+  SnapshotCount,
+  SnapshotCountRequest,
 } from "@titan/proto";
 import { NO_BYTES, toLatin1 } from "../model/keys.js";
 import type { FrozenTable } from "./key-table.js";
@@ -17,13 +19,14 @@ import type { MemoryKeyspace, MemoryKeyspaces } from "./memory-keyspaces.js";
 import { needsConsensus } from "./memory-quorum.js";
 import { PAGE_BYTES, PAGE_KEYS, pageOf, restOf } from "./memory-ranges.js";
 import type { MemoryStore } from "./memory-store.js";
-import { checkKey, Refusal, type RequestLimits } from "./refusal.js";
+import { checkKey, invalidField, Refusal, type RequestLimits } from "./refusal.js";
 
 const LEASE_MS = 30_000;
 const MAX_AGE_MS = 3_600_000;
 /** Snapshots of one instant count as one, up to {@link PER_INSTANT} of them. */
 const MAX_OPEN = 64;
 const PER_INSTANT = 64;
+const TOTAL_BYTES = 4;
 
 interface Lease {
   readonly tables: ReadonlyMap<number, FrozenTable>;
@@ -109,6 +112,8 @@ export class MemorySnapshots {
     const { cursor, reverse } = request;
     const { table, takenAtMs } = this.#tableOf(request);
     const span = spanOf(request.range);
+    if (request.count !== undefined)
+      return { entries: [], cursor: NO_BYTES, counted: countStep(table, span, request.count) };
     const stored = span === undefined ? [] : table.within(restOf(span, cursor, reverse), reverse);
     return pageOf(stored, request, (one) => fromEntry(one.key, one, takenAtMs));
   }
@@ -149,4 +154,25 @@ export class MemorySnapshots {
     for (const table of this.#leases.get(id)?.tables.values() ?? []) table.release();
     this.#leases.delete(id);
   }
+}
+
+/** Counts one page of keys. The cursor has the total so far, and then the last key. */
+function countStep(
+  table: FrozenTable,
+  span: KeySpan | undefined,
+  { limit, cursor }: SnapshotCountRequest,
+): SnapshotCount {
+  if (span === undefined) return { keys: 0, cursor: NO_BYTES };
+  if (cursor.length > 0 && cursor.length <= TOTAL_BYTES)
+    throw invalidField("count.cursor", "was not issued for this count");
+  let keys = cursor.length === 0 ? 0 : Buffer.from(cursor).readUInt32BE();
+  for (const { key } of table.within(restOf(span, cursor.subarray(TOTAL_BYTES), false), false)) {
+    keys += 1;
+    if (keys === limit) break;
+    if (keys % PAGE_KEYS !== 0) continue;
+    const next = Buffer.concat([Buffer.alloc(TOTAL_BYTES), key]);
+    next.writeUInt32BE(keys);
+    return { keys: 0, cursor: next };
+  }
+  return { keys, cursor: NO_BYTES };
 }

@@ -49,6 +49,8 @@ export type TakenCut = ValueOf<typeof TAKEN_CUT>;
 export interface AttemptPlan {
   readonly id: number;
   readonly forBackup: boolean;
+  /** Limits the cut to one shard. Such a cut has no verdicts, and so no overlay. */
+  readonly onlyShard?: number | undefined;
   /** The time for each step that freezes nothing. */
   readonly stepMs: number;
   /** The longest freeze. It grows if the probes show that the shards are far away. */
@@ -87,11 +89,15 @@ export class CutAttempt {
   /** @throws KvError */
   async run(): Promise<TakenCut> {
     const { view, clock } = this.#deps;
-    const { id, stepMs, maxFreezeMs, suspects, last } = this.#plan;
+    const { id, stepMs, maxFreezeMs, suspects, last, onlyShard } = this.#plan;
     const layout = layoutOf(view.map);
     const startedMs = clock.monotonicMs();
+    const shards =
+      onlyShard === undefined
+        ? Array.from({ length: layout.count }, (_, shard) => shard)
+        : [onlyShard];
     const leaders = await Promise.all(
-      Array.from({ length: layout.count }, async (_, shard): Promise<Leader> => {
+      shards.map(async (shard): Promise<Leader> => {
         const generation = layout.generationOf(shard);
         const probing = probeShard(this.#deps, shard, generation, { timeoutMs: stepMs });
         return { shard, generation, ...(await naming(shard, probing)) };
@@ -190,8 +196,8 @@ export class CutAttempt {
 
 function isUnchanged({ shards }: TakenCut, leaders: readonly Leader[]): boolean {
   return leaders.every(
-    ({ shard, atMark, hasDueKeys }) =>
-      atMark !== undefined && atMark === shards[shard]?.revision && !hasDueKeys,
+    ({ atMark, hasDueKeys }, at) =>
+      atMark !== undefined && atMark === shards[at]?.revision && !hasDueKeys,
   );
 }
 

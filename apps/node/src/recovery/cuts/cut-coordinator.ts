@@ -1,6 +1,8 @@
 /**
  * Takes cuts one after the other, on the node that leads shard 0. Callers share the next one: a cut
  * that has begun may lack a write that was acknowledged before their call.
+ *
+ * The cuts of a single shard have a coordinator of their own, on the node that leads that shard.
  */
 
 import { randomHex } from "@titan/platform";
@@ -54,6 +56,7 @@ interface Begun {
 export class CutCoordinator {
   readonly #deps: CutDeps;
   readonly #stats: CutStats;
+  readonly #onlyShard: number | undefined;
   /** The limits on calls from clients and peers bound them. */
   #waiting = new Set<Waiter>();
   #nextId: number | undefined;
@@ -68,7 +71,8 @@ export class CutCoordinator {
   #reuseUntilMs = -Infinity;
   #suspects: ReadonlySet<number> = new Set();
 
-  constructor(deps: CutDeps, stats: CutStats) {
+  constructor(deps: CutDeps, stats: CutStats, onlyShard?: number) {
+    this.#onlyShard = onlyShard;
     this.#deps = deps;
     this.#stats = stats;
   }
@@ -136,6 +140,7 @@ export class CutCoordinator {
     const attempt = new CutAttempt(this.#deps, {
       id,
       forBackup,
+      onlyShard: this.#onlyShard,
       stepMs: Math.max(STEP_MS, electionMs),
       freezeMs: this.#freezeMs,
       maxFreezeMs: Math.max(MAX_FREEZE_MS, electionMs),
@@ -169,7 +174,7 @@ export class CutCoordinator {
   #spacingMs(): number {
     if (this.#failures > 0)
       return Math.min(BACKOFF.maxMs, BACKOFF.firstMs * 2 ** (this.#failures - 1));
-    const open = 1 + (this.#deps.replica(COORDINATING_SHARD)?.cuts.claimed ?? 0);
+    const open = 1 + (this.#deps.replica(this.#onlyShard ?? COORDINATING_SHARD)?.cuts.claimed ?? 0);
     return Math.min(SPACING.maxMs, SPACING.perOpenCutMs * open);
   }
 
@@ -182,7 +187,7 @@ export class CutCoordinator {
   }
 
   #refusal(): KvError | undefined {
-    const replica = this.#deps.view.replica(COORDINATING_SHARD);
+    const replica = this.#deps.view.replica(this.#onlyShard ?? COORDINATING_SHARD);
     return replica?.isLeader === true ? undefined : notLeader(replica?.leader);
   }
 }

@@ -10,9 +10,12 @@ import type { PeerCalls } from "../../peer/peer-calls.js";
 import { asNotApplied, runAttempts } from "../../routing/attempts.js";
 import { FeatureGate } from "../../routing/feature-gate.js";
 import { awaitShardCount } from "../../routing/replan.js";
+import { shardsOfRange } from "../../routing/shard-table.js";
+import { RANGE } from "../../shard/commands/fields.js";
 import { type ShardCut, viewLost } from "../../shard/cut/cut-types.js";
 import type { CutView } from "../../shard/cut/cut-view.js";
 import { isWrongShard } from "../../shard/replica-errors.js";
+import type { ShardRange } from "../../shard/shard-replica.js";
 import { TAKEN_CUT, type TakenCut } from "./cut-attempt.js";
 import { type CutDeps, probeShard, serveSteps } from "./cut-calls.js";
 import {
@@ -30,7 +33,7 @@ export interface Cut {
   readonly atMs: number;
   /** The shards at that instant. This node's map has them all. */
   readonly layout: ShardLayout;
-  /** By shard number. */
+  /** By shard number, unless {@link Cuts.takeFor} has cut a single shard. */
   readonly shards: readonly ShardCut[];
 }
 
@@ -39,6 +42,8 @@ const OUTCOME = union(
     [0, { type: "pending", id: varint }],
     [1, { type: "taken", cut: TAKEN_CUT }],
     [2, { type: "failed", error: struct({ code: text, message: text }) }],
+    // Only for a single shard: its mark is not enough for the range.
+    [3, { type: "declined" }],
   ],
   (tag) => `unknown outcome ${tag} of a cut`,
 );
@@ -46,6 +51,23 @@ type Outcome = ValueOf<typeof OUTCOME>;
 
 const REQUEST = struct({ forBackup: flag, awaited: trailing(varint) });
 const TAKE_CUT = peerCall<CutRequest, Outcome>(43, "takeCut", "plain", REQUEST, OUTCOME);
+const SHARD_REQUEST = struct({
+  shard: varint,
+  generation: varint,
+  range: RANGE,
+  awaited: trailing(varint),
+});
+type ShardRequest = ValueOf<typeof SHARD_REQUEST>;
+const TAKE_SHARD_CUT = peerCall<ShardRequest, Outcome>(
+  48,
+  "takeShardCut",
+  "plain",
+  SHARD_REQUEST,
+  OUTCOME,
+);
+/** A range gets this many cuts of its own shard before all shards are cut. */
+const SHARD_ATTEMPTS = 3;
+const NOTHING = new Uint8Array(0);
 /** A wait at the coordinator ends early, so that its answer arrives in time. */
 const WAIT_SHARE = 0.9;
 /** With less time left, another call could only replace the reason by a timeout. */
@@ -58,6 +80,7 @@ export class Cuts {
   readonly #deps: CutDeps;
   readonly #features: FeatureGate;
   readonly #coordinator: CutCoordinator;
+  readonly #shardCoordinators = new Map<number, CutCoordinator>();
 
   constructor(deps: CutDeps) {
     this.#deps = deps;
@@ -68,7 +91,8 @@ export class Cuts {
   /** It must be called once, before the transport starts. */
   serve(peers: Pick<PeerCalls, "serve">): void {
     serveSteps(peers, this.#deps);
-    peers.serve(TAKE_CUT, (request, scope) => this.#coordinate(request, scope));
+    peers.serve(TAKE_CUT, (request, scope) => this.#coordinate(this.#coordinator, request, scope));
+    peers.serve(TAKE_SHARD_CUT, (request, scope) => this.#coordinateShard(request, scope));
   }
 
   /**
@@ -78,20 +102,32 @@ export class Cuts {
    */
   async take(scope: RequestScope, forBackup = false): Promise<Cut> {
     const deadline = new Deadline(this.#deps.clock, await this.#requireLevel(scope));
-    let failure: { readonly code: string; readonly message: string } | undefined;
-    let awaited: number | undefined;
-    do {
-      const outcome = await this.#ask({ forBackup, awaited }, deadline.scope()).catch(
-        (error: unknown) => {
-          if (!(error instanceof KvError)) throw error;
-          throw noCut(error.code === "TIMED_OUT" ? (failure ?? error) : error);
-        },
+    const cut = await awaitCut(deadline, (awaited) =>
+      this.#ask({ forBackup, awaited }, deadline.scope()),
+    );
+    if (cut === undefined) throw new Error("assertion: a cut of all shards was declined");
+    return this.#withLayout(cut, deadline);
+  }
+
+  /**
+   * As {@link Cuts.take}, for a caller that reads only `range`. If one shard has that range, only
+   * that shard is cut, unless its leader is too old or transactions across shards keep writing there.
+   */
+  async takeFor(range: ShardRange, scope: RequestScope): Promise<Cut> {
+    const { view, clock } = this.#deps;
+    const deadline = new Deadline(clock, await this.#requireLevel(scope));
+    for (let attempt = 0; attempt < SHARD_ATTEMPTS; attempt += 1) {
+      const layout = layoutOf(view.map);
+      const shards = shardsOfRange(layout, { prefix: NOTHING, start: range.from, end: range.to });
+      if (shards.length === layout.count) break;
+      const shard = shards[0] as number;
+      const request = { shard, generation: layout.generationOf(shard), range };
+      const cut = await awaitCut(deadline, (awaited) =>
+        this.#askShard({ ...request, awaited }, deadline.scope()),
       );
-      if (outcome.type === "taken") return this.#withLayout(outcome.cut, deadline);
-      if (outcome.type === "failed") failure = outcome.error;
-      awaited = outcome.type === "pending" ? outcome.id : undefined;
-    } while (deadline.leftMs > MIN_CALL_MS && !FINAL.has(failure?.code ?? ""));
-    throw noCut(failure ?? deadline.timedOut("not every shard answered"));
+      if (cut !== undefined) return { ...cut, id: nameOf(cut.id), layout };
+    }
+    return this.take(deadline.scope());
   }
 
   /**
@@ -145,9 +181,42 @@ export class Cuts {
     return runAttempts(this.#deps, { shard, kind: "write", isRepeatable: true, attempt }, scope);
   }
 
-  async #coordinate(request: CutRequest, scope: RequestScope): Promise<Outcome> {
+  #askShard(request: ShardRequest, scope: RequestScope): Promise<Outcome> {
+    const { peers } = this.#deps.view;
+    const attempt = (node: number, left: RequestScope): Promise<Outcome> =>
+      peers.call(node, TAKE_SHARD_CUT, request, left).catch((error: unknown) => {
+        if (error instanceof KvError && error.code === "NOT_IMPLEMENTED")
+          return { type: "declined" };
+        throw error;
+      });
+    const { shard } = request;
+    return runAttempts(this.#deps, { shard, kind: "write", isRepeatable: true, attempt }, scope);
+  }
+
+  async #coordinateShard(
+    { shard, generation, range, awaited }: ShardRequest,
+    scope: RequestScope,
+  ): Promise<Outcome> {
+    const deps = this.#deps;
+    // This node's map may not have the split that has made the shard.
+    if (shard >= deps.view.map.shards.length) return { type: "declined" };
+    const coordinator =
+      this.#shardCoordinators.get(shard) ?? new CutCoordinator(deps, this.stats, shard);
+    this.#shardCoordinators.set(shard, coordinator);
+    const outcome = await this.#coordinate(coordinator, { forBackup: false, awaited }, scope);
+    if (outcome.type !== "taken") return outcome;
+    const cut = outcome.cut.shards[0] as ShardCut;
+    const isEnough = deps.replica(shard)?.cuts.standsAlone(cut, range, generation) === true;
+    return isEnough ? outcome : { type: "declined" };
+  }
+
+  async #coordinate(
+    coordinator: CutCoordinator,
+    request: CutRequest,
+    scope: RequestScope,
+  ): Promise<Outcome> {
     const wait = { timeoutMs: scope.timeoutMs * WAIT_SHARE, signal: scope.signal };
-    const result = await this.#coordinator.next(request, wait);
+    const result = await coordinator.next(request, wait);
     if (typeof result === "number") return { type: "pending", id: result };
     if (result instanceof KvError) return { type: "failed", error: result };
     return { type: "taken", cut: result };
@@ -159,8 +228,32 @@ export class Cuts {
       throw asNotApplied(error);
     });
     const layout = layoutAt(view.map, shards.length);
-    return { id: id.toString(16).padStart(ID_DIGITS, "0"), atMs, layout, shards };
+    return { id: nameOf(id), atMs, layout, shards };
   }
+}
+
+/** Asks a coordinator until it has a cut. @returns undefined if it declines */
+async function awaitCut(
+  deadline: Deadline,
+  ask: (awaited: number | undefined) => Promise<Outcome>,
+): Promise<TakenCut | undefined> {
+  let failure: { readonly code: string; readonly message: string } | undefined;
+  let awaited: number | undefined;
+  do {
+    const outcome = await ask(awaited).catch((error: unknown) => {
+      if (!(error instanceof KvError)) throw error;
+      throw noCut(error.code === "TIMED_OUT" ? (failure ?? error) : error);
+    });
+    if (outcome.type === "taken") return outcome.cut;
+    if (outcome.type === "declined") return undefined;
+    if (outcome.type === "failed") failure = outcome.error;
+    awaited = outcome.type === "pending" ? outcome.id : undefined;
+  } while (deadline.leftMs > MIN_CALL_MS && !FINAL.has(failure?.code ?? ""));
+  throw noCut(failure ?? deadline.timedOut("not every shard answered"));
+}
+
+function nameOf(id: number): string {
+  return id.toString(16).padStart(ID_DIGITS, "0");
 }
 
 /** Some codes speak of one replica, and clients would take them for this node's. */

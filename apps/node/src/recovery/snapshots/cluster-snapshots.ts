@@ -1,6 +1,7 @@
 /** Opens, renews, releases and reads snapshots, on whichever nodes keep their shards. */
 
 import type { Random } from "@titan/platform";
+import type { SnapshotCount } from "@titan/proto";
 import { addTo } from "../../model/collections.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
@@ -33,24 +34,27 @@ import {
   SCAN_SNAPSHOT,
   type SnapshotLeaseCall,
 } from "./snapshot-bodies.js";
+import { type CountRequest, countShards } from "./snapshot-counts.js";
 import type { SnapshotLeases } from "./snapshot-leases.js";
 
 interface ClusterSnapshotsDeps {
   readonly view: ClusterView;
   readonly clock: Timers;
   readonly random: Random;
-  readonly cuts: Pick<Cuts, "take">;
+  readonly cuts: Pick<Cuts, "take" | "takeFor">;
   readonly leases: SnapshotLeases;
 }
 
 export interface OpenRequest extends Pick<SnapshotLeaseCall, "owner" | "forBackup"> {
   /** An open snapshot whose cut the new one shares. */
   readonly from?: Uint8Array | undefined;
+  /** The only keys that will be read. The snapshot may then lack the other shards. */
+  readonly within?: ShardRange | undefined;
 }
 
 export interface OpenedSnapshot extends SnapshotScope {
   readonly id: Uint8Array;
-  /** By shard number. */
+  /** By shard number. The array has holes for the shards that the snapshot lacks. */
   readonly revisions: readonly number[];
 }
 
@@ -73,12 +77,16 @@ export class ClusterSnapshots {
    */
   async open(request: OpenRequest, scope: RequestScope): Promise<OpenedSnapshot> {
     const { view, clock, random, cuts } = this.#deps;
-    const { owner, forBackup, from } = request;
+    const { owner, forBackup, from, within } = request;
     const deadline = new Deadline(clock, scope);
     let coverage: SnapshotScope;
+    let covered: readonly { readonly shard: number }[];
     let sourceFor: (shards: readonly number[]) => SnapshotLeaseCall["source"];
     if (from === undefined) {
-      const cut = await cuts.take(deadline.scope(), forBackup);
+      const cut = await (within === undefined
+        ? cuts.take(deadline.scope(), forBackup)
+        : cuts.takeFor(within, deadline.scope()));
+      covered = cut.shards;
       // The map must list every keyspace that the cut has keys of.
       await view.syncMap?.(deadline.scope());
       const nextKeyspace = view.map.nextKeyspaceNumber;
@@ -86,22 +94,23 @@ export class ClusterSnapshots {
       sourceFor = (shards) => ({
         type: "cut",
         id: cut.id,
-        shards: shards.flatMap((shard) => cut.shards[shard] ?? []),
+        shards: cut.shards.filter(({ shard }) => shards.includes(shard)),
       });
     } else {
       await this.#layoutOf(from, deadline.scope());
       coverage = scopeOf(from);
+      covered = view.map.shards.slice(0, coverage.shardCount);
       sourceFor = () => ({ type: "snapshot", id: from });
     }
     const id = newSnapshotId(coverage, random);
-    const calls = [...this.#holders(coverage.shardCount)].map(
+    const calls = [...this.#holders(covered)].map(
       ([node, shards]) => [node, { id, owner, forBackup, source: sourceFor(shards) }] as const,
     );
     try {
       return {
         ...coverage,
         id,
-        revisions: await this.#leaseAll(calls, coverage.shardCount, deadline),
+        revisions: await this.#leaseAll(calls, covered.length, deadline),
       };
     } catch (error) {
       void this.release(id);
@@ -191,6 +200,14 @@ export class ClusterSnapshots {
     });
   }
 
+  /** One step of a count. @returns undefined if a peer is too old to count */
+  async count(request: CountRequest, scope: RequestScope): Promise<SnapshotCount | undefined> {
+    const { id, range } = request;
+    const layout = await this.#layoutOf(id, scope);
+    const shards = shardsOfRange(layout, { prefix: NOTHING, start: range.from, end: range.to });
+    return countShards(this.#deps, request, shards, scope);
+  }
+
   /** Runs `work` for a node that holds a shard of the snapshot, and for others if that fails. */
   async atHolder<Result>(
     id: Uint8Array,
@@ -248,17 +265,18 @@ export class ClusterSnapshots {
   }
 
   #tellHolders(id: Uint8Array, call: PeerCall<Uint8Array, void>): Promise<void>[] {
-    const nodes = [...this.#holders(scopeOf(id).shardCount).keys()];
+    const shards = this.#deps.view.map.shards.slice(0, scopeOf(id).shardCount);
+    const nodes = [...this.#holders(shards).keys()];
     return nodes.map((node) =>
       this.#deps.view.peers.call(node, call, id, { timeoutMs: LEASE_CALL_MS }),
     );
   }
 
-  /** The first `shardCount` shards, by the nodes that keep them now. */
-  #holders(shardCount: number): Map<number, number[]> {
+  /** The given shards, by the nodes that keep them now. */
+  #holders(shards: readonly { readonly shard: number }[]): Map<number, number[]> {
     const { view } = this.#deps;
     const byNode = new Map<number, number[]>();
-    for (const { shard } of view.map.shards.slice(0, shardCount)) {
+    for (const { shard } of shards) {
       for (const node of holdersIn(view, shard)) addTo(byNode, node, shard);
     }
     return byNode;

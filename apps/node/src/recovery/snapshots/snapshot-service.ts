@@ -20,6 +20,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { Router } from "../../routing/router.js";
 import { toShardRange } from "../../routing/scan-range.js";
+import type { ShardRange } from "../../shard/shard-replica.js";
 import type { ClusterSnapshots } from "./cluster-snapshots.js";
 import { LEASE_MS } from "./snapshot-leases.js";
 
@@ -29,6 +30,9 @@ type Parts = Pick<Cluster, "map"> & {
 };
 
 const NOTHING = new Uint8Array(0);
+/** One step of a count covers as many keys on each node as this many pages of a scan. */
+const PAGES_PER_COUNT = 64;
+const MAX_COUNT_WORK = 65_536;
 
 /** @param parts throws `NOT_SERVING` until the node is part of a cluster */
 export function createSnapshotService(
@@ -98,10 +102,13 @@ async function open(
   const { forBackup, keyspace } = request;
   if (keyspace !== undefined) raftKeyspace(parts, keyspace);
   const owner = scope.caller === undefined ? "" : clientOf(scope.caller);
-  const opened = await parts.snapshots.open({ owner, forBackup }, scope).catch((error: unknown) => {
-    supported(parts);
-    throw error;
-  });
+  const within = promisedRange(parts, request);
+  const opened = await parts.snapshots
+    .open({ owner, forBackup, within }, scope)
+    .catch((error: unknown) => {
+      supported(parts);
+      throw error;
+    });
   // Nobody else knows the id.
   if (scope.client?.isGone === true) await parts.snapshots.release(opened.id);
   return {
@@ -109,8 +116,24 @@ async function open(
     leaseMs: LEASE_MS,
     maxAgeMs: forBackup ? 0 : maxAgeMs,
     takenAtMs: opened.takenAtMs,
-    revisions: opened.revisions.map((revision, shard) => ({ shard, revision })),
+    revisions: opened.revisions.flatMap((revision, shard) => [{ shard, revision }]),
   };
+}
+
+function promisedRange(parts: Parts, request: OpenSnapshotRequest): ShardRange | undefined {
+  const { forBackup, onlyPrefix: prefix } = request;
+  if (forBackup || prefix === undefined) return undefined;
+  // A standby checks in the snapshot that no delta is half applied, and that needs other shards.
+  if (parts.map.current.standby !== undefined) return undefined;
+  const keyspace = raftKeyspace(parts, request.keyspace ?? "").number;
+  return toShardRange({
+    keyspace,
+    prefix,
+    start: NOTHING,
+    end: NOTHING,
+    reverse: false,
+    cursor: NOTHING,
+  });
 }
 
 async function read(
@@ -145,6 +168,15 @@ async function scan(
   const { snapshotId: id, reverse, cursor, pageSize, keysOnly } = request;
   const keyspace = keyspaceIn(parts, request);
   const range = toShardRange({ ...toBounds(request.range), keyspace, reverse, cursor });
+  if (request.count !== undefined) {
+    const maxWork = Math.min(MAX_COUNT_WORK, PAGES_PER_COUNT * scanPageKeys);
+    const step = { ...request.count, id, maxWork };
+    const counted =
+      range === undefined
+        ? { keys: 0, cursor: NOTHING }
+        : await parts.snapshots.count({ ...step, range }, { timeoutMs, trace });
+    if (counted !== undefined) return { entries: [], cursor: NOTHING, counted };
+  }
   if (range === undefined) return { entries: [], cursor: NOTHING };
   const maxKeys = Math.min(pageSize || scanPageKeys, scanPageKeys);
   const scope = { timeoutMs, trace, stream: memory instanceof Reservation ? memory : undefined };

@@ -1,19 +1,22 @@
 /** Turns a replica's view at a mark into the shard's records at the cut. */
 
 import { toMapKey } from "../../model/kv/keyspace.js";
-import { filterOf, ownedView } from "../state/key-filter.js";
+import { filterOf, type KeyFilter, ownedView } from "../state/key-filter.js";
 import { readLayout } from "../state/layout-record.js";
 import { covers } from "../state/lock-index.js";
 import { changesOf, type PreparedPart, readParts } from "../state/prepared-table.js";
 import { decodeStoredRecord, encodeStoredRecord, expiryOf } from "../state/stored-record.js";
-import { derivedView, overlayView } from "../store/overlay-view.js";
-import type { StoreChange, StoreView } from "../store/shard-store.js";
+import { derivedView, isInside, overlayView } from "../store/overlay-view.js";
+import type { KeyRange, StoreChange, StoreView } from "../store/shard-store.js";
 import type { ShardCut } from "./cut-types.js";
 import type { Finishes } from "./marked-views.js";
 
 export interface CutStore {
   readonly store: StoreView;
   readonly overlayKeys: readonly Uint8Array[];
+  /** Has the keys of `store`, and also the foreign ones that `owns` refuses. */
+  readonly allKeys: Pick<StoreView, "keysSync" | "countPart">;
+  readonly owns: KeyFilter | undefined;
 }
 
 /**
@@ -31,11 +34,25 @@ export function cutStoreOf(view: StoreView, cut: ShardCut, finishes?: Finishes):
     if (succeeded === undefined) undecided.push(part);
     else for (const change of overlayOf(part, succeeded, revision, cut.nowMs)) overlay.push(change);
   }
-  const owned = ownedView(view, filterOf(readLayout(view)));
+  const owns = filterOf(readLayout(view));
+  const owned = ownedView(view, owns);
   return {
     store: overlayView(withDeferredExpiry(owned, undecided, cut.nowMs), overlay),
     overlayKeys: overlay.map(({ key }) => key),
+    allKeys: overlayView(view, overlay),
+    owns,
   };
+}
+
+/** Whether the verdict of a prepared part could change what a view shows of a range. */
+export function needsVerdicts(view: StoreView, range: KeyRange, nowMs: number): boolean {
+  for (const part of readParts(view)) {
+    // Such a part defers the expiry of a key only while it is undecided.
+    if (part.expiresAtMs > 0 && part.expiresAtMs <= nowMs) return true;
+    const changes = [...changesOf(part, true), ...changesOf(part, false)];
+    if (changes.some(({ storeKey }) => isInside(storeKey, range))) return true;
+  }
+  return false;
 }
 
 function overlayOf(part: PreparedPart, succeeded: boolean, revision: number, nowMs: number) {

@@ -9,6 +9,7 @@ import { readKeys, readPage } from "../shard-reads.js";
 import type { PageSize, ReadEntry, RowSource, ShardPage, ShardRange } from "../shard-replica.js";
 import { RowScan } from "../shard-scan.js";
 import type { KeyRange, StoreReader } from "../store/shard-store.js";
+import type { CountPosition, CountStep } from "./cut-count.js";
 import type { CutStore } from "./cut-store.js";
 import { type ShardCut, viewLost } from "./cut-types.js";
 
@@ -78,6 +79,19 @@ export class CutView {
     const page = { ...size, freeOnly: false, memory: scope.memory };
     try {
       return await readPage(this.#state(), range, page, pause);
+    } catch (error) {
+      throw this.#translate(error);
+    }
+  }
+
+  /**
+   * Adds this shard's keys to a step of a count.
+   * @returns where the shard continues, or undefined if it is done
+   * @throws KvError as {@link CutView.read}
+   */
+  async count(step: CountStep, from: CountPosition): Promise<CountPosition | undefined> {
+    try {
+      return await step.add(this.#records, this.#state().nowMs, from);
     } catch (error) {
       throw this.#translate(error);
     }

@@ -11,10 +11,13 @@ import { assertRunning, notLeader, toShardError, wrongShard } from "../replica-e
 import type { ShardClock } from "../shard-clock.js";
 import type { ShardMachine } from "../shard-machine.js";
 import type { ShardProposer } from "../shard-proposer.js";
+import type { ShardRange } from "../shard-replica.js";
 import { GenerationCheck } from "../split/generation-check.js";
+import { storeRange } from "../state/buffered-store.js";
+import { readLayout } from "../state/layout-record.js";
 import { verdictsIn } from "../state/transaction-records.js";
 import type { PartName, Verdict } from "../transaction-types.js";
-import { type CutStore, cutStoreOf } from "./cut-store.js";
+import { type CutStore, cutStoreOf, needsVerdicts } from "./cut-store.js";
 import { type Marked, type Probed, type ShardCut, viewLost } from "./cut-types.js";
 import { CutView } from "./cut-view.js";
 import type { MarkedView } from "./marked-views.js";
@@ -137,6 +140,20 @@ export class ReplicaCuts {
     if (group.term !== freeze.term) throw notLeader(group.leader);
     const verdicts = this.#readStore(() => verdictsIn(machine.marks.find(revision).view, parts));
     return { verdicts, delayMs: freeze.delayMs };
+  }
+
+  /**
+   * Whether the view of a mark shows a range correctly without the help of other shards.
+   * @param generation the one in which the shard has the range
+   */
+  standsAlone({ revision, nowMs }: ShardCut, range: ShardRange, generation: number): boolean {
+    const { marks } = this.#deps.machine;
+    if (!marks.has(revision)) return false;
+    const { view } = marks.find(revision);
+    return this.#readStore(() => {
+      if ((readLayout(view)?.generation ?? 0) !== generation) return false;
+      return !needsVerdicts(view, storeRange(range), nowMs);
+    });
   }
 
   /** Ends a freeze, if it still exists. */

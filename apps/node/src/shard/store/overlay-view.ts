@@ -1,11 +1,9 @@
 /** A view of a store together with changes that a full disk keeps from being written. */
 
 import { toMapKey } from "../../model/kv/keyspace.js";
-import type { KeyRange, StoreChange, StoreView } from "./shard-store.js";
+import type { KeyRange, PartialCount, StoreChange, StoreView } from "./shard-store.js";
 
-type Row = { readonly key: Uint8Array; readonly value: Uint8Array };
-
-/** A view that behaves as `base`, except for the methods in `overrides`. */
+/** A view that behaves as `base`, except for the methods in `overrides` and `countPart`. */
 export function derivedView(base: StoreView, overrides: Partial<StoreView>): StoreView {
   return {
     getSync: (key) => base.getSync(key),
@@ -29,28 +27,53 @@ export function overlayView(base: StoreView, changes: readonly StoreChange[]): S
     const change = byName.get(toMapKey(key));
     return change === undefined ? base.getSync(key) : change.value;
   };
-  function* entriesSync(range: KeyRange): Generator<Row> {
+  function* walk<Row>(
+    range: KeyRange,
+    scan: (part: KeyRange) => Iterable<Row>,
+    toRow: (key: Uint8Array, value: Uint8Array) => Row,
+  ): Generator<Row> {
     const inside = sorted.filter(({ key }) => isInside(key, range));
     const [start, end] = range.reverse === true ? ["lt", "gt"] : ["gt", "lt"];
     let rest = range;
     for (const { key, value } of range.reverse === true ? inside.reverse() : inside) {
-      yield* base.entriesSync({ ...rest, [end]: key });
-      if (value !== undefined) yield { key, value };
+      yield* scan({ ...rest, [end]: key });
+      if (value !== undefined) yield toRow(key, value);
       rest = { ...range, [start]: key };
     }
-    yield* base.entriesSync(rest);
+    yield* scan(rest);
   }
+  const withChanges = (range: KeyRange, { count, last }: PartialCount): PartialCount => {
+    let added = 0;
+    for (const { key, value } of sorted) {
+      if (last !== undefined && Buffer.compare(key, last) > 0) break;
+      if (isInside(key, range)) added += Number(value !== undefined) - Number(base.has(key));
+    }
+    return { count: count + added, last };
+  };
+  const countBase = base.countPart?.bind(base);
   return derivedView(base, {
     getSync,
-    entriesSync,
-    has: (key) => getSync(key) !== undefined,
-    *keysSync(range) {
-      for (const { key } of entriesSync(range)) yield key;
+    has(key) {
+      const change = byName.get(toMapKey(key));
+      return change === undefined ? base.has(key) : change.value !== undefined;
     },
+    keysSync: (range) =>
+      walk(
+        range,
+        (part) => base.keysSync(part),
+        (key) => key,
+      ),
+    entriesSync: (range) =>
+      walk(
+        range,
+        (part) => base.entriesSync(part),
+        (key, value) => ({ key, value }),
+      ),
+    ...(countBase && { countPart: async (range) => withChanges(range, await countBase(range)) }),
   });
 }
 
-function isInside(key: Uint8Array, { gt, gte, lt, prefix }: KeyRange): boolean {
+export function isInside(key: Uint8Array, { gt, gte, lt, prefix }: KeyRange): boolean {
   return (
     (gt === undefined || Buffer.compare(key, gt) > 0) &&
     (gte === undefined || Buffer.compare(key, gte) >= 0) &&

@@ -22,9 +22,20 @@ export interface StoreReader {
   entriesSync(range: KeyRange): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
 }
 
+export interface PartialCount {
+  readonly count: number;
+  /** The count covers the range up to and including this key. Without it, it covers all of it. */
+  readonly last: Uint8Array | undefined;
+}
+
 /** A point-in-time view, which its owner must release. */
 export interface StoreView extends StoreReader {
   readonly isOpen: boolean;
+  /**
+   * Counts about `limit` keys in ascending order, without copying them or keeping the event loop.
+   * A view that has to examine each key lacks it.
+   */
+  countPart?(range: KeyRange & { readonly limit: number }): Promise<PartialCount>;
   release(): void;
 }
 

@@ -14,6 +14,13 @@ import { explainUnsupported } from "../../model/transaction-refusals.js";
 import type { RetryPolicy } from "../../transport/failure-mapping.js";
 import { type SnapshotHandle, SnapshotLease } from "./snapshot-lease.js";
 
+/** What a snapshot is opened for. Only callers with the same target share one. */
+interface Target {
+  readonly name: string;
+  readonly keyspace: string;
+  readonly onlyPrefix: string | undefined;
+}
+
 interface Waiter {
   readonly scope: CallScope;
   readonly inContext: InContext;
@@ -27,19 +34,25 @@ const OPENS_AT_ONCE = 4;
 
 export class SnapshotOpener {
   readonly #caller: Caller;
-  /** By keyspace. */
+  /** By the name of the target. */
   readonly #waiting = new Map<string, Set<Waiter>>();
   #waiters = 0;
-  /** The requests in flight, by keyspace, since those of one keyspace may be waiting for its quota. */
+  /** The requests in flight, by target, since those of one keyspace may be waiting for its quota. */
   readonly #opening = new Map<string, number>();
 
   constructor(caller: Caller) {
     this.#caller = caller;
   }
 
-  async open(keyspace: string, options: CallOptions | undefined): Promise<SnapshotHandle> {
-    if ((this.#opening.get(keyspace) ?? 0) < OPENS_AT_ONCE)
-      return (await this.#send(keyspace, options)).newHandle();
+  /** @param onlyPrefix a prefix of all keys that the caller will read */
+  async open(
+    keyspace: string,
+    options: CallOptions | undefined,
+    onlyPrefix?: string,
+  ): Promise<SnapshotHandle> {
+    const target: Target = { name: JSON.stringify([keyspace, onlyPrefix]), keyspace, onlyPrefix };
+    if ((this.#opening.get(target.name) ?? 0) < OPENS_AT_ONCE)
+      return (await this.#send(target, options)).newHandle();
     const caller = this.#caller;
     const { maxConcurrentCalls, maxQueuedCalls } = caller.options;
     if (this.#waiters >= maxConcurrentCalls + maxQueuedCalls) {
@@ -47,11 +60,11 @@ export class SnapshotOpener {
       throw notApplied("CLIENT_OVERLOADED", message);
     }
     const scope = caller.openScope(options);
-    const line = this.#waiting.get(keyspace) ?? new Set();
+    const line = this.#waiting.get(target.name) ?? new Set();
     let waiter: Waiter | undefined;
     const handle = new Promise<SnapshotHandle>((resolve, reject) => {
       waiter = { scope, inContext: captureContext(), resolve, reject };
-      this.#waiting.set(keyspace, line.add(waiter));
+      this.#waiting.set(target.name, line.add(waiter));
     });
     this.#waiters += 1;
     try {
@@ -68,35 +81,40 @@ export class SnapshotOpener {
     }
   }
 
-  async #send(keyspace: string, options: CallOptions | undefined): Promise<SnapshotLease> {
-    this.#count(keyspace, 1);
+  async #send(target: Target, options: CallOptions | undefined): Promise<SnapshotLease> {
+    const { name, keyspace, onlyPrefix } = target;
+    this.#count(name, 1);
     try {
       // A user may have no rights in the default keyspace, and read others through views.
-      const request = { forBackup: false, keyspace: keyspace || undefined };
+      const request = {
+        forBackup: false,
+        keyspace: keyspace || undefined,
+        ...(onlyPrefix !== undefined && { onlyPrefix: new TextEncoder().encode(onlyPrefix) }),
+      };
       const { answer } = await this.#caller.call("openSnapshot", request, options, OPEN);
       return new SnapshotLease(this.#caller, answer);
     } catch (error) {
       throw explainUnsupported(error, "a snapshot", 7);
     } finally {
-      this.#count(keyspace, -1);
-      this.#sendNext(keyspace);
+      this.#count(name, -1);
+      this.#sendNext(target);
     }
   }
 
-  #count(keyspace: string, change: number): void {
-    const requests = (this.#opening.get(keyspace) ?? 0) + change;
-    if (requests === 0) this.#opening.delete(keyspace);
-    else this.#opening.set(keyspace, requests);
+  #count(name: string, change: number): void {
+    const requests = (this.#opening.get(name) ?? 0) + change;
+    if (requests === 0) this.#opening.delete(name);
+    else this.#opening.set(name, requests);
   }
 
-  #sendNext(keyspace: string): void {
-    const waiters = [...(this.#waiting.get(keyspace) ?? [])];
-    this.#waiting.delete(keyspace);
+  #sendNext(target: Target): void {
+    const waiters = [...(this.#waiting.get(target.name) ?? [])];
+    this.#waiting.delete(target.name);
     const [first] = waiters;
     if (first === undefined) return;
     // Interceptors must not attribute the request to the call that has just made room for it.
     void first
-      .inContext(() => this.#send(keyspace, boundsFor(waiters)))
+      .inContext(() => this.#send(target, boundsFor(waiters)))
       .then(
         (lease) => {
           for (const { resolve } of waiters) resolve(lease.newHandle());

@@ -1,5 +1,6 @@
 /** The requests of one `transaction()` with `readOnly`. */
 import {
+  type KeySpan,
   PART_OF,
   type PageRequest,
   type PartOptions,
@@ -35,7 +36,7 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
 
   async open(call: TransactionCall): Promise<void> {
     try {
-      this.#handle = await this.#opener.open(this.keyspace, boundsOf(call));
+      this.#handle = await this.#opener.open(this.keyspace, boundsOf(call), call.onlyPrefix);
     } catch (error) {
       if (isClientError(error) && error.code === "CLIENT_UNIMPLEMENTED")
         this.fallbackMs = wholeMs(call.remainingMs());
@@ -62,6 +63,28 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
     const handle = this.#handle as SnapshotHandle;
     const { entries, cursor } = await handle.read("scanSnapshot", request, boundsOf(call));
     return { entries, hasMore: cursor.length > 0 };
+  }
+
+  async count(span: KeySpan, limit: number, call: TransactionCall): Promise<number | undefined> {
+    // An older node answers with this page instead, so it is as small as possible.
+    const page = {
+      keyspace: this.keyspace,
+      range: toRange(span),
+      reverse: false,
+      pageSize: 1,
+      keysOnly: true,
+      cursor: NO_BYTES,
+    };
+    for (let cursor: Uint8Array = NO_BYTES; ; ) {
+      const handle = this.#handle as SnapshotHandle;
+      const request = {
+        ...page,
+        count: { limit: Number.isSafeInteger(limit) ? limit : 0, cursor },
+      };
+      const { counted } = await handle.read("scanSnapshot", request, boundsOf(call));
+      if (counted === undefined || counted.cursor.length === 0) return counted?.keys;
+      cursor = counted.cursor;
+    }
   }
 
   release(): void {

@@ -10214,11 +10214,13 @@ export const FenceStepsResponse = /* @__PURE__ */ messageType<restore.FenceSteps
 function writeOpenSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.OpenSnapshotRequest>): void {
   if ($m.forBackup != null && !($m.forBackup === false)) $w.bool(8, $m.forBackup);
   if ($m.keyspace != null) { $w.string(18, $m.keyspace); }
+  if ($m.onlyPrefix != null) { $w.bytes(26, $m.onlyPrefix); }
 }
 
 function readOpenSnapshotRequest($r: WireReader, $end: number): snapshot.OpenSnapshotRequest {
   let forBackup: snapshot.OpenSnapshotRequest["forBackup"] = false;
   let keyspace: snapshot.OpenSnapshotRequest["keyspace"] = undefined;
+  let onlyPrefix: snapshot.OpenSnapshotRequest["onlyPrefix"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10228,18 +10230,22 @@ function readOpenSnapshotRequest($r: WireReader, $end: number): snapshot.OpenSna
       case 18:
         keyspace = $r.stringVerify();
         break;
+      case 26:
+        onlyPrefix = $r.bytes();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { forBackup, keyspace };
+  return { forBackup, keyspace, onlyPrefix };
 }
 
 function completeOpenSnapshotRequest($m: snapshot.DeepPartial<snapshot.OpenSnapshotRequest>): snapshot.OpenSnapshotRequest {
   return {
     forBackup: $m.forBackup ?? false,
     keyspace: $m.keyspace ?? undefined,
+    onlyPrefix: $m.onlyPrefix ?? undefined,
   };
 }
 
@@ -10528,6 +10534,7 @@ function writeScanSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snaps
   if ($m.pageSize != null && !($m.pageSize === 0)) $w.uint32(40, $m.pageSize);
   if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(48, $m.keysOnly);
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(58, $m.cursor);
+  if ($m.count != null) { $w.open(66); writeSnapshotCountRequest($w, $m.count); $w.close(); }
 }
 
 function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSnapshotRequest {
@@ -10538,6 +10545,7 @@ function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSna
   let pageSize: snapshot.ScanSnapshotRequest["pageSize"] = 0;
   let keysOnly: snapshot.ScanSnapshotRequest["keysOnly"] = false;
   let cursor: snapshot.ScanSnapshotRequest["cursor"] = EMPTY_BYTES;
+  let count: snapshot.ScanSnapshotRequest["count"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10562,12 +10570,15 @@ function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSna
       case 58:
         cursor = $r.bytes();
         break;
+      case 66:
+        count = readSnapshotCountRequest($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor };
+  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor, count };
 }
 
 function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): snapshot.ScanSnapshotRequest {
@@ -10579,6 +10590,7 @@ function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnaps
     pageSize: $m.pageSize ?? 0,
     keysOnly: $m.keysOnly ?? false,
     cursor: $m.cursor ?? EMPTY_BYTES,
+    count: $m.count == null ? undefined : completeSnapshotCountRequest($m.count),
   };
 }
 
@@ -10589,22 +10601,19 @@ export const ScanSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ScanSnap
   readScanSnapshotRequest,
 );
 
-function writeScanSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): void {
-  if ($m.entries != null) {
-    checkCount($m.entries);
-    for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
-  }
+function writeSnapshotCountRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.SnapshotCountRequest>): void {
+  if ($m.limit != null && !($m.limit === 0)) $w.uint64(8, $m.limit);
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
 }
 
-function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSnapshotResponse {
-  let entries: snapshot.ScanSnapshotResponse["entries"] = [];
-  let cursor: snapshot.ScanSnapshotResponse["cursor"] = EMPTY_BYTES;
+function readSnapshotCountRequest($r: WireReader, $end: number): snapshot.SnapshotCountRequest {
+  let limit: snapshot.SnapshotCountRequest["limit"] = 0;
+  let cursor: snapshot.SnapshotCountRequest["cursor"] = EMPTY_BYTES;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
-      case 10:
-        append(entries, readKeyValue($r, $r.nestedEnd()));
+      case 8:
+        limit = $r.safeUint64();
         break;
       case 18:
         cursor = $r.bytes();
@@ -10614,13 +10623,100 @@ function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSn
     }
   }
   $r.expectEnd($end);
-  return { entries, cursor };
+  return { limit, cursor };
+}
+
+function completeSnapshotCountRequest($m: snapshot.DeepPartial<snapshot.SnapshotCountRequest>): snapshot.SnapshotCountRequest {
+  return {
+    limit: $m.limit ?? 0,
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type SnapshotCountRequest = snapshot.SnapshotCountRequest;
+export const SnapshotCountRequest = /* @__PURE__ */ messageType<snapshot.SnapshotCountRequest, snapshot.DeepPartial<snapshot.SnapshotCountRequest>>(
+  completeSnapshotCountRequest,
+  writeSnapshotCountRequest,
+  readSnapshotCountRequest,
+);
+
+function writeSnapshotCount($w: WireWriter, $m: snapshot.DeepPartial<snapshot.SnapshotCount>): void {
+  if ($m.keys != null && !($m.keys === 0)) $w.uint64(8, $m.keys);
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+}
+
+function readSnapshotCount($r: WireReader, $end: number): snapshot.SnapshotCount {
+  let keys: snapshot.SnapshotCount["keys"] = 0;
+  let cursor: snapshot.SnapshotCount["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        keys = $r.safeUint64();
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keys, cursor };
+}
+
+function completeSnapshotCount($m: snapshot.DeepPartial<snapshot.SnapshotCount>): snapshot.SnapshotCount {
+  return {
+    keys: $m.keys ?? 0,
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type SnapshotCount = snapshot.SnapshotCount;
+export const SnapshotCount = /* @__PURE__ */ messageType<snapshot.SnapshotCount, snapshot.DeepPartial<snapshot.SnapshotCount>>(
+  completeSnapshotCount,
+  writeSnapshotCount,
+  readSnapshotCount,
+);
+
+function writeScanSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): void {
+  if ($m.entries != null) {
+    checkCount($m.entries);
+    for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
+  }
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+  if ($m.counted != null) { $w.open(26); writeSnapshotCount($w, $m.counted); $w.close(); }
+}
+
+function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSnapshotResponse {
+  let entries: snapshot.ScanSnapshotResponse["entries"] = [];
+  let cursor: snapshot.ScanSnapshotResponse["cursor"] = EMPTY_BYTES;
+  let counted: snapshot.ScanSnapshotResponse["counted"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(entries, readKeyValue($r, $r.nestedEnd()));
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      case 26:
+        counted = readSnapshotCount($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { entries, cursor, counted };
 }
 
 function completeScanSnapshotResponse($m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): snapshot.ScanSnapshotResponse {
   return {
     entries: $m.entries?.map(completeKeyValue) ?? [],
     cursor: $m.cursor ?? EMPTY_BYTES,
+    counted: $m.counted == null ? undefined : completeSnapshotCount($m.counted),
   };
 }
 

@@ -19,7 +19,15 @@ export interface OpenSnapshotRequest {
    */
   forBackup: boolean;
   /** The keyspace that will be read first. The call fails if it is missing or a quorum keyspace. */
-  keyspace?: string | undefined;
+  keyspace?:
+    | string
+    | undefined;
+  /**
+   * A promise to read only keys of `keyspace` that have this prefix. If it contains a hash tag, the
+   * snapshot may cover only that tag's shard. Other reads then fail, or miss recent transactions.
+   * Backups and nodes before 0.5.0 ignore it.
+   */
+  onlyPrefix?: Uint8Array | undefined;
 }
 
 /** An open snapshot. */
@@ -95,6 +103,27 @@ export interface ScanSnapshotRequest {
   keysOnly: boolean;
   /** The `cursor` of the previous page. */
   cursor: Uint8Array;
+  /**
+   * Asks for the number of keys instead of a page. The node still answers with a page if it, or a
+   * peer that it needs, runs a release before 0.5.0.
+   */
+  count?: SnapshotCountRequest | undefined;
+}
+
+/** One step of a count. Each step does a bounded amount of work, and any node can do the next one. */
+export interface SnapshotCountRequest {
+  /** The count ends when it reaches this number. 0: no limit. */
+  limit: number;
+  /** The `cursor` of the previous step. */
+  cursor: Uint8Array;
+}
+
+/** The result of one step of a count. */
+export interface SnapshotCount {
+  /** The number of keys in the whole range. Only the last step sets it. */
+  keys: number;
+  /** Where to resume. Empty after the last step. */
+  cursor: Uint8Array;
 }
 
 /** One page of a range. */
@@ -103,6 +132,8 @@ export interface ScanSnapshotResponse {
   entries: KeyValue[];
   /** Where to resume. Empty when the range holds no further key. */
   cursor: Uint8Array;
+  /** Set instead of the other fields if the node has counted. */
+  counted?: SnapshotCount | undefined;
 }
 
 export interface SnapshotServiceImplementation<CallContextExt = {}> {

@@ -1,0 +1,19 @@
+/** Plants the bug that `TITAN_PLANT` names while its source is loaded. */
+import { defineConfig, type ViteUserConfig } from "vitest/config";
+import { COUNT_BUGS } from "./count-bugs.js";
+
+const bug = COUNT_BUGS.find(({ name }) => name === process.env["TITAN_PLANT"]);
+
+const config: ViteUserConfig = defineConfig({
+  test: { bail: 1, testTimeout: 0 },
+  plugins: [
+    {
+      name: "planted bug",
+      enforce: "pre",
+      transform: (source, path) =>
+        bug && path.endsWith(bug.file) ? source.replace(bug.before, bug.after) : undefined,
+    },
+  ],
+});
+
+export default config;
