@@ -14,6 +14,7 @@ import { coerced } from "./guesses/coerced-keys.js";
 import { checkBounds } from "./guesses/query-bounds.js";
 import { entriesWith, type FindPending } from "./pending-entries.js";
 import { markProvisional, storeRows } from "./provisional-rows.js";
+import { countInStore, withinCollection } from "./query-counts.js";
 import { deleteMatches } from "./query-deletes.js";
 import { fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
 import {
@@ -130,7 +131,7 @@ async function count(querying: Querying, query: AnyQuery | undefined): Promise<n
     return needsRecords ? countRecords(reading) : countKeys(reading);
   };
   const read = (findPending?: FindPending): Promise<Counted> =>
-    scope.snapshot((tx) => work(tx, findPending), plan.options);
+    scope.snapshot((tx) => work(tx, findPending), withinCollection(context, plan.options));
   for (let total = 0; ; ) {
     const part = await target.whenCurrent(scope, plan, read);
     await checkBounds(querying, plan, part.ends);
@@ -320,6 +321,8 @@ async function readPart(
 
 async function countKeys(reading: Reading): Promise<Counted> {
   const { tx, plan, start } = reading;
+  const counted = await countInStore(reading, tx);
+  if (counted !== undefined) return { ...counted, errors: [] };
   const { after, limit = Number.POSITIVE_INFINITY } = plan;
   const range = { ...storedRange(reading, after, limit), [KEYS_ONLY]: true };
   const ends: Key[] = [];
