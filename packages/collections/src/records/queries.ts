@@ -322,7 +322,11 @@ async function readPart(
 async function countKeys(reading: Reading): Promise<Counted> {
   const { tx, plan, start } = reading;
   const counted = await countInStore(reading, tx);
-  if (counted !== undefined) return { ...counted, errors: [] };
+  if (counted !== undefined) {
+    // The test server answers without I/O, so a loop of large counts would starve other work.
+    if (counted.count >= LARGEST_PAGE) await nextTurn();
+    return { ...counted, errors: [] };
+  }
   const { after, limit = Number.POSITIVE_INFINITY } = plan;
   const range = { ...storedRange(reading, after, limit), [KEYS_ONLY]: true };
   const ends: Key[] = [];
