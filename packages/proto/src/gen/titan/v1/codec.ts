@@ -6879,6 +6879,8 @@ function writeScanAndFetch($w: WireWriter, $m: kv.DeepPartial<kv.ScanAndFetch>):
   if ($m.limit != null && !($m.limit === 0)) $w.uint32(24, $m.limit);
   if ($m.maxBytes != null && !($m.maxBytes === 0)) $w.uint32(32, $m.maxBytes);
   if ($m.fetchPrefix != null) { $w.bytes(42, $m.fetchPrefix); }
+  if ($m.keysOnly != null) { $w.bool(48, $m.keysOnly); }
+  if ($m.wholeRange != null) { $w.bool(56, $m.wholeRange); }
 }
 
 function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
@@ -6887,6 +6889,8 @@ function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
   let limit: kv.ScanAndFetch["limit"] = 0;
   let maxBytes: kv.ScanAndFetch["maxBytes"] = 0;
   let fetchPrefix: kv.ScanAndFetch["fetchPrefix"] = undefined;
+  let keysOnly: kv.ScanAndFetch["keysOnly"] = undefined;
+  let wholeRange: kv.ScanAndFetch["wholeRange"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6905,12 +6909,18 @@ function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
       case 42:
         fetchPrefix = $r.bytes();
         break;
+      case 48:
+        keysOnly = $r.bool();
+        break;
+      case 56:
+        wholeRange = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { range, reverse, limit, maxBytes, fetchPrefix };
+  return { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange };
 }
 
 function completeScanAndFetch($m: kv.DeepPartial<kv.ScanAndFetch>): kv.ScanAndFetch {
@@ -6920,6 +6930,8 @@ function completeScanAndFetch($m: kv.DeepPartial<kv.ScanAndFetch>): kv.ScanAndFe
     limit: $m.limit ?? 0,
     maxBytes: $m.maxBytes ?? 0,
     fetchPrefix: $m.fetchPrefix ?? undefined,
+    keysOnly: $m.keysOnly ?? undefined,
+    wholeRange: $m.wholeRange ?? undefined,
   };
 }
 

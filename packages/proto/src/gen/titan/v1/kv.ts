@@ -859,7 +859,18 @@ export interface ScanAndFetch {
    * For each entry, also reads the key that consists of this prefix and the entry's value. It needs
    * the read permission on all keys with the prefix.
    */
-  fetchPrefix?: Uint8Array | undefined;
+  fetchPrefix?:
+    | Uint8Array
+    | undefined;
+  /** Leaves the rows' values empty. It excludes `fetch_prefix`. Servers up to 0.4.0 ignore it. */
+  keysOnly?:
+    | boolean
+    | undefined;
+  /**
+   * If one page cannot hold all of the range, the response has `ranges_differ` instead of a page.
+   * Servers up to 0.4.0 ignore it.
+   */
+  wholeRange?: boolean | undefined;
 }
 
 /** The result of a ScanAndFetch. */
