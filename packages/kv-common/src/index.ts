@@ -64,6 +64,7 @@ export {
 } from "./partial-call.js";
 export { listEntries } from "./put-entries.js";
 export {
+  boundedPage,
   type FetchedPage,
   type FetchedRow,
   type FetchOptions,

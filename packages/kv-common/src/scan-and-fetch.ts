@@ -7,7 +7,7 @@ import type { CallOptions, OrderedRange } from "./api/requests.js";
 const MAX_ROWS = 1000;
 const MAX_BYTES = 1024 * 1024;
 const ROW_OVERHEAD_BYTES = 16;
-/** Collections and stores may be of different releases, so any change needs a new name. */
+/** Collections and stores may be of different releases, so an incompatible change needs a new name. */
 const OFFER = Symbol.for("titan.scanAndFetch.1");
 
 /** A limit of 0 means the most that is allowed. */
@@ -22,6 +22,10 @@ export interface FetchRequest extends PageLimits {
   readonly range: Omit<OrderedRange, "limit">;
   /** Precedes a value to form the key that is fetched. Without it, nothing is fetched. */
   readonly fetchPrefix: string | undefined;
+  /** A hint that the rows need no values. It excludes `fetchPrefix`. */
+  readonly keysOnly?: boolean;
+  /** A hint that a page is of no use unless it holds all of the range. */
+  readonly wholeRange?: boolean;
 }
 
 export interface FetchedRow<T> {
@@ -50,16 +54,28 @@ export type FetchOptions = CallOptions & { readonly independent?: boolean | unde
 /** It is admitted, bounded and refused as a read-only transaction is. */
 export type ScanAndFetch = (request: FetchRequest, options: FetchOptions) => Promise<FetchOutcome>;
 
-export function offerScanAndFetch(store: object, call: ScanAndFetch): void {
-  Object.defineProperty(store, OFFER, { value: { store, call } });
+/** A store that serves "counts" serves pages too, and follows the hints of a request. */
+type Use = "pages" | "counts";
+
+export function offerScanAndFetch(store: object, call: ScanAndFetch, use: Use = "pages"): void {
+  Object.defineProperty(store, OFFER, { value: { store, call, use } });
 }
 
 /** A proxy, or a store with its own `transaction`, has no such call, which would bypass its code. */
-export function scanAndFetchOf(store: object): ScanAndFetch | undefined {
+export function scanAndFetchOf(store: object, use: Use = "pages"): ScanAndFetch | undefined {
   const offer = Object.getOwnPropertyDescriptor(store, OFFER)?.value as
-    | { readonly store: object; readonly call: ScanAndFetch }
+    | { readonly store: object; readonly call: ScanAndFetch; readonly use?: Use }
     | undefined;
-  return offer?.store === store && !Object.hasOwn(store, "transaction") ? offer.call : undefined;
+  if (offer?.store !== store || Object.hasOwn(store, "transaction")) return undefined;
+  return use === "pages" || offer.use === use ? offer.call : undefined;
+}
+
+/** The limits that apply to a request with these. */
+export function boundedPage({ limit, maxBytes }: PageLimits): PageLimits {
+  return {
+    limit: Math.min(limit || MAX_ROWS, MAX_ROWS),
+    maxBytes: Math.min(maxBytes || MAX_BYTES, MAX_BYTES),
+  };
 }
 
 export function fetchedBytes({ key, value, fetched }: FetchedRow<ArrayLike<unknown>>): number {
@@ -72,8 +88,8 @@ export function fillPage<Entry, Row extends FetchedRow<ArrayLike<unknown>>>(
   toRow: (entry: Entry) => Row,
   limits: PageLimits,
 ): { readonly rows: Row[]; readonly next: Entry | undefined } {
-  const maxRows = Math.min(limits.limit || MAX_ROWS, MAX_ROWS);
-  let roomBytes = Math.min(limits.maxBytes || MAX_BYTES, MAX_BYTES);
+  const { limit: maxRows, maxBytes } = boundedPage(limits);
+  let roomBytes = maxBytes;
   const rows: Row[] = [];
   for (const entry of entries) {
     if (rows.length === maxRows) return { rows, next: entry };

@@ -4,7 +4,13 @@ import { traced } from "../model/call-trace.js";
 import type { MemoryBudget } from "../model/memory-budget.js";
 import { checkScope, type RequestScope, unlessCancelled } from "../model/request-scope.js";
 import { coveredBy } from "../shard/locked-reads.js";
-import type { Freshness, RowCursor, RowSource, TimedEntry } from "../shard/shard-replica.js";
+import type {
+  Freshness,
+  RowCursor,
+  RowScanRequest,
+  RowSource,
+  TimedEntry,
+} from "../shard/shard-replica.js";
 import { storeRange } from "../shard/state/buffered-store.js";
 import type { GroupAnswer, GroupCall } from "./group-bodies.js";
 import { enqueue } from "./key-order.js";
@@ -15,6 +21,8 @@ const DECLINED: GroupAnswer = { type: "declined", isLarge: false };
 /** After this many rows or bytes, other work gets a turn. */
 const SLICE_ROWS = 1024;
 const SLICE_BYTES = 512 * 1024;
+
+type GroupRead = GroupCall & Pick<RowScanRequest, "skipsRecords">;
 
 interface Replicas {
   replica(shard: number): { readonly rows?: RowSource | undefined } | undefined;
@@ -33,7 +41,7 @@ export class GroupReader {
    * @param budget is told of a large value that was read and dropped
    * @throws KvError if a read barrier fails
    */
-  async read(call: GroupCall, scope: RequestScope, budget?: MemoryBudget): Promise<GroupAnswer> {
+  async read(call: GroupRead, scope: RequestScope, budget?: MemoryBudget): Promise<GroupAnswer> {
     const replicas: RowSource[] = [];
     for (const { shard } of call.shards) {
       const rows = this.#view.replica(shard)?.rows;
@@ -82,7 +90,7 @@ function freshnessOf({ isStale, maxStalenessMs, shards }: GroupCall, at: number)
 class RowMerge {
   /** The answer once a step has failed. */
   refusal: GroupAnswer = DECLINED;
-  readonly #call: GroupCall;
+  readonly #call: GroupRead;
   readonly #budget: MemoryBudget | undefined;
   readonly #scans: RowCursor[] = [];
   readonly #queue: RowCursor[] = [];
@@ -90,7 +98,7 @@ class RowMerge {
   #bytes = 0;
   #sliceBytes = 0;
 
-  constructor(call: GroupCall, budget: MemoryBudget | undefined) {
+  constructor(call: GroupRead, budget: MemoryBudget | undefined) {
     this.#call = call;
     this.#budget = budget;
   }
@@ -98,11 +106,11 @@ class RowMerge {
   /** @param confirmed the revisions at which the barriers were passed, perhaps turns ago */
   open(replicas: readonly RowSource[], confirmed: readonly number[]): boolean {
     const call = this.#call;
-    const { range, keysOnly } = call;
+    const { range, keysOnly, skipsRecords } = call;
     const stored = storeRange(range);
     return replicas.every((rows, at) => {
       const freshness = freshnessOf(call, at);
-      const scan = rows.open({ range, storeRange: stored, keysOnly, freshness });
+      const scan = rows.open({ range, storeRange: stored, keysOnly, skipsRecords, freshness });
       this.#scans.push(scan);
       const atLeast = Math.max(confirmed[at] ?? 0, call.shards[at]?.atLeast ?? 0);
       return scan.revision >= atLeast && this.#step(scan);

@@ -59,9 +59,10 @@ export class ScanGroups {
 
   /**
    * This node reads the shards that it has. The rest go to the peers that have most of them.
+   * @param among "any" includes the peers that have failed a call lately
    * @returns undefined if a shard has no such node
    */
-  plan(shards: readonly number[]): ScanGroup[] | undefined {
+  plan(shards: readonly number[], among: "healthy" | "any" = "healthy"): ScanGroup[] | undefined {
     const { view } = this.#deps;
     const here: number[] = [];
     let rest: number[] = [];
@@ -69,12 +70,17 @@ export class ScanGroups {
     const groups: ScanGroup[] = here.length > 0 ? [{ node: view.nodeNumber, shards: here }] : [];
     if (rest.length > 0 && featureLevelOf(view.map) < FEATURE_LEVELS.groupedScans) return undefined;
     while (rest.length > 0) {
-      const group = this.#largestGroup(rest);
+      const group = this.#largestGroup(rest, among);
       if (group === undefined) return undefined;
       groups.push(group);
       rest = rest.filter((shard) => !group.shards.includes(shard));
     }
     return groups;
+  }
+
+  /** Notes that `node` has failed a call. */
+  avoid(node: number): void {
+    this.#avoided.set(node, this.#deps.clock.monotonicMs() + AVOID_MS);
   }
 
   /** The fetches of one scan. They fail with {@link GroupDeclined}. */
@@ -134,12 +140,12 @@ export class ScanGroups {
 
   #failed(group: ScanGroup, error: KvError, startMs: number): GroupDeclined {
     const nowMs = this.#deps.clock.monotonicMs();
-    if (!isWrongShard(error)) this.#avoided.set(group.node, nowMs + AVOID_MS);
+    if (!isWrongShard(error)) this.avoid(group.node);
     const timeout = error.code === "TIMED_OUT" ? { error, spentMs: nowMs - startMs } : undefined;
     return new GroupDeclined(group, false, timeout);
   }
 
-  #largestGroup(shards: readonly number[]): ScanGroup | undefined {
+  #largestGroup(shards: readonly number[], among: "healthy" | "any"): ScanGroup | undefined {
     const { view, clock } = this.#deps;
     const { map, nodeNumber, peers } = view;
     const byNode = new Map<number, number[]>();
@@ -153,7 +159,7 @@ export class ScanGroups {
     for (const [node, held] of byNode) {
       const gain = held.length - (best?.shards.length ?? 0);
       if (gain < 0 || (gain === 0 && distanceOf(node) > distanceOf(best?.node ?? node))) continue;
-      const isAvoided = nowMs < (this.#avoided.get(node) ?? -Infinity);
+      const isAvoided = among === "healthy" && nowMs < (this.#avoided.get(node) ?? -Infinity);
       if (node !== nodeNumber && !isAvoided && peers.isReachable(node))
         best = { node, shards: held };
     }

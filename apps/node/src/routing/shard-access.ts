@@ -29,6 +29,7 @@ import {
   VALIDATE,
 } from "./peer-bodies.js";
 import type { ClusterView } from "./shard-routes.js";
+import { FETCH_PAGE, FetchSteps, SCAN_PAGE } from "./transactions/fetch-steps.js";
 
 const ANSWER_BYTES = 1024 * 1024;
 /** A transaction may hold locks that those who have the memory wait for, so it soon gives up. */
@@ -220,6 +221,11 @@ export function servePeers(
   const groups = new GroupReader(view);
   peers.serve(SCAN_GROUP, (call, { timeoutMs, trace, reservation }) =>
     groups.read(call, { timeoutMs, trace }, reservation?.budget),
+  );
+  const pages = new FetchSteps(view);
+  peers.serve(SCAN_PAGE, (step, { timeoutMs, trace }) => pages.scan(step, { timeoutMs, trace }));
+  peers.serve(FETCH_PAGE, (step, { timeoutMs, trace, memory }) =>
+    pages.fetch(step, { timeoutMs, trace, memory }),
   );
   peers.serve(INSPECT, ({ shard, part, generation = 0 }, { timeoutMs, trace, memory }) =>
     replicaOf(view, shard).inspect({ ...part, generation }, { timeoutMs, trace, memory }),

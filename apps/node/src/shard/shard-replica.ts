@@ -3,7 +3,7 @@
 import type { TextSpan } from "@titan/kv-common";
 import { z } from "zod";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
-import type { Deadline, RequestScope } from "../model/request-scope.js";
+import type { RequestScope } from "../model/request-scope.js";
 import type { ReplicaLayout } from "./state/layout-record.js";
 import type { KeyRange } from "./store/shard-store.js";
 import type { Part, PreparedSummary, Vote } from "./transaction-types.js";
@@ -71,6 +71,8 @@ export interface RowScanRequest {
   /** The same range in store keys. */
   readonly storeRange: KeyRange;
   readonly keysOnly: boolean;
+  /** With `keysOnly`, the rows need no revision or expiry either, which only their records have. */
+  readonly skipsRecords?: boolean | undefined;
   readonly freshness: Freshness;
 }
 
@@ -90,8 +92,11 @@ export interface CurrentRows extends RowSource {
   get(keyspace: number, key: Uint8Array): ReadEntry | undefined;
   /** As {@link ShardReplica.validate}, after the caller has passed the read barrier. */
   isUnchanged(footprint: Footprint, revision: number, generation: number): boolean;
-  /** Waits for the transactions that have locked a part of `footprint` for writing. */
-  awaitLocks(footprint: Footprint, deadline: Deadline): Promise<void>;
+  /**
+   * Waits for the transactions that have locked a part of `footprint` for writing.
+   * @returns undefined if there are none
+   */
+  awaitLocks(footprint: Footprint, scope: RequestScope): Promise<void> | undefined;
 }
 
 /** The rows of one state of a shard. */

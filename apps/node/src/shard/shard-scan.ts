@@ -5,6 +5,7 @@
  */
 
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES } from "../model/kv/keyspace.js";
+import { toRevision } from "../model/kv/requests.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { sleep, type Timers } from "../model/waiting.js";
 import type { LockedReads } from "./locked-reads.js";
@@ -24,6 +25,7 @@ import type {
 import type { GenerationCheck } from "./split/generation-check.js";
 import type { Footprint } from "./state/lock-index.js";
 import { decodeStoredRecord } from "./state/stored-record.js";
+import { dueOf, EXPIRY_PREFIX } from "./state/system-keys.js";
 
 export interface RowScansDeps {
   readonly machine: ShardMachine;
@@ -38,6 +40,9 @@ export interface RowScansDeps {
 const NOTHING = new Uint8Array(0);
 /** A longer run of expired records must be read in slices. */
 const MAX_EXPIRED = 64;
+/** Bounds a scan that should skip the records, but has to read them for their expiries. */
+const MAX_UNWANTED_BYTES = 256 * 1024;
+const NO_REVISION = toRevision(0);
 /** V8 keeps an array up to this size in its heap, and a view would first move it out. */
 const HEAP_ARRAY_BYTES = 64;
 
@@ -59,12 +64,20 @@ export class RowScans implements CurrentRows {
     return machine.revision;
   }
 
-  open(request: RowScanRequest): RowScan {
+  open(request: RowScanRequest): RowCursor {
     const { machine, generations, onRequest } = this.#deps;
     if (machine.loss !== undefined) throw machine.loss;
     generations.assert(request.freshness.generation);
     onRequest();
-    return new RowScan(this.#deps, request);
+    const needsRecords = request.skipsRecords !== true || this.#hasDueKey();
+    return needsRecords ? new RowScan(this.#deps, request) : new KeyScan(this.#deps, request);
+  }
+
+  #hasDueKey(): boolean {
+    const { machine, shardClock } = this.#deps;
+    const [first] = machine.db.keysSync({ prefix: EXPIRY_PREFIX });
+    if (first === undefined) return false;
+    return dueOf(first).expiresAtMs <= Math.max(machine.nowMs, shardClock.latestMs());
   }
 
   pause(): Promise<void> {
@@ -91,8 +104,11 @@ export class RowScans implements CurrentRows {
     return locks.isUnchanged(footprint, revision);
   }
 
-  awaitLocks(footprint: Footprint, deadline: Deadline): Promise<void> {
-    return this.#deps.locks.whenFree(footprint, { type: "linearizable" }, deadline, () => {});
+  awaitLocks(footprint: Footprint, scope: RequestScope): Promise<void> | undefined {
+    const { machine, locks, timers } = this.#deps;
+    if (machine.prepared?.blocks(footprint, machine.nowMs) !== true) return undefined;
+    const deadline = new Deadline(timers, scope);
+    return locks.whenFree(footprint, { type: "linearizable" }, deadline, () => {});
   }
 }
 
@@ -113,6 +129,7 @@ export class RowScan implements RowCursor {
   readonly #logMs: number;
   #nowMs = 0;
   #expired = 0;
+  #unwantedBytes = 0;
   #firstExpiryMs = Infinity;
 
   constructor({ machine, locks, shardClock }: ScannedState, request: RowScanRequest) {
@@ -129,6 +146,10 @@ export class RowScan implements RowCursor {
     for (let next = this.#records.next(); next.done !== true; next = this.#records.next()) {
       const { value, revision, expiresAtMs } = decodeStoredRecord(next.value.value);
       bytes += value.length;
+      if (this.#request.skipsRecords === true) {
+        this.#unwantedBytes += value.length;
+        if (this.#unwantedBytes > MAX_UNWANTED_BYTES) return undefined;
+      }
       if (expiresAtMs !== undefined) {
         if (expiresAtMs <= this.#logMs) {
           this.#expired += 1;
@@ -157,6 +178,41 @@ export class RowScan implements RowCursor {
 
   close(): void {
     this.#records.return?.();
+  }
+}
+
+/** Lists keys from the store's index alone. No key of the shard may be due to expire. */
+class KeyScan implements RowCursor {
+  readonly revision: number;
+  entry: TimedEntry | undefined = undefined;
+  readonly #keys: Iterator<Uint8Array>;
+  readonly #isLocked: ((part: ShardRange) => boolean) | undefined;
+
+  constructor({ machine, locks }: ScannedState, request: RowScanRequest) {
+    this.revision = machine.revision;
+    this.#isLocked = locks?.locksIn(request.range, request.freshness);
+    this.#keys = machine.db.keysSync(request.storeRange)[Symbol.iterator]();
+  }
+
+  step(): number {
+    const next = this.#keys.next();
+    const key = next.done === true ? undefined : userKeyOf(next.value);
+    this.entry = key && {
+      key,
+      value: NOTHING,
+      revision: NO_REVISION,
+      expiresAtMs: undefined,
+      nowMs: 0,
+    };
+    return 0;
+  }
+
+  isSettled(covered: ShardRange): boolean {
+    return this.#isLocked?.(covered) !== true;
+  }
+
+  close(): void {
+    this.#keys.return?.();
   }
 }
 

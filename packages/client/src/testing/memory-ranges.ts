@@ -89,21 +89,22 @@ export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest
   );
 }
 
-/** @returns undefined if not even one row fits into `roomBytes` */
+/** @returns undefined if not even one row fits into `roomBytes`, or `wholeRange` cannot be met */
 export function fetchPage(
   table: KeyTable,
-  { range, reverse, limit, maxBytes, fetchPrefix }: ScanAndFetch,
+  { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange }: ScanAndFetch,
   roomBytes: number,
 ): FetchedPage | undefined {
   const span = spanOf(range);
   const toRow = ({ key, value }: StoredEntry): FetchedRow => ({
     key,
-    value,
+    value: keysOnly ? NO_BYTES : value,
     fetched: fetchPrefix && table.get(Buffer.concat([fetchPrefix, value]))?.value,
   });
   const limits = { limit, maxBytes: Math.max(1, Math.min(maxBytes || roomBytes, roomBytes)) };
   const { rows, next } = fillPage(span ? table.within(span, reverse) : [], toRow, limits);
   if (rows[0] !== undefined && fetchedBytes(rows[0]) > roomBytes) return undefined;
+  if (wholeRange && next !== undefined) return undefined;
   return { rows, hasMore: next !== undefined };
 }
 

@@ -1,4 +1,4 @@
-/** Reads a page or a unique value in one call, if the store offers that. */
+/** Reads a page, a unique value or a small count in one call, if the store offers that. */
 import {
   type FetchedPage,
   type FetchRequest,
@@ -37,24 +37,29 @@ export interface Wanted {
 
 /** A node sends an answer of this size through its pipeline. */
 const PART_BYTES = 96 * 1024;
+/** A larger count scans this many keys in vain before it takes a snapshot. */
+const MAX_COUNTED = 500;
 
 /** The options with which the caller has to read in a transaction instead. */
 export interface Fallback {
   readonly options: RecordOptions;
 }
 
+interface Fetching {
+  readonly context: Context;
+  readonly target: QueryTarget;
+  readonly call: ScanAndFetch;
+}
+
 export async function fetchRows(
-  { context, target, call }: { context: Context; target: QueryTarget; call: ScanAndFetch },
+  { context, target, call }: Fetching,
   plan: QueryPlan,
   wanted: Wanted,
 ): Promise<Rows | Fallback> {
   const { layout, definitions } = context;
   const { options } = plan;
   const declared = target.index;
-  // The index is taken from the last known definition, which the same call then confirms.
-  const start = declared
-    ? definitions.last?.indexes.find(({ stored }) => stored.name === declared.name)?.prefix
-    : layout.recordPrefix;
+  const start = expectedStart(context, target);
   if (start === undefined) return { options };
   const { after, limit, kind } = wanted;
   const unique = kind === "unique" ? start + plan.prefix : undefined;
@@ -81,7 +86,55 @@ export async function fetchRows(
   const index = page && declared && readyIndex(context, definitions.parse(page.values[0]), target);
   const isConfirmed = page !== undefined && (index?.prefix ?? start) === start;
   const rows = isConfirmed ? pageRows({ context, plan, index, start }, page, wanted) : undefined;
-  if (rows !== undefined) return rows;
+  return rows ?? fallbackAfter(options, leftMs);
+}
+
+interface SmallCount {
+  readonly count: number;
+  /** The first and last position. */
+  readonly ends: string[];
+}
+
+/** Counts the keys of a short range. The plan must have no filter, and match each record once. */
+export async function fetchCount(
+  { context, target, call }: Fetching,
+  plan: QueryPlan,
+): Promise<SmallCount | Fallback> {
+  const { layout, definitions } = context;
+  const { options, after, limit = Infinity } = plan;
+  const start = expectedStart(context, target);
+  if (start === undefined) return { options };
+  const request: FetchRequest = {
+    keys: target.index ? [layout.definitionKey, layout.unverifiedKey] : [layout.definitionKey],
+    range: storedRange({ start, plan }, after, Infinity),
+    limit: Math.min(limit, MAX_COUNTED),
+    maxBytes: PART_BYTES,
+    fetchPrefix: undefined,
+    keysOnly: true,
+    wholeRange: limit > MAX_COUNTED,
+  };
+  const { page, leftMs } = await call(request, inOwnLine(layout, options));
+  if (page === undefined) return fallbackAfter(options, leftMs);
+  const { values, rows, hasMore } = page;
+  const [definition, unverified] = values;
+  const index = target.index && readyIndex(context, definitions.parse(definition), target);
+  // The entries of an unverified index have to be compared with their records.
+  const isConfirmed = (index?.prefix ?? start) === start && unverified === undefined;
+  if (!isConfirmed || (hasMore && rows.length < limit)) return fallbackAfter(options, leftMs);
+  const ends = rows.filter((_, at) => at === 0 || at === rows.length - 1);
+  return { count: rows.length, ends: ends.map(({ key }) => key.slice(start.length)) };
+}
+
+/** The prefix of the query's keys by the last known definition, which the call then confirms. */
+function expectedStart(
+  { layout, definitions }: Context,
+  { index }: QueryTarget,
+): string | undefined {
+  if (index === undefined) return layout.recordPrefix;
+  return definitions.last?.indexes.find(({ stored }) => stored.name === index.name)?.prefix;
+}
+
+function fallbackAfter(options: RecordOptions, leftMs: number): Fallback {
   const { timeoutMs } = options;
   return { options: timeoutMs === undefined ? options : withTimeLeft(options, timeoutMs, leftMs) };
 }

@@ -32,8 +32,19 @@ export async function getMany(
     return { results: toResults(reads ?? []), rangesDiffer: reads === undefined };
   }
   if (ranges.length > 0) throw invalidField("scan", "cannot be combined with ranges");
-  const { reverse, limit, maxBytes, fetchPrefix } = scan;
-  const request = { keys, reverse, limit, maxBytes, fetchPrefix, ...toBounds(scan.range) };
+  const { reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange } = scan;
+  if (keysOnly && fetchPrefix !== undefined)
+    throw invalidField("scan.keys_only", "cannot be combined with fetch_prefix");
+  const request = {
+    keys,
+    reverse,
+    limit,
+    maxBytes,
+    fetchPrefix,
+    keysOnly,
+    wholeRange,
+    ...toBounds(scan.range),
+  };
   const found = await router.scanAndFetch(keyspace, request, scope);
   if (typeof found === "string") return { results: [], rangesDiffer: found === "declined" };
   const { reads, rows, hasMore } = found;

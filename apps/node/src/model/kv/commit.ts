@@ -34,4 +34,8 @@ export interface ScanAndFetch extends KeyBounds {
   readonly maxBytes: number;
   /** Precedes a value to form the key that is fetched. Without it, nothing is fetched. */
   readonly fetchPrefix: Uint8Array | undefined;
+  /** Leaves the rows' values empty. It excludes `fetchPrefix`. */
+  readonly keysOnly?: boolean | undefined;
+  /** Declines the call if one page cannot hold all of the range. */
+  readonly wholeRange?: boolean | undefined;
 }

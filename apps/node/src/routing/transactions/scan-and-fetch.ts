@@ -5,14 +5,16 @@
  *
  * A barrier before the read suffices only on one shard. Of two replicas, one may have applied a
  * later write while the other still lacks an earlier one.
+ *
+ * If this node lacks a replica, `remote-fetch.ts` reads instead.
  */
 
 import { type FetchedRow, fetchedBytes, fillPage, type KeySpan } from "@titan/kv-common";
+import { traced } from "../../model/call-trace.js";
 import type { ScanAndFetch } from "../../model/kv/commit.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { MAX_KEY_BYTES } from "../../model/kv/limits.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
-import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { takeMemory } from "../../model/memory-budget.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { keysFootprint } from "../../shard/commands/footprints.js";
@@ -26,89 +28,101 @@ import type {
 } from "../../shard/shard-replica.js";
 import { storeRange } from "../../shard/state/buffered-store.js";
 import { type Footprint, spanOf } from "../../shard/state/lock-index.js";
-import { FIRST_READ_MS } from "../attempts.js";
+import { FIRST_READ_MS, type RoutingDeps } from "../attempts.js";
 import { enqueue } from "../key-order.js";
 import type { FetchResult, Located } from "../replication.js";
 import { toKeySpan } from "../scan-range.js";
 import { shardsOfRange } from "../shard-table.js";
 import { SharedBarriers } from "../shared-barriers.js";
+import {
+  ATTEMPTS,
+  DECLINED,
+  fetchedKey,
+  MAX_SCANNED_VALUE_BYTES,
+  pageLimits,
+  type Query,
+  UNSUPPORTED,
+} from "./fetch-query.js";
+import { awaitLocks } from "./fetch-steps.js";
+import { RemoteFetch } from "./remote-fetch.js";
 import type { TransactionsDeps } from "./transactions.js";
 
-const ATTEMPTS = 3;
-/** The merge holds one value of each shard, for which no memory is reserved. */
-const MAX_SCANNED_VALUE_BYTES = 256 * 1024;
 const NO_REPLICA = new Error("this node lacks a replica that the read needs");
-const DECLINED = new Error("the read would have to wait, or is too large");
-
-/** What all attempts of one call share. */
-interface Query {
-  readonly keyspace: number;
-  readonly request: ScanAndFetch;
-  readonly layout: ShardLayout;
-  /** Set if the bounds leave just this key, which needs no scan and only its own shard. */
-  readonly onlyKey: Uint8Array | undefined;
-  /** Undefined unless the bounds leave several keys. */
-  readonly range: ShardRange | undefined;
-  readonly rangeShards: readonly number[];
-  readonly responseBytes: number;
-  readonly replicaOf: (shard: number) => CurrentRows;
-}
 
 export class FetchReader {
   readonly #deps: TransactionsDeps;
   readonly #responseBytes: number;
   readonly #barriers = new SharedBarriers();
+  readonly #remote: RemoteFetch;
 
-  constructor(deps: TransactionsDeps, responseBytes: number) {
+  constructor(deps: TransactionsDeps & RoutingDeps, responseBytes: number) {
     this.#deps = deps;
     this.#responseBytes = responseBytes;
+    this.#remote = new RemoteFetch(deps);
   }
 
   /** @throws KvError `FIELD_INVALID`, `OVERLOADED` */
   async read(keyspace: number, request: ScanAndFetch, scope: RequestScope): Promise<FetchResult> {
     const { table, view, clock, features, stats } = this.#deps;
-    const bounds = toKeySpan(request);
-    const onlyKey = bounds && onlyKeyOf(bounds);
-    const span = onlyKey ? undefined : bounds;
+    const span = toKeySpan(request);
+    const onlyKey = span && !request.keysOnly ? onlyKeyOf(span) : undefined;
     if (!features.has(FEATURE_LEVELS.transactions)) return "unsupported";
     const { layout } = table;
+    const scanned = span && !onlyKey ? shardsOfRange(layout, request) : [];
+    const rangeShards = onlyKey ? [layout.shardOf(onlyKey)] : scanned;
     const query: Query = {
       keyspace,
       request,
       layout,
       onlyKey,
       range: span && { keyspace, afterFrom: false, reverse: request.reverse, ...span },
-      rangeShards: span ? shardsOfRange(layout, request) : [],
+      rangeShards,
+      shards: [...new Set([...rangeShards, ...request.keys.map((key) => layout.shardOf(key))])],
       responseBytes: this.#responseBytes,
-      replicaOf: this.#replicaOf,
     };
     // The caller needs time for a snapshot, which can turn to other replicas.
     const timeoutMs = Math.min(scope.timeoutMs / 2, Math.max(view.electionMs ?? 0, FIRST_READ_MS));
     stats.consistentReads += 1;
+    const deadline = new Deadline(clock, { ...scope, timeoutMs });
     try {
-      return await this.#attempts(query, new Deadline(clock, { ...scope, timeoutMs }));
+      return await this.#attempts(query, deadline).catch((error: unknown) => {
+        if (error !== NO_REPLICA) throw error;
+        return this.#remote.read(query, deadline);
+      });
     } catch (error) {
       if (error instanceof KvError && error.code === "OVERLOADED") throw error;
       // The snapshot waits for elections and splits, and reports damage.
-      return error === NO_REPLICA ? "unsupported" : "declined";
+      return error === UNSUPPORTED ? "unsupported" : "declined";
     }
   }
 
   async #attempts(query: Query, deadline: Deadline): Promise<FetchResult> {
-    const { request, layout, rangeShards } = query;
-    const shards = new Set([...rangeShards, ...request.keys.map((key) => layout.shardOf(key))]);
-    const planned = [...shards].map(this.#replicaOf);
+    const scope = deadline.scope();
+    const [shard = 0] = query.shards;
+    const confirm = (replicas: readonly CurrentRows[]): Promise<number[]> =>
+      traced(scope, "raft.read", shard, this.#barriers.join(replicas, deadline.leftMs));
+    const read = (): Reading => {
+      const step = scope.trace?.begin("store.read", shard);
+      try {
+        return new Reading(query, this.#replicaOf);
+      } finally {
+        step?.end();
+      }
+    };
+    const planned = query.shards.map(this.#replicaOf);
     const isBarrierFirst = planned.length === 1;
     for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-      let confirmed = isBarrierFirst ? await this.#barriers.join(planned, deadline.leftMs) : [];
-      const reading = new Reading(query, shards);
+      let confirmed = isBarrierFirst ? await confirm(planned) : [];
+      const reading = read();
+      if (reading.hasMore && query.request.wholeRange) return "declined";
       takeMemory(deadline.memory, reading.bytes);
       const replicas = [...reading.parts.values()].map(({ replica }) => replica);
       const needsBarrier = confirmed.length < replicas.length;
-      if (needsBarrier) confirmed = await this.#barriers.join(replicas, deadline.leftMs);
+      if (needsBarrier) confirmed = await confirm(replicas);
       if (reading.isUnchanged(confirmed)) return reading;
       deadline.memory?.reuse?.();
-      await Promise.all(replicas.map((one) => one.awaitLocks(reading.footprint, deadline)));
+      const byShard = [...reading.parts].map(([one, { replica }]) => [one, replica] as const);
+      await awaitLocks(byShard, reading.footprint, deadline.scope());
     }
     return "declined";
   }
@@ -130,13 +144,15 @@ class Reading {
   hasMore = false;
   bytes = 0;
   readonly #query: Query;
+  readonly #replicaOf: (shard: number) => CurrentRows;
   readonly #keys: Uint8Array[] = [];
   /** False if the range has a lock, or a key that is due to expire. */
   #isSettled = true;
 
-  constructor(query: Query, shards: Iterable<number>) {
-    const { keyspace, request, onlyKey, range } = query;
+  constructor(query: Query, replicaOf: (shard: number) => CurrentRows) {
+    const { keyspace, request, onlyKey, range, shards } = query;
     this.#query = query;
+    this.#replicaOf = replicaOf;
     for (const shard of shards) this.#replica(shard);
     this.reads = request.keys.map((key) => {
       const read = this.#get(key);
@@ -145,7 +161,7 @@ class Reading {
     });
     const value = onlyKey && this.#get(onlyKey).entry?.value;
     if (onlyKey && value) this.#keep([this.#toRow({ key: onlyKey, value })]);
-    const spans = range === undefined ? [] : [spanOf(this.#scan(range))];
+    const spans = range === undefined || onlyKey ? [] : [spanOf(this.#scan(range))];
     const { keys } = keysFootprint(keyspace, this.#keys, false);
     this.footprint = { keys, spans, writesSpans: false };
   }
@@ -163,18 +179,17 @@ class Reading {
 
   /** @returns the part of the range that the page and `hasMore` depend on */
   #scan(range: ShardRange): ShardRange {
-    const { request, layout, rangeShards, responseBytes } = this.#query;
+    const { request, layout, rangeShards } = this.#query;
+    const keysOnly = request.keysOnly === true;
     const stored = storeRange(range);
     const cursors: RowCursor[] = [];
     try {
       for (const shard of rangeShards) {
         const freshness = { type: "linearizable", generation: layout.generationOf(shard) } as const;
-        const scan = { range, storeRange: stored, keysOnly: false, freshness };
+        const scan = { range, storeRange: stored, keysOnly, skipsRecords: keysOnly, freshness };
         cursors.push(this.#replica(shard).open(scan));
       }
-      const roomBytes = Math.max(1, responseBytes - this.bytes);
-      const maxBytes = Math.min(request.maxBytes || roomBytes, roomBytes);
-      const limits = { limit: request.limit, maxBytes };
+      const limits = pageLimits(this.#query, this.bytes);
       const { rows, next } = fillPage(merged(cursors, range.reverse), this.#toRow, limits);
       this.#keep(rows);
       this.hasMore = next !== undefined;
@@ -192,10 +207,9 @@ class Reading {
   }
 
   readonly #toRow = ({ key, value }: FetchedRow<Uint8Array>): FetchedRow<Uint8Array> => {
-    const { fetchPrefix } = this.#query.request;
-    const length = (fetchPrefix?.length ?? 0) + value.length;
-    if (fetchPrefix === undefined || length === 0 || length > MAX_KEY_BYTES) return { key, value };
-    return { key, value, fetched: this.#get(Buffer.concat([fetchPrefix, value])).entry?.value };
+    const referred = fetchedKey(this.#query.request, value);
+    if (referred === undefined) return { key, value };
+    return { key, value, fetched: this.#get(referred).entry?.value };
   };
 
   #get(key: Uint8Array): Located<ReadEntry> {
@@ -210,7 +224,7 @@ class Reading {
   #replica(shard: number): CurrentRows {
     const known = this.parts.get(shard);
     if (known !== undefined) return known.replica;
-    const replica = this.#query.replicaOf(shard);
+    const replica = this.#replicaOf(shard);
     this.parts.set(shard, { replica, revision: replica.revision });
     return replica;
   }

@@ -149,8 +149,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       clock: shared.caller.context.clock,
     };
     Object.defineProperty(this, ORIGIN, { value: origin });
-    offerScanAndFetch(this, (request, options) =>
-      shared.transactions.scanAndFetch(keyspace, request, options),
+    offerScanAndFetch(
+      this,
+      (request, options) => shared.transactions.scanAndFetch(keyspace, request, options),
+      "counts",
     );
   }
 

@@ -29,7 +29,15 @@ export class PageFetcher {
   /** @returns undefined if a transaction has to read instead, which also reports undecodable data */
   async fetch(
     keyspace: string,
-    { keys, range: bounds, limit, maxBytes, fetchPrefix: prefix }: FetchRequest,
+    {
+      keys,
+      range: bounds,
+      limit,
+      maxBytes,
+      fetchPrefix: prefix,
+      keysOnly,
+      wholeRange,
+    }: FetchRequest,
     call: TransactionCall,
   ): Promise<FetchedPage | undefined> {
     const { clock } = this.#caller.context;
@@ -38,7 +46,8 @@ export class PageFetcher {
     if (range === undefined || clock.monotonicMs() < (this.#pauses.get(name) ?? -Infinity))
       return undefined;
     const fetchPrefix = prefix === undefined ? undefined : utf8ToBytes(prefix);
-    const scan = { range, reverse: bounds.reverse === true, limit, maxBytes, fetchPrefix };
+    const reverse = bounds.reverse === true;
+    const scan = { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange };
     const gets = keys.map((key) => ({ key: keyToBytes(key) }));
     try {
       const request = { gets, ranges: [], keyspace, scan };

@@ -1,0 +1,46 @@
+/** What the local and the remote form of scan and fetch have in common. */
+
+import type { ScanAndFetch } from "../../model/kv/commit.js";
+import { MAX_KEY_BYTES } from "../../model/kv/limits.js";
+import type { ShardLayout } from "../../model/map/shard-layout.js";
+import type { ShardRange } from "../../shard/shard-replica.js";
+
+export const ATTEMPTS = 3;
+/** The merge holds one value of each shard, for which no memory is reserved. */
+export const MAX_SCANNED_VALUE_BYTES: number = 256 * 1024;
+export const UNSUPPORTED: Error = new Error("no node can serve a shard that the read needs");
+export const DECLINED: Error = new Error("the read would have to wait, or is too large");
+
+/** What all attempts of one call share. */
+export interface Query {
+  readonly keyspace: number;
+  readonly request: ScanAndFetch;
+  readonly layout: ShardLayout;
+  /** Undefined if the bounds leave no key. */
+  readonly range: ShardRange | undefined;
+  /** Set if the bounds leave just this key, which needs only its own shard. */
+  readonly onlyKey: Uint8Array | undefined;
+  readonly rangeShards: readonly number[];
+  /** The shards of the range and of the request's keys. Fetched keys may be on others. */
+  readonly shards: readonly number[];
+  readonly responseBytes: number;
+}
+
+/** @returns the key that an entry with this value refers to, if there can be one */
+export function fetchedKey(
+  { fetchPrefix }: ScanAndFetch,
+  value: Uint8Array,
+): Uint8Array | undefined {
+  if (fetchPrefix === undefined) return undefined;
+  const length = fetchPrefix.length + value.length;
+  return length === 0 || length > MAX_KEY_BYTES ? undefined : Buffer.concat([fetchPrefix, value]);
+}
+
+/** The limits of the page in a response that already holds `usedBytes`. */
+export function pageLimits(
+  { request, responseBytes }: Query,
+  usedBytes: number,
+): { readonly limit: number; readonly maxBytes: number } {
+  const roomBytes = Math.max(1, responseBytes - usedBytes);
+  return { limit: request.limit, maxBytes: Math.min(request.maxBytes || roomBytes, roomBytes) };
+}

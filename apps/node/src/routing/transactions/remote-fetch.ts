@@ -1,0 +1,226 @@
+/**
+ * Scan and fetch at a node that lacks some of the replicas. It divides the shards among few nodes,
+ * itself included, and calls each of them twice:
+ *
+ * 1. The node scans its shards without a read barrier, and names the revisions that it has read.
+ * 2. After all scans have ended, it passes its barriers, checks that the range and the keys to fetch
+ *    have no lock and no change since those revisions, and reads the keys.
+ *
+ * Each revision was committed before the instant between the steps, and each barrier begins after
+ * it. So the result shows that instant, and the fetched values need no third step to validate them.
+ */
+
+import { boundedPage, type FetchedRow, fetchedBytes, fillPage } from "@titan/kv-common";
+import { KvError } from "../../model/kv/kv-error.js";
+import { takeMemory } from "../../model/memory-budget.js";
+import type { Deadline, RequestScope } from "../../model/request-scope.js";
+import type { PeerCall } from "../../peer/peer-call.js";
+import { coveredBy } from "../../shard/locked-reads.js";
+import { isLockTimeout, isWrongShard } from "../../shard/replica-errors.js";
+import type { ReadEntry, ShardRange, TimedEntry } from "../../shard/shard-replica.js";
+import type { RoutingDeps } from "../attempts.js";
+import type { FetchResult, Located } from "../replication.js";
+import { type ScanGroup, ScanGroups } from "../scan-groups.js";
+import {
+  ATTEMPTS,
+  DECLINED,
+  fetchedKey,
+  pageLimits,
+  type Query,
+  UNSUPPORTED,
+} from "./fetch-query.js";
+import { FETCH_PAGE, type FetchStep, FetchSteps, SCAN_PAGE } from "./fetch-steps.js";
+
+/** Bounds the answers to one step together. Each node may exceed its share by one value. */
+const STEP_BYTES = 4 * 1024 * 1024;
+/** What a node may send beyond the page's bytes, since it also reads the request's own keys. */
+const SPARE_BYTES = 64 * 1024;
+
+type RangeQuery = Query & { readonly range: ShardRange };
+
+/** One node's answer to the first step. */
+interface Scanned {
+  readonly node: number;
+  readonly shards: FetchStep["shards"];
+  readonly entries: readonly TimedEntry[];
+  readonly isMore: boolean;
+}
+
+/** The entries of the page, of which large fetched values may yet displace the last. */
+interface Listing {
+  readonly entries: readonly FetchedRow<Uint8Array>[];
+  readonly hasMore: boolean;
+  /** The part of the range that both depend on. */
+  readonly covered: ShardRange;
+}
+
+interface WantedKey {
+  readonly shard: number;
+  readonly key: Uint8Array;
+  /** Set by the second step, unless the node's answer was full. */
+  read?: Located<ReadEntry>;
+}
+
+export class RemoteFetch {
+  readonly #view: RoutingDeps["view"];
+  readonly #groups: ScanGroups;
+  readonly #here: FetchSteps;
+
+  constructor(deps: RoutingDeps) {
+    this.#view = deps.view;
+    this.#groups = new ScanGroups(deps);
+    this.#here = new FetchSteps(deps.view);
+  }
+
+  /** @throws `DECLINED`, `UNSUPPORTED`, or a KvError of this node */
+  async read(query: Query, deadline: Deadline): Promise<FetchResult> {
+    const { range } = query;
+    if (range === undefined) return "declined";
+    for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+      deadline.memory?.reuse?.();
+      const result = await this.#attempt({ ...query, range }, deadline);
+      if (result !== undefined) return result;
+    }
+    return "declined";
+  }
+
+  /** @returns undefined if something has changed */
+  async #attempt(query: RangeQuery, deadline: Deadline): Promise<FetchResult | undefined> {
+    const { request, layout } = query;
+    const scans = await this.#scan(query, query.shards, deadline);
+    const listing = merge(query, scans);
+    if (listing.hasMore && request.wholeRange) return "declined";
+    const want = (key: Uint8Array): WantedKey => ({ shard: layout.shardOf(key), key });
+    const own = request.keys.map(want);
+    const fetched = listing.entries.map(({ value }) => {
+      const key = fetchedKey(request, value);
+      return key && want(key);
+    });
+    const wanted = [...own, ...fetched.filter((one) => one !== undefined)];
+    const further = new Set(wanted.map(({ shard }) => shard));
+    for (const shard of query.shards) further.delete(shard);
+    // These shards hold no key of the range, so their scans only supply revisions.
+    if (further.size > 0) scans.push(...(await this.#scan(query, [...further], deadline)));
+    const step = { range: listing.covered, maxBytes: shareOf(query, scans.length) };
+    const unchanged = await Promise.all(
+      scans.map((scan) => this.#fetch(scan, step, wanted, deadline)),
+    );
+    return unchanged.includes(false) ? undefined : assemble(query, listing, own, fetched);
+  }
+
+  #scan(query: RangeQuery, shards: readonly number[], deadline: Deadline): Promise<Scanned[]> {
+    const { request, layout, range } = query;
+    const groups = this.#groups.plan(shards) ?? this.#groups.plan(shards, "any");
+    if (groups === undefined) throw UNSUPPORTED;
+    const size = {
+      maxKeys: boundedPage(request).limit + 1,
+      maxBytes: shareOf(query, groups.length),
+      keysOnly: request.keysOnly === true,
+    };
+    const scanAt = async ({ node, shards: held }: ScanGroup): Promise<Scanned> => {
+      const planned = held.map((shard) => ({ shard, generation: layout.generationOf(shard) }));
+      const step = { shards: planned, range, ...size };
+      const answer = await (node === this.#view.nodeNumber
+        ? this.#here.scan(step, deadline.scope())
+        : this.#ask(node, SCAN_PAGE, step, deadline.scope()));
+      if (answer.type !== "page" || answer.revisions.length !== held.length) throw DECLINED;
+      const { entries, isMore, revisions } = answer;
+      takeMemory(deadline.memory, rowBytes(entries));
+      const read = planned.map((one, at) => ({ ...one, revision: revisions[at] as number }));
+      return { node, shards: read, entries, isMore };
+    };
+    return Promise.all(groups.map(scanAt));
+  }
+
+  /** Fills in those of `wanted` that the node has. @returns false if something has changed */
+  async #fetch(
+    { node, shards }: Scanned,
+    common: Pick<FetchStep, "range" | "maxBytes">,
+    wanted: readonly WantedKey[],
+    deadline: Deadline,
+  ): Promise<boolean> {
+    const held = new Set(shards.map(({ shard }) => shard));
+    const keys = wanted.filter(({ shard }) => held.has(shard));
+    const step = { ...common, shards, keys };
+    const isHere = node === this.#view.nodeNumber;
+    const answer = await (isHere
+      ? this.#here.fetch(step, deadline.scope())
+      : this.#ask(node, FETCH_PAGE, step, deadline.scope()));
+    if (answer.type === "changed") return false;
+    if (answer.type === "declined") throw DECLINED;
+    if (!isHere) takeMemory(deadline.memory, valueBytes(answer.reads));
+    for (const [at, one] of keys.entries()) {
+      const read = answer.reads[at];
+      if (read !== undefined) one.read = { ...read, entry: read.entry, shard: one.shard };
+    }
+    return true;
+  }
+
+  async #ask<Step, Answer>(
+    node: number,
+    call: PeerCall<Step, Answer>,
+    step: Step,
+    scope: RequestScope,
+  ): Promise<Answer> {
+    try {
+      return await this.#view.peers.call(node, call, step, scope);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      if (!isWrongShard(error) && !isLockTimeout(error)) this.#groups.avoid(node);
+      // Releases up to 0.4.0 do not know these calls.
+      throw error.code === "NOT_IMPLEMENTED" ? UNSUPPORTED : DECLINED;
+    }
+  }
+}
+
+/** The bytes that each of `nodes` may send in one step. */
+function shareOf(query: Query, nodes: number): number {
+  const { maxBytes } = boundedPage(pageLimits(query, 0));
+  return Math.min(maxBytes + SPARE_BYTES, Math.floor(STEP_BYTES / nodes));
+}
+
+function merge(query: RangeQuery, scans: readonly Scanned[]): Listing {
+  const { range } = query;
+  const sign = range.reverse ? -1 : 1;
+  const all = scans.flatMap(({ entries }) => entries);
+  all.sort((a, b) => sign * Buffer.compare(a.key, b.key));
+  // Keys may be missing after the last entry of a node that has more.
+  const ends = new Set(scans.filter(({ isMore }) => isMore).map(({ entries }) => entries.at(-1)));
+  const known = ends.size === 0 ? all : all.slice(0, all.findIndex((one) => ends.has(one)) + 1);
+  const { rows, next } = fillPage(known, (entry) => entry, pageLimits(query, 0));
+  const hasMore = next !== undefined || ends.size > 0;
+  // Without `next`, a further key may be anywhere, so all of the range is covered.
+  const covered = coveredBy({ entries: next ? [next] : [], isMore: hasMore }, range);
+  return { entries: rows, hasMore, covered };
+}
+
+/** @param fetched for each entry of the listing, the key that it refers to */
+function assemble(
+  query: Query,
+  { entries, hasMore: isListingCut }: Listing,
+  own: readonly WantedKey[],
+  fetched: readonly (WantedKey | undefined)[],
+): FetchResult {
+  const reads = own.flatMap(({ read }) => read ?? []);
+  if (reads.length < own.length) return "declined";
+  const complete: FetchedRow<Uint8Array>[] = [];
+  for (const [at, { key, value }] of entries.entries()) {
+    const wanted = fetched[at];
+    if (wanted !== undefined && wanted.read === undefined) break;
+    complete.push({ key, value, fetched: wanted?.read?.entry?.value });
+  }
+  const usedBytes = valueBytes(reads);
+  const { rows } = fillPage(complete, (row) => row, pageLimits(query, usedBytes));
+  if (usedBytes + rowBytes(rows) > query.responseBytes) return "declined";
+  const hasMore = isListingCut || rows.length < entries.length;
+  if (hasMore && (rows.length === 0 || query.request.wholeRange)) return "declined";
+  return { reads, rows, hasMore };
+}
+
+function rowBytes(rows: readonly FetchedRow<Uint8Array>[]): number {
+  return rows.reduce((sum, row) => sum + fetchedBytes(row), 0);
+}
+
+function valueBytes(reads: readonly Partial<ReadEntry>[]): number {
+  return reads.reduce((sum, { entry }) => sum + (entry?.value.length ?? 0), 0);
+}
