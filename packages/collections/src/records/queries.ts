@@ -16,7 +16,7 @@ import { entriesWith, type FindPending } from "./pending-entries.js";
 import { markProvisional, storeRows } from "./provisional-rows.js";
 import { countInStore, withinCollection } from "./query-counts.js";
 import { deleteMatches } from "./query-deletes.js";
-import { fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
+import { fetchCount, fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
 import {
   type AnyQuery,
   cursorAt,
@@ -130,8 +130,13 @@ async function count(querying: Querying, query: AnyQuery | undefined): Promise<n
     const needsRecords = plan.mayRepeat || isSelective(plan) || mark !== undefined;
     return needsRecords ? countRecords(reading) : countKeys(reading);
   };
-  const read = (findPending?: FindPending): Promise<Counted> =>
-    scope.snapshot((tx) => work(tx, findPending), withinCollection(context, plan.options));
+  const read = async (findPending?: FindPending): Promise<Counted> => {
+    const mayFetch = !findPending && !scope.isShared && !plan.mayRepeat && !isSelective(plan);
+    const call = mayFetch ? scanAndFetchOf(context.store, "counts") : undefined;
+    const small = call ? await fetchCount({ context, target, call }, plan) : plan;
+    if ("count" in small) return { ...small, errors: [] };
+    return scope.snapshot((tx) => work(tx, findPending), withinCollection(context, small.options));
+  };
   for (let total = 0; ; ) {
     const part = await target.whenCurrent(scope, plan, read);
     await checkBounds(querying, plan, part.ends);
