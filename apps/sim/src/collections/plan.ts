@@ -20,13 +20,16 @@ const TAGGED = [
   ["{shop}orders", "users"],
 ];
 
-/** Even seeds have no tags. In most runs, each node has all shards and leads only some of them. */
+/**
+ * Even seeds have no tags. In most runs, each node has all shards and leads only some of them. A
+ * quarter of the seeds have more nodes than replicas, so that queries read at peers.
+ */
 export function collectionPlanOf(
   seed: number,
   dice: Dice,
   settings: ClusterPlan["settings"],
 ): Pick<ClusterPlan, "collections" | "nodes" | "settings"> {
-  return {
+  const plan: Pick<ClusterPlan, "collections" | "nodes" | "settings"> = {
     collections: seed % 2 === 0 ? UNTAGGED : dice.pick(TAGGED),
     nodes: dice.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4]),
     settings: {
@@ -37,4 +40,6 @@ export function collectionPlanOf(
       ...(dice.chance(0.8) && { leaderPlacement: "even" }),
     },
   };
+  if (![2, 3].includes(seed % 8)) return plan;
+  return { ...plan, nodes: dice.pick([5, 5, 6]), settings: { ...plan.settings, shards: 4 } };
 }

@@ -3,11 +3,16 @@ import type { Scenario } from "../scenario.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
 
 const FETCH = "apps/node/src/routing/transactions/scan-and-fetch.ts";
+const FETCH_STEPS = "apps/node/src/routing/transactions/fetch-steps.ts";
 const BACKEND = "packages/client/src/features/transaction/cluster-backend.ts";
 
 /** Each node has all shards of a collection without a tag. */
 const readsSeveralReplicas = ({ collections, nodes, settings }: Scenario): boolean =>
   collections?.[0] === "orders" && nodes === 3 && settings.replicationFactor === 3;
+
+/** Nodes lack some shards of a collection without a tag. */
+const readsAtPeers = ({ collections, nodes }: Scenario): boolean =>
+  collections?.[0] === "orders" && nodes >= 5;
 
 export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
   {
@@ -23,6 +28,13 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     before: "const isBarrierFirst = planned.length === 1;",
     after: "const isBarrierFirst = true;",
     suits: readsSeveralReplicas,
+  },
+  {
+    name: "remote-fetch-is-not-validated",
+    file: FETCH_STEPS,
+    before: "if (isUnchanged) return readValues(",
+    after: "return readValues(",
+    suits: readsAtPeers,
   },
   {
     name: "guessed-absence-is-not-validated",
