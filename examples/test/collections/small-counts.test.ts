@@ -11,7 +11,9 @@ const open = (db: Db) =>
 
 async function start(length: number) {
   const backend = await BACKENDS["test server"]!();
-  onTestFinished(backend.close);
+  onTestFinished(async () => {
+    await backend.close();
+  });
   const db: Db = backend.view("string");
   const items = await open(db);
   await items.putMany(Array.from({ length }, (_, id) => ({ id, group: id % 3, tags: ["a", "b"] })));

@@ -92,11 +92,8 @@ export interface CurrentRows extends RowSource {
   get(keyspace: number, key: Uint8Array): ReadEntry | undefined;
   /** As {@link ShardReplica.validate}, after the caller has passed the read barrier. */
   isUnchanged(footprint: Footprint, revision: number, generation: number): boolean;
-  /**
-   * Waits for the transactions that have locked a part of `footprint` for writing.
-   * @returns undefined if there are none
-   */
-  awaitLocks(footprint: Footprint, scope: RequestScope): Promise<void> | undefined;
+  /** Waits for the transactions that have locked a part of `footprint` for writing. */
+  awaitLocks(footprint: Footprint, scope: RequestScope): Promise<void>;
 }
 
 /** The rows of one state of a shard. */

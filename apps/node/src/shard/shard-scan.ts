@@ -104,9 +104,8 @@ export class RowScans implements CurrentRows {
     return locks.isUnchanged(footprint, revision);
   }
 
-  awaitLocks(footprint: Footprint, scope: RequestScope): Promise<void> | undefined {
-    const { machine, locks, timers } = this.#deps;
-    if (machine.prepared?.blocks(footprint, machine.nowMs) !== true) return undefined;
+  awaitLocks(footprint: Footprint, scope: RequestScope): Promise<void> {
+    const { locks, timers } = this.#deps;
     const deadline = new Deadline(timers, scope);
     return locks.whenFree(footprint, { type: "linearizable" }, deadline, () => {});
   }

@@ -10,7 +10,7 @@ import { type RequestScope, unlessCancelled } from "../../model/request-scope.js
 import { peerCall } from "../../peer/peer-call.js";
 import { OPTIONAL_ENTRY, RANGE, REVISION } from "../../shard/commands/fields.js";
 import { keysFootprint } from "../../shard/commands/footprints.js";
-import type { CurrentRows, Footprint, ReadEntry } from "../../shard/shard-replica.js";
+import type { CurrentRows, ReadEntry } from "../../shard/shard-replica.js";
 import { spanOf } from "../../shard/state/lock-index.js";
 import { GROUP_ANSWER, type GroupAnswer } from "../group-bodies.js";
 import { GroupReader } from "../group-reader.js";
@@ -103,23 +103,10 @@ export class FetchSteps {
     } finally {
       reading?.end();
     }
-    await awaitLocks(replicas, footprint, scope);
+    // A lock would make the next attempt fail too.
+    await Promise.all([...replicas.values()].map((rows) => rows.awaitLocks(footprint, scope)));
     return { type: "changed" };
   }
-}
-
-/** Waits for the transactions that would make the next attempt fail too. */
-export async function awaitLocks(
-  replicas: Iterable<readonly [shard: number, rows: CurrentRows]>,
-  footprint: Footprint,
-  scope: RequestScope,
-): Promise<void> {
-  const waits: Promise<void>[] = [];
-  for (const [shard, rows] of replicas) {
-    const wait = rows.awaitLocks(footprint, scope);
-    if (wait !== undefined) waits.push(traced(scope, "raft.read", shard, wait));
-  }
-  await Promise.all(waits);
 }
 
 function readValues(

@@ -43,7 +43,6 @@ import {
   type Query,
   UNSUPPORTED,
 } from "./fetch-query.js";
-import { awaitLocks } from "./fetch-steps.js";
 import { RemoteFetch } from "./remote-fetch.js";
 import type { TransactionsDeps } from "./transactions.js";
 
@@ -121,8 +120,7 @@ export class FetchReader {
       if (needsBarrier) confirmed = await confirm(replicas);
       if (reading.isUnchanged(confirmed)) return reading;
       deadline.memory?.reuse?.();
-      const byShard = [...reading.parts].map(([one, { replica }]) => [one, replica] as const);
-      await awaitLocks(byShard, reading.footprint, deadline.scope());
+      await Promise.all(replicas.map((one) => one.awaitLocks(reading.footprint, deadline.scope())));
     }
     return "declined";
   }
