@@ -18,6 +18,8 @@ export interface ReadLevel {
   readonly maxStalenessMs: number;
   /** Revisions that the answer has to include, by shard. */
   readonly atLeast: ReadonlyMap<number, number>;
+  /** Whether a leader may answer a linearizable get without confirming again that it leads. */
+  readonly allowUnconfirmed?: boolean;
   /** Overrides the read quorum of a quorum keyspace. */
   readonly r?: QuorumLevel | undefined;
 }

@@ -178,6 +178,8 @@ export type ShardStatus = Readonly<z.output<typeof shardStatusSchema>>;
 export interface ShardReplica {
   readonly shard: number;
   readonly isLeader: boolean;
+  /** How old its state is at most, as its last read barrier has shown. */
+  readonly stalenessMs?: number;
   /** Number of the node that leads, as far as this replica knows. */
   readonly leader: number | undefined;
   /** What the applied state says about splits; undefined if it has seen none. */
@@ -232,6 +234,8 @@ export interface ReadEntry {
   readonly nowMs: number;
   /** The shard's revision up to which the answer is current. */
   readonly shardRevision: Revision;
+  /** Set by the router if a linearizable get has skipped its barrier. */
+  readonly isUnconfirmed?: true;
 }
 
 /**

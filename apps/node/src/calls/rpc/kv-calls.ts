@@ -109,13 +109,16 @@ export class KvCalls implements KvCallTable {
         const versions = await router.quorum.get(keyspace, request.key, level, scope);
         return fromQuorumRead(versions, request.quorum);
       }
-      const { entry, shard, shardRevision, nowMs } = await router.get(
+      const { entry, shard, shardRevision, nowMs, isUnconfirmed } = await router.get(
         keyspace,
         request.key,
         level,
         scope,
       );
-      return fromRead(entry, { shard, shardRevision, nowMs: this.#later(nowMs) });
+      const read = fromRead(entry, { shard, shardRevision, nowMs: this.#later(nowMs) });
+      const response = isUnconfirmed ? { ...read, unconfirmed: true } : read;
+      if (read.value.length <= (request.maxValueBytes ?? Infinity)) return response;
+      return { ...response, value: new Uint8Array(), valueOmitted: true };
     },
   };
 

@@ -45,13 +45,14 @@ export function toLevels(
 
 /** The level of a get or scan in either kind of keyspace. */
 export function toKeyspaceLevel(
-  { read, quorum }: Pick<GetRequest, "read" | "quorum">,
+  { read, quorum, allowUnconfirmed }: Pick<GetRequest, "read" | "quorum" | "allowUnconfirmed">,
   keyspace: MapKeyspace,
   router: Pick<Router, "checkShards">,
 ): ReadLevel {
   const level = toReadLevel(read, router);
   const { r } = toLevels(quorum, keyspace);
-  if (keyspace.quorum === undefined) return level;
+  if (keyspace.quorum === undefined)
+    return allowUnconfirmed ? { ...level, allowUnconfirmed } : level;
   const isBounded = level.maxStalenessMs > 0 || level.atLeast.size > 0;
   if (isBounded || read?.consistency === Consistency.LINEARIZABLE) {
     throw needsRaft("a read with guaranteed freshness", keyspace, "use one, quorum or all");

@@ -4626,6 +4626,8 @@ function writeGetRequest($w: WireWriter, $m: kv.DeepPartial<kv.GetRequest>): voi
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.read != null) { $w.open(26); writeReadOptions($w, $m.read); $w.close(); }
   if ($m.quorum != null) { $w.open(34); writeQuorumOptions($w, $m.quorum); $w.close(); }
+  if ($m.allowUnconfirmed != null) { $w.bool(88, $m.allowUnconfirmed); }
+  if ($m.maxValueBytes != null) { $w.uint32(96, $m.maxValueBytes); }
 }
 
 function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
@@ -4633,6 +4635,8 @@ function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
   let keyspace: kv.GetRequest["keyspace"] = "";
   let read: kv.GetRequest["read"] = undefined;
   let quorum: kv.GetRequest["quorum"] = undefined;
+  let allowUnconfirmed: kv.GetRequest["allowUnconfirmed"] = undefined;
+  let maxValueBytes: kv.GetRequest["maxValueBytes"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4648,12 +4652,18 @@ function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
       case 34:
         quorum = readQuorumOptions($r, $r.nestedEnd());
         break;
+      case 88:
+        allowUnconfirmed = $r.bool();
+        break;
+      case 96:
+        maxValueBytes = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, keyspace, read, quorum };
+  return { key, keyspace, read, quorum, allowUnconfirmed, maxValueBytes };
 }
 
 function completeGetRequest($m: kv.DeepPartial<kv.GetRequest>): kv.GetRequest {
@@ -4662,6 +4672,8 @@ function completeGetRequest($m: kv.DeepPartial<kv.GetRequest>): kv.GetRequest {
     keyspace: $m.keyspace ?? "",
     read: $m.read == null ? undefined : completeReadOptions($m.read),
     quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
+    allowUnconfirmed: $m.allowUnconfirmed ?? undefined,
+    maxValueBytes: $m.maxValueBytes ?? undefined,
   };
 }
 
@@ -4680,6 +4692,8 @@ function writeGetResponse($w: WireWriter, $m: kv.DeepPartial<kv.GetResponse>): v
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(40, $m.shard);
   if ($m.shardRevision != null && !($m.shardRevision === 0)) $w.uint64(48, $m.shardRevision);
   if ($m.versions != null) { $w.open(58); writeVersions($w, $m.versions); $w.close(); }
+  if ($m.unconfirmed != null) { $w.bool(112, $m.unconfirmed); }
+  if ($m.valueOmitted != null) { $w.bool(120, $m.valueOmitted); }
 }
 
 function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
@@ -4690,6 +4704,8 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
   let shard: kv.GetResponse["shard"] = 0;
   let shardRevision: kv.GetResponse["shardRevision"] = 0;
   let versions: kv.GetResponse["versions"] = undefined;
+  let unconfirmed: kv.GetResponse["unconfirmed"] = undefined;
+  let valueOmitted: kv.GetResponse["valueOmitted"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4714,12 +4730,18 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
       case 58:
         versions = readVersions($r, $r.nestedEnd());
         break;
+      case 112:
+        unconfirmed = $r.bool();
+        break;
+      case 120:
+        valueOmitted = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { found, value, revision, ttlMs, shard, shardRevision, versions };
+  return { found, value, revision, ttlMs, shard, shardRevision, versions, unconfirmed, valueOmitted };
 }
 
 function completeGetResponse($m: kv.DeepPartial<kv.GetResponse>): kv.GetResponse {
@@ -4731,6 +4753,8 @@ function completeGetResponse($m: kv.DeepPartial<kv.GetResponse>): kv.GetResponse
     shard: $m.shard ?? 0,
     shardRevision: $m.shardRevision ?? 0,
     versions: $m.versions == null ? undefined : completeVersions($m.versions),
+    unconfirmed: $m.unconfirmed ?? undefined,
+    valueOmitted: $m.valueOmitted ?? undefined,
   };
 }
 

@@ -259,7 +259,18 @@ export interface GetRequest {
     | ReadOptions
     | undefined;
   /** Only for quorum keyspaces. */
-  quorum?: QuorumOptions | undefined;
+  quorum?:
+    | QuorumOptions
+    | undefined;
+  /**
+   * For a linearizable read that a later write validates. A node that has confirmed its leadership of
+   * the shard within the last second may answer without confirming it again.
+   */
+  allowUnconfirmed?:
+    | boolean
+    | undefined;
+  /** In a Raft keyspace, a longer value is omitted from the response. Releases up to 0.4.0 ignore it. */
+  maxValueBytes?: number | undefined;
 }
 
 /** Response to a GetRequest. */
@@ -279,7 +290,15 @@ export interface GetResponse {
   /** Revision of the shard up to which the answer is current. */
   shardRevision: number;
   /** Set in quorum keyspaces, where revisions are 0. */
-  versions?: Versions | undefined;
+  versions?:
+    | Versions
+    | undefined;
+  /** Set if the node has made use of `allow_unconfirmed`, so that the answer may be outdated. */
+  unconfirmed?:
+    | boolean
+    | undefined;
+  /** Set if `value` is empty because it exceeds `max_value_bytes`. */
+  valueOmitted?: boolean | undefined;
 }
 
 /** Removes one key. */
