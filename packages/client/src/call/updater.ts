@@ -7,6 +7,9 @@
  * that is never stored. There is no back-off: each conflict is another client's success, and its
  * answer brings the value to try with.
  *
+ * The write validates the read, so the leader may answer that without confirming that it still leads.
+ * If nothing is written after such a read, the key is read again before anybody is answered.
+ *
  * A queue outlives the call that started it. Each function therefore runs in the async context of its
  * own call, and each request in that of an update which it serves.
  */
@@ -24,6 +27,7 @@ import {
   type Outcome,
 } from "../model/errors.js";
 import type { CallOptions } from "../model/requests.js";
+import { mayDependOnReads } from "../model/transaction-refusals.js";
 import type { Caller } from "./caller.js";
 
 /** A round waits this long for asynchronous functions; a slower one joins a later round. */
@@ -94,9 +98,15 @@ interface Round {
   writer: Update | undefined;
 }
 
+/** An unconfirmed read pays only if a write follows, which is predicted from the client's last round. */
+interface Forecast {
+  expectsWrite: boolean;
+}
+
 export class Updater {
   readonly #caller: Caller;
   readonly #queues = new ChurnMap<string, KeyQueue>();
+  readonly #forecast: Forecast = { expectsWrite: true };
   #count = 0;
 
   constructor(caller: Caller) {
@@ -113,7 +123,7 @@ export class Updater {
     const scope = this.#caller.openScope(options);
     const { key, keyspace, target } = request;
     const name = `${Buffer.from(key).toString("base64")} ${keyspace} ${target?.name ?? ""}`;
-    const queue = this.#queues.get(name) ?? new KeyQueue(this.#caller, request);
+    const queue = this.#queues.get(name) ?? new KeyQueue(this.#caller, request, this.#forecast);
     this.#queues.set(name, queue);
     this.#count += 1;
     queue.users += 1;
@@ -137,6 +147,9 @@ export class Updater {
 class KeyQueue {
   readonly #caller: Caller;
   readonly #place: Pick<UpdateRequest, "key" | "keyspace" | "target">;
+  readonly #forecast: Forecast;
+  /** Whether the value that the current round starts from may have been outdated when it was read. */
+  #isUnconfirmed = false;
   /** How many updates have not been answered. */
   users = 0;
   #waiting = new Set<Update>();
@@ -145,9 +158,14 @@ class KeyQueue {
   #roundWaitMs = ROUND_WAIT_MS;
   readonly #closing = new AbortController();
 
-  constructor(caller: Caller, place: Pick<UpdateRequest, "key" | "keyspace" | "target">) {
+  constructor(
+    caller: Caller,
+    place: Pick<UpdateRequest, "key" | "keyspace" | "target">,
+    forecast: Forecast,
+  ) {
     this.#caller = caller;
     this.#place = place;
+    this.#forecast = forecast;
   }
 
   add(update: Update): void {
@@ -192,15 +210,14 @@ class KeyQueue {
   async #serve(updates: readonly Update[]): Promise<void> {
     let open = updates;
     try {
-      let stored = await this.#read(open);
+      let stored = await this.#read(open, this.#forecast.expectsWrite);
       // The queue already keeps the updates of this client from competing, so they take no turns.
       await retryConflicts(async () => {
         const round = await this.#propose(open, stored?.value);
         open = round.members.map(({ update }) => update);
         // One that has ended meanwhile was told "not-applied", so its change must not be written.
         if (!open.every(isLive)) return undefined;
-        const result =
-          round.writer && (await round.writer.inContext(() => this.#write(round, stored)));
+        const result = await this.#conclude(round, stored);
         if (result?.applied !== false) {
           const isTtlFinal = Boolean(round.ttlMs || result?.skippedDefaultTtl);
           if (result) for (const update of open) update.onWritten?.(result.revision, isTtlFinal);
@@ -244,11 +261,35 @@ class KeyQueue {
     return round;
   }
 
-  async #read(updates: readonly Update[]): Promise<Stored> {
+  /** Writes the round's value, or confirms its read. @returns `undefined` if neither is needed */
+  async #conclude(round: Round, stored: Stored): Promise<Written | undefined> {
+    const { writer, members } = round;
+    if (members.length === 0) return undefined;
+    const isUnconfirmed = this.#isUnconfirmed;
+    this.#isUnconfirmed = false;
+    this.#forecast.expectsWrite = writer !== undefined;
+    const readAgain = async (): Promise<Written> => {
+      const updates = members.map(({ update }) => update);
+      for (const update of updates) update.phase = "waiting";
+      return { applied: false, revision: 0, current: await this.#read(updates) };
+    };
+    if (writer === undefined) return isUnconfirmed ? readAgain() : undefined;
+    try {
+      return await writer.inContext(() => this.#write(round, stored));
+    } catch (error) {
+      if (!isUnconfirmed || !mayDependOnReads(error)) throw error;
+      const conflict = await readAgain();
+      if (conflict.current?.revision === stored?.revision) throw error;
+      return conflict;
+    }
+  }
+
+  async #read(updates: readonly Update[], expectsWrite = false): Promise<Stored> {
     const { key, keyspace, target } = this.#place;
     if (target !== undefined) return target.read(this.#boundsFor(updates));
-    const request = { key, keyspace, read: undefined };
+    const request = { key, keyspace, read: undefined, allowUnconfirmed: expectsWrite || undefined };
     const { answer } = await this.#caller.call("get", request, this.#boundsFor(updates));
+    this.#isUnconfirmed = answer.unconfirmed === true;
     return answer.found ? answer : undefined;
   }
 

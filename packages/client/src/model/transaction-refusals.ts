@@ -1,5 +1,14 @@
 /** The errors of transactions and consistent reads. */
+import { classifyError } from "@titan/kv-common";
 import { ClientError, type ClientErrorInit, isClientError, notApplied } from "./errors.js";
+
+const REFUSALS = ["invalid-argument", "too-large", "full", "denied"];
+
+/** Whether a write was refused for its content, which an outdated read may have caused. */
+export function mayDependOnReads(error: unknown): boolean {
+  const { kind, outcome } = classifyError(error);
+  return outcome === "not-applied" && REFUSALS.includes(kind);
+}
 
 /** These are reasons, since a wider `ClientErrorCode` would break programs that list its members. */
 export function transactionError(
