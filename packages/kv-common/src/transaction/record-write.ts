@@ -83,8 +83,11 @@ export const READ_ONLY: unique symbol = Symbol.for("titan.readOnly");
 /** A method of `tx`, where reads are slow enough for a guess to pay. The commit checks each guess. */
 export const EXPECT: unique symbol = Symbol.for("titan.expect");
 
-/** A key that is about to be read is probably absent, or as it was when it was last read. */
-export type Expectation = "absent" | "unchanged";
+/**
+ * A key that is about to be read is probably absent, as it was when it was last read, or small. If
+ * its value is not small, the attempt ends without receiving it, and the callback runs again.
+ */
+export type Expectation = "absent" | "unchanged" | "small";
 
 export interface Expecting {
   readonly [EXPECT]?: ((keys: readonly string[], expected: Expectation) => void) | undefined;

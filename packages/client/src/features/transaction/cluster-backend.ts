@@ -28,13 +28,13 @@ import { isWithheld, READ } from "../../call/retry-policies.js";
 import type { Scanner } from "../../call/scanner.js";
 import { wholeMs } from "../../model/call-scope.js";
 import { type ClientError, isClientError } from "../../model/errors.js";
-import { NO_BYTES } from "../../model/keys.js";
+import { NO_BYTES, toLatin1 } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
-import { transactionFailure } from "../../model/transaction-refusals.js";
+import { mayDependOnReads, transactionFailure } from "../../model/transaction-refusals.js";
 import type { CommitQueue, CommitSender } from "./commit-queue.js";
 import { readConsistently } from "./consistent-read.js";
 import { isSizeError, ReadSnapshot } from "./read-snapshot.js";
-import { type Read, toRange, toRead } from "./reads.js";
+import { type Read, SMALL_VALUE_BYTES, toRange, toRead } from "./reads.js";
 import type { RecentReads } from "./recent-reads.js";
 
 /** These only bound the client's memory. The server's batch limits are lower by default. */
@@ -57,8 +57,6 @@ const RECENT = { consistency: "stale", maxStalenessMs: 1_000 } as const;
 const AT_LEADER = { ...READ, isForLeader: true };
 /** The share of the remaining time after which a read at the leader is repeated as a linearizable one. */
 const RECENT_SHARE = 0.25;
-/** Whether writes are refused like this can depend on what was read. */
-const REFUSALS = ["invalid-argument", "too-large", "full", "denied"];
 
 /** What all transactions of a client share. */
 export interface BackendDeps {
@@ -74,6 +72,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   hasGuessed = false;
   readonly #deps: BackendDeps;
   #expected: Map<string, Expectation> | undefined;
+  #small: Set<string> | undefined;
   /** Set for the attempt that follows a conflict without writes. */
   #snapshot: ReadSnapshot | undefined;
 
@@ -87,7 +86,8 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   }
 
   expect(name: string, expected: Expectation): void {
-    (this.#expected ??= new Map()).set(name, expected);
+    if (expected === "small") (this.#small ??= new Set()).add(name);
+    else (this.#expected ??= new Map()).set(name, expected);
   }
 
   async read(
@@ -138,10 +138,22 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   async #get(key: Uint8Array, call: TransactionCall, options: PartOptions): Promise<Read> {
     const { caller } = this.#deps;
     const { keyspace } = this;
-    const request = { key, keyspace, read: freshness(LINEARIZABLE, keyspace), quorum: undefined };
-    // A follower often lacks the caller's last write, which would waste the attempt.
-    if (!mayGuess(call) || !caller.context.routes.reachesLeader(key))
-      return toRead(key, (await caller.call("get", request, options)).answer);
+    const isSmall = mayGuess(call) && this.#small?.has(toLatin1(key)) === true;
+    const maxValueBytes = isSmall ? SMALL_VALUE_BYTES : undefined;
+    const request = {
+      key,
+      keyspace,
+      read: freshness(LINEARIZABLE, keyspace),
+      quorum: undefined,
+      maxValueBytes,
+    };
+    if (!mayGuess(call)) return toRead(key, (await caller.call("get", request, options)).answer);
+    // A follower often lacks the caller's last write, so a node that may be one has to decide.
+    if (!caller.context.routes.reachesLeader(key)) {
+      const { answer } = await caller.call("get", { ...request, allowUnconfirmed: true }, options);
+      this.hasGuessed ||= isSmall || answer.unconfirmed === true;
+      return toRead(key, answer);
+    }
     this.hasGuessed = true;
     try {
       const recent = { ...request, read: freshness(RECENT, keyspace) };
@@ -211,8 +223,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
       const answer = commits.commit(this, attempt, call);
       if (!this.hasGuessed || call.attempt > 1) return answer;
       return answer.catch(async (error: unknown) => {
-        const { kind, outcome } = classifyError(error);
-        if (outcome !== "not-applied" || !REFUSALS.includes(kind)) throw error;
+        if (!mayDependOnReads(error)) throw error;
         const reads = { ...attempt, writes: [] };
         const result = await this.#call(reads, this.#readBounds(call)).catch(() => undefined);
         if (result?.committed === false) return result;
