@@ -5,7 +5,7 @@ import { dataOf } from "../../format/layout.js";
 import { Memory } from "../../model/memory.js";
 import type { Context } from "../context.js";
 import { versionOf } from "../migrating-codec.js";
-import { findUnstored, recordTexts } from "../unstored-defaults.js";
+import { recordTexts, unstoredIn } from "../unstored-defaults.js";
 import { fillDefaults } from "../writes.js";
 
 const SAMPLES = 8;
@@ -30,18 +30,33 @@ export async function sampleDefaults(
   const { db, layout, codec } = context;
   const result = results.of(db, `${layout.name} ${tried.join()}`, codec.schema);
   if (result.filled !== undefined) return result.filled;
-  const samples: string[] = [];
-  for await (const text of recordTexts(context, SAMPLES, options)) samples.push(text);
-  if (samples.length === 0) return undefined;
-  const current = samples.filter((text) => versionOf(dataOf(text)) === codec.version);
-  const isFilled = (text: string, path: string): boolean => {
-    const data = dataOf(text);
-    remove(data, path);
-    return fillDefaults(context, data, [path]);
-  };
-  const filled = tried.filter((path) => current.some((text) => isFilled(text, path)));
-  const open = searched.filter((path) => !filled.includes(path));
-  filled.push(...(await findUnstored(context, open, SEARCHED, options)));
-  if (current.length > 0) result.filled = filled;
-  return filled;
+  // One scan serves both the samples and the search, which saves a cluster a round trip.
+  const texts = recordTexts(context, searched.length > 0 ? SEARCHED : SAMPLES, options);
+  try {
+    const samples: string[] = [];
+    while (samples.length < SAMPLES) {
+      const next = await texts.next();
+      if (next.done === true) break;
+      samples.push(next.value);
+    }
+    if (samples.length === 0) return undefined;
+    const current = samples.filter((text) => versionOf(dataOf(text)) === codec.version);
+    const isFilled = (text: string, path: string): boolean => {
+      const data = dataOf(text);
+      remove(data, path);
+      return fillDefaults(context, data, [path]);
+    };
+    const filled = tried.filter((path) => current.some((text) => isFilled(text, path)));
+    const open = searched.filter((path) => !filled.includes(path));
+    filled.push(...(await unstoredIn(context, open, concat(samples, texts))));
+    if (current.length > 0) result.filled = filled;
+    return filled;
+  } finally {
+    await texts.return(undefined);
+  }
+}
+
+async function* concat(first: string[], rest: AsyncIterable<string>): AsyncGenerator<string> {
+  yield* first;
+  yield* rest;
 }
