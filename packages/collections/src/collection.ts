@@ -21,8 +21,7 @@ export function createCollection(context: Context): Collection<unknown> {
   const { store, layout, definitions } = context;
   const { name } = layout;
   const { primary, targets } = targetsOf(context);
-  const records = (scope: Scope): Records<unknown> => {
-    const writer = new RecordWriter(context, scope);
+  const records = (scope: Scope, writer: RecordWriter): Records<unknown> => {
     return {
       ...queryMethods(context, scope, writer, primary),
       ...recordMethods(context, scope, writer),
@@ -40,14 +39,18 @@ export function createCollection(context: Context): Collection<unknown> {
     checkOptions(options, CALL_OPTIONS, call);
     return options ?? {};
   };
+  const ownScope = storeScope(context);
+  const ownWriter = new RecordWriter(context, ownScope);
+  const isDeleting = (): boolean => ownWriter.isDeleting;
   return {
-    ...records(storeScope(context)),
+    ...records(ownScope, ownWriter),
     name,
     in(tx) {
       if (typeof tx?.view !== "function" || !("attempt" in tx)) {
         throw new TypeError("in() requires the argument of a transaction's callback");
       }
-      return records(transactionScope(context, tx, tx.view({ values: "string" })));
+      const scope = transactionScope(context, tx, tx.view({ values: "string" }), isDeleting);
+      return records(scope, new RecordWriter(context, scope));
     },
     watch: (options) => watchRecords(context, options),
     async indexes(options) {

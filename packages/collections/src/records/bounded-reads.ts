@@ -1,5 +1,5 @@
 /** Reads records whose sizes are not known beforehand, without holding too many bytes at once. */
-import type { Key } from "@titan/kv-common";
+import { EXPECT, type Key } from "@titan/kv-common";
 import { type Context, readLeniently, type TextTransaction } from "./context.js";
 
 /** The most records that one transaction of a long call writes. */
@@ -12,41 +12,72 @@ export const READ_BYTES = 4 * 2 ** 20;
 export const RECORD_OVERHEAD = 256;
 /** Bounds a read that meets large records after small ones. */
 export const LARGEST_READ = 128;
+/** A read of small records may be so many times as long as the one before it. */
+const SMALL_GROWTH = 16;
 
 /** Reads a few records first, and then as many at once as their sizes allow. */
 export class BoundedReader {
   readonly #largestRead: number;
   #size: number;
+  /** The size of a read for which the store withholds large values. It is 0 after a large record. */
+  #smallSize = 0;
 
   constructor(firstRead: number = 4, largestRead: number = LARGEST_READ) {
     [this.#size, this.#largestRead] = [firstRead, largestRead];
   }
 
-  /** @returns the texts of the first keys, which are all keys unless `maxBytes` is exceeded */
+  /**
+   * @param expectSmall has the store bound the values of these keys, which allows longer reads
+   * @returns the texts of the first keys, which are all keys unless `maxBytes` is exceeded
+   */
   async read(
     keys: readonly string[],
     maxBytes: number,
     getMany: (keys: string[]) => Promise<(string | undefined)[]>,
+    expectSmall?: (keys: string[]) => void,
   ): Promise<(string | undefined)[]> {
     if (maxBytes === Number.POSITIVE_INFINITY) return getMany([...keys]);
     const texts: (string | undefined)[] = [];
     for (let bytes = 0; texts.length < keys.length && bytes < maxBytes; ) {
       let largest = 1;
-      for (const text of await getMany(keys.slice(texts.length, texts.length + this.#size))) {
+      const size = expectSmall ? Math.max(this.#size, this.#smallSize) : this.#size;
+      const part = keys.slice(texts.length, texts.length + size);
+      if (part.length > this.#size) expectSmall?.(part);
+      for (const text of await getMany(part)) {
         texts.push(text);
         bytes += text?.length ?? 0;
         largest = Math.max(largest, text?.length ?? 0);
       }
       this.#size = Math.min(4 * this.#size, this.#largestRead, Math.ceil(READ_BYTES / largest));
+      const areSmall = largest * LARGEST_STEP <= READ_BYTES;
+      // A step reads the definition together with its records.
+      this.#smallSize = areSmall ? Math.min(SMALL_GROWTH * size, LARGEST_STEP + 1) : 0;
     }
     return texts;
   }
 
-  /** A step of several records, which fails as too large once it has read `maxBytes` of them. */
-  limit({ layout }: Context, tx: TextTransaction, maxBytes: number = STEP_BYTES): TextTransaction {
+  /**
+   * A step of several records, which fails as too large once it has read `maxBytes` of them.
+   * @param guessesSizes whether the first attempt on a cluster assumes that small records follow small
+   *   ones. The transaction must not have `maxAttempts`.
+   */
+  limit(
+    { layout }: Context,
+    tx: TextTransaction,
+    maxBytes: number = STEP_BYTES,
+    guessesSizes: boolean = false,
+  ): TextTransaction {
+    const expect = guessesSizes && tx.attempt === 1 ? tx[EXPECT] : undefined;
+    const isRecord = (key: string): boolean => key !== layout.definitionKey;
+    const expectSmall = expect && ((keys: string[]) => expect(keys.filter(isRecord), "small"));
     const getMany = async (keys: readonly Key[]): Promise<(string | undefined)[]> => {
       if (!String(keys[0]).startsWith(layout.recordPrefix)) return tx.getMany(keys);
-      const texts = await this.read(keys as string[], maxBytes, (part) => readLeniently(tx, part));
+      const texts = await this.read(
+        keys as string[],
+        maxBytes,
+        (part) => readLeniently(tx, part),
+        expectSmall,
+      );
       if (texts.length === keys.length) return texts;
       const code = "COLLECTION_TRANSACTION_TOO_LARGE";
       throw Object.assign(new Error("the step reads too many bytes"), { code });

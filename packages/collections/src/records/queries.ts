@@ -219,7 +219,7 @@ function pageReader(context: Context, scope: Scope, target: QueryTarget): PageRe
         : readPart(reading, after, limit, READ_BYTES);
     };
     if (kind !== "unique" || findPending) return scope.snapshot(work, options);
-    return scope.transaction((tx) => scope.exclusively(tx, work), options);
+    return scope.lookUp(work, options);
   };
   const read = async (
     plan: QueryPlan,

@@ -50,7 +50,7 @@ export function updateMethods(
         context.keyLimit.lookUp(tx, [layout.recordPrefix + id], work),
       );
     };
-    const record = await writer.inOrder([{ id }], options, update, id);
+    const record = await writer.inOrder([{ id }], options, update, { updated: id });
     if (!existed && record === undefined) await refuseCoerced(key, options);
     return record;
   };

@@ -9,7 +9,7 @@ import { EXPECT, ORIGIN, type Origin, type RecordWrite, withTimeLeft } from "@ti
 import { keyOf } from "../format/layout.js";
 import type { RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import { type BoundedReader, LARGEST_STEP } from "./bounded-reads.js";
+import { type BoundedReader, LARGEST_STEP, STEP_BYTES } from "./bounded-reads.js";
 import type { Invoke } from "./call-order.js";
 import { ownersIn } from "./changes.js";
 import type { Context, TextTransaction } from "./context.js";
@@ -109,6 +109,11 @@ export class RecordWriter {
     calls.set(owner, byName.set(name, this.calls));
   }
 
+  /** Whether a deletion outside of callers' transactions runs or waits. */
+  get isDeleting(): boolean {
+    return this.calls.deletions.size + this.calls.queue.size > 0;
+  }
+
   /** @param stored what the stored record must be for the change to be written */
   write(
     change: RecordChange,
@@ -123,7 +128,8 @@ export class RecordWriter {
       stored === "present"
         ? (tx) => keyLimit.lookUp(tx, [layout.recordPrefix + change.id], work)
         : work;
-    return this.inOrder([change], options, (transact) => transact([change], step));
+    const call = (transact: Transact): Promise<Replaced> => transact([change], step);
+    return this.inOrder([change], options, call, { areNew: stored === "absent" });
   }
 
   /**
@@ -144,8 +150,11 @@ export class RecordWriter {
       throw alreadyExists(context, id, "is given twice");
     }
     const areNew = (replaced: Replaced): boolean => replaced.every((text) => text === undefined);
-    const work = this.#work(distinct, mustBeNew || this.#isLoading, mustBeNew ? areNew : undefined);
-    const step = reader ? (tx: TextTransaction) => work(reader.limit(context, tx)) : work;
+    const expectsNew = mustBeNew || this.#isLoading;
+    const work = this.#work(distinct, expectsNew, mustBeNew ? areNew : undefined);
+    const step: typeof work = reader
+      ? (tx) => work(reader.limit(context, tx, STEP_BYTES, !expectsNew))
+      : work;
     const replaced = await transact(distinct, step);
     this.#isLoading = areNew(replaced);
     const existing = mustBeNew ? distinct.find((_, at) => replaced[at] !== undefined) : undefined;
@@ -195,11 +204,13 @@ export class RecordWriter {
     changes: readonly RecordChange[],
     options: RecordOptions | undefined,
     call: (transact: Transact, invoke: Invoke) => Promise<R>,
-    updated?: string,
+    { updated, areNew }: { readonly updated?: string; readonly areNew?: boolean } = {},
   ): Promise<R> {
     const start = (invoke: Invoke): Promise<R> =>
       this.#start(changes, options, updated !== undefined, (transact) => call(transact, invoke));
-    return this.#scope.inOrder((_, invoke) => start(invoke), updated);
+    // Which unique values a write of an existing record reads depends on that record.
+    const keys = (): string[] => (areNew ? orderedKeys : recordKeys)(this.#context, changes);
+    return this.#scope.inOrder((_, invoke) => start(invoke), updated, keys);
   }
 
   async #start<R>(
@@ -236,7 +247,7 @@ export class RecordWriter {
 
   #deletionsAhead(options: RecordOptions | undefined): Ahead | undefined {
     const { deletions, queue, lastDeletion: last } = this.calls;
-    if (deletions.size + queue.size === 0) return undefined;
+    if (!this.isDeleting) return undefined;
     const isIndependent = options?.independent === true;
     return { last, running: [...deletions], hasQueued: queue.size > 0, isIndependent };
   }
@@ -354,10 +365,14 @@ export class RecordWriter {
   }
 }
 
+function recordKeys({ layout }: Context, changes: readonly RecordChange[]): string[] {
+  return changes.map(({ id }) => layout.recordPrefix + id);
+}
+
 /** The keys of the records, and of the unique values that the call is known to give them. */
-function orderedKeys({ layout, definitions }: Context, changes: readonly RecordChange[]): string[] {
-  const keys = changes.map(({ id }) => layout.recordPrefix + id);
-  for (const index of definitions.last?.indexes ?? []) {
+function orderedKeys(context: Context, changes: readonly RecordChange[]): string[] {
+  const keys = recordKeys(context, changes);
+  for (const index of context.definitions.last?.indexes ?? []) {
     if (!index.stored.unique) continue;
     for (const change of changes.slice(0, MAX_RECORDS_WITH_VALUES)) {
       if (change.text === undefined) continue;

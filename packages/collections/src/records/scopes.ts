@@ -16,7 +16,7 @@ import {
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { RecordOptions } from "../model/api.js";
-import { CallOrder, type Invoke } from "./call-order.js";
+import { CallOrder, type Invoke, TransactionLock } from "./call-order.js";
 import { type Context, type TextTransaction, textOf } from "./context.js";
 import { isKeyTooLarge } from "./key-limit.js";
 
@@ -44,7 +44,9 @@ export interface Scope {
   scan(range: TransactionRange, options: RecordOptions, keysOnly: boolean): Promise<Listed[]>;
   /** For reads of ranges, which have to finish while others write to them. */
   snapshot<R>(work: Work<R>, options: RecordOptions): Promise<R>;
-  /** For writes, and for reads of a few keys. It may run `work` again. */
+  /** For reads of a few keys that depend on each other. It may run `work` again. */
+  lookUp<R>(work: Work<R>, options: RecordOptions): Promise<R>;
+  /** For writes. It may run `work` again. */
   transaction<R>(
     work: Work<R>,
     options: RecordOptions | undefined,
@@ -52,8 +54,15 @@ export interface Scope {
   ): Promise<R>;
   /** Keeps other calls on the transaction from running between the reads and writes of `work`. */
   exclusively<R>(tx: TextTransaction, work: Work<R>): Promise<R>;
-  /** Runs a writing call after the earlier calls of the caller's transaction. Its reads use `inner`. */
-  inOrder<R>(call: (inner: Scope, invoke: Invoke) => Promise<R>, updated?: string): Promise<R>;
+  /**
+   * Runs a writing call after the earlier calls of the caller's transaction. Its reads use `inner`.
+   * @param keys gives keys that the call is going to read, which can be requested while it waits
+   */
+  inOrder<R>(
+    call: (inner: Scope, invoke: Invoke) => Promise<R>,
+    updated?: string,
+    keys?: () => string[],
+  ): Promise<R>;
 }
 
 /**
@@ -122,6 +131,7 @@ export function storeScope({ store, layout, keyLimit }: Context): Scope {
         }
       }
     },
+    lookUp: (work, options) => scope.transaction(work, options),
     transaction(work, options, write) {
       const ordered: RunOptions = { ...options, [COLLECTION]: layout.name, [RECORD_WRITE]: write };
       return store.transaction(work, ordered);
@@ -132,68 +142,124 @@ export function storeScope({ store, layout, keyLimit }: Context): Scope {
   return scope;
 }
 
-/** The last call that each transaction has started and not finished. */
-const running = new WeakMap<object, Promise<unknown>>();
-const orders = new WeakMap<object, Map<string, CallOrder>>();
+/** What the calls within one transaction share. */
+interface SharedState {
+  readonly lock: TransactionLock;
+  /** By the name of the collection. */
+  readonly orders: Map<string, CallOrder>;
+  readonly prefetched: Set<string>;
+}
 
-/** @param given the caller's object, which identifies the transaction unless it is a view */
-export function transactionScope(context: Context, given: object, tx: TextTransaction): Scope {
-  tx[EXPECT]?.([context.layout.definitionKey], "unchanged");
-  const inTurn = <R>(work: () => Promise<R>): Promise<R> => {
-    const result = running.get(given)?.then(work) ?? work();
-    const forget = (): void => {
-      if (running.get(given) === settled) running.delete(given);
-    };
-    const settled: Promise<unknown> = result.then(forget, forget);
-    running.set(given, settled);
-    return result;
+const states = new WeakMap<object, SharedState>();
+
+function stateOf(given: object, name: string): [SharedState, CallOrder] {
+  const state: SharedState = states.get(given) ?? {
+    lock: new TransactionLock(),
+    orders: new Map(),
+    prefetched: new Set(),
   };
-  /**
-   * A transaction fails if its callback returns during a read. This read of the definition lasts
-   * until `end`, since its value is that promise, so a call that is not awaited commits nothing.
-   */
-  const readUntil = (end: Promise<boolean>): Promise<unknown> => {
-    const values = { name: "pending", encode: () => new Uint8Array(), decode: () => end };
-    return tx.view({ values }).get(context.layout.definitionKey);
+  const order = state.orders.get(name) ?? new CallOrder();
+  state.orders.set(name, order);
+  states.set(given, state);
+  return [state, order];
+}
+
+/**
+ * A call on a cluster requests its keys at once, and reads them again when its turn comes. The
+ * transaction then answers from what it has read and written, so the call sees all earlier calls.
+ *
+ * @param given the caller's object, which identifies the transaction unless it is a view
+ * @param isDeleting whether a deletion outside the transaction is unfinished. A write waits for it
+ *   before reading, since the transaction would otherwise conflict with it.
+ */
+export function transactionScope(
+  context: Context,
+  given: object,
+  tx: TextTransaction,
+  isDeleting: () => boolean,
+): Scope {
+  const { keyLimit, layout } = context;
+  tx[EXPECT]?.([layout.definitionKey], "unchanged");
+  const [{ lock, prefetched }, order] = stateOf(given, layout.name);
+  const mayPrefetch = (): boolean => tx[EXPECT] !== undefined && !isDeleting();
+  const prefetch = (keys: string[]): Promise<unknown> | undefined => {
+    const wanted = keys.filter(
+      (key) => !keyLimit.isDoubtful(key) && !prefetched.has(key) && prefetched.add(key),
+    );
+    // The transaction remembers a failed request, and the call reports a value that is not text.
+    return wanted.length === 0 ? undefined : tx.getMany(wanted).catch(() => undefined);
   };
-  const call = async <R>(result: Promise<R>): Promise<R> => {
+  const call = async <R>(result: Promise<R>, keys?: () => string[]): Promise<R> => {
     const ended = (): boolean => true;
+    let onArrival: ((_?: unknown) => void) | undefined;
+    const definition = readUntil(context, tx, result.then(ended, ended), () => onArrival?.());
+    const early = keys && mayPrefetch() ? prefetch(keys()) : undefined;
+    if (early !== undefined) {
+      // A write also reads the definition, and must not request it a second time.
+      const arrival = new Promise((resolve) => {
+        onArrival = resolve;
+        definition.then(resolve, resolve);
+      });
+      await lock.shared(() => early.then(() => arrival));
+    }
     // Without a definition, the transaction belongs to another store or keyspace.
-    if ((await readUntil(result.then(ended, ended))) === undefined)
-      context.definitions.parse(undefined);
+    if ((await definition) === undefined) context.definitions.parse(undefined);
     return result;
   };
-  const scan = async (range: TransactionRange): Promise<Listed[]> => {
-    const found: Listed[] = [];
-    for await (const { key, value } of tx.view({ values: "bytes" }).entries(range))
-      found.push({ key: textOf(key), value: textOf(value) });
-    return found;
+  const afterPrefetch = <R>(keys: string[], work: () => Promise<R>): typeof work => {
+    const early = !lock.isIdle && mayPrefetch() ? prefetch(keys) : undefined;
+    return early === undefined ? work : () => early.then(work);
   };
   const onOverlap = (): never => {
     // The writes cannot be taken back, so the transaction must fail even if this error is caught.
-    void readUntil(new Promise(() => {})).catch(() => undefined);
+    void readUntil(context, tx, new Promise(() => {})).catch(() => undefined);
     throw new TypeError(
       "writes of the same record or unique value overlapped in one transaction; await each, or pass the same tx to in() instead of different views",
     );
   };
-  const byName = orders.get(given) ?? new Map<string, CallOrder>();
-  const order = byName.get(context.layout.name) ?? new CallOrder();
-  orders.set(given, byName.set(context.layout.name, order));
-  const { keyLimit } = context;
   const get = (key: string): Promise<string | undefined> =>
     keyLimit.isDoubtful(key) ? keyLimit.read(tx, [key]).then(([text]) => text) : tx.get(key);
-  const scopeWith = (read: typeof inTurn): Scope => ({
+  const shared: TransactionLock["shared"] = (work) => lock.shared(work);
+  const scopeWith = (read: typeof shared): Scope => ({
     isShared: true,
-    get: (key) => call(read(() => get(key))),
-    getMany: (keys) => call(read(() => keyLimit.read(tx, keys))),
-    scan: (range) => call(read(() => scan(range))),
+    get: (key) => call(read(afterPrefetch([key], () => get(key)))),
+    getMany: (keys) => call(read(afterPrefetch(keys, () => keyLimit.read(tx, keys)))),
+    scan: (range) => call(read(() => listRange(tx, range))),
     snapshot: (work) => call(read(() => work(tx))),
+    lookUp: (work) => call(shared(() => work(tx))),
     transaction: (work) => call(work(tx)),
-    exclusively: (own, work) => inTurn(() => detectingOverlap(own, work, onOverlap)),
-    inOrder: (work, updated) =>
-      call(order.run((invoke) => work(scopeWith(inTurn), invoke), updated)),
+    exclusively: (own, work) => lock.exclusive(() => detectingOverlap(own, work, onOverlap)),
+    inOrder(work, updated, keys) {
+      const result = order.run((invoke) => work(scopeWith(shared), invoke), updated);
+      return call(result, keys);
+    },
   });
-  return scopeWith((work) => order.run(() => inTurn(work)));
+  return scopeWith((work) => order.read(() => shared(work)));
+}
+
+/**
+ * A transaction fails if its callback returns during a read. This read of the definition lasts
+ * until `end`, since its value is that promise, so a call that is not awaited commits nothing.
+ */
+function readUntil(
+  { layout }: Context,
+  tx: TextTransaction,
+  end: Promise<boolean>,
+  onArrival?: () => void,
+): Promise<unknown> {
+  const decode = (): Promise<boolean> => {
+    onArrival?.();
+    return end;
+  };
+  const values = { name: "pending", encode: () => new Uint8Array(), decode };
+  return tx.view({ values }).get(layout.definitionKey);
+}
+
+async function listRange(tx: TextTransaction, range: TransactionRange): Promise<Listed[]> {
+  const found: Listed[] = [];
+  for await (const { key, value } of tx.view({ values: "bytes" }).entries(range))
+    found.push({ key: textOf(key), value: textOf(value) });
+  return found;
 }
 
 /**
