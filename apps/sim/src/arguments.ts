@@ -14,6 +14,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --minutes M      run random seeds for M minutes; with --seeds, a time limit
   pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
   pnpm sim --scale 100x1024 measure the upkeep of so many nodes and shards; or a list of sizes
+  pnpm sim --round-trips    count the round trips of everyday calls
 
   --quorum                  use quorum scenarios; with --planted, only their bugs
   --transactions            the same for cross-shard transactions
@@ -54,6 +55,7 @@ const OPTIONS = {
   forks: SWITCH,
   collections: SWITCH,
   planted: SWITCH,
+  "round-trips": SWITCH,
   record: SWITCH,
   history: SWITCH,
   twice: SWITCH,
@@ -72,8 +74,11 @@ export function parseArguments(args: string[]) {
   if (minutes !== undefined && !(Number(minutes) > 0)) {
     throw new Error(`--minutes must be a positive number, not "${minutes}"`);
   }
-  if ((seeds ?? minutes ?? values.scale) === undefined && !values.planted && !values.help) {
-    throw new Error("specify one of --seed, --seeds, --minutes, --planted or --scale");
+  const needsSeeds = !values.planted && !values["round-trips"] && !values.help;
+  if ((seeds ?? minutes ?? values.scale) === undefined && needsSeeds) {
+    throw new Error(
+      "specify one of --seed, --seeds, --minutes, --planted, --scale or --round-trips",
+    );
   }
   const bugNames = PLANTED_BUGS.map(({ name }) => name);
   const bug =

@@ -3,6 +3,7 @@ import { type Arguments, HELP, parseArguments } from "./arguments.js";
 import { bundleCheckout, hasFirstRelease } from "./bundle.js";
 import { commandOf, describe, explain } from "./explain.js";
 import { huntPlantedBugs } from "./planted/hunt.js";
+import { printRoundTrips } from "./round-trips/measure.js";
 import { Runner, startsOnFirstRelease } from "./runner.js";
 import { measureSizes } from "./scale/report.js";
 import type { Job, Report } from "./worker.js";
@@ -96,6 +97,7 @@ async function main(args: Arguments): Promise<boolean> {
     return true;
   }
   if (args.sizes) return measureSizes(args, await bundleCheckout());
+  if (args["round-trips"]) return printRoundTrips(await bundleCheckout());
   if (args.planted) return huntPlantedBugs(args, await bundleCheckout());
   return runSeeds(args, await bundleCheckout(args.bug));
 }
