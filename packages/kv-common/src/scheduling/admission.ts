@@ -273,7 +273,7 @@ export class Admission {
 
   #mustHold({ isInBurst, followsQuickCall }: Ticket): boolean {
     if (followsQuickCall) return false;
-    return isInBurst && (this.#queues.held.size > 0 || !this.#burst.hasRoom(this.#running.size));
+    return isInBurst && (this.#queues.held.size > 0 || this.#burst.isSlow(this.#running.size));
   }
 
   /** Hands out the free slots. @param wave a higher limit, for this time only */

@@ -63,10 +63,14 @@ export class BurstLimit {
     this.#lastArrivalMs = nowMs;
   }
 
-  /** Whether another call of the burst may start. If some are parked, the running ones may follow them. */
+  /** Whether another call of the burst may start. */
   hasRoom(runningCalls: number): boolean {
-    const parked = this.#parked.size;
-    return parked + Math.min(parked, runningCalls) < this.#firstCalls + this.#gained;
+    return this.#likelyParked(runningCalls) < this.#firstCalls + this.#gained;
+  }
+
+  /** Whether steady calls should pass those of the burst, however far its limit has risen. */
+  isSlow(runningCalls: number): boolean {
+    return this.#likelyParked(runningCalls) >= this.#firstCalls;
   }
 
   /** A call with a deadline of its own does not count, since the deadlines of its burst already run. */
@@ -118,6 +122,11 @@ export class BurstLimit {
 
   get #firstCalls(): number {
     return Math.max(FIRST_CALLS.leastPerLine, FIRST_CALLS.total / this.#group.linesInUse);
+  }
+
+  /** If some calls are parked, the running ones may follow them. */
+  #likelyParked(runningCalls: number): number {
+    return this.#parked.size + Math.min(this.#parked.size, runningCalls);
   }
 
   #include(ticket: Ticket): void {
