@@ -551,7 +551,7 @@ export const CALLS = {
     isOnKeys: true,
     hasWriteId: true,
     isPipelined: true,
-    keyOf: (request: codec.CommitRequest) => request.operations[0]?.operation?.value.key ?? request.operations[0]?.putKeepingTtl?.key ?? request.reads[0]?.key ?? request.ranges[0]?.entries[0]?.key,
+    keyOf: (request: codec.CommitRequest) => request.operations[0]?.operation?.value.key ?? request.operations[0]?.putKeepingTtl?.key ?? request.reads[0]?.key ?? request.ranges[0]?.entries[0]?.key ?? request.turn?.key,
     rangeOf: undefined,
   },
   getMany: {
