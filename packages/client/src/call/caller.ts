@@ -22,7 +22,7 @@ import { Attempts, type CallContext, type Destination } from "./attempts.js";
 import { RetryBudget } from "./backoff.js";
 import { CallSlots } from "./call-slots.js";
 import { KeyspaceKinds, type KeyspaceRequest, needsConsensus } from "./keyspace-kinds.js";
-import { READ, RECOGNISED_WRITE, retryPolicyOf } from "./retry-policies.js";
+import { POLL, READ, RECOGNISED_WRITE, retryPolicyOf } from "./retry-policies.js";
 import { answerOr, type Method, type Result, Sending } from "./sending.js";
 import { Sessions } from "./sessions.js";
 import { SlotClaim } from "./slot-claim.js";
@@ -35,6 +35,8 @@ const CLOSE_MS = 500;
 const LAST_CALL: CallOptions = { timeoutMs: CLOSE_MS };
 /** Calls that the runtime has dropped never finish, so the oldest are forgotten at this number. */
 const MAX_ISOLATED_SCOPES = 2_048;
+/** A poll is checked for a silent server only after the server should have ended its wait. */
+const POLL_CHECK_MS = 1_000;
 
 type HedgedOptions = CallOptions & Pick<ReadOptions, "hedgeAfterMs">;
 
@@ -168,7 +170,7 @@ export class Caller {
     const hedgeAfterMs = options?.hedgeAfterMs;
     if (hedgeAfterMs !== undefined) checkInteger(hedgeAfterMs, "hedgeAfterMs", 1);
     const slowMs = isQuorum ? this.context.routes.replicas.slowMs : undefined;
-    const scope = this.openScope(options, slowMs);
+    const scope = this.openScope(options, policy === POLL ? POLL_CHECK_MS : slowMs);
     const call = CALLS[method];
     // A commit has a write id even without `exactlyOnce`, unless it only validates reads.
     const wantsId = method === "commit" ? policy !== READ : this.options.exactlyOnce;
@@ -181,11 +183,11 @@ export class Caller {
     // Quorum calls need no leader, so they must not wait behind the calls that do.
     const slotKey = isQuorum ? undefined : key;
     const slot = new SlotClaim(this.slots, this.options, keyspaceOf(request) ?? "", slotKey);
-    scope.slot = slot;
+    if (policy !== POLL) scope.slot = slot;
     let hasFailed = false;
     try {
       if (scope.end !== undefined) throw attempts.ended("queued");
-      if (!slot.tryAcquire()) await queueFor(slot, scope, attempts);
+      if (policy !== POLL && !slot.tryAcquire()) await queueFor(slot, scope, attempts);
       // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
       const sending = new Sending(method, request, scope, attempts);

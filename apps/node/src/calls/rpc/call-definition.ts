@@ -37,6 +37,8 @@ export interface UnaryCall<Request, Response> extends CallRules<NoInfer<Request>
   /** Bytes that the request holds while it is in flight. */
   readonly requestBytes: (request: NoInfer<Request>) => number;
   readonly responseBytes: ResponseSize<NoInfer<Request>, NoInfer<Response>>;
+  /** Whether a request mostly waits. It then does not count as work in flight, so `serve` must bound it. */
+  readonly isPoll?: (request: NoInfer<Request>) => boolean;
   readonly serve: (request: Request, scope: RequestScope) => Promise<Response>;
 }
 

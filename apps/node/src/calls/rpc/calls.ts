@@ -376,8 +376,10 @@ export class Calls {
     request: Request,
     given: Given,
   ): Promise<CallResult<Response>> {
+    const isPoll = work.isPoll?.(request) === true;
+    if (isPoll) work = { ...work, pacing: "poll" };
     const call = this.#monitor?.beginCall(method, work, caller, request, given);
-    const recent = work.pacing === "scan" ? undefined : this.#recent?.[work.kind];
+    const recent = isPoll || work.pacing === "scan" ? undefined : this.#recent?.[work.kind];
     const startMs = recent?.nowMs() ?? 0;
     try {
       checkForm(request);
@@ -388,6 +390,7 @@ export class Calls {
       const bytes = work.requestBytes?.(request);
       if (bytes === undefined) this.#admission.check();
       else this.#admission.enter(bytes, client, request);
+      if (bytes !== undefined && isPoll) this.#admission.leave(bytes, client);
       try {
         // Administrative writes have no size, and may be the remedy for memory pressure.
         const delay =
@@ -398,7 +401,7 @@ export class Calls {
         recent?.record(startMs, false);
         return { type: "answer", answer };
       } finally {
-        if (bytes !== undefined) this.#admission.leave(bytes, client);
+        if (bytes !== undefined && !isPoll) this.#admission.leave(bytes, client);
       }
     } catch (error) {
       call?.end(error);
