@@ -77,6 +77,7 @@ export {
   scanAndFetchOf,
 } from "./scan-and-fetch.js";
 export { type Admission, MAX_WAITING_CALLS } from "./scheduling/admission.js";
+export { LeaderTurns, type TurnAnswer, type TurnTerms } from "./scheduling/leader-turns.js";
 export { Lines } from "./scheduling/lines.js";
 export { TRANSACTION_SLOTS } from "./scheduling/slot-limit.js";
 export type { Applicant, Ticket } from "./scheduling/ticket.js";
@@ -104,6 +105,7 @@ export type {
   PageRequest,
   RangePage,
   RangeRead,
+  RemoteTurn,
   SnapshotBackend,
   TransactionBackend,
   TransactionCall,

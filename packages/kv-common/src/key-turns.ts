@@ -10,11 +10,20 @@ import { ChurnMap } from "@titan/platform";
 /** A turn lasts at most this long plus twice its expected duration. */
 const TURN_MS = 50;
 
+/** What all places in the queue of one key share. */
+interface Queue {
+  /** Grows with each finished turn, and whenever the leader's queue for the key moves. */
+  progress: number;
+  /** When the leader's queue last moved. */
+  movedMs: number;
+  /** Set while its first turn is suspended: the time from which that is more than a round trip. */
+  heldUpMs: number | undefined;
+}
+
 /** A turn's place in the queue of one key, which is a doubly linked list. */
 interface Place {
   readonly turn: Turn;
-  /** Shared by all places of the queue. */
-  readonly queue: { finishedTurns: number };
+  readonly queue: Queue;
   ahead: Place | undefined;
   behind: Place | undefined;
 }
@@ -33,6 +42,11 @@ export class KeyTurns {
 
   isContended(key: string): boolean {
     return this.#last.has(key);
+  }
+
+  /** Whether the queue of a key is waiting for other clients. */
+  isHeldUp(key: string, nowMs: number): boolean {
+    return nowMs >= (this.#last.get(key)?.queue.heldUpMs ?? Number.POSITIVE_INFINITY);
   }
 
   /** @param expectedMs defaults to that of the turns ahead */
@@ -73,7 +87,11 @@ export class Turn {
       const ahead = last.get(key);
       const place: Place = {
         turn: this,
-        queue: ahead?.queue ?? { finishedTurns: 0 },
+        queue: ahead?.queue ?? {
+          progress: 0,
+          movedMs: Number.NEGATIVE_INFINITY,
+          heldUpMs: undefined,
+        },
         ahead,
         behind: undefined,
       };
@@ -99,6 +117,34 @@ export class Turn {
     return this.#blockedKeys < 0;
   }
 
+  /** When the leader's queue for any of its keys last moved. */
+  get movedMs(): number {
+    let movedMs = Number.NEGATIVE_INFINITY;
+    for (const { queue } of this.#places.values()) movedMs = Math.max(movedMs, queue.movedMs);
+    return movedMs;
+  }
+
+  /** Tells the turns behind this one that the leader's queue has moved. */
+  noteMove(nowMs: number): void {
+    for (const { queue } of this.#places.values()) {
+      queue.progress += 1;
+      queue.movedMs = nowMs;
+    }
+  }
+
+  /** Stops the time limit while the turn's holder waits for the leader, which has limits of its own. */
+  suspend(nowMs: number): void {
+    if (!this.hasBegun) return;
+    this.#cancelTimer?.();
+    for (const { queue } of this.#places.values()) queue.heldUpMs = nowMs + this.expectedMs;
+  }
+
+  resume(): void {
+    if (!this.hasBegun) return;
+    for (const { queue } of this.#places.values()) queue.heldUpMs = undefined;
+    this.renew();
+  }
+
   /** Gives up waiting once none of its queues has moved for `patienceMs`. */
   limitWait(patienceMs: number): void {
     if (this.#blockedKeys <= 0) return;
@@ -110,7 +156,7 @@ export class Turn {
 
   #progress(): number {
     let sum = 0;
-    for (const { queue } of this.#places.values()) sum += queue.finishedTurns;
+    for (const { queue } of this.#places.values()) sum += queue.progress;
     return sum;
   }
 
@@ -148,7 +194,10 @@ export class Turn {
     this.#resolve();
     for (const [key, place] of this.#places) {
       const { ahead, behind } = place;
-      if (hasBegun) place.queue.finishedTurns += 1;
+      if (hasBegun) {
+        place.queue.progress += 1;
+        place.queue.heldUpMs = undefined;
+      }
       place.ahead = undefined;
       place.behind = undefined;
       if (ahead !== undefined) ahead.behind = behind;

@@ -20,7 +20,9 @@ export interface RoutingSetup {
 export function openRouting({ settings, ports, view, peers, quorum }: RoutingSetup): Router {
   const { clock, random } = ports;
   servePeers(peers, view, settings.maxValueBytes);
-  return new Router({ view, clock, random }, toKvLimits(settings), quorum);
+  const router = new Router({ view, clock, random }, toKvLimits(settings), quorum);
+  router.turns.servePeers(peers);
+  return router;
 }
 
 export function toKvLimits(settings: Settings): KvLimits {

@@ -60,6 +60,7 @@ import { ShardTable } from "./shard-table.js";
 import { Finisher } from "./transactions/finisher.js";
 import { TransactionRecovery } from "./transactions/recovery.js";
 import { TransactionStats } from "./transactions/transaction-stats.js";
+import { Turns } from "./transactions/turns.js";
 import { itemsOf } from "./watch/polled.js";
 import type { Watch, WatchEvent, WatchRequest } from "./watch/watch.js";
 
@@ -70,6 +71,7 @@ export class Router {
   readonly transactionStats = new TransactionStats();
   readonly recovery: TransactionRecovery;
   readonly restores: RestoreRoutes;
+  readonly turns: Turns;
   readonly #deps: ReplanDeps;
   readonly #features: FeatureGate;
   readonly #sessions: Sessions;
@@ -104,6 +106,7 @@ export class Router {
     this.#sessions = new Sessions(shared);
     this.recovery = new TransactionRecovery(shared);
     this.restores = new RestoreRoutes(shared, limits);
+    this.turns = new Turns(view, this.#routes, clock);
     const raft = raftReplication(shared, limits);
     this.#versioned = quorum?.versioned;
     this.#replicationOf = (keyspace) => (quorum?.has(keyspace) ? quorum.replication : raft);

@@ -279,7 +279,7 @@ function mostResultBytes(command: Uint8Array, valueBytes: number): number {
   return Math.min(gets.length * valueBytes, body.responseBytes);
 }
 
-function notLeader({ shard, leader }: ShardReplica): KvError {
+export function notLeader({ shard, leader }: ShardReplica): KvError {
   return new KvError({
     code: "NOT_LEADER",
     message: `this node does not lead shard ${shard}`,

@@ -73,7 +73,10 @@ export const CASES: {
     DeepPartial<RequestOf<Name>>
   >[];
 } = {
-  get: everywhere("read", (key) => ({ key })),
+  get: [
+    ...everywhere("read", (key) => ({ key })),
+    ...everywhere("both", (key) => ({ key, turn: { id: 1, holdMs: 1 } })),
+  ],
   put: everywhere("write", (key) => ({ key, value })),
   delete: everywhere("write", (key) => ({ key })),
   expire: everywhere("write", (key) => ({ key })),
@@ -92,6 +95,7 @@ export const CASES: {
     ...everywhere("write", (key) => ({ then: list(ALLOWED_PUT), otherwise: list(put(key)) })),
   ],
   commit: [
+    ...everywhere("both", (key) => ({ reads: list({ key }), turn: { key, id: 1 } })),
     ...everywhere("read", (key) => ({ reads: list({ key }) })),
     ...everywhere("read", (key) => ({ ranges: list(range(key)) })),
     ...everywhere("write", (key) => ({ operations: list(ALLOWED_PUT, put(key)) })),

@@ -4,7 +4,7 @@ import { KvError, type KvErrorCode } from "../../src/model/kv/kv-error.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import type { WriteCall } from "../../src/routing/replication.js";
 import { stampCommand } from "../../src/shard/commands/command-codec.js";
-import { readPage } from "../../src/shard/shard-reads.js";
+import { readKeys, readPage } from "../../src/shard/shard-reads.js";
 import type { ShardReplica } from "../../src/shard/shard-replica.js";
 import { FakeCluster, routerOf } from "./fake-cluster.js";
 import { MachineBench } from "./shard-machine.js";
@@ -66,7 +66,7 @@ async function openReplica(shard: number, controls: Controls): Promise<ShardRepl
       controls.asked.push(`scan ${shard}`);
       return readPage(bench.machine, range, page, () => Promise.resolve(), controls.nowMs);
     },
-    read: unused,
+    read: async (keyspace, keys) => readKeys(bench.machine, keyspace, keys, controls.nowMs),
     inspect: unused,
     validate: unused,
     isLocked: () => false,
@@ -76,5 +76,5 @@ async function openReplica(shard: number, controls: Controls): Promise<ShardRepl
 }
 
 function unused(): never {
-  throw new Error("this router only writes and scans");
+  throw new Error("this router only writes, reads and scans");
 }

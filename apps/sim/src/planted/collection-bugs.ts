@@ -46,6 +46,6 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     name: "guess-is-not-validated-without-writes",
     file: BACKEND,
     before: "if (this.#snapshot?.isSufficient === true)",
-    after: "if (this.#snapshot?.isSufficient ?? this.hasGuessed)",
+    after: "if (this.#snapshot?.isSufficient ?? this.guessingAttempt > 0)",
   },
 ]);

@@ -78,6 +78,11 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     return "earlier writes of its record";
   }
 
+  /** When the leader's queue for the keys that it waits for last moved. */
+  protected get keysMovedMs(): number {
+    return Number.NEGATIVE_INFINITY;
+  }
+
   protected get ageMs(): number {
     return this.clock.monotonicMs() - this.#madeMs;
   }
@@ -150,6 +155,26 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     this.#cancelRefusal?.();
   }
 
+  /** Moves the default deadline. A deadline that the caller gave stays. */
+  extend(byMs: number): void {
+    if (this.ownTimeoutMs === undefined) this.endMs += byMs;
+  }
+
+  /** How long the call could wait. Within a deadline of its own, it keeps `neededMs` for its work. */
+  spareMs(neededMs: number): number {
+    const keptMs = this.ownTimeoutMs === undefined ? 0 : neededMs;
+    const leftMs = Math.max(0, this.remainingMs() - keptMs);
+    return Math.min(leftMs, this.maxWaitMs ?? leftMs);
+  }
+
+  /** Accounts for time that a request has turned out to spend in a queue that moves. */
+  countWait(waitedMs: number, isOver: boolean): void {
+    this.extend(waitedMs);
+    this.#line.noteProgress(this.clock.monotonicMs());
+    this.#waitedMs += waitedMs;
+    if (!isOver && this.#waitedMs >= (this.maxWaitMs ?? Number.POSITIVE_INFINITY)) this.#refuse();
+  }
+
   /**
    * Starts `work` when the call is admitted or has ended, in the async context of the caller. A burst
    * keeps many waiting calls in memory, so none of them holds a suspended function.
@@ -217,11 +242,12 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     this.#arm(this.timeoutMs);
   }
 
-  /** The part of the current wait during which the line has moved. */
+  /** The part of the current wait during which the line, or the leader's queue, has moved. */
   #stoodStillMs(): number {
     const sinceMs = this.#waitingSinceMs;
-    if (sinceMs === undefined || (this.idleReason === "keys" && !this.isCrowded)) return 0;
-    return Math.max(0, this.#line.movedMs - sinceMs);
+    if (sinceMs === undefined) return 0;
+    const isOnlyForKeys = this.idleReason === "keys" && !this.isCrowded;
+    return Math.max(0, (isOnlyForKeys ? this.keysMovedMs : this.#line.movedMs) - sinceMs);
   }
 
   #restartAt(startMs: number): void {

@@ -4,6 +4,7 @@ import type { Random } from "@titan/platform";
 import type { KeySpan } from "../key-span.js";
 import type { WholeCall } from "../partial-call.js";
 import type { AdmissionOptions } from "../scheduling/admission.js";
+import type { TurnAnswer, TurnTerms } from "../scheduling/leader-turns.js";
 import type { ValuesOption } from "../values.js";
 import type { Key, SchedulingOptions, TransactionRange } from "./api.js";
 import type { Expectation } from "./record-write.js";
@@ -109,6 +110,14 @@ export interface TransactionCoding<V, K extends Key, W> {
   withValues(values: ValuesOption): TransactionCoding<unknown, K, unknown>;
 }
 
+/** One attempt's turn on a key, among the clients of a cluster. The attempt's commit ends it. */
+export interface RemoteTurn {
+  /** Never rejects. @returns undefined if no turn can be had, or after `end` */
+  ask(terms: TurnTerms): Promise<TurnAnswer | undefined>;
+  /** Gives up the turn or the wait for it, unless the commit has done so. Idempotent. */
+  end(): void;
+}
+
 export interface TransactionBackend<Read extends KeyRead> {
   /** Distinguishes equal keys of different keyspaces. */
   readonly keyspace: string;
@@ -129,13 +138,22 @@ export interface TransactionBackend<Read extends KeyRead> {
   scan(page: PageRequest, call: TransactionCall): RangePage<Read> | Promise<RangePage<Read>>;
   /** Allows `read` to guess the result for a key. */
   expect?(name: string, expected: Expectation): void;
-  /** Whether the current attempt has read anything that may have been outdated even then. */
-  readonly hasGuessed?: boolean;
+  /** The last attempt that has read anything that may have been outdated even then. */
+  readonly guessingAttempt?: number;
   /**
    * Atomically checks all reads and applies the writes, if any. An error is final. Only the backend
    * knows the outcome of a commit with writes, so it must observe the deadline and signal itself.
    */
   commit(request: CommitRequest<Read>, call: TransactionCall): CommitResult | Promise<CommitResult>;
+  /**
+   * Prepares the next attempt for a turn on `key`, unless the backend has no use for one.
+   * @param stable reads of the last attempt that are probably still valid
+   */
+  planTurn?(
+    key: Uint8Array,
+    stable: readonly Read[],
+    call: TransactionCall,
+  ): RemoteTurn | undefined;
   /** Called at least once when the call has ended. */
   release?(): void;
 }

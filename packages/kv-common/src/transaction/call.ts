@@ -111,6 +111,10 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     return this.#after?.awaited ?? super.blocker;
   }
 
+  protected override get keysMovedMs(): number {
+    return this.#contention?.movedMs ?? super.keysMovedMs;
+  }
+
   get isUrgent(): boolean {
     return this.#write?.turn?.isUrgent === true;
   }
@@ -153,7 +157,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
     let settled: Settled<T>;
     let result: CommitResult;
     let failure: unknown;
-    const contention = new Contention(this.#shared, this, this.backend.keyspace);
+    const contention = new Contention(this.#shared, this, this.backend);
     this.#contention = contention;
     try {
       for (;;) {
@@ -163,8 +167,9 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
         this.#current = attempt;
         settled = await runCallback(this.#shared.owner, () => callback(attempt.tx), attempt);
         if (attempt.failure !== undefined) {
-          if (this.#mayBeSpurious(attempt.failure.error)) continue;
-          throw attempt.failure.error;
+          if (!this.#mayBeSpurious(attempt.failure.error)) throw attempt.failure.error;
+          contention.leaveLeader();
+          continue;
         }
         const again = this.resume();
         if (again !== undefined) await again;
@@ -180,6 +185,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
         this.#noteConflict(result.keys);
         await contention.beforeRetry(request, result.keys);
       }
+      contention.noteCommit();
     } catch (error) {
       failure = error;
       throw error;
@@ -195,7 +201,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
 
   /** Whether an error that ended an attempt before its commit may not recur in the next. */
   #mayBeSpurious(error: unknown): boolean {
-    const isGuessed = this.attempt === 1 && this.backend.hasGuessed === true;
+    const isGuessed = this.mayGiveWay && this.backend.guessingAttempt === this.attempt;
     if (isGuessed && classifyError(error).kind === "too-large") return true;
     return this.mayGiveWay && this.isEarlyTimeout(error);
   }
@@ -215,6 +221,7 @@ export class Call<V, K extends Key, W, Read extends KeyRead>
 
   beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined {
     const contention = this.#contention as Contention;
+    contention.askLeaderBefore(names);
     // A callback that polls a known key stays idle.
     const slot = contention.readsWait ?? (names.length > 0 ? this.resume() : undefined);
     return slot ?? contention.beforeRead(names, isFirst);

@@ -1,24 +1,32 @@
 /**
- * The waits by which one transaction avoids conflicts with the others of its store or client: its place
- * in the `RunQueue`, its turn in `KeyTurns`, another transaction's `Priority`, and pauses between
+ * The waits by which one transaction avoids conflicts with others: its place in the `RunQueue`, its turn
+ * in `KeyTurns` and then at the leader, another transaction's `Priority`, and pauses between
  * attempts. Each ends by itself, and correctness depends on none of them, since the commit validates.
  */
 import { backoffMs, type Random, type Timers } from "@titan/platform";
 import { isWithin, nameInKeyspace, toLatin1 } from "../key-span.js";
 import type { KeyTurns, Turn } from "../key-turns.js";
 import type { AdmittedCall } from "./admitted-call.js";
-import type { BufferedWrite, CommitRequest, KeyRead } from "./backend.js";
+import type {
+  BufferedWrite,
+  CommitRequest,
+  KeyRead,
+  RemoteTurn,
+  TransactionBackend,
+  TransactionCall,
+} from "./backend.js";
+import { HotKeys, PATIENCE, type TurnOutcome } from "./hot-keys.js";
 import type { Priority } from "./priority.js";
 import type { QueuePlace, RunQueue } from "./run-queue.js";
 
-/** Turns resolve conflicts within a process. Those that persist come from outside, and back off. */
+/** Conflicts that persist come from writers that take no turns, and back off. */
 const ATTEMPTS_WITHOUT_BACKOFF = 4;
 const ATTEMPTS_WITHOUT_PRIORITY = 2;
 const BACKOFF = { baseMs: 2, maxMs: 128 };
 const MAX_TURN_KEYS = 1024;
 const MAX_TURN_RANGES = 64;
-/** The share of its remaining time that a transaction waits for any one other. */
-const PATIENCE = 0.25;
+/** A call with so short a deadline of its own does not queue behind one that waits for other clients. */
+const SHORT_TIMEOUT_MS = 1_000;
 /** Marks the queue for readers of a key. No key begins with it, so new transactions never join one. */
 const READERS_PREFIX = "\u0101";
 
@@ -31,7 +39,17 @@ export interface Contenders {
   readonly priority: Priority;
 }
 
-type Contender = AdmittedCall & { readonly attempt: number };
+type Contender = AdmittedCall & TransactionCall;
+type Backend = Pick<TransactionBackend<KeyRead>, "keyspace" | "planTurn">;
+
+/** The current attempt's turn at the leader. */
+interface AtLeader {
+  readonly turn: RemoteTurn;
+  readonly volatile: ReadonlySet<string>;
+  /** The duration of the attempt before. */
+  readonly tookMs: number;
+  state: "planned" | "waiting" | TurnOutcome;
+}
 
 export class Contention {
   /** Whether the transaction waits for a turn or pauses, and so needs no slot. */
@@ -41,22 +59,39 @@ export class Contention {
   readonly #shared: Contenders;
   readonly #call: Contender;
   readonly #keyspace: string;
+  readonly #backend: Backend;
   #attemptStartMs: number;
+  /** The number of conflicts, except those of attempts that went on out of turn. */
+  #losses = 0;
+  #hotKeys: HotKeys | undefined;
+  #atLeader: AtLeader | undefined;
   #place: QueuePlace | undefined;
   #turn: Turn | undefined;
   #cancelPause: (() => void) | undefined;
   #isReleased = false;
 
   /** It is created when the first attempt begins. */
-  constructor(shared: Contenders, call: Contender, keyspace: string) {
+  constructor(shared: Contenders, call: Contender, backend: Backend) {
     this.#shared = shared;
     this.#call = call;
-    this.#keyspace = keyspace;
+    this.#keyspace = backend.keyspace;
+    this.#backend = backend;
     this.#attemptStartMs = shared.clock.monotonicMs();
   }
 
   get hasTurn(): boolean {
-    return this.#turn?.hasEnded === false;
+    return this.#turn?.hasEnded === false || this.#atLeader?.state === "granted";
+  }
+
+  get movedMs(): number | undefined {
+    return this.#turn?.movedMs;
+  }
+
+  /** Sets `readsWait` if these reads need the leader's turn. What the callback did before delays nobody. */
+  askLeaderBefore(names: readonly string[]): void {
+    const atLeader = this.#atLeader;
+    if (atLeader?.state === "planned" && names.some((name) => atLeader.volatile.has(name)))
+      this.readsWait = this.#waitAtLeader(atLeader);
   }
 
   /** A transaction that starts with a contended key queues at once, which saves it an attempt. */
@@ -70,7 +105,7 @@ export class Contention {
     }
     if (!isFirst || this.#turn !== undefined) return undefined;
     const keys = turns.isIdle ? [] : this.#turnKeys(names.slice(0, MAX_TURN_KEYS));
-    if (!keys.some((key) => turns.isContended(key))) {
+    if (!keys.some((key) => this.#mustQueue(key))) {
       if (queue.isNeeded && isFirstAttempt) this.#place = queue.join();
       return this.#place?.wait;
     }
@@ -99,13 +134,26 @@ export class Contention {
     if (turns.isIdle) return [];
     const isOfOthers = (key: Uint8Array): boolean => {
       const name = nameInKeyspace(this.#keyspace, toLatin1(key));
-      return turns.isContended(name) && !this.#turn?.covers(name);
+      return this.#mustQueue(name) && !this.#turn?.covers(name);
     };
     return writes.map(({ key }) => key).filter(isOfOthers);
   }
 
   leaveRunQueue(): void {
     this.#shared.queue.leave(this.#place);
+  }
+
+  noteCommit(): void {
+    if (this.#atLeader?.state === "granted") this.#noteMove();
+  }
+
+  /** Gives up the leader's turn, or the wait for it. */
+  leaveLeader(): void {
+    const atLeader = this.#atLeader;
+    if (atLeader === undefined) return;
+    this.#atLeader = undefined;
+    atLeader.turn.end();
+    if (atLeader.state === "waiting") this.#endWaitAtLeader();
   }
 
   /** Waits until the attempt after a conflict may begin. @throws if the call ends meanwhile */
@@ -118,7 +166,9 @@ export class Contention {
     const tookMs = clock.monotonicMs() - this.#attemptStartMs;
     const keys = this.#turnKeys(contendedNames(request, changed, attempt > 1));
     const turn = this.#turn;
-    const excess = attempt - ATTEMPTS_WITHOUT_BACKOFF;
+    if (this.#atLeader?.state !== "passed") this.#losses += 1;
+    this.leaveLeader();
+    const excess = this.#losses - ATTEMPTS_WITHOUT_BACKOFF;
     const hasKeys = keys.length > 0 && keys.every((key) => turn?.covers(key));
     if (excess < 0 && hasKeys && this.readsWait === undefined) {
       turn?.renew();
@@ -128,10 +178,17 @@ export class Contention {
         await this.#pause(1 + random.nextInt(backoffMs(excess + 1, BACKOFF)));
         this.#call.check();
       }
-      await this.#waitFor(turns.join(keys, tookMs));
+      const next = turns.join(keys, tookMs);
+      if (keys.some((key) => !this.#mustQueue(key))) next.end();
+      await this.#waitFor(next);
     }
     this.#onTurn();
-    if (attempt >= ATTEMPTS_WITHOUT_PRIORITY && this.#turn !== undefined)
+    this.#atLeader = this.#planTurn(request, changed, tookMs);
+    const needsPriority = this.#losses >= ATTEMPTS_WITHOUT_PRIORITY;
+    // A wait within the attempt would outdate its scans. With priority, it would also delay commits.
+    if (this.#atLeader !== undefined && (needsPriority || request.ranges.length > 0))
+      await this.#waitAtLeader(this.#atLeader);
+    if (needsPriority && this.#turn !== undefined)
       priority.claim(this.#turn, this.#keyspace, request);
   }
 
@@ -140,7 +197,56 @@ export class Contention {
     this.#isReleased = true;
     this.leaveRunQueue();
     this.#turn?.end();
+    this.leaveLeader();
     this.#cancelPause?.();
+  }
+
+  #mustQueue(key: string): boolean {
+    const { turns, clock } = this.#shared;
+    if (!turns.isContended(key)) return false;
+    const isHurried = (this.#call.ownTimeoutMs ?? Number.POSITIVE_INFINITY) <= SHORT_TIMEOUT_MS;
+    return !(isHurried && turns.isHeldUp(key, clock.monotonicMs()));
+  }
+
+  #planTurn(
+    lost: CommitRequest<KeyRead>,
+    changed: readonly Uint8Array[],
+    tookMs: number,
+  ): AtLeader | undefined {
+    if (this.#backend.planTurn === undefined) return undefined;
+    this.#hotKeys ??= new HotKeys(this.#shared.clock, this.#call);
+    const plan = this.#hotKeys.plan(lost, changed);
+    if (plan === undefined) return undefined;
+    const turn = this.#backend.planTurn(plan.key, plan.stable, this.#call);
+    return turn && { turn, volatile: plan.volatile, tookMs, state: "planned" };
+  }
+
+  /** The transaction keeps its turn in `KeyTurns` meanwhile, so the leader sees one request of its client. */
+  async #waitAtLeader(atLeader: AtLeader): Promise<void> {
+    const { clock, priority } = this.#shared;
+    const startMs = clock.monotonicMs();
+    atLeader.state = "waiting";
+    this.isWaiting = true;
+    this.#turn?.suspend(startMs);
+    // Priority delays commits, which must not wait for other clients.
+    priority.release(this.#turn);
+    const hotKeys = this.#hotKeys as HotKeys;
+    const outcome = await hotKeys.wait(atLeader.turn, atLeader.tookMs, () => this.#noteMove());
+    if (this.#atLeader !== atLeader) return;
+    atLeader.state = outcome;
+    this.#attemptStartMs += clock.monotonicMs() - startMs;
+    this.#endWaitAtLeader();
+    await this.#call.resume();
+  }
+
+  #endWaitAtLeader(): void {
+    this.isWaiting = false;
+    this.readsWait = undefined;
+    this.#turn?.resume();
+  }
+
+  #noteMove(): void {
+    this.#turn?.noteMove(this.#shared.clock.monotonicMs());
   }
 
   async #waitFor(turn: Turn): Promise<void> {

@@ -36,6 +36,13 @@ export class Priority {
     this.#holder = { turn, keyspace, names, ranges: spans, ended };
   }
 
+  /** Ends the priority of a turn that goes on. */
+  release(turn: Turn | undefined): void {
+    if (turn === undefined || this.#holder?.turn !== turn) return;
+    turn.onEnd?.();
+    turn.onEnd = undefined;
+  }
+
   /** @returns a promise if these writes have to wait */
   delay(
     turn: Turn | undefined,

@@ -35,4 +35,11 @@ export const SCHEDULING_BUGS = [
     after: "return (",
     breaks: "waiting calls make way",
   },
+  {
+    name: "the turn of a frozen client never expires",
+    file: "src/scheduling/leader-turns.ts",
+    before: "() => this.#passOn(key, queue)",
+    after: "() => undefined",
+    breaks: "no turn remains at the leader",
+  },
 ] as const;

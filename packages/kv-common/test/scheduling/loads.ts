@@ -103,6 +103,23 @@ export function scheduleLoads(world: World) {
   }
 }
 
+/** Schedules the calls of several clients on one hot key. The last client freezes at its first turn. */
+export function scheduleRivals(world: World) {
+  const { clock, random } = world;
+  const clients = 3 + random.nextInt(10);
+  const freezes = pick(world, ["waiting", "holding"] as const);
+  const startMs = random.nextInt(ARRIVALS_MS);
+  for (let index = 0; index < 8 * clients; index++) {
+    const client = index % clients;
+    const keys = pick(world, [["sale"], ["sale"], ["sale", "total"], ["total", "sale"]]);
+    const plan = { ...TRANSACTIONS, load: "rivals", client, keys, isHealthy: true };
+    clock.schedule(startMs + random.nextInt(100), () => {
+      const fate = client === clients - 1 ? { freezes, isHealthy: false } : impatience(world);
+      world.call({ ...plan, ...fate });
+    });
+  }
+}
+
 /** Schedules quick calls on keys of their own: neighbours in the loads' lines, and strangers in others. */
 export function scheduleProbes(world: World) {
   for (let atMs = 0; atMs < 2 * ARRIVALS_MS; atMs += PROBE_INTERVAL_MS) {

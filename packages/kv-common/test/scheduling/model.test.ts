@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom, seedFrom } from "@titan/platform/testing";
 import { test } from "vitest";
-import { scheduleLoads, scheduleProbes } from "./loads.js";
+import { scheduleLoads, scheduleProbes, scheduleRivals } from "./loads.js";
 import { type Made, type Settings, TIMEOUT_MS, World } from "./world.js";
 
 const FIRST_SEED = seedFrom(process.env, 1);
@@ -34,6 +34,7 @@ function settingsOf(seed: number): Settings {
   const random = new SeededRandom(seed).fork();
   return {
     latencyMs: 1 + random.nextInt(12),
+    hasTurns: seed % 3 > 0,
     maxWaitMs: random.nextInt(4) === 0 ? 500 + random.nextInt(1_500) : undefined,
     maxConcurrentTransactions: random.nextInt(6) === 0 ? 8 + random.nextInt(100) : undefined,
   };
@@ -96,15 +97,27 @@ function checkSettings(world: World) {
   const counted = world.calls.filter(
     (one) => isCounted(world, one) && !one.signal && !one.timeoutMs,
   );
-  const runningAt = (ms: number) =>
-    counted.filter(
-      ({ startedMs = Infinity, settledMs = 0 }) => startedMs <= ms && ms < settledMs - latencyMs,
-    );
+  const runningAt = (ms: number, client: number) =>
+    counted
+      .filter((one) => (one.client ?? 0) === client)
+      .filter(
+        ({ startedMs = Infinity, settledMs = 0 }) => startedMs <= ms && ms < settledMs - latencyMs,
+      );
   checkEach(
     "maxConcurrentTransactions holds",
     counted,
-    ({ startedMs = -1 }) => runningAt(startedMs).length <= maxConcurrentTransactions,
+    ({ startedMs = -1, client = 0 }) =>
+      runningAt(startedMs, client).length <= maxConcurrentTransactions,
   );
+}
+
+function checkTurns({ calls, leader, runners }: World) {
+  assert.equal(leader.size, 0, "no turn remains at the leader");
+  const rivals = calls.filter(({ load, isHealthy }) => load === "rivals" && isHealthy);
+  const attempts = rivals.reduce((sum, call) => sum + (call.attempts ?? 0), 0);
+  const counts = `${rivals.length} calls made ${attempts} attempts`;
+  assert.ok(attempts <= 2.5 * rivals.length, `clients take turns: ${counts}`);
+  for (const runner of runners.values()) assert.equal(runner.size, 0, "no call remains");
 }
 
 /** Afterwards, each line starts as many calls as a new one, and the contended keys are free. */
@@ -135,11 +148,13 @@ test.each(Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at))(
     const world = new World(seed, settingsOf(seed));
     scheduleLoads(world);
     scheduleProbes(world);
+    if (world.settings.hasTurns === true) scheduleRivals(world);
     await world.finish();
     checkOrder(world);
     checkIsolation(world);
     checkOutcomes(world);
     checkSettings(world);
+    checkTurns(world);
     await checkNothingRemains(world);
   },
 );

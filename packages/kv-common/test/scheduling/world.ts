@@ -1,6 +1,7 @@
 /**
  * The transaction runner on a virtual clock, with a backend that stands for a cluster. Keys that begin
- * with "dead" are on a shard that never answers, and the keyspace "limited" has a rate quota.
+ * with "dead" are on a shard that never answers, and the keyspace "limited" has a rate quota. Each
+ * client has a runner of its own, and all share the leader's turns.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { sleep } from "@titan/platform";
@@ -9,8 +10,10 @@ import {
   type ActiveTransaction,
   COLLECTION,
   type KeyRead,
+  LeaderTurns,
   RECORD_WRITE,
   type RecordWrite,
+  type RemoteTurn,
   TRANSACTION_SLOTS,
   type TransactionBackend,
   type TransactionCall,
@@ -24,6 +27,8 @@ const QUOTA_MS = 40;
 
 export interface Settings {
   readonly latencyMs: number;
+  /** Whether the leader gives turns, which an older server does not. */
+  readonly hasTurns?: boolean;
   readonly maxWaitMs?: number | undefined;
   readonly maxConcurrentTransactions?: number | undefined;
 }
@@ -36,6 +41,10 @@ export interface Plan {
   readonly keyspace?: string | undefined;
   readonly collection?: string | undefined;
   readonly keys: readonly string[];
+  /** @default 0 */
+  readonly client?: number;
+  /** Its client freezes for good when this call asks the leader for a turn, or when it gets one. */
+  readonly freezes?: "waiting" | "holding" | undefined;
   /** What the callback awaits after its reads. */
   readonly work?: (() => Promise<unknown>) | undefined;
   readonly timeoutMs?: number | undefined;
@@ -51,6 +60,7 @@ export interface Made extends Plan {
   settledMs?: number;
   error?: Error & { code?: string };
   commits: number;
+  attempts?: number;
   hadOtherContext?: boolean;
 }
 
@@ -74,19 +84,28 @@ export class World {
   readonly clock = new ManualClock();
   readonly random: SeededRandom;
   readonly runner: TransactionRunner;
+  readonly runners = new Map<number, TransactionRunner>();
+  readonly leader = new LeaderTurns(this.clock);
+  /** The clients that send nothing any more. */
+  readonly frozen = new Set<number | undefined>();
   readonly calls: Made[] = [];
   /** For each key, the calls that have written it, in the order of their commits. */
   readonly history = new Map<string, Made[]>();
   readonly #context = new AsyncLocalStorage<Made>();
   #quotaFreeMs = 0;
+  #turnIds = 0;
 
   constructor(
     seed: number,
     readonly settings: Settings,
   ) {
     this.random = new SeededRandom(seed);
-    this.runner = new TransactionRunner({
-      ...settings,
+    this.runner = this.#addClient(0);
+  }
+
+  #addClient(client: number) {
+    const runner = new TransactionRunner({
+      ...this.settings,
       clock: this.clock,
       random: this.random.fork(),
       timeoutMs: TIMEOUT_MS,
@@ -94,6 +113,8 @@ export class World {
       slots: { ...TRANSACTION_SLOTS, most: 1_024 },
       error: failure,
     });
+    this.runners.set(client, runner);
+    return runner;
   }
 
   get nowMs() {
@@ -122,7 +143,8 @@ export class World {
   }
 
   async #run(made: Made): Promise<unknown> {
-    const { kind, keys, keyspace = "", collection, timeoutMs, signal } = made;
+    const { kind, keys, keyspace = "", collection, timeoutMs, signal, client = 0 } = made;
+    const runner = this.runners.get(client) ?? this.#addClient(client);
     const backend = this.#backend(made);
     const options = { timeoutMs, signal, [COLLECTION]: collection };
     const noteStart = () => {
@@ -131,6 +153,7 @@ export class World {
     };
     const callback = async (tx: ActiveTransaction<string, string, string>) => {
       noteStart();
+      made.attempts = tx.attempt;
       await tx.getMany(keys);
       await made.work?.();
       if (kind === "write") for (const key of keys) tx.put(key, "value");
@@ -140,10 +163,10 @@ export class World {
         noteStart();
         return this.#request(made, call);
       };
-      return this.runner.scanAndFetch({ keyspace, read }, options);
+      return runner.scanAndFetch({ keyspace, read }, options);
     }
-    if (kind === "read-only") return this.runner.runReadOnly(backend, coding, callback, options);
-    if (collection === undefined) return this.runner.run(backend, coding, callback, options);
+    if (kind === "read-only") return runner.runReadOnly(backend, coding, callback, options);
+    if (collection === undefined) return runner.run(backend, coding, callback, options);
     const write: RecordWrite = {
       group: collection,
       keys: keys.map((key) => `${collection}/${key}`),
@@ -151,15 +174,17 @@ export class World {
       isOneStep: keys.length === 1,
       hasCallback: made.work !== undefined,
     };
-    return this.runner
+    return runner
       .run(backend, coding, callback, { ...options, [RECORD_WRITE]: write })
       .finally(() => write.turn?.end());
   }
 
   #backend(made: Made): TransactionBackend<Read> & { release(): void } {
     const { keyspace = "", collection = "" } = made;
+    const nameOf = (key: Uint8Array) => `${keyspace}/${collection}/${text(key)}`;
+    let turn: { readonly name: string; readonly id: number } | undefined;
     const writersOf = (key: Uint8Array) => {
-      const name = `${keyspace}/${collection}/${text(key)}`;
+      const name = nameOf(key);
       if (!this.history.has(name)) this.history.set(name, []);
       return this.history.get(name) as Made[];
     };
@@ -174,19 +199,44 @@ export class World {
       commit: async ({ reads, writes }, call) => {
         await this.#request(made, call);
         const changed = reads.filter(({ key, version }) => writersOf(key).length !== version);
+        if (turn !== undefined) this.leader.end(turn.name, turn.id, changed.length === 0);
+        turn = undefined;
         if (changed.length > 0) return { committed: false, keys: changed.map(({ key }) => key) };
         for (const { key } of writes) writersOf(key).push(made);
         if (writes.length > 0) made.commits += 1;
         return { committed: true };
       },
+      planTurn: (key) => {
+        if (this.settings.hasTurns !== true) return undefined;
+        turn = { name: nameOf(key), id: ++this.#turnIds };
+        return this.#remoteTurn(made, turn.name, turn.id);
+      },
       release: () => undefined,
     };
   }
 
+  #remoteTurn({ client, freezes }: Made, name: string, id: number): RemoteTurn {
+    let hasEnded = false;
+    return {
+      ask: async (terms) => {
+        await this.sleep(1 + this.random.nextInt(this.settings.latencyMs));
+        if (hasEnded || this.frozen.has(client)) return undefined;
+        if (freezes === "waiting") this.frozen.add(client);
+        const answer = await this.leader.take(name, id, terms);
+        if (freezes === "holding" && answer?.granted === true) this.frozen.add(client);
+        return hasEnded ? undefined : answer;
+      },
+      end: () => {
+        hasEnded = true;
+        if (!this.frozen.has(client)) this.leader.end(name, id, false);
+      },
+    };
+  }
+
   /** One request, with the retries that the SDK makes. */
-  async #request({ keys, keyspace }: Made, call: TransactionCall): Promise<undefined> {
-    if (keys.some((key) => key.startsWith("dead"))) {
-      await this.sleep(call.remainingMs() - 10);
+  async #request({ keys, keyspace, client }: Made, call: TransactionCall): Promise<undefined> {
+    if (this.frozen.has(client) || keys.some((key) => key.startsWith("dead"))) {
+      await this.sleep(Math.max(0, call.remainingMs() - 10));
       throw failure("UNAVAILABLE");
     }
     if (keyspace === "limited") {

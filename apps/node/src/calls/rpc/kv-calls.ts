@@ -5,12 +5,13 @@ import type {
   CALLS,
   CommitRequest,
   CompareAndSetRequest,
+  HeldTurn,
   KeyRange,
   PutRequest,
   TxnRequest,
 } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
-import { MAX_TAKE_BYTES } from "../../model/kv/limits.js";
+import { checkKey, MAX_TAKE_BYTES } from "../../model/kv/limits.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
 import type { WriteCall } from "../../routing/replication.js";
@@ -95,10 +96,15 @@ export class KvCalls implements KvCallTable {
 
   readonly get: Call<"get"> = {
     kind: "read",
-    access: READ_KEY,
+    access: onKeys(
+      READ_KEY.needs,
+      // A turn delays the key's writers, so only one of them may take it.
+      ({ read, write }, { key, turn }) => read.has(key) && (turn === undefined || write.has(key)),
+    ),
     onStandby: "read",
     requestBytes: () => 0,
     responseBytes: { of: bytesOfEntry, inPipeline: bytesOfValues },
+    isPoll: (request) => request.turn !== undefined && this.#waitsForTurn(request),
     serve: async (request, scope) => {
       const router = this.#router;
       const keyspace = router.keyspace(request.keyspace);
@@ -108,6 +114,16 @@ export class KvCalls implements KvCallTable {
       if (keyspace.quorum) {
         const versions = await router.quorum.get(keyspace, request.key, level, scope);
         return fromQuorumRead(versions, request.quorum);
+      }
+      if (request.turn !== undefined) {
+        const { key, turn } = request;
+        checkKey(key, router.limits);
+        const name = { keyspace: keyspace.number, key, id: turn.id };
+        const read = await router.turns.read(name, turn, scope, (left) =>
+          router.get(keyspace, key, level, left),
+        );
+        const response = fromRead(read.entry, { ...read, nowMs: this.#later(read.nowMs) });
+        return { ...response, turn: read.turn };
       }
       const { entry, shard, shardRevision, nowMs, isUnconfirmed } = await router.get(
         keyspace,
@@ -234,7 +250,8 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     access: onKeys(
       "read on every key and range that it has read, and write on every key that it changes",
-      (keys, { reads, ranges, operations }) =>
+      (keys, { reads, ranges, operations, turn }) =>
+        (turn === undefined || keys.write.has(turn.key)) &&
         !(keys.read.isEmpty && keys.write.isEmpty) &&
         reads.every(({ key }) => keys.read.has(key)) &&
         operations.every(
@@ -248,6 +265,7 @@ export class KvCalls implements KvCallTable {
     requestBytes: bytesOfCommit,
     responseBytes: { of: ({ conflicts }) => sum(conflicts, ({ length }) => length) },
     serve: (request, scope) => {
+      if (request.turn !== undefined) return this.#commitInTurn(request, request.turn, scope);
       // A quorum keyspace should refuse the transaction, not its write id.
       const keyspace = this.#router.keyspace(request.keyspace);
       const writeId = toWriteId("commit", request, keyspace.name);
@@ -354,6 +372,36 @@ export class KvCalls implements KvCallTable {
 
   get #router(): Router {
     return this.#shards().router;
+  }
+
+  /** Whether `Turns` will count a get among those that it bounds. */
+  #waitsForTurn({ keyspace, turn, read }: RequestOf<"get">): boolean {
+    if (turn?.holdMs === 0 || (read !== undefined && read.atLeast.length > 0)) return false;
+    try {
+      return this.#router.turns.hasRoom && !this.#router.keyspace(keyspace).quorum;
+    } catch {
+      // Serving the request reports that the node or the keyspace is not there.
+      return false;
+    }
+  }
+
+  async #commitInTurn(
+    request: CommitRequest,
+    turn: HeldTurn,
+    scope: RequestScope,
+  ): Promise<ResponseOf<"commit">> {
+    const router = this.#router;
+    checkKey(turn.key, router.limits);
+    const name = { ...turn, keyspace: router.keyspace(request.keyspace).number };
+    let hasCommitted = false;
+    try {
+      // Nodes up to 0.4.0 drop `turn`, and a retry must have one fingerprint on all nodes.
+      const result = await this.commit.serve({ ...request, turn: undefined }, scope);
+      hasCommitted = result.committed;
+      return { ...result, endedTurn: true };
+    } finally {
+      router.turns.end(name, hasCommitted);
+    }
   }
 
   /** A shard's clock stands still while nothing is written to it, but times to live run on. */

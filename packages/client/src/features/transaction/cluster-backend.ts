@@ -5,7 +5,8 @@
  *
  * The first attempt guesses: it skips the reads that it was told to expect, and the leader answers
  * the others without confirming that it still leads. Its result, its exception and a refusal of its
- * writes all count only once its reads are validated.
+ * writes all count only once its reads are validated. An attempt that takes a turn on a hot key guesses
+ * too, by repeating the other reads of the attempt before.
  */
 import {
   type BufferedWrite,
@@ -17,6 +18,7 @@ import {
   type PageRequest,
   type PartOptions,
   type RangePage,
+  type RemoteTurn,
   type TransactionBackend,
   type TransactionCall,
   type TransactionLimits,
@@ -31,6 +33,7 @@ import { type ClientError, isClientError } from "../../model/errors.js";
 import { NO_BYTES, toLatin1 } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import { mayDependOnReads, transactionFailure } from "../../model/transaction-refusals.js";
+import { ClusterTurn, type TurnSupport } from "./cluster-turn.js";
 import type { CommitQueue, CommitSender } from "./commit-queue.js";
 import { readConsistently } from "./consistent-read.js";
 import { isSizeError, ReadSnapshot } from "./read-snapshot.js";
@@ -57,6 +60,8 @@ const RECENT = { consistency: "stale", maxStalenessMs: 1_000 } as const;
 const AT_LEADER = { ...READ, isForLeader: true };
 /** The share of the remaining time after which a read at the leader is repeated as a linearizable one. */
 const RECENT_SHARE = 0.25;
+/** With more reads or lost attempts than this, it is too likely that one of the reads is outdated. */
+const MAX_REUSED = { reads: 32, attempts: 3 };
 
 /** What all transactions of a client share. */
 export interface BackendDeps {
@@ -64,17 +69,21 @@ export interface BackendDeps {
   readonly scanner: Scanner;
   readonly commits: CommitQueue;
   readonly recent: RecentReads;
+  readonly turns: TurnSupport;
 }
 
 export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   readonly limits: TransactionLimits = LIMITS;
   readonly lateMs: number;
-  hasGuessed = false;
+  guessingAttempt = 0;
   readonly #deps: BackendDeps;
   #expected: Map<string, Expectation> | undefined;
   #small: Set<string> | undefined;
   /** Set for the attempt that follows a conflict without writes. */
   #snapshot: ReadSnapshot | undefined;
+  /** The turn of the attempt with the number `#turnAttempt`. */
+  #turn: ClusterTurn | undefined;
+  #turnAttempt = 0;
 
   constructor(
     deps: BackendDeps,
@@ -90,6 +99,23 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     else (this.#expected ??= new Map()).set(name, expected);
   }
 
+  planTurn(
+    key: Uint8Array,
+    stable: readonly Read[],
+    call: TransactionCall,
+  ): RemoteTurn | undefined {
+    const { caller, turns } = this.#deps;
+    // A wrong guess is no sign of contention.
+    if (mayGuess(call) && this.#expected?.has(toLatin1(key)) === true) return undefined;
+    if (caller.context.clock.monotonicMs() < turns.askAgainMs) return undefined;
+    const turn = new ClusterTurn(this.#deps, call, this.keyspace, key);
+    this.#turn = turn;
+    this.#turnAttempt = call.attempt + 1;
+    const isLikely = stable.length <= MAX_REUSED.reads && call.attempt <= MAX_REUSED.attempts;
+    if (isLikely && turns.isConfirmed && call.mayGiveWay === true) turn.reuse(stable);
+    return turn;
+  }
+
   async read(
     keys: readonly Uint8Array[],
     call: TransactionCall,
@@ -97,22 +123,23 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
   ): Promise<Read[]> {
     const { recent } = this.#deps;
     const expected = this.#expected;
-    if (expected === undefined) return this.#fetch(keys, call);
+    const turn = call.attempt === this.#turnAttempt ? this.#turn : undefined;
+    if (expected === undefined && turn === undefined) return this.#fetch(keys, call);
     const guesses = keys.map((key, at): Read | undefined => {
       const name = names[at] as string;
-      if (!mayGuess(call) || !expected.has(name)) return undefined;
+      if (!mayGuess(call) || expected?.has(name) !== true) return turn?.known(name);
       const isAbsent = expected.get(name) === "absent";
       return isAbsent ? { key, value: undefined, revision: 0 } : recent.get(this.keyspace, name);
     });
     const missing = keys.filter((_, at) => guesses[at] === undefined);
-    this.hasGuessed ||= missing.length < keys.length;
+    if (missing.length < keys.length) this.guessingAttempt = call.attempt;
     const found = missing.length === 0 ? [] : await this.#fetch(missing, call);
     let next = 0;
     return names.map((name, at) => {
       const guess = guesses[at];
       if (guess !== undefined) return guess;
       const read = found[next++] as Read;
-      if (expected.get(name) === "unchanged") recent.keep(this.keyspace, name, read);
+      if (expected?.get(name) === "unchanged") recent.keep(this.keyspace, name, read);
       return read;
     });
   }
@@ -147,14 +174,15 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
       quorum: undefined,
       maxValueBytes,
     };
-    if (!mayGuess(call)) return toRead(key, (await caller.call("get", request, options)).answer);
+    const isInTurn = this.#turn?.held !== undefined && call.mayGiveWay === true;
+    if (!mayGuess(call) && !isInTurn) return toRead(key, (await caller.call("get", request, options)).answer);
     // A follower often lacks the caller's last write, so a node that may be one has to decide.
     if (!caller.context.routes.reachesLeader(key)) {
       const { answer } = await caller.call("get", { ...request, allowUnconfirmed: true }, options);
-      this.hasGuessed ||= isSmall || answer.unconfirmed === true;
+      if (isSmall || answer.unconfirmed === true) this.guessingAttempt = call.attempt;
       return toRead(key, answer);
     }
-    this.hasGuessed = true;
+    this.guessingAttempt = call.attempt;
     try {
       const recent = { ...request, read: freshness(RECENT, keyspace) };
       const bounds = { ...options, timeoutMs: wholeMs(RECENT_SHARE * call.remainingMs()) };
@@ -221,7 +249,7 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     if (attempt.writes.length > 0) {
       this.#snapshot = undefined;
       const answer = commits.commit(this, attempt, call);
-      if (!this.hasGuessed || call.attempt > 1) return answer;
+      if (this.guessingAttempt !== call.attempt) return answer;
       return answer.catch(async (error: unknown) => {
         if (!mayDependOnReads(error)) throw error;
         const reads = { ...attempt, writes: [] };
@@ -252,10 +280,12 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
       ranges: attempt.ranges.map((one) => ({ range: toRange(one), entries: [...one.entries] })),
       keyspace: this.keyspace,
       writeId: undefined,
+      turn: this.#turn?.held,
     };
     const policy = attempt.writes.length === 0 ? READ : undefined;
     try {
       const { answer } = await this.#deps.caller.call("commit", request, bounds, policy);
+      if (answer.endedTurn === true && this.#turn !== undefined) this.#turn.held = undefined;
       return answer.committed ? { committed: true } : { committed: false, keys: answer.conflicts };
     } catch (error) {
       throw transactionFailure(error);

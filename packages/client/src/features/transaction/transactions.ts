@@ -22,6 +22,7 @@ import { maxWaitingCalls } from "../../model/options.js";
 import { transactionError } from "../../model/transaction-refusals.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
+import { TurnSupport } from "./cluster-turn.js";
 import { CommitQueue } from "./commit-queue.js";
 import { PageFetcher } from "./page-fetcher.js";
 import { RecentReads } from "./recent-reads.js";
@@ -46,6 +47,7 @@ export class Transactions {
       scanner,
       commits: new CommitQueue(clock),
       recent: new RecentReads(clock),
+      turns: new TurnSupport(),
     };
     this.#runner = new TransactionRunner({
       clock,

@@ -1,0 +1,103 @@
+/**
+ * The keys on which one transaction has conflicted, and its wait for the leader's turn on the hottest of
+ * them (`scheduling/leader-turns.ts`). An attempt takes one turn at most, so turns cannot deadlock.
+ */
+import type { Timers } from "@titan/platform";
+import { toLatin1 } from "../key-span.js";
+import { MAX_TURN_WAIT_MS } from "../scheduling/leader-turns.js";
+import type { AdmittedCall } from "./admitted-call.js";
+import type { CommitRequest, KeyRead, RemoteTurn } from "./backend.js";
+
+/** The share of its remaining time that a transaction waits for any one other. */
+export const PATIENCE = 0.25;
+/** A call with a shorter deadline than this passes others in the queue, by the difference. */
+const USUAL_TIMEOUT_MS = 5_000;
+const MAX_COUNTED_KEYS = 1_024;
+
+/** How the next attempt takes its turn. */
+export interface TurnPlan {
+  readonly key: Uint8Array;
+  /** The keys that are likely to change during the wait. The first read of any of them waits. */
+  readonly volatile: ReadonlySet<string>;
+  /** The other reads of the last attempt. */
+  readonly stable: readonly KeyRead[];
+}
+
+/** A turn is "passed" if the attempt has stopped waiting for it, and goes on out of turn. */
+export type TurnOutcome = "granted" | "passed" | "unavailable";
+
+export class HotKeys {
+  readonly #clock: Timers;
+  readonly #call: AdmittedCall;
+  readonly #conflicts = new Map<string, number>();
+  /** A transaction that loses despite its turn keeps its seniority. */
+  #firstAskedMs: number | undefined;
+  #hasQueued = false;
+
+  constructor(clock: Timers, call: AdmittedCall) {
+    this.#clock = clock;
+    this.#call = call;
+  }
+
+  /** @returns undefined unless a key that the attempt both read and wrote has changed */
+  plan(request: CommitRequest<KeyRead>, changed: readonly Uint8Array[]): TurnPlan | undefined {
+    const conflicts = this.#conflicts;
+    if (conflicts.size > MAX_COUNTED_KEYS) conflicts.clear();
+    const countOf = (name: string): number => conflicts.get(name) ?? 0;
+    for (const name of changed.map(toLatin1)) conflicts.set(name, countOf(name) + 1);
+    const written = new Set(request.writes.map(({ key }) => toLatin1(key)));
+    const volatile = new Set(conflicts.keys());
+    const stable: KeyRead[] = [];
+    const candidates: { readonly key: Uint8Array; readonly count: number }[] = [];
+    for (const read of request.reads) {
+      const name = toLatin1(read.key);
+      const count = countOf(name);
+      if (written.has(name) && count > 0) candidates.push({ key: read.key, count });
+      if (written.has(name) && read.value !== undefined) volatile.add(name);
+      if (!volatile.has(name)) stable.push(read);
+    }
+    // Transactions on the same keys choose the same one, in whichever order they use them.
+    const [hottest] = candidates.sort((a, b) => b.count - a.count || Buffer.compare(a.key, b.key));
+    return hottest && { key: hottest.key, volatile, stable };
+  }
+
+  /**
+   * Asks for the turn for as long as its queue moves and there is time left for the attempt.
+   * @param attemptMs the expected duration of that attempt
+   */
+  async wait(turn: RemoteTurn, attemptMs: number, onMoved: () => void): Promise<TurnOutcome> {
+    const call = this.#call;
+    let movedMs = this.#clock.monotonicMs();
+    this.#firstAskedMs ??= movedMs;
+    const sinceMs = this.#firstAskedMs - Math.max(0, USUAL_TIMEOUT_MS - call.timeoutMs);
+    let patienceMs = PATIENCE * call.spareMs(attemptMs);
+    for (;;) {
+      const askedMs = this.#clock.monotonicMs();
+      const waitMs = Math.min(Math.ceil(patienceMs), MAX_TURN_WAIT_MS);
+      const answer = await turn.ask({
+        waitMs,
+        holdMs: 1 + 2 * Math.ceil(attemptMs),
+        seniorityMs: Math.floor(askedMs - sinceMs),
+      });
+      if (answer === undefined) return "unavailable";
+      const nowMs = this.#clock.monotonicMs();
+      // A slow answer does not show that the queue stands still, so only the wait at the leader counts.
+      patienceMs -= Math.min(waitMs, Math.max(1, nowMs - askedMs));
+      if (!this.#hasQueued && (answer.moved || !answer.granted)) {
+        // When a rush begins, all of its first attempts run at once, and can take most of a deadline.
+        this.#hasQueued = true;
+        const spareMs = call.spareMs(attemptMs);
+        call.extend(attemptMs);
+        patienceMs += PATIENCE * (call.spareMs(attemptMs) - spareMs);
+      }
+      if (answer.moved) {
+        onMoved();
+        call.countWait(nowMs - movedMs, answer.granted);
+        movedMs = nowMs;
+        patienceMs = PATIENCE * call.spareMs(attemptMs);
+      }
+      if (answer.granted) return "granted";
+      if (patienceMs < 1) return "passed";
+    }
+  }
+}
