@@ -12,6 +12,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --seed N         run one seed; minimize and explain a failure
   pnpm sim --seeds A..B     run a range, or a list such as 3,17,100..200
   pnpm sim --minutes M      run random seeds for M minutes; with --seeds, a time limit
+  pnpm sim --hot-key        measure several clients that change one key
   pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
   pnpm sim --scale 100x1024 measure the upkeep of so many nodes and shards; or a list of sizes
   pnpm sim --round-trips    count the round trips of everyday calls
@@ -59,6 +60,7 @@ const OPTIONS = {
   record: SWITCH,
   history: SWITCH,
   twice: SWITCH,
+  "hot-key": SWITCH,
   "keep-going": SWITCH,
   coverage: SWITCH,
   help: SWITCH,
@@ -74,10 +76,10 @@ export function parseArguments(args: string[]) {
   if (minutes !== undefined && !(Number(minutes) > 0)) {
     throw new Error(`--minutes must be a positive number, not "${minutes}"`);
   }
-  const needsSeeds = !values.planted && !values["round-trips"] && !values.help;
+  const needsSeeds = !values.planted && !values["round-trips"] && !values["hot-key"] && !values.help;
   if ((seeds ?? minutes ?? values.scale) === undefined && needsSeeds) {
     throw new Error(
-      "specify one of --seed, --seeds, --minutes, --planted, --scale or --round-trips",
+      "specify one of --seed, --seeds, --minutes, --planted, --scale, --hot-key or --round-trips",
     );
   }
   const bugNames = PLANTED_BUGS.map(({ name }) => name);

@@ -2,6 +2,7 @@
 import { type Arguments, HELP, parseArguments } from "./arguments.js";
 import { bundleCheckout, hasFirstRelease } from "./bundle.js";
 import { commandOf, describe, explain } from "./explain.js";
+import { measureHotKey } from "./hot-key-run.js";
 import { huntPlantedBugs } from "./planted/hunt.js";
 import { printRoundTrips } from "./round-trips/measure.js";
 import { Runner, startsOnFirstRelease } from "./runner.js";
@@ -99,6 +100,7 @@ async function main(args: Arguments): Promise<boolean> {
   if (args.sizes) return measureSizes(args, await bundleCheckout());
   if (args["round-trips"]) return printRoundTrips(await bundleCheckout());
   if (args.planted) return huntPlantedBugs(args, await bundleCheckout());
+  if (args["hot-key"]) return measureHotKey(await bundleCheckout());
   return runSeeds(args, await bundleCheckout(args.bug));
 }
 
