@@ -84,10 +84,15 @@ export const READ_ONLY: unique symbol = Symbol.for("titan.readOnly");
 export const EXPECT: unique symbol = Symbol.for("titan.expect");
 
 /**
- * A key that is about to be read is probably absent, as it was when it was last read, or small. If
- * its value is not small, the attempt ends without receiving it, and the callback runs again.
+ * A key that is about to be read is probably absent, as it was when it was last read, or as a scan has
+ * just returned it. Clients up to release 0.4.0 ignore such an entry, and read the key.
+ * If a value that was expected to be small is not, the attempt ends without it and runs again.
  */
-export type Expectation = "absent" | "unchanged" | "small";
+export type Expectation =
+  | "absent"
+  | "unchanged"
+  | "small"
+  | { readonly value: Uint8Array; readonly revision: number; readonly ttlMs: number | undefined };
 
 export interface Expecting {
   readonly [EXPECT]?: ((keys: readonly string[], expected: Expectation) => void) | undefined;

@@ -127,6 +127,9 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     if (expected === undefined && turn === undefined) return this.#fetch(keys, call);
     const guesses = keys.map((key, at): Read | undefined => {
       const name = names[at] as string;
+      const entry = expected?.get(name);
+      // A scanned entry is about as recent as a read, so it also serves a call with `maxAttempts`.
+      if (typeof entry === "object" && call.attempt === 1) return { key, ...entry };
       if (!mayGuess(call) || expected?.has(name) !== true) return turn?.known(name);
       const isAbsent = expected.get(name) === "absent";
       return isAbsent ? { key, value: undefined, revision: 0 } : recent.get(this.keyspace, name);
