@@ -22,6 +22,10 @@ export class DefaultTtlCheck {
     this.#nowMs = nowMs;
   }
 
+  get isEmbedded(): boolean {
+    return this.#isEmbedded;
+  }
+
   /** An entry without a revision ends the probes: it is from a store, which has no default TTL. */
   observe(entry: StoredEntry<string> | undefined): void {
     if (entry !== undefined) this.#isEmbedded = !("revision" in entry);
