@@ -49,3 +49,16 @@ test("keys that lie close together are sorted like any others", () => {
     expect(sorted([...keys.values()])).toEqual(inOrder([...keys.values()]));
   }
 });
+
+test("keys of all lengths are sorted, wherever they first differ", () => {
+  // Zero bytes look like the padding of a shorter key.
+  for (const filler of [0, 0x80]) {
+    const keys: Buffer[] = [];
+    for (let length = 40; length > 0; length--) {
+      keys.push(Buffer.alloc(length, filler));
+      for (let at = 0; at < length; at++)
+        keys.push(Buffer.alloc(length, filler).fill(1, at, at + 1));
+    }
+    expect(sorted(keys)).toEqual(inOrder(keys));
+  }
+});

@@ -114,9 +114,8 @@ export class LeafSort {
     for (let at = from + 1; at < to; at++) {
       const id = ids[at] as number;
       longest = Math.max(longest, (records.keyLength(id) + 3) >>> 2);
-      let word = known;
       const limit = Math.min(shared, longest);
-      while (word < limit && records.keyWord(id, word) === records.keyWord(first, word)) word++;
+      const word = records.firstDifference(id, first, known, limit);
       if (word < limit) shared = word;
       if (shared === known) return known;
     }

@@ -334,12 +334,32 @@ export class RecordTable {
   /** Negative, zero or positive as the key of `a` sorts before, with or after that of `b`. */
   compareKeys(a: number, b: number): number {
     const count = (Math.min(this.keyLength(a), this.keyLength(b)) + 3) >>> 2;
-    for (let index = 0; index < count; index++) {
-      const mine = this.keyWord(a, index);
-      const other = this.keyWord(b, index);
-      if (mine !== other) return compareWords(mine, other);
+    const index = this.firstDifference(a, b, 0, count);
+    if (index === count) return this.keyLength(a) - this.keyLength(b);
+    return compareWords(this.keyWord(a, index), this.keyWord(b, index));
+  }
+
+  /** The first {@link keyWord} in `[from, to)` in which two keys differ, or else `to`. */
+  firstDifference(a: number, b: number, from: number, to: number): number {
+    const chunkA = this.chunkOf(a);
+    const chunkB = this.chunkOf(b);
+    const baseA = this.baseOf(a);
+    const baseB = this.baseOf(b);
+    let index = from;
+    for (; index < 3 && index < to; index++) {
+      if (chunkA[baseA + 6 + index] !== chunkB[baseB + 6 + index]) return index;
     }
-    return this.keyLength(a) - this.keyLength(b);
+    if (index >= to) return to;
+    // Long keys often share many words, so their suffixes are located only once.
+    const end = Math.min(to, (this.keyLength(a) + 3) >>> 2, (this.keyLength(b) + 3) >>> 2);
+    if (end > 4 && index < end) {
+      const suffixA = chunkA[baseA + 9] as number;
+      const suffixB = chunkB[baseB + 9] as number;
+      index = 3 + this.#suffixes.firstDifference(suffixA, suffixB, index - 3, end - 3);
+      if (index < end) return index;
+    }
+    while (index < to && this.keyWord(a, index) === this.keyWord(b, index)) index++;
+    return index;
   }
 
   keyWords(id: number): KeyWords {

@@ -131,6 +131,17 @@ export class SuffixArena {
     return true;
   }
 
+  /** The first word in `[from, to)` in which two blocks differ, or else `to`. */
+  firstDifference(a: number, b: number, from: number, to: number): number {
+    const chunkA = this.#chunkAt(a);
+    const chunkB = this.#chunkAt(b);
+    const startA = (a & CHUNK_MASK) + HEADER_WORDS;
+    const startB = (b & CHUNK_MASK) + HEADER_WORDS;
+    let index = from;
+    while (index < to && chunkA[startA + index] === chunkB[startB + index]) index++;
+    return index;
+  }
+
   save(image: TableWriter): void {
     const chunks = this.#chunks;
     image.number(chunks.length, this.#current, this.#emptying, this.#emptiedTo, this.#freeWords);
