@@ -1,6 +1,7 @@
 /**
  * Deletes the records of a query in steps. A step lists keys outside its transaction, so inserts cause
- * no conflicts. Within it, each record is read and deleted only if it still matches.
+ * no conflicts. Within it, each record is read and deleted only if it still matches. A write of any
+ * record that a step has read is a conflict, so each further attempt takes fewer records.
  */
 import { classifyError } from "@titan/kv-common";
 import { captureContext, type InContext } from "@titan/platform";
@@ -33,6 +34,9 @@ import type { RecordWriter, RunningDeletion } from "./record-writer.js";
 import { type Listed, waitFor } from "./scopes.js";
 import { SeenRecords } from "./seen-records.js";
 import { currentData, writeRecords } from "./writes.js";
+
+/** The attempts of a step share one deadline, so a few conflicts have to lead to a single record. */
+const SHARE_AFTER_CONFLICT = 0.25;
 
 interface Wanted {
   readonly ids: readonly string[];
@@ -263,16 +267,23 @@ class Deletion implements RunningDeletion {
     let [at, matches] = [0, 0];
     // Even without records, a step confirms that the index still exists.
     do {
-      const ids = scope.isShared ? all : all.slice(at, at + this.#size);
-      const wanted = { ids, limit: limit - this.written, isSpared, isTrial };
+      let ids = scope.isShared ? all : all.slice(at, at + this.#size);
+      let attempts = 0;
+      const left = limit - this.written;
       // Only the step changes its context. The transaction of a decision has to start within the
       // later write's callback, or it would queue behind the write that waits for it.
-      const work = (tx: TextTransaction): Promise<Step> =>
-        scope.exclusively(tx, (own) =>
+      const work = (tx: TextTransaction): Promise<Step> => {
+        if (++attempts > 1) {
+          this.#size = Math.max(1, Math.floor(SHARE_AFTER_CONFLICT * this.#size));
+          ids = ids.slice(0, this.#size);
+        }
+        const wanted = { ids, limit: left, isSpared, isTrial };
+        return scope.exclusively(tx, (own) =>
           this.#inContext(() =>
             deleteStep(this.#querying, this.#source, own, this.#reader, wanted),
           ),
         );
+      };
       try {
         const { examined, deleted, errors } = await scope.transaction(work, options);
         at += examined;
