@@ -2,7 +2,7 @@
  * A sweep over all records that can be resumed: the build of an index, a migration or its check.
  *
  * Steps can be repeated, so any number of processes may build at once, and any of them may die. They
- * share a checkpoint with the last record that is done. Steps are independent transactions, because a
+ * share a checkpoint up to which all records are done. Steps are independent transactions, because a
  * program may first open a collection within the callback of another.
  */
 import type { CallOptions } from "@titan/kv-common";
@@ -13,6 +13,8 @@ import type { BuildOptions, Problem } from "../model/api.js";
 import { type Context, readDefinition, type TextTransaction } from "../records/context.js";
 import { inOwnLine } from "../records/scopes.js";
 import { countKeys, MAX_EXAMPLES, retrying, type Sweep, sweep } from "./sweep.js";
+
+const MAX_STEPS_PER_CHECKPOINT = 8;
 
 interface Checkpoint {
   readonly after: string;
@@ -61,12 +63,19 @@ export async function runBuild(
   let done = saved?.done ?? 0;
   const total = done + (onProgress === undefined ? 0 : await countKeys(context, job));
   let examples: Problem[] = [];
+  let [steps, nextCheckpoint] = [0, 1];
   for await (const { keys, problems } of sweep(context, job)) {
     examples = examples.concat(problems);
     if (examples.length >= MAX_EXAMPLES) break;
     // After a problem the sweep only collects examples, and must not let others skip it.
     if (examples.length > 0) continue;
-    const reached = { after: job.after as string, done: done + keys.length };
+    done += keys.length;
+    steps += 1;
+    // Progress is stored before it is reported.
+    if (steps < nextCheckpoint && onProgress === undefined) continue;
+    // The interval grows gradually, so that a short-lived process keeps at least half of its steps.
+    nextCheckpoint = steps + Math.min(steps, MAX_STEPS_PER_CHECKPOINT);
+    const reached = { after: job.after as string, done };
     ({ after: job.after, done } = await retrying(() =>
       store.transaction(
         (tx) => save(tx, reached),

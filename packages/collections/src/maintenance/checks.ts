@@ -40,6 +40,8 @@ export async function checkRecords(
   const problems: Problem[] = [];
   const expected: Entry[] = [];
   const outdated: Outdated[] = [];
+  // A build decodes a record only to find indexed values that the schema adds.
+  const decodes = mode !== "build" || codec.hasSchema;
   for (const [at, text] of (await readLeniently(tx, keys)).entries()) {
     if (text === undefined) continue;
     const storedKey = keys[at] as string;
@@ -50,8 +52,8 @@ export async function checkRecords(
     };
     let asRead: unknown;
     try {
-      asRead = codec.toData(codec.decode(text, id));
-      const actual = layout.idIn(data);
+      if (decodes) asRead = codec.toData(codec.decode(text, id));
+      const actual = mode === "build" ? id : layout.idIn(data);
       if (actual !== id) throw new Error(`it contains the primary key ${show(keyOf(actual))}`);
     } catch (error) {
       if (mode !== "build") report(error);
@@ -72,14 +74,17 @@ export async function checkRecords(
     }
   }
   problems.push(...(await checkMarkers({ context, tx, mode }, outdated)));
-  const owners = await readOwners(context, tx, expected);
+  // Only an entry of a unique index can belong to another record, so a build writes others unread.
+  const read = mode === "build" ? expected.filter(({ index }) => index.stored.unique) : expected;
+  const owners = await readOwners(context, tx, read);
   for (const { key, id, index } of expected) {
     const owner = owners.get(key);
     if (owner === undefined) {
       if (mode !== "verify") tx.put(key, id);
       owners.set(key, id);
+      if (mode === "build") continue;
       const message = `${layout.describe(id)} is missing from index "${index.stored.name}"`;
-      if (mode !== "build") problems.push({ type: "missing-entry", storedKey: key, message });
+      problems.push({ type: "missing-entry", storedKey: key, message });
     } else if (owner !== id) {
       const { message } = index.duplicate(key, id, owner);
       problems.push({ type: "duplicate", storedKey: layout.recordPrefix + id, message });

@@ -2,11 +2,16 @@
  * Visits a range of keys in small transactions, beside live writes. The keys of a step are listed
  * outside its transaction, so inserts cause no conflicts. That misses no work: whoever inserts a key
  * after the listing maintains the indexes itself.
+ *
+ * A node reads the values for any listing. So on a cluster, a step that may write takes them from the
+ * listing, and its commit validates their revisions. It reads them again only after a conflict.
  */
 import {
   type CallOptions,
   classifyError,
   type ErrorKind,
+  EXPECT,
+  type Expectation,
   type ScanOptions,
 } from "@titan/kv-common";
 import type { Problem } from "../model/api.js";
@@ -31,6 +36,12 @@ export interface Sweep {
   step(tx: TextTransaction, keys: readonly string[]): Promise<Problem[] | undefined>;
 }
 
+interface Listing {
+  readonly keys: readonly string[];
+  /** What the keys held, if their values were listed too. */
+  readonly entries?: ReadonlyMap<string, Expectation>;
+}
+
 /** Yields each step after its commit. A step that fails is halved. */
 export async function* sweep(
   context: Context,
@@ -41,13 +52,8 @@ export async function* sweep(
   if (last === undefined) return;
   const reader = new BoundedReader(4, LARGEST_READ / 2);
   for (let [size, failures] = [LARGEST_STEP, 0]; ; ) {
-    const keys = await listKeys(context, {
-      ...options,
-      prefix,
-      gt: job.after,
-      lte: last,
-      limit: size,
-    });
+    const range = { ...options, prefix, gt: job.after, lte: last, limit: size };
+    const { keys, entries } = await listStep(context, range, readOnly);
     const [storedKey] = keys;
     if (storedKey === undefined) return;
     let problems: Problem[] | undefined;
@@ -55,11 +61,12 @@ export async function* sweep(
       if (!readOnly) await context.defaultTtl.enforce(options);
       const maxAttempts = keys.length > 1 ? ATTEMPTS_PER_STEP : undefined;
       const limits = { ...options, readOnly, maxAttempts, independent: true };
-      // A migration holds several copies of each record, so a step reads less than one of a load.
-      problems = await context.store.transaction(
-        (tx) => job.step(keys.length > 1 ? reader.limit(context, tx, READ_BYTES) : tx, keys),
-        inOwnLine(context.layout, limits),
-      );
+      const step = (tx: TextTransaction): Promise<Problem[] | undefined> => {
+        for (const [key, entry] of entries ?? []) tx[EXPECT]?.([key], entry);
+        // A migration holds several copies of each record, so a step reads less than one of a load.
+        return job.step(keys.length > 1 ? reader.limit(context, tx, READ_BYTES) : tx, keys);
+      };
+      problems = await context.store.transaction(step, inOwnLine(context.layout, limits));
     } catch (error) {
       if (keys.length > 1 || !exceedsLimit(error)) {
         const needsSmallerStep = exceedsLimit(error) || classifyError(error).kind === "conflict";
@@ -72,7 +79,7 @@ export async function* sweep(
     }
     if (problems === undefined) return;
     failures = 0;
-    size = Math.min(size + (size >> 2) + 1, LARGEST_STEP);
+    size = Math.min(keys.length + (keys.length >> 2) + 1, LARGEST_STEP);
     job.after = keys.at(-1);
     yield { keys, problems };
   }
@@ -134,6 +141,35 @@ async function lastKey(
   options: CallOptions,
 ): Promise<string | undefined> {
   return (await listKeys(context, { ...options, prefix, reverse: true, limit: 1 }))[0];
+}
+
+async function listStep(context: Context, range: ScanOptions, readOnly: boolean): Promise<Listing> {
+  if (!readOnly && !context.defaultTtl.isEmbedded) {
+    try {
+      return await listEntries(context, range);
+    } catch (error) {
+      // The values may be too much for a slow link. A step that reads them itself can be halved.
+      if (!isTransient(error) && !exceedsLimit(error)) throw error;
+    }
+  }
+  return { keys: await listKeys(context, range) };
+}
+
+/** Stops as soon as the values fill a step. */
+async function listEntries({ store }: Context, range: ScanOptions): Promise<Listing> {
+  const keys: string[] = [];
+  const entries = new Map<string, Expectation>();
+  let bytes = 0;
+  for await (const entry of store.view({ values: "bytes" }).entries(range)) {
+    const { key, value, ttlMs } = entry;
+    keys.push(key);
+    if ("revision" in entry && typeof entry.revision === "number")
+      entries.set(key, { value, revision: entry.revision, ttlMs });
+    bytes += value.length;
+    if (bytes >= READ_BYTES) break;
+  }
+  if (keys.length === LARGEST_STEP) await nextTurn();
+  return { keys, entries };
 }
 
 function listKeys({ store }: Context, range: ScanOptions): Promise<string[]> {
