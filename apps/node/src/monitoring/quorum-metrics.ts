@@ -6,7 +6,8 @@ import type { Sampler } from "./sampler.js";
 function quorumFiguresOf({ map, quorum, repair }: Cluster) {
   if (map.current.quorumFence === undefined) return undefined;
   const { stats: calls, hints } = quorum;
-  return { calls, hints, repair: repair.stats, stalledMs: repair.stall?.ms ?? 0 };
+  const keys = repair.keysByShard();
+  return { calls, hints, keys, repair: repair.stats, stalledMs: repair.stall?.ms ?? 0 };
 }
 
 type QuorumFigures = NonNullable<ReturnType<typeof quorumFiguresOf>>;
@@ -15,6 +16,7 @@ export function declareQuorum(cluster: Sampler<Cluster>): void {
   const sampler = cluster.part(quorumFiguresOf);
   const add = (name: string, help: string, read: (figures: QuorumFigures) => number): void =>
     sampler.one(`titan_quorum_${name}`, help, read);
+  sampler.by("shard", "titan_quorum_keys", "Quorum keys in this replica.", ({ keys }) => keys);
   add("reads_total", "Quorum reads that clients sent to this node.", ({ calls }) => calls.reads);
   add("writes_total", "Quorum writes that clients sent to this node.", ({ calls }) => calls.writes);
   add("failures_total", "Operations that missed their quorum.", ({ calls }) => calls.failedQuorums);

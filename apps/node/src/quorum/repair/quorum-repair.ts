@@ -109,6 +109,15 @@ export class QuorumRepair {
     };
   }
 
+  /** The keys with a value in each shard that this node holds and has counted. */
+  keysByShard(): [shard: number, keys: number][] {
+    const { self, index } = this.#context;
+    return this.#deps.map.current.shards.flatMap((place): [number, number][] => {
+      const root = holdersOf(place).includes(self) ? index.tree(place.shard)?.get("") : undefined;
+      return root === undefined ? [] : [[place.shard, Math.max(0, root.records - root.tombstones)]];
+    });
+  }
+
   /** Defined on the meta leader while there are tombstones that it cannot collect. */
   get stall(): CollectionStall | undefined {
     return this.#collector.stall;
