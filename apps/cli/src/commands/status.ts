@@ -19,6 +19,7 @@ import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS } from "../quantities.js";
 import { sleep } from "../system/clock.js";
 import { backupRows } from "./backup-status.js";
+import { contentionJson, contentionRows } from "./contention-status.js";
 import { pendingShards, progressText } from "./replication.js";
 import { splitNotes } from "./shards.js";
 
@@ -26,23 +27,31 @@ const DEFAULT_INTERVAL_MS = 1_000;
 
 type StatusAnswer = Answer<Failure>;
 
+interface StatusFlags {
+  readonly watch?: true;
+  readonly interval?: number;
+  readonly hotKeys?: boolean;
+}
+
 export function registerStatus(program: CliCommand): void {
   const intervalHelp = "refresh interval of --watch (default: 1s)";
   program
     .define("status", "[options]", "show the status of the servers")
     .description("Shows the status of every endpoint. Exits with 4 if one is unreachable.")
+    .option("--hot-keys", "list the most contended keys; needs the role admin")
     .option("--watch", "refresh until Ctrl-C")
     .durationOption("--interval <duration>", intervalHelp, DAY_MS)
     .examples(HELP)
-    .plan(({ watch, interval }: { watch?: true; interval?: number }) => {
-      if (watch) return (context) => watchStatus(context, interval ?? DEFAULT_INTERVAL_MS);
+    .plan(({ watch, interval, hotKeys = false }: StatusFlags) => {
+      if (watch) return (context) => watchStatus(context, interval ?? DEFAULT_INTERVAL_MS, hotKeys);
       if (interval !== undefined) throw new UsageError("--interval requires --watch");
-      return showStatus;
+      return (context) => showStatus(context, hotKeys);
     });
 }
 
 const HELP = `
-Rates, failures and latencies cover the last minute, and exclude scans and watches.
+Rates, failures and latencies cover the last minute, and exclude scans and watches. Contention covers
+the last minute of the whole cluster.
 
 With --watch a terminal is updated in place, and a pipe or file receives one report after another. --json
 prints one line per endpoint, with the time. An unreachable endpoint does not stop the command; Ctrl-C
@@ -50,6 +59,7 @@ does, with exit code 130.
 
 Examples:
   titan status
+  titan status --hot-keys
   titan status --endpoint a:7420,b:7420,c:7420 --watch
   titan status --watch --interval 10s --json >> status.ndjson
 `;
@@ -62,12 +72,14 @@ Examples:
 async function ask(
   endpoint: string,
   context: CommandContext,
+  hotKeys: boolean,
   mustAnswer = false,
 ): Promise<StatusAnswer> {
   const { connect, call } = context;
   const client = await connect(endpoint);
+  const contention = hotKeys ? "keys" : "collections";
   try {
-    return { kind: "status", status: await client.status(endpoint, call) };
+    return { kind: "status", status: await client.status(endpoint, { ...call, contention }) };
   } catch (error) {
     if (mustAnswer || call.signal.aborted) throw error;
     return { kind: "no-status", endpoint, failure: failureOf(error, [endpoint]) };
@@ -77,18 +89,20 @@ async function ask(
 }
 
 /** Asks all endpoints at once, so that those that hang cost one timeout together. */
-export function askAll(context: CommandContext): Promise<readonly StatusAnswer[]> {
-  return Promise.all(context.endpoints.map((endpoint) => ask(endpoint, context)));
+export function askAll(context: CommandContext, hotKeys = false): Promise<readonly StatusAnswer[]> {
+  return Promise.all(context.endpoints.map((endpoint) => ask(endpoint, context, hotKeys)));
 }
 
-async function showStatus(context: CommandContext): Ending {
+async function showStatus(context: CommandContext, hotKeys: boolean): Ending {
   const { endpoints, print } = context;
   let exitCode: ExitCode = EXIT.ok;
   for (const endpoint of endpoints) {
     // With one endpoint, its failure is the failure of the whole command.
-    const answer = await ask(endpoint, context, endpoints.length === 1);
+    const answer = await ask(endpoint, context, hotKeys, endpoints.length === 1);
     if (answer.kind === "status") {
-      await print.answer(answerJson(answer), (colors) => statusText(answer.status, colors));
+      await print.answer(answerJson(answer), (colors) =>
+        statusText(answer.status, colors, hotKeys),
+      );
       continue;
     }
     exitCode ||= answer.failure.exitCode;
@@ -99,15 +113,15 @@ async function showStatus(context: CommandContext): Ending {
 }
 
 /** Goes on when an endpoint does not answer, since it may come back. */
-async function watchStatus(context: CommandContext, intervalMs: number): Ending {
+async function watchStatus(context: CommandContext, intervalMs: number, hotKeys: boolean): Ending {
   const { call, ports, print } = context;
   const { streams, colors } = print;
   for (let isFirst = true; ; isFirst = false) {
-    const answers = await askAll(context);
+    const answers = await askAll(context, hotKeys);
     const atMs = ports.clock.wallMs();
     const textOf = (answer: StatusAnswer): string =>
       answer.kind === "status"
-        ? statusText(answer.status, colors)
+        ? statusText(answer.status, colors, hotKeys)
         : print.failureText(answer.failure);
     if (print.isJson) {
       const time = new Date(atMs).toISOString();
@@ -128,11 +142,11 @@ async function watchStatus(context: CommandContext, intervalMs: number): Ending 
 
 function answerJson(answer: StatusAnswer): object {
   return answer.kind === "status"
-    ? { available: true, ...answer.status }
+    ? { available: true, ...answer.status, contention: contentionJson(answer.status) }
     : { available: false, endpoint: answer.endpoint, error: answer.failure };
 }
 
-function statusText(status: NodeStatus, { dim }: Colors): string {
+function statusText(status: NodeStatus, { dim }: Colors, hotKeys: boolean): string {
   const { store, limits, cluster, activity } = status;
   const most = limits === undefined ? "" : `, at most ${formatCount(limits.concurrentRequests)}`;
   const rows: Row[] = [
@@ -151,6 +165,7 @@ function statusText(status: NodeStatus, { dim }: Colors): string {
     rows.push(["quorum", `${keyCount(quorum.keys)}, ${pending}`]);
   }
   if (cluster !== undefined) rows.push(...clusterRows(cluster));
+  rows.push(...contentionRows(status, hotKeys));
   if (limits !== undefined) {
     const entry = `key ${formatCount(limits.keyBytes)} bytes; value ${formatSize(limits.valueBytes)}`;
     const batch = `${formatCount(limits.batchOperations)} operations, ${formatSize(limits.batchBytes)}`;

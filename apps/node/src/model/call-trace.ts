@@ -1,6 +1,10 @@
 /** How routing, peers and replicas report where a call spends its time. */
 
-export type StepName = "peer.call" | "raft.propose" | "raft.read" | "store.read";
+/** `key.wait` is a wait for a lock or for a turn. It may lie within a `store.read`. */
+export type StepName = "key.wait" | "peer.call" | "raft.propose" | "raft.read" | "store.read";
+
+/** The subject of a step that concerns no single shard. */
+export const ALL_SHARDS = -1;
 
 /** A part of a call that has begun. */
 export interface TraceStep {

@@ -5,6 +5,7 @@ import { Registry } from "prom-client";
 import type { CallMonitor } from "../calls/rpc/call-monitor.js";
 import { VERSION } from "../model/version.js";
 import { declareCluster } from "./cluster-metrics.js";
+import { contentionMetrics } from "./contention-metrics.js";
 import { cutMetrics } from "./cut-metrics.js";
 import { callMetrics, probeEventLoop, raftMetrics } from "./event-metrics.js";
 import type { Page } from "./http-port.js";
@@ -38,11 +39,13 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   declareSnapshots(node.part(({ leases }) => leases));
   const cuts = cutMetrics(node, registry);
   const sampleStandby = standbyMetrics(registry);
+  const sampleContention = contentionMetrics(registry);
   let body = Promise.resolve("");
   let reuseUntilMs = -Infinity;
   const render = async (watched: Watched): Promise<string> => {
     const reading = sampleStandby(watched);
     if (reading !== undefined) await reading;
+    if (watched.hotSpots !== undefined) sampleContention(await watched.hotSpots());
     const startMs = clock.monotonicMs();
     node.sample(watched);
     const text = await registry.metrics();

@@ -1,8 +1,10 @@
 /** What a node tells clients, consoles and its log about itself. */
 
-import { GetStatusResponse } from "@titan/proto";
+import { type GetStatusRequest, GetStatusResponse } from "@titan/proto";
 import type { AccessControl } from "../calls/access/access-control.js";
 import type { OpenCalls } from "../calls/open-calls.js";
+import { ADMIN_STEP_CALL } from "../calls/rpc/call-definition.js";
+import type { RequestContext } from "../calls/rpc/calls.js";
 import {
   toCacheActivity,
   toClusterStatus,
@@ -13,11 +15,15 @@ import type { Shards } from "../calls/rpc/kv-calls.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { NodeActivity } from "../cluster/control/report-calls.js";
 import type { NodeIdentity } from "../cluster/join/node-identity.js";
+import { started } from "../model/kv/kv-error.js";
+import { loggerOf } from "../model/logger.js";
 import { memoryPlanOf } from "../model/settings/memory-settings.js";
 import { VERSION } from "../model/version.js";
 import { standbyStatus } from "../recovery/standby/standby-progress.js";
 import { toKvLimits } from "../routing/open-routing.js";
 import type { Router } from "../routing/router.js";
+import { CollectionNames } from "./collection-names.js";
+import { ContentionReports } from "./contention-reports.js";
 
 interface StatusDeps extends OpenCalls {
   readonly identity: NodeIdentity;
@@ -32,10 +38,45 @@ const CHART_SLOTS = 2;
 export class NodeStatus {
   readonly #deps: StatusDeps;
   readonly #startedMs: number;
+  #contention: ContentionReports | undefined;
 
   constructor(deps: StatusDeps) {
     this.#deps = deps;
     this.#startedMs = deps.ports.clock.monotonicMs();
+  }
+
+  get contention(): ContentionReports {
+    return started(this.#contention);
+  }
+
+  /** Starts the reports that name collections. It must be called before the transport starts. */
+  open(router: Router, { map, calls: peers }: Pick<Cluster, "map" | "calls">): void {
+    const { ports, monitor } = this.#deps;
+    const { contention } = router;
+    const names = new CollectionNames(router, ports.clock);
+    const logger = loggerOf(this.#deps.logger, "slow");
+    this.#contention = new ContentionReports({ contention, names, map, peers, logger });
+    const slowLog = monitor?.deps.slowLog;
+    if (slowLog !== undefined) slowLog.names = names;
+  }
+
+  /** Any user may ask for the status, but only administrators learn of collections and keys. */
+  async serve(
+    request: GetStatusRequest = {},
+    context?: RequestContext,
+  ): Promise<GetStatusResponse> {
+    const { contention = false, hotKeys = false } = request;
+    if (context === undefined || !(contention || hotKeys)) return this.read();
+    const caller = this.#deps.access.callerOf(context);
+    if (hotKeys) await caller.authorize("getStatus", ADMIN_STEP_CALL, request);
+    const status = await this.read();
+    if (status.cluster === undefined) return status;
+    const nodes = status.cluster.nodes.flatMap(({ node, reachable }) =>
+      reachable && node !== undefined ? [node.number] : [],
+    );
+    const withoutKeys = caller.mayAdminister ? "collections" : "shards";
+    const detail = hotKeys ? "keys" : withoutKeys;
+    return { ...status, contention: await this.contention.ofCluster(detail, nodes) };
   }
 
   async read(): Promise<GetStatusResponse> {

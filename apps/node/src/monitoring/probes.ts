@@ -1,4 +1,6 @@
 /** What the probes check. They answer from memory, without a peer or the disk. */
+
+import type { HotSpot } from "@titan/proto";
 import type { RaftWal } from "@titan/raft/wal";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { RolloutGate } from "../cluster/admin/rollout-gate.js";
@@ -22,6 +24,7 @@ export interface WatchedParts {
   readonly cuts?: CutStats;
   /** The moment that a standby has reached, if it can be read within a second. */
   readonly standbyMoment?: () => Promise<number | undefined>;
+  readonly hotSpots?: () => Promise<readonly HotSpot[]>;
   readonly gate?: RolloutGate | undefined;
 }
 

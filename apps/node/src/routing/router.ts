@@ -32,6 +32,7 @@ import type { CommandBody } from "../shard/commands/command-codec.js";
 import { keyWriteOf, levelOf } from "../shard/commands/key-writes.js";
 import type { ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
+import { Contention } from "./contention.js";
 import { FeatureGate } from "./feature-gate.js";
 import type { MergedEntry } from "./merged-scan.js";
 import type { QuorumKeyspaces, VersionedKeys } from "./quorum-keyspaces.js";
@@ -69,6 +70,7 @@ export class Router {
   readonly ranges: Pick<Replication, "take" | "deleteRange"> = this;
   readonly limits: KvLimits;
   readonly transactionStats = new TransactionStats();
+  readonly contention: Contention;
   readonly recovery: TransactionRecovery;
   readonly restores: RestoreRoutes;
   readonly turns: Turns;
@@ -88,6 +90,7 @@ export class Router {
   ) {
     this.limits = limits;
     this.#table = new ShardTable(view);
+    this.contention = new Contention(clock, (key) => this.shardOf(key));
     this.#routes = new ShardRoutes(view);
     const deps = { view, clock, random, routes: this.#routes, access: new ShardAccess(view) };
     const requests = new ShardRequests(deps);
@@ -102,6 +105,7 @@ export class Router {
       upkeep: new SessionUpkeep({ view, clock, requests, features: this.#features }),
       finisher: new Finisher(requests, this.#features),
       stats: this.transactionStats,
+      contention: this.contention,
     };
     this.#sessions = new Sessions(shared);
     this.recovery = new TransactionRecovery(shared);

@@ -133,6 +133,7 @@ export class LockQueue {
     const { clock, waits, machine } = this.#deps;
     const deadline = new Deadline(clock, scope);
     const { body, command } = claim;
+    waits.report(claim.footprint, (footprint) => this.#isBlocked({ ...claim, footprint }));
     // Of many transactions on one key, most have lost by now. They need not take turns to fail.
     const send = async (): Promise<Uint8Array> =>
       this.#send(claim, deadline.scope(), body.type === "prepare" && !isOutdated(machine, body));

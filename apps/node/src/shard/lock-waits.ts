@@ -1,9 +1,11 @@
 /** Bounds, times and counts the calls that wait for a lock at one replica. */
 
+import { fromStoreKey, keyspaceOf } from "../model/kv/keyspace.js";
 import { KvError } from "../model/kv/kv-error.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
 import type { ShardMachine } from "./shard-machine.js";
+import type { Footprint } from "./state/lock-index.js";
 
 export const MAX_WAITING = 4096;
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
@@ -11,13 +13,29 @@ const MAX_WAITING_BYTES = 32 * 1024 * 1024;
 const EARLY_MS = 100;
 const MAX_EARLY_SHARE = 0.2;
 
+/** What a call waits for. */
+export interface LockWait {
+  readonly shard: number;
+  readonly keyspace: number;
+  readonly key: Uint8Array;
+  /** Whether `key` is only the start of a range that contains a locked key. */
+  readonly isRange?: boolean;
+}
+
+export interface LockWaitsInit {
+  readonly shard: number;
+  readonly onLockWait?: (wait: LockWait) => void;
+}
+
 export class LockWaits {
+  readonly #init: LockWaitsInit;
   readonly #clock: Timers;
   readonly #listeners = new Set<() => void>();
   #bytes = 0;
   readonly counts = { waiting: 0, waits: 0, waitTimeouts: 0 };
 
-  constructor(machine: ShardMachine, clock: Timers) {
+  constructor(machine: ShardMachine, clock: Timers, init: LockWaitsInit) {
+    this.#init = init;
     this.#clock = clock;
     let table = machine.prepared;
     let removals = table?.removals;
@@ -40,7 +58,7 @@ export class LockWaits {
    * @returns a function that must be called once, when the wait is over
    * @throws KvError `OVERLOADED`
    */
-  begin(bytes: number, { timeoutMs, signal }: RequestScope, giveUp: () => void): () => void {
+  begin(bytes: number, { timeoutMs, signal, trace }: RequestScope, giveUp: () => void): () => void {
     const { counts } = this;
     if (counts.waiting >= MAX_WAITING || this.#bytes >= MAX_WAITING_BYTES) {
       const message = "too many calls are waiting for keys that transactions have locked";
@@ -55,11 +73,30 @@ export class LockWaits {
       giveUp();
     });
     signal?.addEventListener("abort", giveUp, { once: true });
+    const step = trace?.begin("key.wait", this.#init.shard);
     return () => {
+      step?.end();
       cancel();
       signal?.removeEventListener("abort", giveUp);
       counts.waiting -= 1;
       this.#bytes -= bytes;
     };
+  }
+
+  /** Reports the first key of a waiting call that is blocked, or else the first such range. */
+  report({ keys, spans, writesSpans }: Footprint, isBlocked: (part: Footprint) => boolean): void {
+    const { shard, onLockWait } = this.#init;
+    if (onLockWait === undefined) return;
+    const key = [...keys].find((one) =>
+      isBlocked({ keys: new Map([one]), spans: [], writesSpans }),
+    );
+    const name =
+      key?.[0] ??
+      spans.find((one) => isBlocked({ keys: new Map(), spans: [one], writesSpans }))?.from;
+    // The start of a watch waits for all keyspaces at once, with an empty name.
+    if (name === undefined || name === "") return;
+    const storeKey = Buffer.from(name, "latin1");
+    const isRange = key === undefined;
+    onLockWait({ shard, keyspace: keyspaceOf(storeKey), key: fromStoreKey(storeKey), isRange });
   }
 }

@@ -154,6 +154,7 @@ export class LockedReads {
 
   #wait(footprint: Footprint, through: number, deadline: Deadline): Promise<void> {
     this.#group.expectCommits(EXPECTING_MS);
+    this.#waits.report(footprint, (part) => this.#isBlocked(part, through));
     return new Promise((resolve, reject) => {
       const stop = this.#waits.begin(0, deadline.scope(), () => {
         end();

@@ -17,7 +17,7 @@ import { keysFootprint, partFootprint } from "./commands/footprints.js";
 import { evaluate } from "./commands/part-vote.js";
 import { ReplicaCuts } from "./cut/replica-cuts.js";
 import { LiveReads } from "./live-reads.js";
-import { LockWaits } from "./lock-waits.js";
+import { LockWaits, type LockWaitsInit } from "./lock-waits.js";
 import { LockedReads } from "./locked-reads.js";
 import { ReadBarrier } from "./read-barrier.js";
 import {
@@ -58,6 +58,7 @@ import type { LockStats, Part, PreparedSummary, Vote } from "./transaction-types
 
 export interface ShardReplicaInit
   extends Omit<ShardMachineDeps, "options" | "lostBy" | "shard">,
+    LockWaitsInit,
     Omit<ProposerInit, "ports"> {
   /** The nodes that found the group, if this node is one of them; see `GroupInit.founders`. */
   readonly founders?: readonly number[];
@@ -110,7 +111,7 @@ export class OpenShardReplica implements ShardReplica {
     const isDetached = () => init.isStandby?.() === true && machine.revision < PROMOTED_REVISION;
     this.#clock = new ShardClock(init.time, machine.nowMs, isDetached);
     this.#barrier = new ReadBarrier(group, machine, init.ports.clock, init.isForked);
-    this.#waits = new LockWaits(machine, init.ports.clock);
+    this.#waits = new LockWaits(machine, init.ports.clock, init);
     this.#lockedReads = new LockedReads(group, machine, this.#waits);
     this.#liveReads = new LiveReads(machine, this.#clock, () => this.#upkeep.poke());
     this.#generations = new GenerationCheck(machine, init.ports.clock);
@@ -202,7 +203,7 @@ export class OpenShardReplica implements ShardReplica {
     this.#assertState();
     const deadline = new Deadline(this.#init.ports.clock, scope);
     const loading = this.#machine.prefetch(keyspace, keys);
-    if (loading !== undefined) await loading;
+    if (loading !== undefined) await traced(scope, "store.read", this.shard, loading);
     await traced(scope, "raft.read", this.shard, this.#barrier.pass(freshness, scope));
     const splitting = this.#generations.beforeRead(freshness, deadline);
     if (splitting !== undefined) await splitting;
@@ -267,7 +268,8 @@ export class OpenShardReplica implements ShardReplica {
     const machine = this.#machine;
     const deadline = new Deadline(this.#init.ports.clock, scope);
     const keys = [...part.compares, ...part.then].map(({ key }) => key);
-    await machine.prefetch(part.keyspace, keys);
+    const loading = machine.prefetch(part.keyspace, keys);
+    await (loading && traced(scope, "store.read", this.shard, loading));
     await this.#catchUp(part, scope);
     const read = () =>
       this.#lockedReads.whenFree(partFootprint(part), LINEARIZABLE, deadline, () =>
@@ -281,14 +283,24 @@ export class OpenShardReplica implements ShardReplica {
         }),
       );
     const expiryOf = (found: { readonly expiresAtMs: number }) => found.expiresAtMs || Infinity;
-    const vote = await this.#liveReads.confirmed(await read(), expiryOf, deadline, read);
-    return { ...vote, nowMs: Math.max(vote.nowMs, this.#clock.nowMs()) };
+    const step = scope.trace?.begin("store.read", this.shard);
+    try {
+      const vote = await this.#liveReads.confirmed(await read(), expiryOf, deadline, read);
+      return { ...vote, nowMs: Math.max(vote.nowMs, this.#clock.nowMs()) };
+    } finally {
+      step?.end();
+    }
   }
 
   async validate(part: Part, revision: number, scope: RequestScope): Promise<boolean> {
     await this.#catchUp(part, scope);
     this.#generations.assert(part.generation);
-    return this.#readStore(() => this.#lockedReads.isUnchanged(partFootprint(part), revision));
+    const step = scope.trace?.begin("store.read", this.shard);
+    try {
+      return this.#readStore(() => this.#lockedReads.isUnchanged(partFootprint(part), revision));
+    } finally {
+      step?.end();
+    }
   }
 
   isLocked(keyspace: number, key: Uint8Array): boolean {

@@ -70,7 +70,7 @@ export class ClientSide {
       resent: this.#resent,
       stopping: this.#stopping.signal,
       cluster: () => this.#open,
-      status: () => this.status.read(),
+      status: (request, context) => this.status.serve(request, context),
       hello: (request, self) => {
         this.onHello?.(request);
         const offered = this.isFounding ? founders : [];
@@ -135,6 +135,7 @@ export class ClientSide {
     parts.calls.limitMemory(budgets.peerAnswers, peerBytes);
     const setup = { settings, ports, view, peers: parts.calls };
     const router = openRouting({ ...setup, quorum: parts.quorumKeyspaces });
+    this.status.open(router, parts);
     this.#routing = { router, ...openRecovery({ ...setup, router, stopping: admission.stopping }) };
   }
 

@@ -108,6 +108,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
     cluster,
     gate,
     standbyMoment,
+    hotSpots: () => front.status.contention.own(),
     freeBytes,
     cuts: front.recovery.cuts.stats,
     leases: front.recovery.leases,
@@ -168,6 +169,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
     log: sync.logs,
     logger: outside.logger,
     transactionStats: () => front.router.transactionStats,
+    onLockWait: (wait) => front.router.contention.countLockWait(wait),
     servePeers: (parts) => {
       serveLogLevels(parts.calls, logger.levels);
       front.servePeers(parts);

@@ -45,7 +45,7 @@ import {
 import { checkQuorum } from "./quorum-checks.js";
 import { checkDivergence, checkLag, checkLeaders, checkReplicas } from "./shard-checks.js";
 import { checkStandby } from "./standby-checks.js";
-import { checkTransactions } from "./transaction-checks.js";
+import { checkContention, checkTransactions } from "./transaction-checks.js";
 
 export interface Diagnosis {
   /** Problems first, then warnings. */
@@ -127,7 +127,7 @@ function inOrder(findings: readonly Finding[], causes: readonly Cause[]): Groupe
 }
 
 function checkCluster(
-  { cluster }: View,
+  { cluster, contention }: View,
   all: readonly View[],
   others: readonly NodeStatus[],
 ): readonly Observation[] {
@@ -153,6 +153,7 @@ function checkCluster(
     ...checkDivergence(cluster),
     ...checkQuorum(cluster),
     ...checkTransactions(cluster),
+    ...checkContention(contention ?? views.find((view) => view.contention)?.contention),
     ...checkBackups(cluster),
     ...checkStandby(cluster),
     ...checkBalancer(cluster),

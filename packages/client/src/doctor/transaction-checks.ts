@@ -1,7 +1,11 @@
 /** Checks for transactions that are blocked or keep conflicting. */
 
 import { formatCount, formatDuration } from "@titan/platform";
-import type { ClusterStatus, TransactionStatus } from "../features/admin/cluster-status.js";
+import type {
+  ClusterStatus,
+  NodeStatus,
+  TransactionStatus,
+} from "../features/admin/cluster-status.js";
 import {
   type Finding,
   listed,
@@ -17,6 +21,7 @@ import { awayFrom, hasMajority } from "./majority.js";
 
 /** Fewer conflicts in a minute are no burden, whatever their share. */
 const MIN_CONFLICTS = 60;
+const MAX_SPOTS = 3;
 
 export function checkTransactions(cluster: ClusterStatus): readonly Observation[] {
   const reports = cluster.nodes.flatMap(({ transactions }) => transactions ?? []);
@@ -26,6 +31,22 @@ export function checkTransactions(cluster: ClusterStatus): readonly Observation[
   if (!isUsed || !cluster.shards.every((shard) => shard.leader !== undefined && hasMajority(shard)))
     return found;
   return orFine(found, ok("transactions", "No transaction is blocked."));
+}
+
+/** A popular key is no fault of the cluster, so these findings only inform. */
+export function checkContention(contention: NodeStatus["contention"]): readonly Finding[] {
+  const hot =
+    contention?.spots.filter((spot) => spot.conflicts + spot.waits >= MIN_CONFLICTS) ?? [];
+  return hot.slice(0, MAX_SPOTS).map(({ shard, keyspace, collection, conflicts, waits }) => {
+    const keys = collection === "" ? "keys" : `collection ${collection}`;
+    const place = `${keys}${keyspace === "" ? "" : ` in keyspace ${keyspace}`} on shard ${shard}`;
+    const counts = `conflicts: ${formatCount(conflicts)}, waits: ${formatCount(waits)}`;
+    return ok(
+      "transactions",
+      `Calls have contended for ${place} in the last minute (${counts}).`,
+      "If they are too slow, an administrator can list the keys with `titan status --hot-keys`.",
+    );
+  });
 }
 
 function checkBlocked(

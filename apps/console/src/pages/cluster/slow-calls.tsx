@@ -13,6 +13,7 @@ const PHASES = [
   ["Raft", "raftMs"],
   ["Log write", "logWriteMs"],
   ["Store", "storeMs"],
+  ["Wait", "waitMs"],
 ] as const;
 
 const COLUMNS: readonly Column<SlowCall>[] = [
@@ -22,9 +23,10 @@ const COLUMNS: readonly Column<SlowCall>[] = [
   },
   {
     title: "Call",
-    cell: ({ method, code, traceId }) => (
+    cell: ({ method, code, collection, traceId }) => (
       <>
         <strong>{method}</strong> {code !== "OK" && <Badge tone="problem">{code}</Badge>}
+        {collection && <p class="muted small">Collection {collection}</p>}
         {traceId && <p class="muted small">Trace {traceId}</p>}
       </>
     ),
@@ -42,7 +44,7 @@ const COLUMNS: readonly Column<SlowCall>[] = [
     ([title, field]): Column<SlowCall> => ({
       title,
       kind: "number",
-      cell: (call) => (call[field] > 0 ? formatLatency(call[field]) : undefined),
+      cell: (call) => (call[field] ? formatLatency(call[field]) : undefined),
     }),
   ),
 ];

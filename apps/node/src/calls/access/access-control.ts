@@ -6,7 +6,7 @@ import type { ClusterDialer } from "../../cluster/join/cluster-dialer.js";
 import type { NodeDirectory } from "../../cluster/join/node-identity.js";
 import type { AccessState } from "../../model/map/access-state.js";
 import type { Settings } from "../../model/settings/settings.js";
-import type { Caller, Calls, RequestContext, ServiceHandlers } from "../rpc/calls.js";
+import type { Calls, RequestContext, ServiceHandlers } from "../rpc/calls.js";
 import { AccessAdmin } from "./access-admin.js";
 import { createAccessService } from "./access-service.js";
 import { Authorizer, type AuthorizerDeps } from "./authorizer.js";
@@ -51,7 +51,7 @@ export class AccessControl {
     return new AccessControl(deps, authorizer, joinToken ?? rootToken);
   }
 
-  readonly callerOf = (context: RequestContext): Caller =>
+  readonly callerOf = (context: RequestContext): CheckedCaller =>
     new CheckedCaller(this.#authorizer, context);
 
   identityOf(context: RequestContext): Identity | undefined {

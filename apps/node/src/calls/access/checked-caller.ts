@@ -8,7 +8,7 @@ import type { KeyCount } from "../../cluster/admin/count-keys.js";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { ROOT_USER } from "../../model/map/access-state.js";
-import type { AccessRule, UserRule } from "../rpc/access-rules.js";
+import { type AccessRule, ADMIN, type UserRule } from "../rpc/access-rules.js";
 import type { AnyRules } from "../rpc/call-definition.js";
 import type { Caller, MethodName, RequestContext } from "../rpc/calls.js";
 import type { AuditEntry } from "./audit-log.js";
@@ -64,6 +64,12 @@ export class CheckedCaller implements Caller {
   /** The names in the caller's certificate, if it is verified. */
   get certificateNames(): readonly string[] {
     return this.#authorizer.tls?.clientCertificateOf(this.address)?.names ?? [];
+  }
+
+  /** Whether an administrative call would be allowed at once. Asking leaves no audit record. */
+  get mayAdminister(): boolean {
+    if (this.#authorizer.mode !== "on") return true;
+    return this.authenticate()?.rights().isAdmin === true && this.#trustsRules(ADMIN, undefined);
   }
 
   /** Whom the credentials stand for, if they are valid. Works in every mode. */

@@ -1,12 +1,19 @@
 /** Times each call once, for the metrics, the slow log and traces alike. */
 import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
-import type { CallTrace, StepName, TraceStep } from "../../model/call-trace.js";
+import {
+  ALL_SHARDS,
+  type CallTrace,
+  type StepName,
+  type TraceStep,
+} from "../../model/call-trace.js";
 import { toKvError } from "../../model/kv/engine-failure.js";
+import { KEYSPACE_NAME } from "../../model/kv/keyspace.js";
 import type { Logger } from "../../model/logger.js";
 import { groupOfShard } from "../../model/map/cluster-map.js";
 import type { AnyRules } from "./call-definition.js";
 import type { Caller, MethodName } from "./calls.js";
+import { collectionCandidates } from "./request-collections.js";
 import type { OpenSpan, Spans } from "./spans.js";
 
 /**
@@ -60,6 +67,7 @@ export class CallMonitor {
     if (typeof keyspace === "string")
       call.keyspace = keyspace.slice(0, MAX_NAME_LENGTH) || "default";
     call.caller = caller;
+    call.request = request as object;
     return call;
   }
 
@@ -85,14 +93,17 @@ class MonitoredCall implements CallTrace {
   readonly #kind: CallKind;
   readonly #startMs: number;
   readonly #span: OpenSpan | undefined;
-  readonly #phases = { peerMs: 0, raftMs: 0, logWriteMs: 0, storeMs: 0 };
+  readonly #phases = { peerMs: 0, raftMs: 0, logWriteMs: 0, storeMs: 0, waitMs: 0 };
   #shard: number | undefined;
   #peer: number | undefined;
   #openSteps = 0;
+  #openReads = 0;
   /** The time during which at least one step was open, up to `#markMs`. */
   #busyMs = 0;
   #markMs = 0;
   keyspace: string | undefined;
+  /** It is looked at only if the call is logged as slow. */
+  request: object | undefined;
   caller: Pick<Caller, "user" | "address"> | undefined;
 
   constructor(monitor: CallMonitor, method: string, kind: CallKind, traceparent?: string) {
@@ -117,14 +128,21 @@ class MonitoredCall implements CallTrace {
     const logMs = this.#monitor.logWriteMs;
     const isPeer = name === "peer.call";
     if (isPeer) this.#peer = subject;
-    else this.#shard = subject;
+    else if (subject !== ALL_SHARDS) this.#shard = subject;
+    const isWithinRead = this.#openReads > 0;
+    if (name === "store.read") this.#openReads += 1;
     const end = (error?: unknown): void => {
       const endMs = this.#mark(-1);
       const ms = endMs - startMs;
       const phases = this.#phases;
       if (isPeer) phases.peerMs += ms;
-      else if (name === "store.read") phases.storeMs += ms;
-      else if (name === "raft.read") phases.raftMs += ms;
+      else if (name === "store.read") {
+        this.#openReads -= 1;
+        phases.storeMs += ms;
+      } else if (name === "key.wait") {
+        phases.waitMs += ms;
+        if (isWithinRead) phases.storeMs -= ms;
+      } else if (name === "raft.read") phases.raftMs += ms;
       else {
         // A proposal is answered right after the batch that contains it has been applied.
         const batchMs = this.#monitor.applyMs.get(groupOfShard(subject)) ?? 0;
@@ -134,7 +152,8 @@ class MonitoredCall implements CallTrace {
         phases.logWriteMs += Math.min(ms - applyMs, this.#monitor.logWriteMs - logMs);
         if (error === undefined) span?.child("store.apply", endMs - applyMs).end(endMs, "OK", {});
       }
-      span?.end(endMs, codeOf(error), { [isPeer ? "titan.peer" : "titan.shard"]: subject });
+      const attribute = isPeer ? "titan.peer" : "titan.shard";
+      span?.end(endMs, codeOf(error), subject === ALL_SHARDS ? {} : { [attribute]: subject });
     };
     return { traceparent: span?.traceparent, end };
   }
@@ -151,7 +170,11 @@ class MonitoredCall implements CallTrace {
       "titan.node": this.#monitor.nodeId,
       "db.namespace": this.keyspace,
     });
-    if (slowLog !== undefined && ms >= slowLog.thresholdMs) slowLog.add(this.#describe(code, ms));
+    if (slowLog !== undefined && ms >= slowLog.thresholdMs) {
+      slowLog.add(this.#describe(code, ms), this.request);
+    }
+    // Work that outlives the call may keep its trace, but must not keep its values.
+    this.request = undefined;
   }
 
   #mark(opened: number): number {
@@ -162,13 +185,15 @@ class MonitoredCall implements CallTrace {
     return nowMs;
   }
 
-  #describe(code: string, ms: number): object {
+  #describe(code: string, ms: number): SlowCallFields {
+    const { keyspace } = this;
     const times = Object.entries({ totalMs: ms, routingMs: ms - this.#busyMs, ...this.#phases });
     return {
       method: this.#method,
       code,
-      ...Object.fromEntries(times.map(([name, time]) => [name, Math.round(time * 10) / 10])),
-      keyspace: this.keyspace,
+      ...Object.fromEntries(times.map(([name, time]) => [name, toTenths(time)])),
+      // A refused request may have any text here, including line ends and escape sequences.
+      keyspace: keyspace === undefined || KEYSPACE_NAME.test(keyspace) ? keyspace : "(invalid)",
       user: this.caller?.user,
       client: this.caller?.address,
       shard: this.#shard,
@@ -176,6 +201,11 @@ class MonitoredCall implements CallTrace {
       traceId: this.#span?.traceId,
     };
   }
+}
+
+/** A phase is negative if a wait was subtracted from a read that outlasts its call. */
+function toTenths(ms: number): number {
+  return Math.max(0, Math.round(ms * 10) / 10);
 }
 
 /** `OK`, `CANCELLED`, or the reason that the client is told. */
@@ -191,6 +221,11 @@ export function withTrace<Given>(given: Given, call: MonitoredCall | undefined):
   return trace === undefined ? given : { ...given, trace };
 }
 
+interface SlowCallFields {
+  readonly keyspace?: string | undefined;
+  readonly [field: string]: unknown;
+}
+
 const WINDOW_MS = 1_000;
 const LINES_PER_WINDOW = 10;
 const MAX_RECENT = 50;
@@ -200,6 +235,8 @@ export class SlowLog {
   readonly thresholdMs: number;
   /** The calls that were logged last, for the console. */
   readonly recent: object[] = [];
+  /** Confirms the names of collections, once the node can read keys. It never rejects. */
+  names: { confirm(keyspace: string, name: string): Promise<boolean> } | undefined;
   readonly #clock: Clock;
   readonly #logger: Logger;
   #inWindow = 0;
@@ -216,11 +253,30 @@ export class SlowLog {
     return this.#total;
   }
 
-  add(fields: object): void {
+  add(fields: SlowCallFields, request: object = {}): void {
     this.#total += 1;
     this.#inWindow += 1;
     if (this.#inWindow === 1) this.#clock.schedule(WINDOW_MS, () => this.#endWindow());
     if (this.#inWindow > LINES_PER_WINDOW) return;
+    const { keyspace } = fields;
+    const candidates = keyspace === undefined ? [] : collectionCandidates(request);
+    if (keyspace === undefined || candidates.length === 0) this.#write(fields);
+    else void this.#writeWithCollections(fields, keyspace, candidates);
+  }
+
+  async #writeWithCollections(
+    fields: object,
+    keyspace: string,
+    candidates: readonly string[],
+  ): Promise<void> {
+    const exists = await Promise.all(
+      candidates.map(async (name) => this.names?.confirm(keyspace, name)),
+    );
+    const collection = candidates.filter((_, at) => exists[at] === true).join(",");
+    this.#write(collection === "" ? fields : { ...fields, collection });
+  }
+
+  #write(fields: object): void {
     this.#logger.warn(fields, "slow call");
     this.recent.push({ ...fields, atMs: this.#clock.wallMs() });
     if (this.recent.length > MAX_RECENT) this.recent.shift();

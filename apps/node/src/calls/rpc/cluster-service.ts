@@ -19,7 +19,7 @@ import type { Router } from "../../routing/router.js";
 import { ANY_USER, keyspaceAdmin, STATUS } from "./access-rules.js";
 import { createAlterService } from "./alter-service.js";
 import { ADMIN_CALL, type CallRules } from "./call-definition.js";
-import type { Calls, RequestOf, ServiceHandlers } from "./calls.js";
+import type { Calls, RequestContext, RequestOf, ServiceHandlers } from "./calls.js";
 import { fromClusterNode, toMapResponse, toProbeResponse } from "./cluster-codec.js";
 import { siteReader } from "./cluster-site.js";
 
@@ -41,7 +41,11 @@ const CREATE_QUORUM: CallRules<RequestOf<"createQuorumKeyspace">> = {
 const DROP = keyspaceAdmin<RequestOf<"dropKeyspace">>(({ name }) => name, "drop");
 
 export interface ClusterServiceDeps {
-  readonly status: () => Promise<GetStatusResponse>;
+  /** Without a request, it returns what any user may see. */
+  readonly status: (
+    request?: RequestOf<"getStatus">,
+    context?: RequestContext,
+  ) => Promise<GetStatusResponse>;
   readonly hello: (request: HelloRequest) => HelloResponse;
   /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */
   readonly cluster: () => ClusterParts & { readonly router: Router };

@@ -75,6 +75,7 @@ export function openReplicas(
         isMemoryFull: () => later.isMemoryFull(shard),
         refusalOf: (bytes) => later.reports().diskRefusalOf(shard, bytes),
         quotas: later.quotas(),
+        onLockWait: setup.onLockWait,
         keepClone: keepCloneOf(shard),
       }),
     listDivergent: () => listDivergent(data.ports.fileSystem, data.directory.shardsPath),

@@ -13,6 +13,7 @@ import type { OpenQuorum } from "../../quorum/open-quorum.js";
 import type { DataKeys } from "../../security/encryption/data-keys.js";
 import type { SyncableLog } from "../../security/encryption/sealed-log.js";
 import type { NodeTls } from "../../security/tls/node-tls.js";
+import type { LockWait } from "../../shard/lock-waits.js";
 import type { ShardOptions } from "../../shard/shard-options.js";
 import type { Cluster } from "../admin/cluster.js";
 import type { StoreFailure } from "../control/store-failure.js";
@@ -55,6 +56,7 @@ export interface ClusterSetup {
   /** Registers further calls of peers, before the first one can come. */
   readonly servePeers: (parts: PeerServices) => void;
   readonly transactionStats: TransactionReporter["stats"];
+  readonly onLockWait: (wait: LockWait) => void;
   /** Called when the node has left the cluster for good. */
   readonly onLeft: () => void;
   /** Called when a node of another cluster dials this one. */

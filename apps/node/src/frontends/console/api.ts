@@ -71,7 +71,10 @@ export interface SlowCall {
   readonly raftMs: number;
   readonly logWriteMs: number;
   readonly storeMs: number;
+  /** Nodes up to 0.4.0 leave it out. */
+  readonly waitMs?: number;
   readonly keyspace?: string;
+  readonly collection?: string;
   readonly user?: string;
   readonly client?: string;
   readonly shard?: number;

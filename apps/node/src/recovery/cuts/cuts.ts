@@ -1,5 +1,6 @@
 /** Consistent cuts of all shards, for callers on any node. `cut-attempt.ts` explains the protocol. */
 
+import { ALL_SHARDS, traced } from "../../model/call-trace.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { flag, struct, text, trailing, union, type ValueOf, varint } from "../../model/layout.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
@@ -91,8 +92,12 @@ export class Cuts {
   /** It must be called once, before the transport starts. */
   serve(peers: Pick<PeerCalls, "serve">): void {
     serveSteps(peers, this.#deps);
-    peers.serve(TAKE_CUT, (request, scope) => this.#coordinate(this.#coordinator, request, scope));
-    peers.serve(TAKE_SHARD_CUT, (request, scope) => this.#coordinateShard(request, scope));
+    peers.serve(TAKE_CUT, (request, scope) =>
+      traced(scope, "raft.read", ALL_SHARDS, this.#coordinate(this.#coordinator, request, scope)),
+    );
+    peers.serve(TAKE_SHARD_CUT, (request, scope) =>
+      traced(scope, "raft.read", request.shard, this.#coordinateShard(request, scope)),
+    );
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Delivers verdicts to prepared parts. Recovery repeats any delivery that fails or finds no room. */
 
+import { traced } from "../../model/call-trace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type Revision, type TxnOperation, toRevision } from "../../model/kv/requests.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
@@ -63,8 +64,11 @@ export class Finisher {
     let isApplied = false;
     if (isSmall(steps)) {
       const delivered = this.#enqueue(part, verdict, true).then((is) => (isApplied = is));
-      const { timeoutMs, signal } = deadline.scope();
-      await waitFor(clock, timeoutMs, signal, (wake) => void delivered.then(wake));
+      const scope = deadline.scope();
+      const { timeoutMs, signal } = scope;
+      const waiting = waitFor(clock, timeoutMs, signal, (wake) => void delivered.then(wake));
+      // The shared command belongs to no call, so its own steps are not traced.
+      await traced(scope, "raft.propose", part.shard, waiting);
     }
     if (isApplied) return;
     await this.#deliver(part, verdict, { isRecorded: false, writeId: undefined, deadline });

@@ -9,6 +9,7 @@ import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { ReadEntry } from "../../shard/shard-replica.js";
 import { asNotApplied } from "../attempts.js";
+import type { Contention } from "../contention.js";
 import type { FeatureGate } from "../feature-gate.js";
 import { replanning } from "../replan.js";
 import type {
@@ -28,6 +29,7 @@ import type { PartOutcome, TransactionOutcome } from "./votes.js";
 export interface TransactionsDeps extends CommitDeps {
   readonly table: ShardTable;
   readonly features: FeatureGate;
+  readonly contention: Contention;
 }
 
 type Planner = CommitCall["planAt"];
@@ -76,6 +78,7 @@ export class Transactions {
       return { committed: true, conflicts: [], revisions: positionsOf(outcome) };
     }
     const conflicts = outcome.parts.flatMap(({ failedKeys }) => failedKeys).slice(0, MAX_CONFLICTS);
+    this.#deps.contention.countConflict(call.keyspace.number, conflicts);
     return { committed: false, conflicts, revisions: [] };
   }
 

@@ -51,6 +51,15 @@ export interface NodeStatus {
     | undefined;
   /** The cluster as the node sees it; `undefined` until it belongs to one. */
   readonly cluster: ClusterStatus | undefined;
+  /** Where the cluster's calls contend, if `status()` was asked. Servers up to 0.4.0 omit it. */
+  readonly contention?: {
+    /** The counts by shard and collection, highest first. */
+    readonly spots: readonly HotSpot[];
+    /** The counts by key, with `contention: "keys"`. Keys are cut off after 1,024 bytes. */
+    readonly keys: readonly (HotSpot & { readonly key: Uint8Array })[];
+    /** The nodes that did not answer or run an older release. */
+    readonly missingNodes: readonly string[];
+  };
   /** The node's load and memory use. Earlier releases leave it out. */
   readonly activity?: {
     /** Scans and watches are not included. */
@@ -72,6 +81,19 @@ export interface NodeStatus {
         }
       | undefined;
   };
+}
+
+/** A place where calls have contended in about the last minute. The counts are lower bounds. */
+interface HotSpot {
+  readonly shard: number;
+  /** Empty unless the caller is an administrator. */
+  readonly keyspace: string;
+  /** Empty for plain keys, and unless the caller is an administrator. */
+  readonly collection: string;
+  /** Calls that were rejected because a key had changed. */
+  readonly conflicts: number;
+  /** Calls that waited for a lock or for their turn. */
+  readonly waits: number;
 }
 
 /** The disk indexes of a node, together. Counts start when a store is opened. */
@@ -295,7 +317,7 @@ export interface ShardStatus {
 
 export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeStatus {
   const { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster } = answer;
-  const { accessMode: mode, exposed = false, verifiesPeers = false, activity } = answer;
+  const { accessMode: mode, exposed = false, verifiesPeers = false, activity, contention } = answer;
   return {
     endpoint,
     nodeId,
@@ -306,6 +328,9 @@ export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeSta
     limits: limits === undefined ? undefined : { ...limits },
     store: store === undefined ? undefined : { ...store },
     cluster: cluster === undefined ? undefined : clusterStatus(cluster),
+    ...(contention && {
+      contention: { ...contention, spots: contention.spots.map(({ key: _key, ...spot }) => spot) },
+    }),
     ...(activity?.reads &&
       activity.writes && {
         activity: { ...activity, reads: callsOf(activity.reads), writes: callsOf(activity.writes) },

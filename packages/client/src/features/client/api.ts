@@ -41,6 +41,7 @@ import type { NodeStatus } from "../admin/cluster-status.js";
 import type { KeyLocation } from "../admin/key-location.js";
 import type { LogAdmin } from "../admin/log-admin.js";
 import type { QuotaAdmin } from "../admin/quota-admin.js";
+import type { StatusOptions } from "../admin/status-request.js";
 import type { Election } from "../locks/election.js";
 import type { Lease, LeaseOptions } from "../locks/lease.js";
 import type { Lock, LockOptions } from "../locks/lock.js";
@@ -340,7 +341,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * Asks any node for its status, or the one at `endpoint`, which must be one of the client's.
    * @example console.log(await client.status());
    */
-  status(endpoint?: string, options?: CallOptions): Promise<NodeStatus>;
+  status(endpoint?: string, options?: StatusOptions): Promise<NodeStatus>;
 
   /**
    * Finds the shard and the nodes that store a key. The key does not have to exist.

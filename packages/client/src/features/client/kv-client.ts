@@ -30,6 +30,7 @@ import { type NodeStatus, nodeStatus } from "../admin/cluster-status.js";
 import { type KeyLocation, locateKey } from "../admin/key-location.js";
 import type { LogAdmin } from "../admin/log-admin.js";
 import type { QuotaAdmin } from "../admin/quota-admin.js";
+import { type StatusOptions, statusRequest } from "../admin/status-request.js";
 import { createElection, type Election } from "../locks/election.js";
 import { type Lease, type LeaseCalls, type LeaseOptions, RenewedLease } from "../locks/lease.js";
 import { leaseTtlOf } from "../locks/lease-timer.js";
@@ -400,10 +401,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return locateKey(this.shared.caller, key, options);
   }
 
-  async status(endpoint?: string, options?: api.CallOptions): Promise<NodeStatus> {
-    checkOptions(options, CALL_OPTIONS, "status()");
+  async status(endpoint?: string, options?: StatusOptions): Promise<NodeStatus> {
+    const request = statusRequest(options);
     const target = endpoint === undefined ? undefined : this.knownAddress(endpoint);
-    const found = await this.shared.caller.call("getStatus", {}, options, READ, target);
+    const found = await this.shared.caller.call("getStatus", request, options, READ, target);
     return nodeStatus(found.endpoint, found.answer);
   }
 

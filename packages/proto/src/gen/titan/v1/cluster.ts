@@ -30,6 +30,12 @@ export namespace NodeState {
 
 /** Asks a node for its status. */
 export interface GetStatusRequest {
+  /** Asks for `contention` in the response. */
+  contention?:
+    | boolean
+    | undefined;
+  /** Asks for `contention` with its keys. This needs the role admin. */
+  hotKeys?: boolean | undefined;
 }
 
 /** Bounds that the node puts on requests. Bytes unless the name says otherwise. */
@@ -139,7 +145,37 @@ export interface GetStatusResponse {
     | boolean
     | undefined;
   /** The node's load and memory use. */
-  activity?: NodeActivity | undefined;
+  activity?:
+    | NodeActivity
+    | undefined;
+  /** Present on request, once the node belongs to a cluster. Releases up to 0.4.0 omit it. */
+  contention?: ContentionStatus | undefined;
+}
+
+/** Where the calls of the whole cluster have contended in about the last minute. */
+export interface ContentionStatus {
+  /** The counts by shard and collection, highest first. There are at most 16. */
+  spots: HotSpot[];
+  /** The counts by key, likewise. Empty unless the request has `hot_keys`. */
+  keys: HotSpot[];
+  /** The nodes whose counts are missing, because they did not answer or run an older release. */
+  missingNodes: string[];
+}
+
+/** A place where calls have contended. The counts are lower bounds. */
+export interface HotSpot {
+  /** The shard of the keys. */
+  shard: number;
+  /** Empty unless the caller has the role admin. */
+  keyspace: string;
+  /** Empty for plain keys, and unless the caller has the role admin. */
+  collection: string;
+  /** Calls that were rejected because a key had changed. */
+  conflicts: number;
+  /** Calls that waited for a lock or for their turn. */
+  waits: number;
+  /** In `ContentionStatus.keys`, the key, or the first 1,024 bytes of a longer one. */
+  key: Uint8Array;
 }
 
 /** The load and memory use of a node. */

@@ -1027,23 +1027,35 @@ export const ImportAccessResponse = /* @__PURE__ */ messageType<access.ImportAcc
   readImportAccessResponse,
 );
 
-function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
+function writeGetStatusRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
+  if ($m.contention != null) { $w.bool(8, $m.contention); }
+  if ($m.hotKeys != null) { $w.bool(16, $m.hotKeys); }
 }
 
 function readGetStatusRequest($r: WireReader, $end: number): cluster.GetStatusRequest {
+  let contention: cluster.GetStatusRequest["contention"] = undefined;
+  let hotKeys: cluster.GetStatusRequest["hotKeys"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
+      case 8:
+        contention = $r.bool();
+        break;
+      case 16:
+        hotKeys = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return {  };
+  return { contention, hotKeys };
 }
 
-function completeGetStatusRequest(_$m: cluster.DeepPartial<cluster.GetStatusRequest>): cluster.GetStatusRequest {
+function completeGetStatusRequest($m: cluster.DeepPartial<cluster.GetStatusRequest>): cluster.GetStatusRequest {
   return {
+    contention: $m.contention ?? undefined,
+    hotKeys: $m.hotKeys ?? undefined,
   };
 }
 
@@ -1323,6 +1335,7 @@ function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.
   if ($m.encrypted != null) { $w.bool(88, $m.encrypted); }
   if ($m.requiresClientCertificates != null) { $w.bool(96, $m.requiresClientCertificates); }
   if ($m.activity != null) { $w.open(106); writeNodeActivity($w, $m.activity); $w.close(); }
+  if ($m.contention != null) { $w.open(114); writeContentionStatus($w, $m.contention); $w.close(); }
 }
 
 function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusResponse {
@@ -1339,6 +1352,7 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
   let encrypted: cluster.GetStatusResponse["encrypted"] = undefined;
   let requiresClientCertificates: cluster.GetStatusResponse["requiresClientCertificates"] = undefined;
   let activity: cluster.GetStatusResponse["activity"] = undefined;
+  let contention: cluster.GetStatusResponse["contention"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1381,12 +1395,15 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
       case 106:
         activity = readNodeActivity($r, $r.nestedEnd());
         break;
+      case 114:
+        contention = readContentionStatus($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers, encrypted, requiresClientCertificates, activity };
+  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers, encrypted, requiresClientCertificates, activity, contention };
 }
 
 function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResponse>): cluster.GetStatusResponse {
@@ -1404,6 +1421,7 @@ function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResp
     encrypted: $m.encrypted ?? undefined,
     requiresClientCertificates: $m.requiresClientCertificates ?? undefined,
     activity: $m.activity == null ? undefined : completeNodeActivity($m.activity),
+    contention: $m.contention == null ? undefined : completeContentionStatus($m.contention),
   };
 }
 
@@ -1412,6 +1430,123 @@ export const GetStatusResponse = /* @__PURE__ */ messageType<cluster.GetStatusRe
   completeGetStatusResponse,
   writeGetStatusResponse,
   readGetStatusResponse,
+);
+
+function writeContentionStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ContentionStatus>): void {
+  if ($m.spots != null) {
+    checkCount($m.spots);
+    for (const $element of $m.spots) { $w.open(10); writeHotSpot($w, $element); $w.close(); }
+  }
+  if ($m.keys != null) {
+    checkCount($m.keys);
+    for (const $element of $m.keys) { $w.open(18); writeHotSpot($w, $element); $w.close(); }
+  }
+  if ($m.missingNodes != null) {
+    checkCount($m.missingNodes);
+    for (const $element of $m.missingNodes) { $w.string(26, $element); }
+  }
+}
+
+function readContentionStatus($r: WireReader, $end: number): cluster.ContentionStatus {
+  let spots: cluster.ContentionStatus["spots"] = [];
+  let keys: cluster.ContentionStatus["keys"] = [];
+  let missingNodes: cluster.ContentionStatus["missingNodes"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(spots, readHotSpot($r, $r.nestedEnd()));
+        break;
+      case 18:
+        append(keys, readHotSpot($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(missingNodes, $r.stringVerify());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { spots, keys, missingNodes };
+}
+
+function completeContentionStatus($m: cluster.DeepPartial<cluster.ContentionStatus>): cluster.ContentionStatus {
+  return {
+    spots: $m.spots?.map(completeHotSpot) ?? [],
+    keys: $m.keys?.map(completeHotSpot) ?? [],
+    missingNodes: $m.missingNodes?.slice() ?? [],
+  };
+}
+
+export type ContentionStatus = cluster.ContentionStatus;
+export const ContentionStatus = /* @__PURE__ */ messageType<cluster.ContentionStatus, cluster.DeepPartial<cluster.ContentionStatus>>(
+  completeContentionStatus,
+  writeContentionStatus,
+  readContentionStatus,
+);
+
+function writeHotSpot($w: WireWriter, $m: cluster.DeepPartial<cluster.HotSpot>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.collection != null && !($m.collection === "")) $w.string(26, $m.collection);
+  if ($m.conflicts != null && !($m.conflicts === 0)) $w.uint64(32, $m.conflicts);
+  if ($m.waits != null && !($m.waits === 0)) $w.uint64(40, $m.waits);
+  if ($m.key != null && !($m.key.length === 0)) $w.bytes(50, $m.key);
+}
+
+function readHotSpot($r: WireReader, $end: number): cluster.HotSpot {
+  let shard: cluster.HotSpot["shard"] = 0;
+  let keyspace: cluster.HotSpot["keyspace"] = "";
+  let collection: cluster.HotSpot["collection"] = "";
+  let conflicts: cluster.HotSpot["conflicts"] = 0;
+  let waits: cluster.HotSpot["waits"] = 0;
+  let key: cluster.HotSpot["key"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      case 26:
+        collection = $r.stringVerify();
+        break;
+      case 32:
+        conflicts = $r.safeUint64();
+        break;
+      case 40:
+        waits = $r.safeUint64();
+        break;
+      case 50:
+        key = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, keyspace, collection, conflicts, waits, key };
+}
+
+function completeHotSpot($m: cluster.DeepPartial<cluster.HotSpot>): cluster.HotSpot {
+  return {
+    shard: $m.shard ?? 0,
+    keyspace: $m.keyspace ?? "",
+    collection: $m.collection ?? "",
+    conflicts: $m.conflicts ?? 0,
+    waits: $m.waits ?? 0,
+    key: $m.key ?? EMPTY_BYTES,
+  };
+}
+
+export type HotSpot = cluster.HotSpot;
+export const HotSpot = /* @__PURE__ */ messageType<cluster.HotSpot, cluster.DeepPartial<cluster.HotSpot>>(
+  completeHotSpot,
+  writeHotSpot,
+  readHotSpot,
 );
 
 function writeNodeActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeActivity>): void {

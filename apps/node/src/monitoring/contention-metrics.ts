@@ -1,0 +1,32 @@
+/** The metric of contention. Its labels never contain a key or a hash tag. */
+
+import type { HotSpot } from "@titan/proto";
+import { Gauge, type Registry } from "prom-client";
+
+/** Prometheus keeps every series that it has seen, so this bound holds for the life of a node. */
+const MAX_COLLECTIONS = 64;
+const OTHER = { keyspace: "(other)", collection: "(other)" };
+/** A tag often names a customer, and there may be one for each. */
+const HASH_TAG = /^\{.*\}/;
+
+/** @returns a function that replaces the series */
+export function contentionMetrics(registry: Registry): (spots: readonly HotSpot[]) => void {
+  const gauge = new Gauge({
+    name: "titan_contended_calls",
+    help: "Conflicts and waits of about the last minute, in the 16 most contended places.",
+    labelNames: ["shard", "keyspace", "collection", "kind"],
+    registers: [registry],
+  });
+  const labelled = new Set<string>();
+  return (spots) => {
+    gauge.reset();
+    for (const { shard, keyspace, collection: name, conflicts, waits } of spots) {
+      const collection = name.replace(HASH_TAG, "{*}");
+      const id = `${keyspace} ${collection}`;
+      if (labelled.size < MAX_COLLECTIONS) labelled.add(id);
+      const labels = { shard, ...(labelled.has(id) ? { keyspace, collection } : OTHER) };
+      gauge.inc({ ...labels, kind: "conflict" }, conflicts);
+      gauge.inc({ ...labels, kind: "wait" }, waits);
+    }
+  };
+}
