@@ -249,6 +249,7 @@ export class ClusterSnapshots {
         for (let isPending = true; isPending && missing > 0 && deadline.leftMs > 0; ) {
           const answer = await peers.call(node, LEASE_SNAPSHOT, call, {
             timeoutMs: deadline.leftMs,
+            trace: deadline.scope().trace,
           });
           for (const { shard, revision } of answer.held) {
             if (revisions[shard] === undefined) missing -= 1;

@@ -1,5 +1,6 @@
 /** Reads of the snapshots that this node holds, for itself and for its peers. */
 
+import { ALL_SHARDS } from "../../model/call-trace.js";
 import { takeMemory } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
@@ -31,9 +32,16 @@ export function serveSnapshots(peers: Pick<PeerCalls, "serve">, leases: Snapshot
   peers.serve(LEASE_SNAPSHOT, (call) => leases.acquire(call));
   peers.serve(RENEW_SNAPSHOT, (id) => leases.renew(id));
   peers.serve(RELEASE_SNAPSHOT, (id) => leases.release(id));
-  peers.serve(READ_SNAPSHOT, (call, scope) => readKeys(leases, call, scope));
-  peers.serve(SCAN_SNAPSHOT, async (call, { timeoutMs, reservation: stream }) => {
-    const { entries, cursor } = await readPage(leases, call, { timeoutMs, stream });
+  peers.serve(READ_SNAPSHOT, (call, scope) => {
+    const step = scope.trace?.begin("store.read", call.keys[0]?.shard ?? ALL_SHARDS);
+    try {
+      return readKeys(leases, call, scope);
+    } finally {
+      step?.end();
+    }
+  });
+  peers.serve(SCAN_SNAPSHOT, async (call, { timeoutMs, trace, reservation: stream }) => {
+    const { entries, cursor } = await readPage(leases, call, { timeoutMs, trace, stream });
     return { type: "page", revisions: [], isMore: cursor.length > 0, entries } as const;
   });
 }

@@ -69,5 +69,5 @@ export const LEASE_SNAPSHOT = peerCall(
 );
 export const RENEW_SNAPSHOT = peerCall(51, "renewSnapshot", "plain", BYTES, EMPTY_BODY);
 export const RELEASE_SNAPSHOT = peerCall(52, "releaseSnapshot", "plain", BYTES, EMPTY_BODY);
-export const READ_SNAPSHOT = peerCall(53, "readSnapshot", "plain", KEYS_CALL, ENTRIES);
-export const SCAN_SNAPSHOT = peerCall(54, "scanSnapshot", "plain", PAGE_CALL, GROUP_ANSWER);
+export const READ_SNAPSHOT = peerCall(53, "readSnapshot", "monitored", KEYS_CALL, ENTRIES);
+export const SCAN_SNAPSHOT = peerCall(54, "scanSnapshot", "monitored", PAGE_CALL, GROUP_ANSWER);

@@ -77,10 +77,13 @@ export class CutView {
   async scan(range: ShardRange, size: PageSize, scope: RequestScope): Promise<ShardPage> {
     const pause = () => sleep(this.#clock, 0).then(() => checkScope(scope));
     const page = { ...size, freeOnly: false, memory: scope.memory };
+    const step = scope.trace?.begin("store.read", this.shard);
     try {
       return await readPage(this.#state(), range, page, pause);
     } catch (error) {
       throw this.#translate(error);
+    } finally {
+      step?.end();
     }
   }
 
