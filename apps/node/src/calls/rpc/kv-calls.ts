@@ -190,6 +190,9 @@ export class KvCalls implements KvCallTable {
       const { applied, shard, nowMs } = result;
       if (applied)
         return { applied, revision: result.revision, current: undefined, shard, skippedDefaultTtl };
+      // A write that only asks whether a key is new has not lost a race.
+      if (request.expected?.$case !== "absent")
+        this.#router.contention.countConflict(call.keyspace.number, [request.key]);
       const current = result.current && fromEntry(request.key, result.current, this.#later(nowMs));
       return { applied, revision: 0, current, shard };
     },
