@@ -54,7 +54,7 @@ export interface ClientOptions<
   readonly keys?: Keys | undefined;
   /** Milliseconds until a call gives up, waiting and retries included. @default 5_000 */
   readonly timeoutMs?: number | undefined;
-  /** Milliseconds for one attempt to connect to one endpoint. @default 2_000 */
+  /** Milliseconds for one attempt to connect to one endpoint, after its DNS lookup. @default 2_000 */
   readonly connectTimeoutMs?: number | undefined;
   /**
    * How many calls are sent at once; more wait in line. @default 1_024, or 256 without pipelining,

@@ -31,6 +31,8 @@ export interface Endpoint {
   readonly port: number;
   /** `host:port` as messages show it, IPv6 in brackets. Unique within a client. */
   readonly address: string;
+  /** The IP addresses of `host`, if {@link Transport.resolveHost} has found them. */
+  readonly ips?: readonly string[];
 }
 
 /** The calls that read or write the keys of a keyspace, and have one answer. */
@@ -84,6 +86,11 @@ export interface Transport {
    * @param onLeader is called when the server says which node leads a shard
    */
   connect(endpoint: Endpoint, signal: AbortSignal, onLeader: OnLeader): Promise<Connection>;
+  /**
+   * Finds the IP addresses of a host before `connect`, outside of `connectTimeoutMs`.
+   * @returns undefined if the host needs no lookup
+   */
+  resolveHost?(host: string): Promise<readonly string[]> | undefined;
   /** A transport that sends no token, for addresses that may belong to anybody. */
   withoutToken?(): Transport;
 }

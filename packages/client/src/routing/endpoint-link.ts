@@ -5,6 +5,7 @@ import {
   onTimeoutOrAbort,
   reasonOf,
   throwIfAborted,
+  unlessAborted,
 } from "@titan/platform";
 import type {
   BalancedTransport,
@@ -24,6 +25,8 @@ const FIRST_CONNECT: BackoffBounds = { baseMs: 50, maxMs: 30_000 };
 
 /** An endpoint that leaves calls unanswered this long is skipped, but for one probe as often. */
 const SILENT_MS = 1_000;
+
+const NOT_TRIED = "not tried";
 
 /** A node that is cut off from its cluster still answers, and serves calls that need no majority. */
 export type Health = "fit" | "cut-off" | "unresponsive";
@@ -65,7 +68,9 @@ export class EndpointLink {
   /** Set if the last attempt reached a node of another cluster. */
   wrongCluster: WrongCluster | undefined;
   /** The last failure, for error messages. */
-  lastProblem = "not tried";
+  lastProblem: string = NOT_TRIED;
+  /** Whether an attempt is waiting for DNS, which has no timeout but that of the resolver. */
+  isResolving = false;
 
   constructor(
     readonly endpoint: Endpoint,
@@ -80,6 +85,13 @@ export class EndpointLink {
 
   get #closing(): AbortController {
     return (this.#closer ??= new AbortController());
+  }
+
+  /** Says why there is no connection, for error messages. */
+  get problem(): string {
+    if (!this.isResolving) return this.lastProblem;
+    const waiting = `the DNS lookup of ${this.endpoint.host} has not finished`;
+    return this.lastProblem === NOT_TRIED ? waiting : `${this.lastProblem}; ${waiting}`;
   }
 
   /** Returns the connection if it takes calls, and starts replacing one that is worn. */
@@ -197,18 +209,36 @@ export class EndpointLink {
     }
   }
 
-  async #open(): Promise<Connection> {
-    const stop = new AbortController();
+  async #resolved(lookup: Promise<readonly string[]>): Promise<Endpoint> {
+    this.isResolving = true;
+    try {
+      return { ...this.endpoint, ips: await unlessAborted(lookup, this.#closing.signal) };
+    } finally {
+      this.isResolving = false;
+    }
+  }
+
+  /** @returns a function that cancels the timeout */
+  #startTimeout(stop: AbortController): () => void {
     const { signal } = this.#closing;
-    const { connectTimeoutMs, onLeader } = this.#options;
-    const cancel = onTimeoutOrAbort(this.#ports.clock, connectTimeoutMs, signal, () =>
+    const { connectTimeoutMs } = this.#options;
+    return onTimeoutOrAbort(this.#ports.clock, connectTimeoutMs, signal, () =>
       stop.abort(
         signal.aborted ? signal.reason : new Error(`no answer within ${connectTimeoutMs} ms`),
       ),
     );
+  }
+
+  async #open(): Promise<Connection> {
+    const stop = new AbortController();
+    const { transport } = this.#ports;
+    let cancel: (() => void) | undefined;
     try {
       throwIfAborted(this.#closing.signal);
-      const connection = await this.#ports.transport.connect(this.endpoint, stop.signal, onLeader);
+      const lookup = transport.resolveHost?.(this.endpoint.host);
+      const endpoint = lookup === undefined ? this.endpoint : await this.#resolved(lookup);
+      cancel = this.#startTimeout(stop);
+      const connection = await transport.connect(endpoint, stop.signal, this.#options.onLeader);
       await this.#accept(connection, stop.signal);
       this.#connection?.close();
       this.#connection = connection;
@@ -226,7 +256,7 @@ export class EndpointLink {
       }
       throw error;
     } finally {
-      cancel();
+      cancel?.();
     }
   }
 }

@@ -15,6 +15,8 @@ import { EndpointLink, type Health, type LinkOptions } from "./endpoint-link.js"
 
 /** How long a round waits for one endpoint before it also dials the next. */
 const STAGGER_MS = 250;
+/** How often a round that is waiting for DNS dials the other endpoints again. */
+const REDIAL_MS = 1_000;
 
 /** An error message names at most this many endpoints. */
 const NAMED_IN_MESSAGES = 5;
@@ -242,12 +244,25 @@ export class EndpointPool {
       const lost = (): void => {
         running -= 1;
         if (begun < links.length) beginNext();
-        else if (running === 0) reject(this.#describe(links));
+        else if (running === 0) {
+          cancelTimer?.();
+          reject(this.#describe(links));
+        }
       };
       const won = (route: Route): void => {
         cancelTimer?.();
         begun = links.length;
         resolve(route);
+      };
+      // A lookup can hold a round for long, and another endpoint may come back in that time.
+      const redialWhileResolving = (): void => {
+        if (this.size === 1 || !links.some((link) => link.isResolving)) return;
+        cancelTimer = this.#ports.clock.schedule(REDIAL_MS, () => {
+          if (!links.some((link) => link.isResolving)) return;
+          redialWhileResolving();
+          const others = this.#links.filter((link) => !link.isResolving && link.mayConnect);
+          for (const link of others) this.#tryOne(link).then(won, nothing);
+        });
       };
       const beginNext = (): void => {
         cancelTimer?.();
@@ -257,6 +272,7 @@ export class EndpointPool {
         running += 1;
         this.#tryOne(link).then(won, lost);
         if (begun < links.length) cancelTimer = this.#ports.clock.schedule(STAGGER_MS, beginNext);
+        else redialWhileResolving();
       };
       beginNext();
     });
@@ -273,7 +289,7 @@ export class EndpointPool {
   #describe(links: readonly EndpointLink[], cause?: unknown): ConnectFailure {
     const named = links
       .slice(0, NAMED_IN_MESSAGES)
-      .map((link) => `${link.endpoint.address} (${link.lastProblem})`);
+      .map((link) => `${link.endpoint.address} (${link.problem})`);
     if (links.length > named.length) named.push(`${links.length - named.length} more`);
     // A discovered address may lead to another cluster from here, which is not the user's error.
     const given = this.#links.slice(0, this.#given).filter((link) => links.includes(link));

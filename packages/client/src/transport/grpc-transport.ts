@@ -6,8 +6,12 @@
  * that are up, which tells a refused connection from a lost answer.
  */
 import "../../static/preload-grpc.cjs";
+import { isIP } from "node:net";
 import timers from "node:timers";
-import { onAbort, throwIfAborted } from "@titan/platform";
+import { experimental } from "@grpc/grpc-js";
+import { onAbort, throwIfAborted, unlessAborted } from "@titan/platform";
+import { grpcTarget } from "@titan/platform/grpc-target";
+import { hostLookups } from "@titan/platform/host-lookups";
 import { connectionProblem, explainHandshake } from "@titan/platform/tls";
 import {
   CALLS,
@@ -95,6 +99,7 @@ export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock)
   return {
     connect: (endpoint, signal, onLeader) =>
       openConnection(endpoint, { ...given, onLeader }, signal, credentials),
+    resolveHost,
     withoutToken: () => {
       const tls = options.credentials?.tls;
       const anonymous = tls && { tls, token: undefined, tokenFile: undefined };
@@ -103,16 +108,26 @@ export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock)
   };
 }
 
+function resolveHost(host: string): Promise<readonly string[]> | undefined {
+  // With this variable, grpc-js asks the name servers itself instead of the system's resolver.
+  if (isIP(host) !== 0 || process.env["GRPC_NODE_USE_ALTERNATIVE_RESOLVER"] === "true") {
+    return undefined;
+  }
+  return hostLookups().resolve(host);
+}
+
 async function openConnection(
   endpoint: Endpoint,
   options: ConnectionOptions,
   signal: AbortSignal,
   credentials: Credentials | undefined,
 ): Promise<Connection> {
+  const lookup = endpoint.ips === undefined ? resolveHost(endpoint.host) : undefined;
+  const ips = lookup === undefined ? endpoint.ips : await unlessAborted(lookup, signal);
   if (credentials !== undefined) await credentials.prepare(signal);
   const tls = credentials?.channelTo(endpoint.host);
   const security = tls?.credentials ?? ChannelCredentials.createInsecure();
-  const channel = createChannel(endpoint.address, security, {
+  const channel = createChannel(grpcTarget(experimental, endpoint.address, ips), security, {
     ...tls?.options,
     "grpc.max_send_message_length": options.maxMessageBytes,
     "grpc.max_receive_message_length": options.maxMessageBytes,

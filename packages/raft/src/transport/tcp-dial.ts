@@ -1,7 +1,8 @@
 /** Dials a peer and shakes hands with it. */
 
-import { createConnection, isIP, type Socket } from "node:net";
+import { createConnection, isIP, type LookupFunction, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { hostLookups, socketLookup } from "@titan/platform/host-lookups";
 import type { NodeId } from "../core/ids.js";
 import { transportError } from "./errors.js";
 import { toHostPort } from "./tcp-address.js";
@@ -40,14 +41,14 @@ export function dial(
   target: DialTarget,
   signal: AbortSignal,
 ): Promise<AgreedSocket> {
-  const { clock, limits, nodeId } = context;
+  const { nodeId } = context;
   const { peer, address } = target;
   return new Promise((resolve, reject) => {
     let isSettled = false;
     let received = Buffer.alloc(0);
     const settle = (): void => {
       isSettled = true;
-      cancelTimeout();
+      timeout.cancel();
       signal.removeEventListener("abort", giveUp);
     };
     const fail: Fail = (why, fault, found) => {
@@ -82,10 +83,11 @@ export function dial(
       if ("fault" in decoded) fail(`invalid handshake response: ${decoded.fault}`, decoded.fault);
       else onWelcome(decoded.message, received.subarray(decoded.length));
     };
-    const socket = connect(context, target, fail);
-    const cancelTimeout = clock.schedule(limits.handshakeTimeoutMs, () => {
+    const timeout = new HandshakeTimeout(context, () => {
       fail("timed out waiting for a response", "handshake-timeout");
     });
+    const socket = connect(context, target, timeout.lookup, fail);
+    timeout.start();
     socket.on("error", (error: Error) => {
       const problem = context.security?.explain(error);
       if (problem === undefined) fail(describe(error));
@@ -98,25 +100,67 @@ export function dial(
   });
 }
 
+/** The time for a handshake, which begins when the peer's name has been resolved. */
+class HandshakeTimeout {
+  readonly #context: TcpContext;
+  readonly #onTimeout: () => void;
+  #cancelTimer: (() => void) | undefined;
+  #isResolving = false;
+  #isCancelled = false;
+
+  /** The `lookup` option of the socket. It is not called for an IP address. */
+  readonly lookup: LookupFunction = socketLookup(async (host) => {
+    this.#isResolving = true;
+    this.#cancelTimer?.();
+    const ips = await hostLookups().resolve(host);
+    this.#isResolving = false;
+    this.start();
+    return ips;
+  });
+
+  constructor(context: TcpContext, onTimeout: () => void) {
+    this.#context = context;
+    this.#onTimeout = onTimeout;
+  }
+
+  start(): void {
+    if (this.#isResolving || this.#isCancelled) return;
+    const { clock, limits } = this.#context;
+    this.#cancelTimer = clock.schedule(limits.handshakeTimeoutMs, this.#onTimeout);
+  }
+
+  cancel(): void {
+    this.#isCancelled = true;
+    this.#cancelTimer?.();
+  }
+}
+
 /** Opens a socket, with TLS if that is configured, and sends the hello once it is connected. */
-function connect(context: TcpContext, { peer, address, purpose }: DialTarget, fail: Fail): Socket {
+function connect(
+  context: TcpContext,
+  { peer, address, purpose }: DialTarget,
+  lookup: LookupFunction,
+  fail: Fail,
+): Socket {
   const { tls, security, cluster, nodeId: from } = context;
   const hello = encodeHello({ version: PROTOCOL_VERSION, purpose, cluster, from, to: peer });
   const hostPort = toHostPort(address);
   const secure = security?.dialOptions(hostPort.host);
   if (secure !== undefined) {
-    const socket: Socket = connectTls({ ...secure, ...hostPort }, () => socket.write(hello));
+    const socket: Socket = connectTls({ lookup, ...secure, ...hostPort }, () =>
+      socket.write(hello),
+    );
     return socket.setNoDelay(true);
   }
   if (tls === undefined) {
-    const socket: Socket = createConnection({ ...hostPort, noDelay: true }, () =>
+    const socket: Socket = createConnection({ ...hostPort, lookup, noDelay: true }, () =>
       socket.write(hello),
     );
     return socket;
   }
   const { servername = hostPort.host } = tls;
   const name = isIP(servername) === 0 ? { servername } : {};
-  const socket = connectTls({ ...tls, ...name, ...hostPort }, () => {
+  const socket = connectTls({ ...tls, ...name, ...hostPort, lookup }, () => {
     if (isAuthorized(tls, peer, socket)) socket.write(hello);
     else fail("its certificate belongs to another node", "unauthorized");
   });

@@ -4,8 +4,10 @@
  * has gone.
  */
 
+import { hostLookups } from "@titan/platform/host-lookups";
 import type { NodeId } from "../core/ids.js";
 import { noPeerError, transportError } from "./errors.js";
+import { toHostPort } from "./tcp-address.js";
 import { type AgreedSocket, TcpConnection } from "./tcp-connection.js";
 import { dial } from "./tcp-dial.js";
 import type { Hello, Purpose, Verdict } from "./tcp-handshake.js";
@@ -46,7 +48,10 @@ export class TcpPeer {
   }
 
   get whyDown(): string | undefined {
-    return this.#link?.whyDown;
+    if (this.#link?.whyDown === undefined) return undefined;
+    const { whyDown, address } = this.#link;
+    const problem = hostLookups().problemOf(toHostPort(address).host);
+    return problem === undefined || whyDown.includes(problem) ? whyDown : `${whyDown} (${problem})`;
   }
 
   get connections(): number {

@@ -1,8 +1,11 @@
 /** Both ends of the gRPC calls between nodes that share no cluster yet, or lost each other. */
 
 import { createHash } from "node:crypto";
-import { connect } from "node:net";
-import { connectivityState } from "@grpc/grpc-js";
+import { connect, isIP } from "node:net";
+import { connectivityState, experimental } from "@grpc/grpc-js";
+import { reasonOf, unlessAborted } from "@titan/platform";
+import { grpcTarget } from "@titan/platform/grpc-target";
+import { hostLookups, socketLookup } from "@titan/platform/host-lookups";
 import { connectionProblem } from "@titan/platform/tls";
 import {
   ClusterServiceDefinition,
@@ -63,12 +66,16 @@ export interface ClusterDialer {
   ): Promise<JoinResponse>;
   /** Whether a Raft address accepts connections. It sends nothing. */
   reaches(address: string): Promise<boolean>;
+  /** Looks up the host ahead of calls that have a deadline, which then reuse a slow answer. */
+  resolve?(address: string): Promise<unknown>;
 }
 
 /** The message about a node whose Raft address accepts no connections. */
 export function raftUnreachable(id: string, raftAddr: string): string {
+  const problem = hostLookups().problemOf(hostOf(raftAddr));
+  const detail = problem === undefined ? "" : ` (${problem})`;
   return (
-    `node ${id} advertises the Raft address ${raftAddr}, which is unreachable: open that port, ` +
+    `node ${id} advertises the Raft address ${raftAddr}, which is unreachable${detail}: open that port, ` +
     "or correct its --raft-addr or --advertise-raft-addr"
   );
 }
@@ -86,21 +93,44 @@ const FINAL: ReadonlySet<Status> = new Set([
 /** Each call has a connection of its own, since there are few of them. */
 export function createDialer(tls: NodeTls | undefined): ClusterDialer {
   return {
-    hello: (address, request, stopping) =>
-      call(openNodeChannel(address, tls), stopping, (client, signal) =>
+    hello: async (address, request, stopping) =>
+      call(await resolveChannel(address, tls, stopping), stopping, (client, signal) =>
         client.hello(request, { signal }),
       ),
-    join: (address, request, stopping) =>
-      call(openNodeChannel(address, tls), stopping, (client, signal) =>
+    join: async (address, request, stopping) =>
+      call(await resolveChannel(address, tls, stopping), stopping, (client, signal) =>
         client.join(request, { signal }),
       ),
     reaches: (address) => reaches(address, CONNECT_MS),
+    resolve: (address) => hostLookups().resolve(hostOf(address)),
   };
 }
 
-export function reaches(address: string, timeoutMs: number): Promise<boolean> {
+/** @throws DialFailure */
+async function resolveChannel(
+  address: string,
+  tls: NodeTls | undefined,
+  stopping: AbortSignal | undefined,
+): Promise<Channel> {
+  const host = hostOf(address);
+  if (isIP(host) !== 0) return openNodeChannel(address, tls);
+  const lookup = hostLookups().resolve(host);
+  const waiting = stopping === undefined ? lookup : unlessAborted(lookup, stopping);
+  const ips = await waiting.catch((cause: unknown) => {
+    throw new DialFailure(reasonOf(cause), false, { cause });
+  });
+  return openNodeChannel(address, tls, ips);
+}
+
+/** @param timeoutMs begins when the host has been resolved */
+export async function reaches(address: string, timeoutMs: number): Promise<boolean> {
   const { port } = splitAddress(address);
-  const socket = connect({ host: hostOf(address), port, timeout: timeoutMs });
+  const host = hostOf(address);
+  const ips = await hostLookups()
+    .resolve(host)
+    .catch(() => undefined);
+  if (ips === undefined) return false;
+  const socket = connect({ host, port, lookup: socketLookup(async () => ips), timeout: timeoutMs });
   return new Promise<boolean>((resolve) => {
     socket.on("connect", () => resolve(true));
     socket.on("error", () => resolve(false));
@@ -152,11 +182,16 @@ const CHANNEL_OPTIONS = {
   "grpc.enable_http_proxy": 0,
 } as const;
 
-export function openNodeChannel(address: string, tls: NodeTls | undefined): Channel {
+export function openNodeChannel(
+  address: string,
+  tls: NodeTls | undefined,
+  ips?: readonly string[],
+): Channel {
+  const target = grpcTarget(experimental, address, ips);
   const dial = tls?.dialOptions(hostOf(address));
-  if (dial === undefined) return createChannel(address, undefined, CHANNEL_OPTIONS);
+  if (dial === undefined) return createChannel(target, undefined, CHANNEL_OPTIONS);
   const { secureContext, servername, ...verify } = dial;
-  return createChannel(address, ChannelCredentials.createFromSecureContext(secureContext, verify), {
+  return createChannel(target, ChannelCredentials.createFromSecureContext(secureContext, verify), {
     ...CHANNEL_OPTIONS,
     "grpc.ssl_target_name_override": servername,
     "grpc.use_local_subchannel_pool": 1,

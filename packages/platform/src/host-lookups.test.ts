@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import { HostLookups } from "./host-lookups.js";
+import { ManualClock } from "./testing/manual-clock.js";
+import { sleep } from "./waiting.js";
+
+function withServer(delayMs: number) {
+  const clock = new ManualClock();
+  const server = { address: "10.0.0.1", queries: 0, isBroken: false };
+  const lookups = new HostLookups({
+    monotonicMs: () => clock.monotonicMs(),
+    lookup: async () => {
+      server.queries += 1;
+      await sleep(clock, delayMs);
+      if (server.isBroken) throw new Error("EAI_AGAIN");
+      return [{ address: server.address, family: 4 }];
+    },
+  });
+  const resolve = async (): Promise<unknown> => {
+    const result = lookups.resolve("db").catch((error: Error) => error.message);
+    await clock.advanceAsync(delayMs);
+    return result;
+  };
+  return { clock, server, lookups, resolve };
+}
+
+test("callers share the lookup of a name, and an IP address needs none", async () => {
+  const { clock, server, lookups } = withServer(5_000);
+  const all = Promise.all(["db", "db", "::1"].map((host) => lookups.resolve(host)));
+  await clock.advanceAsync(5_000);
+  expect(await all).toEqual([["10.0.0.1"], ["10.0.0.1"], ["::1"]]);
+  expect(server.queries).toBe(1);
+});
+
+test("a slow answer is reused, and renewed in the background", async () => {
+  const { server, resolve } = withServer(5_000);
+  await resolve();
+  server.address = "10.0.0.2";
+  const answers = [await resolve(), await resolve(), await resolve()];
+  expect(answers).toEqual([["10.0.0.1"], ["10.0.0.1"], ["10.0.0.2"]]);
+  expect(server.queries).toBe(2);
+});
+
+test.each([
+  [1, 10],
+  [20_000, 60_000],
+])("an answer that took %i ms expires after %i ms", async (delayMs, ageMs) => {
+  const { clock, server, resolve } = withServer(delayMs);
+  await resolve();
+  server.address = "10.0.0.2";
+  clock.advance(ageMs);
+  expect(await resolve()).toEqual(["10.0.0.2"]);
+});
+
+test("failures name DNS, are reported once and are not reused", async () => {
+  const { server, lookups, resolve } = withServer(1);
+  const reported: string[] = [];
+  lookups.onProblem((problem) => reported.push(problem));
+  server.isBroken = true;
+  await resolve();
+  expect(await resolve()).toBe("the DNS lookup of db failed: EAI_AGAIN");
+  expect(reported).toEqual(["the DNS lookup of db failed: EAI_AGAIN"]);
+  server.isBroken = false;
+  expect(await resolve()).toEqual(["10.0.0.1"]);
+  expect(lookups.problemOf("db")).toBeUndefined();
+});
+
+test("a slow lookup is a problem while it runs and for a minute afterwards", async () => {
+  const { clock, lookups } = withServer(5_000);
+  void lookups.resolve("db");
+  await clock.advanceAsync(3_000);
+  expect(lookups.problemOf("db")).toBe("the DNS lookup of db has not finished after 3000 ms");
+  await clock.advanceAsync(2_000);
+  expect(lookups.problemOf("db")).toBe("the DNS lookup of db took 5000 ms");
+  clock.advance(60_000);
+  expect(lookups.problemOf("db")).toBeUndefined();
+});
