@@ -83,7 +83,8 @@ export async function enterCluster(
       if (!settings.autoJoin) tellOfUnknownPeers(map, settings, deps);
       tellOfMissingSeeds(map, settings, deps);
       const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
-      return { member, map, holding: await confirmSoleHolder(directory, map, seeds, deps) };
+      const holding = await confirmSoleHolder(directory, map, seeds, deps, settings.peers);
+      return { member, map, holding };
     }
     throw new NodeError(
       "NODE_DATA_DAMAGED",

@@ -13,6 +13,7 @@ import {
 } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
 import { decodeMap } from "../../model/map/map-schema.js";
+import type { StaticPeer } from "../../model/settings/value-types.js";
 import { endOf, waitFor } from "../../model/waiting.js";
 import { type ClusterDialer, DialFailure, joinRequest } from "./cluster-dialer.js";
 import { isSuperseded, outdatedCopy, type StoredClaim } from "./identity-claim.js";
@@ -23,11 +24,19 @@ type Addresses = Pick<MapNode, "grpcAddr" | "raftAddr">;
 /** The responses to Hello, by the address that was called. */
 type Answers = ReadonlyMap<string, HelloResponse>;
 
+interface Survey {
+  /** The newest map that any member has. */
+  readonly map: ClusterMap;
+  readonly answers: Answers;
+}
+
 /** A restart at the same address waits no longer than this for silent nodes. */
 const SURVEY_MS = 2_000;
 const MOVED_SURVEY_MS = 10_000;
 /** The time for a supervisor to restart the original of a directory that was not closed. */
 const RESTART_MS = 15_000;
+/** A survey first waits up to this long for DNS, so that slow lookups hide no member. */
+const LOOKUPS_MS = 30_000;
 const ANNOUNCE_MS = 3_000;
 const PAUSES = 5;
 
@@ -41,6 +50,7 @@ export async function confirmSoleHolder(
   saved: ClusterMap,
   seeds: readonly string[],
   deps: MembershipDeps,
+  peers: readonly StaticPeer[] = [],
 ): Promise<StoredClaim> {
   const { self, clock } = deps;
   const isForced = await directory.has("force-start");
@@ -60,6 +70,7 @@ export async function confirmSoleHolder(
     if (twin !== undefined) throw refused(stillRunning(own.id, (twin.self ?? own).grpcAddr));
     if (claim !== undefined && isSuperseded(own, claim)) throw outdatedCopy(own, directory.path);
     if (!hasMoved(own, self)) break;
+    if (!isForced) assertPeersAgree(own, { map, answers }, { peers, seeds });
     const peer = presentNodes(map).find(({ id, grpcAddr }) =>
       isMember(answers.get(grpcAddr), id, map),
     );
@@ -100,18 +111,51 @@ export async function assertNotDisplacing(
   throw new KvError({ code: "NODE_ID_IN_USE", message, metadata: { node_id: known.id } });
 }
 
+/**
+ * Refuses a moved node whose `--peers` describe another set of machines than a running member does.
+ * One address in common is enough, since a list is rarely updated when another node moves.
+ * @throws NodeError `NODE_CLUSTER_REFUSED`
+ */
+function assertPeersAgree(
+  own: MapNode,
+  { map, answers }: Survey,
+  { peers, seeds }: { readonly peers: readonly StaticPeer[]; readonly seeds: readonly string[] },
+): void {
+  const others = peers.filter(({ id }) => id !== own.id);
+  // A seed may be another name for a member's address, so what answers there counts too.
+  const reached = seeds.flatMap((seed) => answers.get(seed)?.self ?? []);
+  const named = [...others, ...reached.map((node) => ({ ...node, id: node.nodeId }))];
+  const isNamed = ({ id, grpcAddr }: Pick<MapNode, "id" | "grpcAddr">): boolean =>
+    id !== own.id && named.some((node) => node.id === id && node.grpcAddr === grpcAddr);
+  for (const [address, answer] of answers) {
+    const listed = others.find(({ id }) => isMember(answer, id, map));
+    if (listed === undefined) continue;
+    // Each member is judged by its own map, since other copies may be running by now.
+    const members = presentNodes(answer.map.length > 0 ? decodeMap(answer.map) : map);
+    const grpcAddr = answer.self?.grpcAddr ?? address;
+    if ([{ id: listed.id, grpcAddr }, ...members].some(isNamed)) continue;
+    throw refused(
+      `--peers says that node ${listed.id} is at ${listed.grpcAddr}, but it is running at ${grpcAddr}, so this data ` +
+        `directory looks like a copy that would take the place of node ${own.id} at ${own.grpcAddr}. To move the node, ` +
+        "list the other members at their current addresses. To clone the cluster, restore a backup into a new one",
+    );
+  }
+}
+
 /** Greets all known addresses, and again if a newer map has this node at another one. */
 async function survey(
   map: ClusterMap,
   seeds: readonly string[],
   deps: MembershipDeps,
-): Promise<{ readonly map: ClusterMap; readonly answers: Answers }> {
+): Promise<Survey> {
   const { self, dialer, clock, signal } = deps;
   const own = entryOf(map, self);
   const addresses = new Set([...presentNodes(map).map(({ grpcAddr }) => grpcAddr), ...seeds]);
   if (presentNodes(map).length === 1) addresses.delete(self.grpcAddr);
   const answers = new Map<string, HelloResponse>();
   if (addresses.size === 0) return { map, answers };
+  const resolved = Promise.allSettled([...addresses].map(async (one) => dialer.resolve?.(one)));
+  await waitFor(clock, LOOKUPS_MS, signal, (wake) => void resolved.then(wake));
   const end = endOf(signal);
   const asked = Promise.allSettled(
     [...addresses].map(async (address) => {
