@@ -1,14 +1,16 @@
 /** The first stage of a start, which needs no other node. */
 
 import { reasonOf } from "@titan/platform";
+import { hostLookups } from "@titan/platform/host-lookups";
 import { AccessControl } from "../calls/access/access-control.js";
 import { StoreFailure } from "../cluster/control/store-failure.js";
 import { createDialer } from "../cluster/join/cluster-dialer.js";
 import { knowSelf } from "../cluster/join/enter-cluster.js";
+import { chooseListenAddress } from "../cluster/join/listen-address.js";
 import { reservePort } from "../cluster/join/reserved-port.js";
 import type { NodeExtension } from "../frontends/node-extension.js";
 import { type ComponentLogger, loggingAs } from "../model/logger.js";
-import { raftListenAddress, withReachableAddress } from "../model/settings/addresses.js";
+import { raftListenAddress, systemRoutes } from "../model/settings/addresses.js";
 import type { Settings } from "../model/settings/settings.js";
 import type { StorePorts } from "../model/store-ports.js";
 import { openMonitoring } from "../monitoring/monitoring.js";
@@ -37,6 +39,11 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   opened.push(async () => tls?.close());
   const monitoring = await openMonitoring(given, { clock, logger, tls });
   opened.push(async () => monitoring?.close());
+  const lookups = hostLookups();
+  const stopReportingLookups = lookups.onProblem((problem) => {
+    logger.warn({ problem }, "a DNS lookup is slow or has failed, which delays connections");
+  });
+  opened.push(async () => stopReportingLookups());
   const dialer = createDialer(tls);
   const data = await openData(given, loggingAs("store", deps));
   opened.push(() => data.close());
@@ -46,7 +53,14 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   if (found?.member === undefined) directory.assertUnused(log.groupIds());
   const identity = await knowSelf(directory, found, given.nodeId, random);
   const others = await directory.addressesOfOthers(identity);
-  const settings = await withReachableAddress({ ...given, dataDir }, others);
+  const settings = await chooseListenAddress({ ...given, dataDir }, others, {
+    clock,
+    logger,
+    directory,
+    signal: deps.signal,
+    routes: systemRoutes,
+    resolve: (host) => lookups.resolve(host),
+  });
   const failure = new StoreFailure(logger);
   const access = await AccessControl.load(settings, { clock, logger, tls, directory });
   const raftPort = await reservePort(raftListenAddress(settings)).catch((error: unknown) => {
@@ -65,5 +79,5 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
   tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
   monitoring?.watch({ nodeId: self.id, failure, health, server, log });
-  return { ...parts, ...frontends, settings, data, front, monitoring };
+  return { ...parts, ...frontends, settings, data, front, monitoring, stopReportingLookups };
 }

@@ -49,6 +49,8 @@ type Marker =
   | "forked"
   /** A lone node has changed its addresses, so it was not created in a lost member's place. */
   | "moved"
+  /** Holds the address in `--peers` at which the node has listened; see `chooseListenAddress`. */
+  | "listen-address"
   /** The node stopped cleanly, so this is no snapshot of a running one. */
   | "stopped"
   /** Created by an operator, to start once from a directory that may be outdated. */

@@ -1,10 +1,10 @@
 /** Where a node listens, and which addresses it advertises. */
 
 import { createSocket } from "node:dgram";
-import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
+import { hostLookups } from "@titan/platform/host-lookups";
 import { NodeError } from "../node-error.js";
 import { hostOf, isWildcard, nextPort, splitAddress } from "./host-port.js";
 import { DEFAULT_GRPC_ADDR, type PlacedSettings, type Settings } from "./settings.js";
@@ -70,7 +70,7 @@ export async function withReachableAddress<Given extends ListenSettings>(
   throw new NodeError(
     "NODE_ADDRESS",
     `cannot choose a listen address, because ${seeds.join(", ")} cannot be resolved or has no route: ` +
-      "check the host names and the network, or set --grpc-addr",
+      "check the host names, DNS and the network, or set --grpc-addr",
   );
 }
 
@@ -99,7 +99,7 @@ async function place<Given extends ListenSettings>(
   return undefined;
 }
 
-const systemRoutes: Routes = {
+export const systemRoutes: Routes = {
   sourceOf,
   isOwn: (address) =>
     (isIP(address) === 4 && address.startsWith("127.")) ||
@@ -109,8 +109,8 @@ const systemRoutes: Routes = {
 /** Asks the routing table. Sends nothing. */
 async function sourceOf(host: string, port: number): Promise<string | undefined> {
   try {
-    const { address, family } = await lookup(host);
-    const socket = createSocket(family === 6 ? "udp6" : "udp4");
+    const [address = host] = await hostLookups().resolve(host);
+    const socket = createSocket(isIP(address) === 6 ? "udp6" : "udp4");
     try {
       const connected = once(socket, "connect");
       socket.connect(port, address);
