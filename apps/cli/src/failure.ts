@@ -178,6 +178,9 @@ function adviceOf(
   }
   if (code !== "CLIENT_UNAVAILABLE") return undefined;
   if (reason !== undefined) return ASK_DOCTOR;
+  if (message.includes("the DNS lookup of ") && message.includes("has not finished")) {
+    return "Check that every DNS server of this machine responds, or use a longer --timeout.";
+  }
   const isLocal = endpoints.some((one) => /^(\w+:\/\/)?(127\.|localhost\b|\[::1\])/.test(one));
   return isLocal ? START_A_SERVER : CHECK_ADDRESS;
 }

@@ -12,6 +12,7 @@ import { checkAccess } from "./access-checks.js";
 import { checkBackups } from "./backup-checks.js";
 import { checkBalancer, checkEvenness } from "./balance-checks.js";
 import { findingOf, groupByCause, toCause } from "./causes.js";
+import { checkLookups } from "./dns-checks.js";
 import {
   checkClusters,
   checkCoverage,
@@ -136,6 +137,7 @@ function checkCluster(
     ...checkCoverage([...views, ...others], cluster),
     ...checkForks(cluster),
     ...checkNodes(views, cluster),
+    ...checkLookups(views),
     ...checkTroubles(cluster),
     ...checkKeptReplicas(cluster),
     ...checkMaps(

@@ -2,6 +2,7 @@
 
 import { formatCount, formatDuration, formatSize } from "@titan/platform";
 import type { ClusterStatus, NodeStatus } from "../features/admin/cluster-status.js";
+import { isLookupFailure, nameServerAdvice } from "./dns-checks.js";
 import {
   diskCause,
   type Finding,
@@ -42,6 +43,10 @@ export function checkEndpoints(
     }
     const meaning = `${endpoint} does not answer: ${failure.message}`;
     const node = knownAt(endpoint, views);
+    // The name of a stopped container does not exist, so a node that is down stays the cause.
+    if (isLookupFailure(failure.message) && node?.reachable !== false) {
+      return unanswered(meaning, nameServerAdvice("this machine"));
+    }
     // With a reason, the server itself has refused the call.
     if (node === undefined || (node.reachable && failure.reason !== undefined)) {
       return unanswered(meaning, failure.advice ?? "Check that server and its log.");

@@ -1,5 +1,6 @@
 /** Whether the nodes of a cluster are there, reach each other, and agree. */
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
+import { lookupAdvice } from "./dns-checks.js";
 import {
   damageCause,
   diskCause,
@@ -65,7 +66,7 @@ function checkNode(
   const cutOff = isUp(nodeId, best) ? far.find((one) => !isUp(one, best)) : undefined;
   const found = (meaning: string, advice: string, cause = nodeCause(nodeId)): Observation[] => {
     const relation = cutOff === undefined ? rootOf(cause) : { cause: nodeCause(cutOff) };
-    return [problem("nodes", meaning, advice, relation)];
+    return [problem("nodes", meaning, lookupAdvice(nodeId, views) + advice, relation)];
   };
   if (near.length > 0) {
     const meaning = `${listed(near)} ${near.length === 1 ? "reaches" : "reach"} ${nodeId}, but ${listed(far)} cannot.`;

@@ -1,5 +1,6 @@
 /** Translates between the cluster's state and the messages of the contract. */
 
+import { hostLookups } from "@titan/platform/host-lookups";
 import {
   type BackupStatus,
   type ClusterNode,
@@ -23,6 +24,7 @@ import {
   presentNodes,
 } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
+import { hostOf } from "../../model/settings/host-port.js";
 import {
   addressList,
   hostPort,
@@ -148,6 +150,7 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
         version: report?.version ?? "",
         quorum: report?.quorum,
         transactions: report?.transactions,
+        dnsProblem: hostLookups().problemOf(hostOf(node.raftAddr)),
         keptReplicas: report?.keptReplicas,
         troubles: (report?.troubles ?? []).map((meaning) => ({ meaning })),
       };

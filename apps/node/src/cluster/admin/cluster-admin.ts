@@ -1,5 +1,6 @@
 /** What people and joining nodes ask of the cluster, on any node of it. */
 
+import { hostLookups } from "@titan/platform/host-lookups";
 import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
 import {
   holdersOf,
@@ -13,6 +14,7 @@ import type { Self } from "../../model/map/genesis.js";
 import { factsOf, type MapCommand } from "../../model/map/map-command.js";
 import { encodeMap } from "../../model/map/map-schema.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import { hostOf } from "../../model/settings/host-port.js";
 import { EMPTY_BODY, peerCall } from "../../peer/peer-call.js";
 import { TRANSFER_LEADER } from "../balancer/replica-change.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "../join/cluster-dialer.js";
@@ -169,7 +171,9 @@ async function assertReachable(
     answer = await dialer.hello(grpcAddr, { nodeId: id });
   } catch (error) {
     if (!(error instanceof DialFailure)) throw error;
-    const message = `${claim}, but this node cannot reach it there: ${advice}`;
+    const problem = hostLookups().problemOf(hostOf(grpcAddr));
+    const detail = problem === undefined ? "" : ` (${problem})`;
+    const message = `${claim}, but this node cannot reach it there${detail}: ${advice}`;
     throw new KvError({ code: "PEER_UNREACHABLE", message }, { cause: error });
   }
   if (answer.nodeId !== id) {

@@ -239,6 +239,8 @@ export interface ClusterNodeStatus {
   readonly troubles?: readonly string[];
   /** The directories of replicas that the audit has replaced and the node keeps, as prose. */
   readonly keptReplicas?: string | undefined;
+  /** Describes a recent slow or failed lookup of this node's host by the node that reports. */
+  readonly dnsProblem?: string | undefined;
   /** The node's part of all quorum keyspaces, if there are any and it answered. */
   readonly quorum?:
     | {

@@ -420,7 +420,11 @@ export interface NodeStatus {
     | TransactionStatus
     | undefined;
   /** The directories of replicas that the audit has replaced and the node keeps, as prose. */
-  keptReplicas?: string | undefined;
+  keptReplicas?:
+    | string
+    | undefined;
+  /** Set if the responding node's lookup of its host was slow or failed in the last minute, as prose. */
+  dnsProblem?: string | undefined;
 }
 
 /** A node's part in transactions. */

@@ -2230,6 +2230,7 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
   if ($m.quorum != null) { $w.open(130); writeQuorumStatus($w, $m.quorum); $w.close(); }
   if ($m.transactions != null) { $w.open(138); writeTransactionStatus($w, $m.transactions); $w.close(); }
   if ($m.keptReplicas != null) { $w.string(146, $m.keptReplicas); }
+  if ($m.dnsProblem != null) { $w.string(154, $m.dnsProblem); }
 }
 
 function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
@@ -2247,6 +2248,7 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
   let quorum: cluster.NodeStatus["quorum"] = undefined;
   let transactions: cluster.NodeStatus["transactions"] = undefined;
   let keptReplicas: cluster.NodeStatus["keptReplicas"] = undefined;
+  let dnsProblem: cluster.NodeStatus["dnsProblem"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2292,12 +2294,15 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
       case 146:
         keptReplicas = $r.stringVerify();
         break;
+      case 154:
+        dnsProblem = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions, keptReplicas };
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions, keptReplicas, dnsProblem };
 }
 
 function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
@@ -2316,6 +2321,7 @@ function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluste
     quorum: $m.quorum == null ? undefined : completeQuorumStatus($m.quorum),
     transactions: $m.transactions == null ? undefined : completeTransactionStatus($m.transactions),
     keptReplicas: $m.keptReplicas ?? undefined,
+    dnsProblem: $m.dnsProblem ?? undefined,
   };
 }
 
