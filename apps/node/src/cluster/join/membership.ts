@@ -42,6 +42,8 @@ export interface MembershipDeps {
   readonly formerCaller: () => Promise<string | undefined>;
   /** Sets whether this node tells its peers that it is ready to create a cluster with them. */
   readonly setFounding: (isFounding: boolean) => void;
+  /** Is called after each attempt that has to be repeated because of other nodes. */
+  readonly onWaitingForPeers?: (() => void) | undefined;
 }
 
 const CLUSTER_ID_DIGITS = 32;
@@ -258,9 +260,10 @@ export function refused(message: string, cause?: unknown): NodeError {
 }
 
 /** @returns a function that logs what the node is waiting for, at most once in `REPORT_MS` */
-export function waitingLog({ clock, logger }: MembershipDeps, message: string) {
+export function waitingLog({ clock, logger, onWaitingForPeers }: MembershipDeps, message: string) {
   let lastMs = -Infinity;
   return (missing: readonly object[]): void => {
+    onWaitingForPeers?.();
     if (clock.monotonicMs() - lastMs < REPORT_MS) return;
     lastMs = clock.monotonicMs();
     logger.info({ missing }, message);
