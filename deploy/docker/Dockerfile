@@ -3,10 +3,12 @@
 #   docker build -f deploy/docker/Dockerfile -t titan .
 #
 ARG BASE=docker.io/library/node:26-bookworm-slim
+# Docker's legacy builder does not set BUILDPLATFORM, and needs a default. Buildah 1.28 rejects that
+# default inside FROM, but not here.
+ARG NATIVE_PLATFORM=${BUILDPLATFORM:-linux}
 
 # The result is plain JavaScript, so one build serves all architectures.
-# Docker's legacy builder does not set BUILDPLATFORM.
-FROM --platform=${BUILDPLATFORM:-linux} $BASE AS build
+FROM --platform=$NATIVE_PLATFORM $BASE AS build
 WORKDIR /src
 ENV CI=true
 COPY . .
@@ -29,6 +31,8 @@ RUN ln -s ../lib/titan/node_modules/@titan/node/bin/titan-node.js /usr/local/bin
   && printf '#!/bin/sh\nexec /usr/local/lib/titan/entrypoint.sh --compat distkv "$@"\n' >/distkv-server \
   && printf '#!/bin/sh\nexec titan --compat distkv "$@"\n' >/distkv-client \
   && install -d -o 1000 -g 1000 -m 0777 /data
+# The `titan` command adapts its advice to this. `docker exec` bypasses the entrypoint.
+ENV TITAN_IN_CONTAINER=true
 # Kubernetes can verify runAsNonRoot only for a numeric user.
 USER 1000:1000
 VOLUME /data

@@ -6,6 +6,7 @@ import { InputError } from "@titan/kv-common/import";
 import { reasonOf } from "@titan/platform";
 import { Interrupted, LockFailure, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
+import type { Environment } from "./ports.js";
 
 type CliErrorCode =
   /** An argument or input file is invalid. */
@@ -41,6 +42,9 @@ export interface Failure {
 const START_A_SERVER =
   "Is it running? `npm start` in Titan's folder starts a server on 127.0.0.1:7420; select another with " +
   "--endpoint host:port or TITAN_ENDPOINTS.";
+const WAIT_IN_CONTAINER =
+  "If this container's node is still starting, `titan doctor --wait 1m` waits for it. Select a node " +
+  "in another container with --endpoint host:port or TITAN_ENDPOINTS.";
 const CHECK_ADDRESS =
   "Is it running? Check the address (`titan settings` shows where it comes from) and the network.";
 const ASK_DOCTOR = "The node answered, but cannot serve this call. `titan doctor` shows why.";
@@ -137,6 +141,12 @@ export function failureOf(error: unknown, endpoints: readonly string[], command 
     outcome: "unknown",
     exitCode: EXIT.failed,
   };
+}
+
+/** Replaces the advice that does not apply in the image, which sets `TITAN_IN_CONTAINER`. */
+export function withContainerAdvice(failure: Failure, env: Environment): Failure {
+  if (!env["TITAN_IN_CONTAINER"] || failure.advice !== START_A_SERVER) return failure;
+  return { ...failure, advice: WAIT_IN_CONTAINER };
 }
 
 function midwayFailure({ cause, soFar }: StoppedMidway, endpoints: readonly string[]): Failure {

@@ -4,7 +4,7 @@ import { setMaxListeners } from "node:events";
 import { InputError } from "@titan/kv-common/import";
 import { Interrupted, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
-import { failureOf, isClientError } from "./failure.js";
+import { failureOf, isClientError, withContainerAdvice } from "./failure.js";
 import { OutputClosed } from "./output/output.js";
 import { Printer } from "./output/printer.js";
 import { Streams } from "./output/streams.js";
@@ -102,7 +102,10 @@ export class Runner {
     if (isDueToOutput && broken instanceof OutputClosed && !needsAll)
       return this.end(EXIT.ok, settings);
     const error = isDueToOutput ? new OutputFailed(broken) : reason;
-    const failure = failureOf(error, settings.endpoints, command);
+    const failure = withContainerAdvice(
+      failureOf(error, settings.endpoints, command),
+      this.#ports.env,
+    );
     await this.#printer(settings).failure({ ...failure, message: `${place}${failure.message}` });
     return failure.exitCode;
   }

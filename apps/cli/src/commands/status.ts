@@ -4,7 +4,7 @@ import type { CallActivity, ClusterStatus, DiskIndexStatus, NodeStatus } from "@
 import type { StatusAnswer as Answer } from "@titan/client/doctor";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
-import { type Failure, failureOf } from "../failure.js";
+import { type Failure, failureOf, withContainerAdvice } from "../failure.js";
 import {
   counted,
   formatCount,
@@ -82,7 +82,8 @@ async function ask(
     return { kind: "status", status: await client.status(endpoint, { ...call, contention }) };
   } catch (error) {
     if (mustAnswer || call.signal.aborted) throw error;
-    return { kind: "no-status", endpoint, failure: failureOf(error, [endpoint]) };
+    const failure = withContainerAdvice(failureOf(error, [endpoint]), context.ports.env);
+    return { kind: "no-status", endpoint, failure };
   } finally {
     await client.close().catch(() => {});
   }
