@@ -40,7 +40,9 @@ export class NodeError extends Error {
 
 const ELSEWHERE = "or choose another --data-dir";
 const NEWER = `run a newer titan-node, ${ELSEWHERE}`;
-const RIGHTS = `give this user read and write permission on it, ${ELSEWHERE}`;
+/** A user in a container may have another name on the host, or none, but has the same number. */
+const USER = process.getuid === undefined ? "this user" : `user ${process.getuid()}`;
+const RIGHTS = `give ${USER} read and write permission on it, ${ELSEWHERE}`;
 const SPACE = `free space on its disk, ${ELSEWHERE}`;
 const CHECK = `check the path and the disk, ${ELSEWHERE}`;
 const REPLACE =
@@ -62,7 +64,7 @@ const HINTS: ReadonlyMap<string, readonly [NodeErrorCode, string]> = new Map([
   ["RAFT_WAL_WRONG_NODE", ["NODE_DATA_DAMAGED", REPLACE]],
   ["RAFT_WAL_NEWER_FORMAT", ["NODE_DATA_NEWER", NEWER]],
   ["RAFT_WAL_READ_FAILED", ["NODE_DISK", CHECK]],
-  ["RAFT_WAL_WRITE_FAILED", ["NODE_DISK", `${CHECK}, and ${RIGHTS}`]],
+  ["RAFT_WAL_WRITE_FAILED", ["NODE_DISK", `check the path and the disk, ${RIGHTS}`]],
   ["RAFT_WAL_SYNC_FAILED", ["NODE_DISK", "check the disk"]],
   ["RAFT_WAL_DISK_FULL", ["NODE_DISK", SPACE]],
   ["RAFT_WAL_TOO_MANY_FILES", ["NODE_DISK", "then start the node again"]],
@@ -93,6 +95,13 @@ export function toNodeError(error: unknown, dataDir: string): NodeError | undefi
   const [code, advice] = hint;
   const message = `data directory ${dataDir}: ${error.message}; ${advice}`;
   return new NodeError(code, message, { cause: error });
+}
+
+/** Replaces the advice that does not apply in a container, whose engine sets paths and limits. */
+export function withContainerAdvice(message: string): string {
+  return message
+    .replace(ELSEWHERE, "or mount another volume")
+    .replaceAll("ulimit -n", "docker run --ulimit nofile");
 }
 
 /** Whether the disk refused a read or a write, or damaged an index. The data may be intact. */
