@@ -12,7 +12,7 @@ import {
   EXIT_USAGE,
 } from "../model/exit-code.js";
 import { createLogger, type Logger, type LogSink, withLevels } from "../model/logger.js";
-import { NodeError } from "../model/node-error.js";
+import { NodeError, withContainerAdvice } from "../model/node-error.js";
 import { nodePorts, type StorePorts } from "../model/store-ports.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
@@ -36,6 +36,7 @@ import { waitInContainer } from "./container-start.js";
 import { idleAfterLeaving } from "./departed-node.js";
 import { runNode } from "./node.js";
 import { partsOf, type RunningNode } from "./running-node.js";
+import { createStartReporter } from "./systemd.js";
 
 /** SIGHUP stops only a process with a terminal, where it means that the terminal was closed. */
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
@@ -143,13 +144,16 @@ async function serve(
     if (node !== undefined) void partsOf(node).tls?.reload();
   });
   const deps = { ports, logger, signal: stop.signal };
+  const reportStart = createStartReporter(io.environment, logger);
   try {
     const modeWaits = input.mode?.variables.includes("WAIT_FOR") && io.environment["WAIT_FOR"];
     if ((isContainer(io.environment) || modeWaits) && !settings.autoJoin) {
       const code = await waitInContainer(settings.dataDir, { ...io, ...deps });
       if (code !== undefined) return code;
     }
-    node = await runNode(settings, { ...deps, extension });
+    // The other nodes may be started only after this start has returned.
+    node = await runNode(settings, { ...deps, extension, onWaitingForPeers: reportStart });
+    reportStart();
   } catch (error) {
     if (error instanceof NodeError && error.code === "NODE_STOPPED") {
       logger.info({}, error.message);
@@ -206,7 +210,10 @@ function reportStartFailure(error: unknown, config: Config, logger: Logger, io: 
   // A person who reads the pretty log would see the error twice.
   const log = config.settings.logFormat === "json" ? logger : undefined;
   if (error instanceof NodeError) {
-    const reason = withSources(error.message, config.sources);
+    const message = isContainer(io.environment)
+      ? withContainerAdvice(error.message)
+      : error.message;
+    const reason = withSources(message, config.sources);
     log?.error({ code: error.code, reason }, "titan-node cannot start");
     io.stderr.write(`titan-node: ${reason}\n`);
     return EXIT_BY_ERROR[error.code];

@@ -24,6 +24,8 @@ export interface NodeDeps {
   /** Ends a start that waits for other nodes. */
   readonly signal: AbortSignal;
   readonly extension?: NodeExtension | undefined;
+  /** Is called whenever the node listens, but needs other nodes to complete its start. */
+  readonly onWaitingForPeers?: () => void;
 }
 
 /** What was opened so far, as the functions that close it. */

@@ -129,6 +129,9 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   // The node may lead by now, so from here on a stop has to be a graceful one.
   opened.push(() => node.close());
   await whenReady(cluster, guard, local.failure, signal);
+  // Creating the keyspace of a compatibility mode takes a majority.
+  const hasPeers = presentNodes(cluster.map.current).length > 1;
+  if (hasPeers && deps.extension?.pendingKeyspace !== undefined) deps.onWaitingForPeers?.();
   await deps.extension?.prepare(cluster, logger, signal);
   if (cluster.map.isForked !== true) local.health.set("serving");
   const { address, raftAddress: raft, nodeId } = node;
@@ -139,7 +142,8 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
 }
 
 /** Founds, joins or rejoins the cluster, and starts the Raft groups. */
-async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, opened: Opened) {
+async function joinCluster(local: LocalParts, deps: NodeDeps, opened: Opened) {
+  const { logger, signal, onWaitingForPeers } = deps;
   const { settings, data, identity, front, failure, access, dialer, tls, raftPort } = local;
   const { directory, ports } = data;
   const { clock, random } = ports;
@@ -152,6 +156,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
     ...outside,
     dialer: access.joining(dialer),
     formerCaller,
+    onWaitingForPeers,
     setFounding: (isFounding: boolean) => {
       front.isFounding = isFounding;
     },
