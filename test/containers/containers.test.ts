@@ -18,7 +18,7 @@ import {
   serveNames,
   volumeOf,
 } from "./engine.js";
-import { buildImage, type Image, ROOT, run, SANDBOX, standIn } from "./images.js";
+import { buildah, buildImage, type Image, ROOT, run, SANDBOX, standIn } from "./images.js";
 
 const NODES = ["node1", "node2", "node3"];
 const JSON_TYPE = { "content-type": "application/json" };
@@ -120,6 +120,25 @@ test("one node serves as an unknown user on a read-only root, and keeps its data
   const second = start(project, "node1", { user });
   await healthy(second);
   expect(await second.exec("titan", "get", "greeting")).toBe("hello");
+});
+
+test("buildah accepts the platform of the Dockerfile's first stage", () => {
+  const dockerfile = readFileSync(join(ROOT, "deploy/docker/Dockerfile"), "utf8");
+  const context = join(SANDBOX, "first-stage");
+  mkdirSync(context);
+  writeFileSync(join(context, "Dockerfile"), dockerfile.slice(0, dockerfile.indexOf("\nCOPY")));
+  const imageId = buildah("build", "--quiet", "--build-arg=BASE=scratch", context);
+  expect(imageId).toMatch(/^[\da-f]{64}$/);
+});
+
+test("the guide's first commands work in a container that has only just started", async () => {
+  const guide = readFileSync(join(ROOT, "docs/operate/containers.md"), "utf8");
+  const node = start({ ...compose("compose.single.yaml"), name: "guide" }, "node1");
+  await eventually(() => expect(node.log).not.toBe(""));
+  for (const command of guide.match(/(?<=^docker exec titan ).*/gm) ?? []) {
+    await node.exec("sh", "-c", command);
+  }
+  expect(await node.exec("titan", "get", "greeting")).toBe("hello");
 });
 
 test("distkv's commands and variables start a cluster, and its seeds alone are refused", async () => {

@@ -41,7 +41,7 @@ export function standIn(...programs: string[]): string {
   return root;
 }
 
-function buildah(...args: string[]): string {
+export function buildah(...args: string[]): string {
   const storage = [`--root=${SANDBOX}/storage`, `--runroot=${SANDBOX}/run`, "--storage-driver=vfs"];
   return run("buildah", ...storage, ...args);
 }
