@@ -95,6 +95,19 @@ function findManager() {
   return MANAGERS[0];
 }
 
+/**
+ * Yarn 1 resolves a tarball's path wrongly when it runs in a member of a workspace, so it has to run
+ * in the root. `workspaces info` fails outside the members, and in later versions of Yarn.
+ * @param {string} manager
+ */
+function installDirectory(manager) {
+  if (manager !== "yarn") return project;
+  const root = upwardsFrom(project).find((one) => manifestIn(one)?.workspaces !== undefined);
+  if (root === undefined) return project;
+  const { status } = spawnSync("yarn workspaces info", { shell: true, stdio: "ignore" });
+  return status === 0 ? root : project;
+}
+
 /** @param {string[]} names */
 async function build(names) {
   // With "production", pnpm would leave out the build tools.
@@ -193,6 +206,7 @@ async function add(words) {
   checkDirectory();
   const names = packagesFor(words);
   const manager = findManager();
+  const cwd = installDirectory(manager.name);
   // The build changes the environment, and puts Titan's own pnpm on the PATH.
   const env = { ...process.env, YARN_ENABLE_IMMUTABLE_INSTALLS: "false" };
   await build(names);
@@ -200,9 +214,9 @@ async function add(words) {
   saveDependencies(tarballs);
   // Through a shell, because package managers are batch files on Windows.
   const command = [manager.name, "install", ...manager.flags].join(" ");
-  if (spawnSync(command, { env, shell: true, stdio: "inherit" }).status !== 0) {
+  if (spawnSync(command, { cwd, env, shell: true, stdio: "inherit" }).status !== 0) {
     fail(
-      `\nThe packages are in ${VENDOR} and package.json, but \`${manager.name} install\` failed. ` +
+      `\nThe packages are in ${VENDOR} and package.json, but \`${manager.name} install\` failed in ${cwd}. ` +
         "Fix the problem above and run it again.",
     );
   }

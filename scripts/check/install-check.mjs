@@ -33,6 +33,7 @@ const LIBRARIES = ["bitcask", "raft", "ring", "versions", "proto", "client", "co
 /** The compiler that most users have. It is slow, so it checks one of the installations. */
 const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
 const YARN = ["--yes", "--prefer-offline", "--package", "@yarnpkg/cli-dist@4.10.3", "yarn"];
+const WITH_YARN_1 = ["--yes", "--prefer-offline", "--package", "yarn@1.22.22"];
 const JEST = ["jest@30.2.0", "jest-environment-jsdom@30.2.0"];
 const GIT_URL = `git+${pathToFileURL(ROOT).href}`;
 const GIT_DIR = execute("git", ["rev-parse", "--git-common-dir"], { cwd: ROOT, encoding: "utf8" });
@@ -191,6 +192,30 @@ function readmeSteps(clone) {
   return { ...steps.groups, commands: steps.groups.commands.split("\n") };
 }
 
+/** Adds the store to a member of a Yarn 1 workspace, and to a project in it that is no member. */
+function addInYarnWorkspace(root, clone) {
+  mkdirSync(root);
+  writeFileSync(join(root, "package.json"), '{ "private": true, "workspaces": ["apps/*"] }');
+  writeFileSync(join(root, "yarn.lock"), "");
+  for (const [project, installedIn] of [
+    [join(root, "apps/member"), root],
+    [join(root, "other"), join(root, "other")],
+  ]) {
+    mkdirSync(project, { recursive: true });
+    writeFileSync(join(project, "package.json"), '{ "name": "app", "version": "1.0.0" }');
+    run(
+      project,
+      "npx",
+      ...WITH_YARN_1,
+      "--no-workspaces",
+      "node",
+      join(clone, "scripts/add.mjs"),
+      "bitcask",
+    );
+    ok(existsSync(join(installedIn, "node_modules/@titan/bitcask")), `${project} lacks the store`);
+  }
+}
+
 /** Follows the README beside a fresh clone, upgrades, and then reinstalls without the clone. */
 function followReadme(folder) {
   const [clone, project, logs, moved] = ["with spaces/titan", "with spaces/app", "logs", "app"].map(
@@ -209,6 +234,7 @@ function followReadme(folder) {
   strictEqual(commands.map((line) => type(project, line)).at(-1), output);
   const { packages } = JSON.parse(readFileSync(join(project, "package-lock.json"), "utf8"));
   deepStrictEqual(Object.keys(packages), ["", "node_modules/@titan/bitcask"]);
+  addInYarnWorkspace(join(folder, "yarn-workspace"), clone);
 
   // A package changes and keeps its version, as after `git pull`. This file is no input of the build.
   const added = "@titan/bitcask/dist/upgraded.js";
