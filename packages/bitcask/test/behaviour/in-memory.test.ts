@@ -9,6 +9,8 @@ import { newDirectory, range } from "../shared/rig.js";
 
 const MEMORY = ":memory:";
 const TEXT = { values: "string" } as const;
+/** Windows forbids colons in file names. */
+const testWithDirectory = test.skipIf(process.platform === "win32");
 let warnings: unknown[];
 
 beforeEach(() => {
@@ -50,29 +52,32 @@ test("each adapter has its own, also after a change of directory", async () => {
   await Promise.all([...keyvs.map((db) => db.disconnect()), ...levels.map((db) => db.close())]);
 });
 
-test("calls that need a directory use one of that name as earlier releases did, and warn", async () => {
-  await using db = await Bitcask.open(MEMORY);
-  const warning = expect.stringContaining("only Bitcask.open()");
-  for (const call of [
-    () => Bitcask.openReadOnly(MEMORY),
-    () => Bitcask.open(MEMORY, { createIfMissing: false }),
-    () => verify(MEMORY),
-    () => repair(MEMORY),
-  ]) {
-    await expect(call()).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND" });
-    expect(warnings.splice(0)).toEqual([warning]);
-  }
-  for (const call of [
-    async () => (await openShared(MEMORY)).close(),
-    () => restore(db.backup(), MEMORY),
-    () => db.checkpoint(MEMORY),
-  ]) {
-    await call();
-    expect(warnings.splice(0)).toEqual([warning]);
-    expect(readdirSync(MEMORY)).toContain("manifest");
-    rmSync(MEMORY, { recursive: true });
-  }
-});
+testWithDirectory(
+  "calls that need a directory use one of that name as earlier releases did, and warn",
+  async () => {
+    await using db = await Bitcask.open(MEMORY);
+    const warning = expect.stringContaining("only Bitcask.open()");
+    for (const call of [
+      () => Bitcask.openReadOnly(MEMORY),
+      () => Bitcask.open(MEMORY, { createIfMissing: false }),
+      () => verify(MEMORY),
+      () => repair(MEMORY),
+    ]) {
+      await expect(call()).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND" });
+      expect(warnings.splice(0)).toEqual([warning]);
+    }
+    for (const call of [
+      async () => (await openShared(MEMORY)).close(),
+      () => restore(db.backup(), MEMORY),
+      () => db.checkpoint(MEMORY),
+    ]) {
+      await call();
+      expect(warnings.splice(0)).toEqual([warning]);
+      expect(readdirSync(MEMORY)).toContain("manifest");
+      rmSync(MEMORY, { recursive: true });
+    }
+  },
+);
 
 test.each(["memory", "disk"] as const)("copies reach the disk (%s index)", async (index) => {
   await using db = await Bitcask.open(MEMORY, { index, dataFileMaxBytes: 4096 });
@@ -89,7 +94,7 @@ test.each(["memory", "disk"] as const)("copies reach the disk (%s index)", async
   }
 });
 
-test("a store in a directory of that name still opens, with a warning", async () => {
+testWithDirectory("a store in a directory of that name still opens, with a warning", async () => {
   const old = await Bitcask.open(`./${MEMORY}`, TEXT);
   await old.put("k", "v");
   await old.close();
@@ -108,7 +113,7 @@ test("a store in a directory of that name still opens, with a warning", async ()
   await expect(Bitcask.open(MEMORY)).rejects.toMatchObject({ code: "BITCASK_CORRUPT" });
 });
 
-test("a directory of that name without a store is left alone", async () => {
+testWithDirectory("a directory of that name without a store is left alone", async () => {
   mkdirSync(MEMORY);
   writeFileSync(`${MEMORY}/notes`, "");
   await (await Bitcask.open(MEMORY)).close();
