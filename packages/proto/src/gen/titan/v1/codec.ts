@@ -4767,6 +4767,7 @@ function writeGetRequest($w: WireWriter, $m: kv.DeepPartial<kv.GetRequest>): voi
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.read != null) { $w.open(26); writeReadOptions($w, $m.read); $w.close(); }
   if ($m.quorum != null) { $w.open(34); writeQuorumOptions($w, $m.quorum); $w.close(); }
+  if ($m.turn != null) { $w.open(66); writeTurnRequest($w, $m.turn); $w.close(); }
   if ($m.allowUnconfirmed != null) { $w.bool(88, $m.allowUnconfirmed); }
   if ($m.maxValueBytes != null) { $w.uint32(96, $m.maxValueBytes); }
 }
@@ -4776,6 +4777,7 @@ function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
   let keyspace: kv.GetRequest["keyspace"] = "";
   let read: kv.GetRequest["read"] = undefined;
   let quorum: kv.GetRequest["quorum"] = undefined;
+  let turn: kv.GetRequest["turn"] = undefined;
   let allowUnconfirmed: kv.GetRequest["allowUnconfirmed"] = undefined;
   let maxValueBytes: kv.GetRequest["maxValueBytes"] = undefined;
   while ($r.pos < $end) {
@@ -4793,6 +4795,9 @@ function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
       case 34:
         quorum = readQuorumOptions($r, $r.nestedEnd());
         break;
+      case 66:
+        turn = readTurnRequest($r, $r.nestedEnd());
+        break;
       case 88:
         allowUnconfirmed = $r.bool();
         break;
@@ -4804,7 +4809,7 @@ function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
     }
   }
   $r.expectEnd($end);
-  return { key, keyspace, read, quorum, allowUnconfirmed, maxValueBytes };
+  return { key, keyspace, read, quorum, turn, allowUnconfirmed, maxValueBytes };
 }
 
 function completeGetRequest($m: kv.DeepPartial<kv.GetRequest>): kv.GetRequest {
@@ -4813,6 +4818,7 @@ function completeGetRequest($m: kv.DeepPartial<kv.GetRequest>): kv.GetRequest {
     keyspace: $m.keyspace ?? "",
     read: $m.read == null ? undefined : completeReadOptions($m.read),
     quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
+    turn: $m.turn == null ? undefined : completeTurnRequest($m.turn),
     allowUnconfirmed: $m.allowUnconfirmed ?? undefined,
     maxValueBytes: $m.maxValueBytes ?? undefined,
   };
@@ -4825,6 +4831,135 @@ export const GetRequest = /* @__PURE__ */ messageType<kv.GetRequest, kv.DeepPart
   readGetRequest,
 );
 
+function writeTurnRequest($w: WireWriter, $m: kv.DeepPartial<kv.TurnRequest>): void {
+  if ($m.id != null && !($m.id === 0)) $w.uint32(8, $m.id);
+  if ($m.waitMs != null && !($m.waitMs === 0)) $w.uint64(16, $m.waitMs);
+  if ($m.holdMs != null && !($m.holdMs === 0)) $w.uint64(24, $m.holdMs);
+  if ($m.seniorityMs != null && !($m.seniorityMs === 0)) $w.uint64(32, $m.seniorityMs);
+}
+
+function readTurnRequest($r: WireReader, $end: number): kv.TurnRequest {
+  let id: kv.TurnRequest["id"] = 0;
+  let waitMs: kv.TurnRequest["waitMs"] = 0;
+  let holdMs: kv.TurnRequest["holdMs"] = 0;
+  let seniorityMs: kv.TurnRequest["seniorityMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        id = $r.uint32();
+        break;
+      case 16:
+        waitMs = $r.safeUint64();
+        break;
+      case 24:
+        holdMs = $r.safeUint64();
+        break;
+      case 32:
+        seniorityMs = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { id, waitMs, holdMs, seniorityMs };
+}
+
+function completeTurnRequest($m: kv.DeepPartial<kv.TurnRequest>): kv.TurnRequest {
+  return {
+    id: $m.id ?? 0,
+    waitMs: $m.waitMs ?? 0,
+    holdMs: $m.holdMs ?? 0,
+    seniorityMs: $m.seniorityMs ?? 0,
+  };
+}
+
+export type TurnRequest = kv.TurnRequest;
+export const TurnRequest = /* @__PURE__ */ messageType<kv.TurnRequest, kv.DeepPartial<kv.TurnRequest>>(
+  completeTurnRequest,
+  writeTurnRequest,
+  readTurnRequest,
+);
+
+function writeTurnResult($w: WireWriter, $m: kv.DeepPartial<kv.TurnResult>): void {
+  if ($m.granted != null && !($m.granted === false)) $w.bool(8, $m.granted);
+  if ($m.moved != null && !($m.moved === false)) $w.bool(16, $m.moved);
+}
+
+function readTurnResult($r: WireReader, $end: number): kv.TurnResult {
+  let granted: kv.TurnResult["granted"] = false;
+  let moved: kv.TurnResult["moved"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        granted = $r.bool();
+        break;
+      case 16:
+        moved = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { granted, moved };
+}
+
+function completeTurnResult($m: kv.DeepPartial<kv.TurnResult>): kv.TurnResult {
+  return {
+    granted: $m.granted ?? false,
+    moved: $m.moved ?? false,
+  };
+}
+
+export type TurnResult = kv.TurnResult;
+export const TurnResult = /* @__PURE__ */ messageType<kv.TurnResult, kv.DeepPartial<kv.TurnResult>>(
+  completeTurnResult,
+  writeTurnResult,
+  readTurnResult,
+);
+
+function writeHeldTurn($w: WireWriter, $m: kv.DeepPartial<kv.HeldTurn>): void {
+  if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
+  if ($m.id != null && !($m.id === 0)) $w.uint32(16, $m.id);
+}
+
+function readHeldTurn($r: WireReader, $end: number): kv.HeldTurn {
+  let key: kv.HeldTurn["key"] = EMPTY_BYTES;
+  let id: kv.HeldTurn["id"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        key = $r.bytes();
+        break;
+      case 16:
+        id = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { key, id };
+}
+
+function completeHeldTurn($m: kv.DeepPartial<kv.HeldTurn>): kv.HeldTurn {
+  return {
+    key: $m.key ?? EMPTY_BYTES,
+    id: $m.id ?? 0,
+  };
+}
+
+export type HeldTurn = kv.HeldTurn;
+export const HeldTurn = /* @__PURE__ */ messageType<kv.HeldTurn, kv.DeepPartial<kv.HeldTurn>>(
+  completeHeldTurn,
+  writeHeldTurn,
+  readHeldTurn,
+);
+
 function writeGetResponse($w: WireWriter, $m: kv.DeepPartial<kv.GetResponse>): void {
   if ($m.found != null && !($m.found === false)) $w.bool(8, $m.found);
   if ($m.value != null && !($m.value.length === 0)) $w.bytes(18, $m.value);
@@ -4833,6 +4968,7 @@ function writeGetResponse($w: WireWriter, $m: kv.DeepPartial<kv.GetResponse>): v
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(40, $m.shard);
   if ($m.shardRevision != null && !($m.shardRevision === 0)) $w.uint64(48, $m.shardRevision);
   if ($m.versions != null) { $w.open(58); writeVersions($w, $m.versions); $w.close(); }
+  if ($m.turn != null) { $w.open(90); writeTurnResult($w, $m.turn); $w.close(); }
   if ($m.unconfirmed != null) { $w.bool(112, $m.unconfirmed); }
   if ($m.valueOmitted != null) { $w.bool(120, $m.valueOmitted); }
 }
@@ -4845,6 +4981,7 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
   let shard: kv.GetResponse["shard"] = 0;
   let shardRevision: kv.GetResponse["shardRevision"] = 0;
   let versions: kv.GetResponse["versions"] = undefined;
+  let turn: kv.GetResponse["turn"] = undefined;
   let unconfirmed: kv.GetResponse["unconfirmed"] = undefined;
   let valueOmitted: kv.GetResponse["valueOmitted"] = undefined;
   while ($r.pos < $end) {
@@ -4871,6 +5008,9 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
       case 58:
         versions = readVersions($r, $r.nestedEnd());
         break;
+      case 90:
+        turn = readTurnResult($r, $r.nestedEnd());
+        break;
       case 112:
         unconfirmed = $r.bool();
         break;
@@ -4882,7 +5022,7 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
     }
   }
   $r.expectEnd($end);
-  return { found, value, revision, ttlMs, shard, shardRevision, versions, unconfirmed, valueOmitted };
+  return { found, value, revision, ttlMs, shard, shardRevision, versions, turn, unconfirmed, valueOmitted };
 }
 
 function completeGetResponse($m: kv.DeepPartial<kv.GetResponse>): kv.GetResponse {
@@ -4894,6 +5034,7 @@ function completeGetResponse($m: kv.DeepPartial<kv.GetResponse>): kv.GetResponse
     shard: $m.shard ?? 0,
     shardRevision: $m.shardRevision ?? 0,
     versions: $m.versions == null ? undefined : completeVersions($m.versions),
+    turn: $m.turn == null ? undefined : completeTurnResult($m.turn),
     unconfirmed: $m.unconfirmed ?? undefined,
     valueOmitted: $m.valueOmitted ?? undefined,
   };
@@ -6879,6 +7020,7 @@ function writeCommitRequest($w: WireWriter, $m: kv.DeepPartial<kv.CommitRequest>
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(34, $m.keyspace);
   if ($m.writeId != null) { $w.open(42); writeWriteId($w, $m.writeId); $w.close(); }
+  if ($m.turn != null) { $w.open(74); writeHeldTurn($w, $m.turn); $w.close(); }
 }
 
 function readCommitRequest($r: WireReader, $end: number): kv.CommitRequest {
@@ -6887,6 +7029,7 @@ function readCommitRequest($r: WireReader, $end: number): kv.CommitRequest {
   let ranges: kv.CommitRequest["ranges"] = [];
   let keyspace: kv.CommitRequest["keyspace"] = "";
   let writeId: kv.CommitRequest["writeId"] = undefined;
+  let turn: kv.CommitRequest["turn"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6905,12 +7048,15 @@ function readCommitRequest($r: WireReader, $end: number): kv.CommitRequest {
       case 42:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
+      case 74:
+        turn = readHeldTurn($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { operations, reads, ranges, keyspace, writeId };
+  return { operations, reads, ranges, keyspace, writeId, turn };
 }
 
 function completeCommitRequest($m: kv.DeepPartial<kv.CommitRequest>): kv.CommitRequest {
@@ -6920,6 +7066,7 @@ function completeCommitRequest($m: kv.DeepPartial<kv.CommitRequest>): kv.CommitR
     ranges: $m.ranges?.map(completeRangeRead) ?? [],
     keyspace: $m.keyspace ?? "",
     writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
+    turn: $m.turn == null ? undefined : completeHeldTurn($m.turn),
   };
 }
 
@@ -6940,12 +7087,14 @@ function writeCommitResponse($w: WireWriter, $m: kv.DeepPartial<kv.CommitRespons
     checkCount($m.revisions);
     for (const $element of $m.revisions) { $w.open(26); writeShardRevision($w, $element); $w.close(); }
   }
+  if ($m.endedTurn != null) { $w.bool(56, $m.endedTurn); }
 }
 
 function readCommitResponse($r: WireReader, $end: number): kv.CommitResponse {
   let committed: kv.CommitResponse["committed"] = false;
   let conflicts: kv.CommitResponse["conflicts"] = [];
   let revisions: kv.CommitResponse["revisions"] = [];
+  let endedTurn: kv.CommitResponse["endedTurn"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6958,12 +7107,15 @@ function readCommitResponse($r: WireReader, $end: number): kv.CommitResponse {
       case 26:
         append(revisions, readShardRevision($r, $r.nestedEnd()));
         break;
+      case 56:
+        endedTurn = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { committed, conflicts, revisions };
+  return { committed, conflicts, revisions, endedTurn };
 }
 
 function completeCommitResponse($m: kv.DeepPartial<kv.CommitResponse>): kv.CommitResponse {
@@ -6971,6 +7123,7 @@ function completeCommitResponse($m: kv.DeepPartial<kv.CommitResponse>): kv.Commi
     committed: $m.committed ?? false,
     conflicts: $m.conflicts?.slice() ?? [],
     revisions: $m.revisions?.map(completeShardRevision) ?? [],
+    endedTurn: $m.endedTurn ?? undefined,
   };
 }
 

@@ -262,6 +262,10 @@ export interface GetRequest {
   quorum?:
     | QuorumOptions
     | undefined;
+  /** First waits for a turn on the key, which needs the write permission too. Quorum keyspaces ignore it. */
+  turn?:
+    | TurnRequest
+    | undefined;
   /**
    * For a linearizable read that a later write validates. A node that has confirmed its leadership of
    * the shard within the last second may answer without confirming it again.
@@ -271,6 +275,37 @@ export interface GetRequest {
     | undefined;
   /** In a Raft keyspace, a longer value is omitted from the response. Releases up to 0.4.0 ignore it. */
   maxValueBytes?: number | undefined;
+}
+
+/**
+ * Lets transactions that conflict on a key read it one after the other. A turn locks nothing, and lasts
+ * until a commit names it or it expires.
+ */
+export interface TurnRequest {
+  /** A random number that names the turn. */
+  id: number;
+  /** How long the request may wait. The server waits 500 ms at most. */
+  waitMs: number;
+  /** How long the turn is needed. The server allows 2 s at most. 0 gives up the turn, or the wait for it. */
+  holdMs: number;
+  /** Places the request as if it had arrived this much earlier, so that asking again keeps its place. */
+  seniorityMs: number;
+}
+
+/** How the wait for a turn has ended. */
+export interface TurnResult {
+  /** Whether the turn has begun. If not, the request has left the queue. */
+  granted: boolean;
+  /** Whether another client has committed in its turn during the wait. */
+  moved: boolean;
+}
+
+/** Names a turn that a GetRequest has asked for. */
+export interface HeldTurn {
+  /** The key of that request. */
+  key: Uint8Array;
+  /** As in its TurnRequest. */
+  id: number;
 }
 
 /** Response to a GetRequest. */
@@ -292,6 +327,13 @@ export interface GetResponse {
   /** Set in quorum keyspaces, where revisions are 0. */
   versions?:
     | Versions
+    | undefined;
+  /**
+   * Set if the leader has considered the request for a turn. It has then ignored `read`, and has not
+   * confirmed that it still leads, so a commit must validate the revision.
+   */
+  turn?:
+    | TurnResult
     | undefined;
   /** Set if the node has made use of `allow_unconfirmed`, so that the answer may be outdated. */
   unconfirmed?:
@@ -837,7 +879,11 @@ export interface CommitRequest {
   /** Keyspace; empty means "default". */
   keyspace: string;
   /** Makes a retry safe. Ignored without operations. */
-  writeId: WriteId | undefined;
+  writeId:
+    | WriteId
+    | undefined;
+  /** Ends this turn afterwards, whatever the result. It needs the write permission on its key. */
+  turn?: HeldTurn | undefined;
 }
 
 /** Response to a CommitRequest. */
@@ -848,6 +894,8 @@ export interface CommitResponse {
   conflicts: Uint8Array[];
   /** If so, positions for ReadOptions.at_least, for the shards that were written. */
   revisions: ShardRevision[];
+  /** Set if the server has acted on the request's `turn`. */
+  endedTurn?: boolean | undefined;
 }
 
 /** Reads several keys. The batch limits apply. */
