@@ -17,7 +17,7 @@ const SHAPE = { shards: 1, replicationFactor: 3, virtualNodes: 4 };
 const MAP = genesisMap("c", SHAPE, ["old1", "old2", "old3"].map(nodeAt));
 
 /** Starts n1 on the first host of `listed`. The host `alias2` is another name for `old2`. */
-async function start(listed: string, running: string, { isForced = false, lookupMs = 0 } = {}) {
+async function start(listed: string, running: string, { marked = "", lookupMs = 0 } = {}) {
   const clock = new ManualClock();
   const peers = listed.split(" ").map(nodeAt);
   const resolved = sleep(clock, lookupMs);
@@ -33,7 +33,7 @@ async function start(listed: string, running: string, { isForced = false, lookup
     join: async () => ({}),
   };
   const directory = {
-    has: async (marker: string) => marker === "stopped" || isForced,
+    has: async (marker: string) => marker === marked,
     unmark: async () => {},
     readClaim: async () => undefined,
   };
@@ -72,5 +72,9 @@ test.each([
 });
 
 test("force-start overrides the check", async () => {
-  expect(await start("new1 new2 new3", "old2 old3", { isForced: true })).toBe("started");
+  expect(await start("new1 new2 new3", "old2 old3", { marked: "force-start" })).toBe("started");
+});
+
+test("a node that was stopped in order can move with the final list", async () => {
+  expect(await start("new1 new2 new3", "old2 old3", { marked: "stopped" })).toBe("started");
 });

@@ -56,7 +56,8 @@ export async function confirmSoleHolder(
   const isForced = await directory.has("force-start");
   const stored = (await directory.readClaim()) ?? entryOf(saved, self).claim ?? NO_CLAIM;
   const claim = isForced ? undefined : stored;
-  const graceEndMs = clock.monotonicMs() + ((await directory.has("stopped")) ? 0 : RESTART_MS);
+  const wasStopped = await directory.has("stopped");
+  const graceEndMs = clock.monotonicMs() + (wasStopped ? 0 : RESTART_MS);
   const reportWaiting = waitingLog(deps, "waiting until this node's previous process is gone");
   for (let map = saved; ; await pause(deps, PAUSES)) {
     const surveyed = await survey(map, seeds, deps);
@@ -70,13 +71,16 @@ export async function confirmSoleHolder(
     if (twin !== undefined) throw refused(stillRunning(own.id, (twin.self ?? own).grpcAddr));
     if (claim !== undefined && isSuperseded(own, claim)) throw outdatedCopy(own, directory.path);
     if (!hasMoved(own, self)) break;
-    if (!isForced) assertPeersAgree(own, { map, answers }, { peers, seeds });
+    // A node that was stopped in order and has not run since is being moved, perhaps with the final list.
+    const contradiction = contradictionOf(own, surveyed, { peers, seeds });
+    if (contradiction !== undefined && !isForced && !wasStopped) throw refused(contradiction);
     const peer = presentNodes(map).find(({ id, grpcAddr }) =>
       isMember(answers.get(grpcAddr), id, map),
     );
     const mayReturn = peer !== undefined && clock.monotonicMs() < graceEndMs;
     const problem = isForced ? undefined : await doubtAbout(own, answers, mayReturn, deps);
     if (problem === undefined) {
+      if (contradiction !== undefined) deps.logger.warn(contradiction);
       if (peer !== undefined) await announce(peer.grpcAddr, map, deps);
       break;
     }
@@ -112,15 +116,14 @@ export async function assertNotDisplacing(
 }
 
 /**
- * Refuses a moved node whose `--peers` describe another set of machines than a running member does.
+ * Explains how a moved node's `--peers` describe another set of machines than a running member does.
  * One address in common is enough, since a list is rarely updated when another node moves.
- * @throws NodeError `NODE_CLUSTER_REFUSED`
  */
-function assertPeersAgree(
+function contradictionOf(
   own: MapNode,
   { map, answers }: Survey,
   { peers, seeds }: { readonly peers: readonly StaticPeer[]; readonly seeds: readonly string[] },
-): void {
+): string | undefined {
   const others = peers.filter(({ id }) => id !== own.id);
   // A seed may be another name for a member's address, so what answers there counts too.
   const reached = seeds.flatMap((seed) => answers.get(seed)?.self ?? []);
@@ -134,12 +137,13 @@ function assertPeersAgree(
     const members = presentNodes(answer.map.length > 0 ? decodeMap(answer.map) : map);
     const grpcAddr = answer.self?.grpcAddr ?? address;
     if ([{ id: listed.id, grpcAddr }, ...members].some(isNamed)) continue;
-    throw refused(
+    return (
       `--peers says that node ${listed.id} is at ${listed.grpcAddr}, but it is running at ${grpcAddr}, so this data ` +
-        `directory looks like a copy that would take the place of node ${own.id} at ${own.grpcAddr}. To move the node, ` +
-        "list the other members at their current addresses. To clone the cluster, restore a backup into a new one",
+      `directory looks like a copy that would take the place of node ${own.id} at ${own.grpcAddr}. To move the node, ` +
+      "list the other members at their current addresses. To clone the cluster, restore a backup into a new one"
     );
   }
+  return undefined;
 }
 
 /** Greets all known addresses, and again if a newer map has this node at another one. */
