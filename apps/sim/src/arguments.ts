@@ -76,7 +76,8 @@ export function parseArguments(args: string[]) {
   if (minutes !== undefined && !(Number(minutes) > 0)) {
     throw new Error(`--minutes must be a positive number, not "${minutes}"`);
   }
-  const needsSeeds = !values.planted && !values["round-trips"] && !values["hot-key"] && !values.help;
+  const needsSeeds =
+    !values.planted && !values["round-trips"] && !values["hot-key"] && !values.help;
   if ((seeds ?? minutes ?? values.scale) === undefined && needsSeeds) {
     throw new Error(
       "specify one of --seed, --seeds, --minutes, --planted, --scale, --hot-key or --round-trips",

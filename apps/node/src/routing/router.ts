@@ -110,7 +110,7 @@ export class Router {
     this.#sessions = new Sessions(shared);
     this.recovery = new TransactionRecovery(shared);
     this.restores = new RestoreRoutes(shared, limits);
-    this.turns = new Turns(view, this.#routes, clock);
+    this.turns = new Turns(view, this.#routes, clock, this.contention);
     const raft = raftReplication(shared, limits);
     this.#versioned = quorum?.versioned;
     this.#replicationOf = (keyspace) => (quorum?.has(keyspace) ? quorum.replication : raft);

@@ -57,6 +57,11 @@ export class LeaderTurns {
     return this.#queues.size + this.#waiters;
   }
 
+  /** Whether a request with this `id` would have to wait. */
+  isTaken(key: string, id: number): boolean {
+    return (this.#queues.get(key)?.holder.id ?? id) !== id;
+  }
+
   /**
    * Waits for the turn on a key. A request replaces an earlier one with the same `id`.
    * @returns undefined if the table is full

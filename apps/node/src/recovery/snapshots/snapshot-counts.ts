@@ -6,6 +6,7 @@
 import { isWithin } from "@titan/kv-common";
 import { MalformedBytes } from "@titan/platform";
 import type { SnapshotCount, SnapshotCountRequest } from "@titan/proto";
+import { traced } from "../../model/call-trace.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import {
   decode,
@@ -40,7 +41,7 @@ const COUNT_CALL = struct({
   maxWork: varint,
   unfinished: UNFINISHED,
 });
-const COUNT_SNAPSHOT = peerCall(49, "countSnapshot", "plain", COUNT_CALL, PROGRESS);
+const COUNT_SNAPSHOT = peerCall(49, "countSnapshot", "monitored", COUNT_CALL, PROGRESS);
 
 const NOTHING = new Uint8Array(0);
 /** A count with a low limit still gets enough work to pass empty shards and expired keys. */
@@ -69,7 +70,9 @@ export function serveCounts(
     );
     const left: Progress["unfinished"][number][] = [];
     for (const [at, { shard, position }] of unfinished.entries()) {
-      const next = step.isFull ? position : await (views[at] as CutView).count(step, position);
+      const next = step.isFull
+        ? position
+        : await traced(scope, "store.read", shard, (views[at] as CutView).count(step, position));
       if (next !== undefined) left.push({ shard, position: next });
     }
     return { count: step.count, unfinished: left };

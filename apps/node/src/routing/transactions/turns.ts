@@ -4,6 +4,7 @@
  */
 import { LeaderTurns, type TurnAnswer, type TurnTerms } from "@titan/kv-common";
 import type { Timers } from "@titan/platform";
+import { traced } from "../../model/call-trace.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { flag, sizedBytes, struct, type ValueOf, varint } from "../../model/layout.js";
@@ -14,6 +15,7 @@ import { counted, EMPTY_BODY, peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import { OPTIONAL_ENTRY, REVISION } from "../../shard/commands/fields.js";
 import type { ReadEntry } from "../../shard/shard-replica.js";
+import { type Contention } from "../contention.js";
 import type { Located } from "../replication.js";
 import { notLeader, replicaOf } from "../shard-access.js";
 import type { ClusterView, ShardRoutes } from "../shard-routes.js";
@@ -46,12 +48,14 @@ export class Turns {
   readonly #routes: ShardRoutes;
   readonly #clock: Timers;
   readonly #table: LeaderTurns;
+  readonly #contention: Contention;
   #requests = 0;
 
-  constructor(view: ClusterView, routes: ShardRoutes, clock: Timers) {
+  constructor(view: ClusterView, routes: ShardRoutes, clock: Timers, contention: Contention) {
     this.#view = view;
     this.#routes = routes;
     this.#clock = clock;
+    this.#contention = contention;
     this.#table = new LeaderTurns(clock);
   }
 
@@ -115,7 +119,9 @@ export class Turns {
     if (!replica.isLeader) throw notLeader(replica);
     const deadline = new Deadline(this.#clock, scope);
     const waitMs = Math.min(terms.waitMs, Math.floor(scope.timeoutMs / 2));
-    const turn = await this.#table.take(queueOf(name), id, { ...terms, waitMs });
+    if (this.#table.isTaken(queueOf(name), id)) this.#contention.countWait(keyspace, key);
+    const taking = this.#table.take(queueOf(name), id, { ...terms, waitMs });
+    const turn = await traced(scope, "key.wait", shard, taking);
     if (turn === undefined) throw tooManyTurns();
     try {
       if (!replica.isLeader) throw notLeader(replica);

@@ -178,7 +178,8 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
       maxValueBytes,
     };
     const isInTurn = this.#turn?.held !== undefined && call.mayGiveWay === true;
-    if (!mayGuess(call) && !isInTurn) return toRead(key, (await caller.call("get", request, options)).answer);
+    if (!mayGuess(call) && !isInTurn)
+      return toRead(key, (await caller.call("get", request, options)).answer);
     // A follower often lacks the caller's last write, so a node that may be one has to decide.
     if (!caller.context.routes.reachesLeader(key)) {
       const { answer } = await caller.call("get", { ...request, allowUnconfirmed: true }, options);
