@@ -178,6 +178,7 @@ function globals(require: (id: string) => unknown): Record<string, unknown> {
       ...guarded("process", process),
       env: {},
       pid: 1,
+      getuid: () => 1_000,
       platform: "linux",
       hrtime: { bigint: clockAtLoad("process.hrtime", 0n) },
       constrainedMemory: () => MEMORY_BYTES,
