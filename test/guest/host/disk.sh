@@ -48,7 +48,8 @@ add_images() {
 add_packages() {
   node "$CHECKOUT/scripts/pack.mjs"
   cp --recursive "$CHECKOUT/tarballs" root/opt/client
-  env --chdir=root/opt/client npm install --ignore-scripts --no-audit --cache "$PWD/root/root/.npm"
+  env --chdir=root/opt/client npm install --ignore-scripts --no-audit --cache "$PWD/root/root/.npm" \
+    --omit-lockfile-registry-resolved=false
   cp --recursive "$CHECKOUT/tarballs" root/root/
   cp root/opt/client/package-lock.json root/root/tarballs/
 }
