@@ -68,6 +68,7 @@ export class HostLookups {
 
   /** Describes a current or recent lookup of `host` that is slow or has failed. */
   problemOf(host: string): string | undefined {
+    if (!this.#pending.has(host) && !this.#outcomes.has(host)) return undefined;
     const nowMs = this.#deps.monotonicMs();
     const waitedMs = nowMs - (this.#pending.get(host)?.startedMs ?? nowMs);
     if (waitedMs < SLOW_MS) return this.#lastOutcome(host)?.problem;

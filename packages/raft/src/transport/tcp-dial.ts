@@ -160,7 +160,7 @@ function connect(
   }
   const { servername = hostPort.host } = tls;
   const name = isIP(servername) === 0 ? { servername } : {};
-  const socket = connectTls({ ...tls, ...name, ...hostPort, lookup }, () => {
+  const socket = connectTls({ lookup, ...tls, ...name, ...hostPort }, () => {
     if (isAuthorized(tls, peer, socket)) socket.write(hello);
     else fail("its certificate belongs to another node", "unauthorized");
   });
