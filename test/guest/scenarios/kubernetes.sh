@@ -50,7 +50,7 @@ scale_without_helm() {
   kubectl scale statefulset titan --replicas=4
   kubectl rollout status statefulset titan --timeout=10m
   has_members 4
-  under_writes "$commands"
+  under_writes "$commands && kubectl wait --for=delete pod/titan-3 --timeout=5m"
   has_members 3
 }
 

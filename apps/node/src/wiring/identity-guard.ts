@@ -78,7 +78,7 @@ export class IdentityGuard {
     const { cluster, claim } = this.#running;
     claim.stop();
     if (failure.hasFailed || presentNodes(cluster.map.current).length === 1) return;
-    // Without the marker, a start at another address only waits longer.
+    // Without the marker, a start at another address is treated as one after a crash.
     await directory.mark("stopped").catch(() => undefined);
   }
 

@@ -94,6 +94,10 @@ async function waitForAddress(
     await waitFor(clock, POLL_MS, signal);
     if (signal.aborted) throw stopped();
   }
+  logger.warn(
+    { host, address: ip },
+    "the node's name in --peers no longer resolves to its address, so it moves",
+  );
   return false;
 }
 

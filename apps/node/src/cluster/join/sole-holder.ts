@@ -30,7 +30,7 @@ interface Survey {
   readonly answers: Answers;
 }
 
-/** A restart at the same address waits no longer than this for silent nodes. */
+/** A restart at the same address waits this long for silent nodes, once their names are resolved. */
 const SURVEY_MS = 2_000;
 const MOVED_SURVEY_MS = 10_000;
 /** The time for a supervisor to restart the original of a directory that was not closed. */
@@ -58,7 +58,11 @@ export async function confirmSoleHolder(
   const claim = isForced ? undefined : stored;
   const wasStopped = await directory.has("stopped");
   const graceEndMs = clock.monotonicMs() + (wasStopped ? 0 : RESTART_MS);
-  const reportWaiting = waitingLog(deps, "waiting until this node's previous process is gone");
+  // The node may still be refused, so this wait does not count as a successful start.
+  const reportWaiting = waitingLog(
+    { ...deps, onWaitingForPeers: undefined },
+    "waiting until this node's previous process is gone",
+  );
   for (let map = saved; ; await pause(deps, PAUSES)) {
     const surveyed = await survey(map, seeds, deps);
     const { answers } = surveyed;
@@ -158,7 +162,11 @@ async function survey(
   if (presentNodes(map).length === 1) addresses.delete(self.grpcAddr);
   const answers = new Map<string, HelloResponse>();
   if (addresses.size === 0) return { map, answers };
-  const resolved = Promise.allSettled([...addresses].map(async (one) => dialer.resolve?.(one)));
+  // An ordinary restart does not wait for the name of a seed, which may be out of use.
+  const awaited = hasMoved(own, self)
+    ? [...addresses]
+    : presentNodes(map).map(({ grpcAddr }) => grpcAddr);
+  const resolved = Promise.allSettled(awaited.map(async (one) => dialer.resolve?.(one)));
   await waitFor(clock, LOOKUPS_MS, signal, (wake) => void resolved.then(wake));
   const end = endOf(signal);
   const asked = Promise.allSettled(
