@@ -16,11 +16,12 @@ import type { CutStore } from "./cut-store.js";
 
 /**
  * Where a count continues. Clients see it, and the index of expiries has keys that they may not
- * read. So a position in that index is a time, and the number of that time's entries that are done.
+ * read. So a position in that index is a time, and the last key of the counted range that is done
+ * for that time, which is empty if there is none.
  */
 export const COUNT_POSITION = union(
   [
-    [0, { type: "expiries", atMs: varint, done: varint }],
+    [0, { type: "expiries", atMs: varint, after: sizedBytes }],
     [1, { type: "keys", after: sizedBytes }],
   ],
   (tag) => `unknown position ${tag} of a count`,
@@ -28,9 +29,10 @@ export const COUNT_POSITION = union(
 export type CountPosition = ValueOf<typeof COUNT_POSITION>;
 type ExpiryPosition = Extract<CountPosition, { type: "expiries" }>;
 
-export const COUNT_START: CountPosition = { type: "expiries", atMs: 0, done: 0 };
-
 const NOTHING = new Uint8Array(0);
+
+export const COUNT_START: CountPosition = { type: "expiries", atMs: 0, after: NOTHING };
+
 /** Work is measured in keys that the store counts by itself. These are the costs of other work. */
 const COST = { copiedKey: 4, record: 16, recordByte: 1 / 256, shard: 64 };
 /** After this much work, other work gets a turn. */
@@ -78,23 +80,21 @@ export class CountStep {
     const overlaidNames = new Set(overlaid.map(toMapKey));
     const isCandidate = (key: Uint8Array): boolean =>
       isInside(key, this.#range) && owns?.(key) !== false && !overlaidNames.has(toMapKey(key));
-    const due = { gte: expiryKey(from.atMs, NOTHING), lt: expiryKey(nowMs + 1, NOTHING) };
-    let { atMs } = from;
-    let done = 0;
-    for (const entry of store.keysSync(due)) {
-      const { expiresAtMs, storeKey } = dueOf(entry);
-      done = expiresAtMs === atMs ? done + 1 : 1;
-      atMs = expiresAtMs;
-      if (atMs === from.atMs && done <= from.done) {
-        if (this.#endsSlice(COST.copiedKey)) await this.#pause();
-        continue;
-      }
+    const start = (this.#range.gt ?? this.#range.gte) as Uint8Array;
+    const done = from.after.length > 0 ? toStoreKey(this.#keyspace, from.after) : this.#range.gt;
+    const lower = done ? { gt: expiryKey(from.atMs, done) } : { gte: expiryKey(from.atMs, start) };
+    for (const entry of store.keysSync({ ...lower, lt: expiryKey(nowMs + 1, NOTHING) })) {
+      const { expiresAtMs: atMs, storeKey } = dueOf(entry);
       // The record decides, because a prepared transaction can defer its expiry.
       const record = isCandidate(storeKey) ? store.getSync(storeKey) : undefined;
       if (record !== undefined && expiryOf(record) === atMs) this.count -= 1;
       const work = record ? COST.record + record.length * COST.recordByte : COST.copiedKey;
       if (this.#spend(work)) await this.#pause();
-      if (this.isFull) return { type: "expiries", atMs, done };
+      if (!this.isFull) continue;
+      if (isInside(storeKey, this.#range))
+        return { type: "expiries", atMs, after: fromStoreKey(storeKey) };
+      const isPastRange = Buffer.compare(storeKey, start) > 0;
+      return { type: "expiries", atMs: isPastRange ? atMs + 1 : atMs, after: NOTHING };
     }
     for (const key of overlaid) {
       const record = store.getSync(key);
