@@ -3,7 +3,7 @@
 import { type GetStatusRequest, GetStatusResponse } from "@titan/proto";
 import type { AccessControl } from "../calls/access/access-control.js";
 import type { OpenCalls } from "../calls/open-calls.js";
-import { ADMIN_STEP_CALL } from "../calls/rpc/call-definition.js";
+import { ADMIN_CALL } from "../calls/rpc/call-definition.js";
 import type { RequestContext } from "../calls/rpc/calls.js";
 import {
   toCacheActivity,
@@ -68,7 +68,7 @@ export class NodeStatus {
     const { contention = false, hotKeys = false } = request;
     if (context === undefined || !(contention || hotKeys)) return this.read();
     const caller = this.#deps.access.callerOf(context);
-    if (hotKeys) await caller.authorize("getStatus", ADMIN_STEP_CALL, request);
+    if (hotKeys) await caller.authorize("getStatus", ADMIN_CALL, request);
     const status = await this.read();
     if (status.cluster === undefined) return status;
     const nodes = status.cluster.nodes.flatMap(({ node, reachable }) =>

@@ -20,6 +20,8 @@ export interface PeerCall<Request = unknown, Answer = unknown> {
    * `waiting` call waits for an event and changes nothing, so it may be made again elsewhere.
    */
   readonly kind: "plain" | "monitored" | "waiting";
+  /** Set for a `waiting` call that is measured and traced too. */
+  readonly isMonitored?: boolean;
   readonly request: Codec<Request>;
   readonly answer: Codec<Answer>;
 }

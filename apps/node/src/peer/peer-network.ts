@@ -263,7 +263,8 @@ function handlersOf(
 ): { readonly plain: PeerHandler; readonly traced: PeerHandler } {
   const name = `peer.${method.name}`;
   const within = (traceparent: string | undefined): PeerHandler => {
-    if (monitor === undefined || method.kind !== "monitored") return handler;
+    if (monitor === undefined || (method.kind !== "monitored" && !method.isMonitored))
+      return handler;
     return (from, body, scope) => {
       const call = monitor.begin(name, "peer", traceparent);
       // These limits belong to this call alone, and a copy would lose their lazy signal.

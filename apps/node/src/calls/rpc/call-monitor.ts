@@ -63,7 +63,8 @@ export class CallMonitor {
     const own = (given as { readonly traceparent?: string }).traceparent;
     const traceparent = this.deps.spans && (own ?? caller.metadata.get("traceparent"));
     const call = this.begin(method, pacing ?? "unary", traceparent);
-    const { keyspace } = request as { readonly keyspace?: unknown };
+    const fields = request as { readonly keyspace?: unknown; readonly onlyPrefix?: unknown };
+    const keyspace = fields.keyspace ?? (fields.onlyPrefix && "");
     if (typeof keyspace === "string")
       call.keyspace = keyspace.slice(0, MAX_NAME_LENGTH) || "default";
     call.caller = caller;

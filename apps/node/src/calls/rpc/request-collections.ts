@@ -6,6 +6,7 @@ import { collectionCandidate } from "../../model/kv/collection-keys.js";
 /** The fields in which requests, and the items of their lists, have keys. */
 interface Keyed extends Partial<KeyRange>, Partial<Pick<TxnOperation, "operation">> {
   readonly key?: Uint8Array;
+  readonly onlyPrefix?: Uint8Array;
   readonly range?: KeyRange;
   readonly scan?: Keyed;
   readonly putKeepingTtl?: Keyed;
@@ -33,5 +34,5 @@ function keyOf(item: Keyed | Uint8Array): Uint8Array | undefined {
   if (item instanceof Uint8Array) return item;
   const inner = item.scan ?? item.range ?? item.putKeepingTtl ?? item.operation?.value;
   if (inner !== undefined) return keyOf(inner);
-  return item.key ?? (item.prefix?.length ? item.prefix : item.start);
+  return item.key ?? item.onlyPrefix ?? (item.prefix?.length ? item.prefix : item.start);
 }

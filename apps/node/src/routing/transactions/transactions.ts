@@ -1,6 +1,7 @@
 /** Atomic calls across shards. `two-phase-commit.ts` explains the protocol. */
 
 import type { Commit, ConsistentRead } from "../../model/kv/commit.js";
+import { toMapKey } from "../../model/kv/keyspace.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import type { Compare, Txn, TxnOperation, WriteOperation } from "../../model/kv/requests.js";
 import type { MapKeyspace } from "../../model/map/cluster-map.js";
@@ -78,7 +79,12 @@ export class Transactions {
       return { committed: true, conflicts: [], revisions: positionsOf(outcome) };
     }
     const conflicts = outcome.parts.flatMap(({ failedKeys }) => failedKeys).slice(0, MAX_CONFLICTS);
-    this.#deps.contention.countConflict(call.keyspace.number, conflicts);
+    // Clients guess that a key is absent without reading it, and a wrong guess is no contention.
+    const absent = new Set(
+      reads.flatMap(({ key, revision }) => (revision === 0 ? toMapKey(key) : [])),
+    );
+    const changed = conflicts.filter((key) => !absent.has(toMapKey(key)));
+    if (changed.length > 0) this.#deps.contention.countConflict(call.keyspace.number, changed);
     return { committed: false, conflicts, revisions: [] };
   }
 

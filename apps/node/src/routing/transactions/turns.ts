@@ -37,7 +37,10 @@ const READ_IN_TURN = struct({
 });
 const TAKE_REQUEST = struct({ name: TURN_NAME, terms: TERMS });
 const END_REQUEST = struct({ name: TURN_NAME, hasCommitted: flag });
-const TAKE_TURN = peerCall(80, "takeTurn", "waiting", TAKE_REQUEST, counted(READ_IN_TURN));
+const TAKE_TURN = {
+  ...peerCall(80, "takeTurn", "waiting", TAKE_REQUEST, counted(READ_IN_TURN)),
+  isMonitored: true,
+};
 const END_TURN = peerCall(81, "endTurn", "plain", END_REQUEST, EMPTY_BODY);
 
 type TurnName = ValueOf<typeof TURN_NAME>;
