@@ -18,6 +18,8 @@ interface Queue {
   movedMs: number;
   /** Set while its first turn is suspended: the time from which that is more than a round trip. */
   heldUpMs: number | undefined;
+  /** Whether its first turn is suspended because of another key. */
+  isCold: boolean;
 }
 
 /** A turn's place in the queue of one key, which is a doubly linked list. */
@@ -41,7 +43,7 @@ export class KeyTurns {
   }
 
   isContended(key: string): boolean {
-    return this.#last.has(key);
+    return this.#last.get(key)?.queue.isCold === false;
   }
 
   /** Whether the queue of a key is waiting for other clients. */
@@ -91,6 +93,7 @@ export class Turn {
           progress: 0,
           movedMs: Number.NEGATIVE_INFINITY,
           heldUpMs: undefined,
+          isCold: false,
         },
         ahead,
         behind: undefined,
@@ -127,21 +130,31 @@ export class Turn {
   /** Tells the turns behind this one that the leader's queue has moved. */
   noteMove(nowMs: number): void {
     for (const { queue } of this.#places.values()) {
+      if (queue.isCold) continue;
       queue.progress += 1;
       queue.movedMs = nowMs;
     }
   }
 
-  /** Stops the time limit while the turn's holder waits for the leader, which has limits of its own. */
-  suspend(nowMs: number): void {
+  /**
+   * Stops the time limit while the turn's holder waits for the leader, which has limits of its own.
+   * @param hot the keys that other clients have changed. Nobody has to queue for the rest meanwhile.
+   */
+  suspend(nowMs: number, hot: readonly string[]): void {
     if (!this.hasBegun) return;
     this.#cancelTimer?.();
-    for (const { queue } of this.#places.values()) queue.heldUpMs = nowMs + this.expectedMs;
+    for (const [key, { queue }] of this.#places) {
+      queue.heldUpMs = nowMs + this.expectedMs;
+      queue.isCold = !hot.includes(key);
+    }
   }
 
   resume(): void {
     if (!this.hasBegun) return;
-    for (const { queue } of this.#places.values()) queue.heldUpMs = undefined;
+    for (const { queue } of this.#places.values()) {
+      queue.heldUpMs = undefined;
+      queue.isCold = false;
+    }
     this.renew();
   }
 
@@ -197,6 +210,7 @@ export class Turn {
       if (hasBegun) {
         place.queue.progress += 1;
         place.queue.heldUpMs = undefined;
+        place.queue.isCold = false;
       }
       place.ahead = undefined;
       place.behind = undefined;

@@ -46,6 +46,8 @@ type Backend = Pick<TransactionBackend<KeyRead>, "keyspace" | "planTurn">;
 interface AtLeader {
   readonly turn: RemoteTurn;
   readonly volatile: ReadonlySet<string>;
+  /** The keys that ended the attempt before, as `KeyTurns` names them. */
+  readonly hot: readonly string[];
   /** The duration of the attempt before. */
   readonly tookMs: number;
   state: "planned" | "waiting" | TurnOutcome;
@@ -179,7 +181,7 @@ export class Contention {
         this.#call.check();
       }
       const next = turns.join(keys, tookMs);
-      if (keys.some((key) => !this.#mustQueue(key))) next.end();
+      if (keys.some((key) => turns.isContended(key) && !this.#mustQueue(key))) next.end();
       await this.#waitFor(next);
     }
     this.#onTurn();
@@ -218,7 +220,8 @@ export class Contention {
     const plan = this.#hotKeys.plan(lost, changed);
     if (plan === undefined) return undefined;
     const turn = this.#backend.planTurn(plan.key, plan.stable, this.#call);
-    return turn && { turn, volatile: plan.volatile, tookMs, state: "planned" };
+    const hot = this.#turnKeys([plan.key, ...changed].map((key) => toLatin1(key)));
+    return turn && { turn, volatile: plan.volatile, hot, tookMs, state: "planned" };
   }
 
   /** The transaction keeps its turn in `KeyTurns` meanwhile, so the leader sees one request of its client. */
@@ -227,7 +230,7 @@ export class Contention {
     const startMs = clock.monotonicMs();
     atLeader.state = "waiting";
     this.isWaiting = true;
-    this.#turn?.suspend(startMs);
+    this.#turn?.suspend(startMs, atLeader.hot);
     // Priority delays commits, which must not wait for other clients.
     priority.release(this.#turn);
     const hotKeys = this.#hotKeys as HotKeys;

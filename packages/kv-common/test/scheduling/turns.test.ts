@@ -42,6 +42,19 @@ test("a call with a short deadline passes a long queue", async () => {
   expect(failuresOf(world.calls)).toEqual([]);
 });
 
+test("a call that waits at the leader delays no write of its other keys", async () => {
+  const { world, call, fromClients } = setUp();
+  fromClients(100, 1);
+  await world.clock.advanceAsync(100);
+  const checkout = call({ client: 100, keys: ["hot", "customer"], work: () => world.sleep(100) });
+  await world.clock.advanceAsync(400);
+  const other = call({ client: 100, keys: ["customer"], timeoutMs: 2_000 });
+  await world.finish();
+  expect(failuresOf(world.calls)).toEqual([]);
+  expect(other.settledMs).toBeLessThan(600);
+  expect(checkout.settledMs).toBeGreaterThan(1_000);
+});
+
 test.each([
   { timeoutMs: undefined, maxWaitMs: undefined },
   { timeoutMs: 250, maxWaitMs: undefined },
