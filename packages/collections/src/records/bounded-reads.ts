@@ -69,7 +69,9 @@ export class BoundedReader {
   ): TextTransaction {
     const expect = guessesSizes && tx.attempt === 1 ? tx[EXPECT] : undefined;
     const isRecord = (key: string): boolean => key !== layout.definitionKey;
-    const expectSmall = expect && ((keys: string[]) => expect(keys.filter(isRecord), "small"));
+    const expectSmall = expect?.knowsSmall
+      ? (keys: string[]) => expect(keys.filter(isRecord), "small")
+      : undefined;
     const getMany = async (keys: readonly Key[]): Promise<(string | undefined)[]> => {
       if (!String(keys[0]).startsWith(layout.recordPrefix)) return tx.getMany(keys);
       const texts = await this.read(

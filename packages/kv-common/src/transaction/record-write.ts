@@ -94,6 +94,12 @@ export type Expectation =
   | "small"
   | { readonly value: Uint8Array; readonly revision: number; readonly ttlMs: number | undefined };
 
+interface Expect {
+  (keys: readonly string[], expected: Expectation): void;
+  /** Clients up to release 0.4.0 lack it, and would not bound a value that is expected to be small. */
+  readonly knowsSmall?: boolean;
+}
+
 export interface Expecting {
-  readonly [EXPECT]?: ((keys: readonly string[], expected: Expectation) => void) | undefined;
+  readonly [EXPECT]?: Expect | undefined;
 }

@@ -12,10 +12,11 @@ export interface Read extends KeyRead {
   readonly revision: number;
 }
 
-export function toRead(key: Uint8Array, response: GetResponse): Read {
+/** @param maxBytes that of the request, which nodes up to release 0.4.0 ignore */
+export function toRead(key: Uint8Array, response: GetResponse, maxBytes: number = Infinity): Read {
   const { found, value, revision, ttlMs, valueOmitted } = response;
   // After a guess, this error only ends the attempt.
-  if (valueOmitted)
+  if (valueOmitted || value.length > maxBytes)
     throw transactionError("TRANSACTION_TOO_LARGE", "a value is larger than expected");
   return { key, value: found ? value : undefined, revision, ttlMs };
 }
