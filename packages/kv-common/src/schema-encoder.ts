@@ -89,7 +89,8 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
       if (isPlainData(part) && !readsBack(field, outputOf(unwrapped(field), part))) {
         checkUnambiguous(field, part, name);
       } else if (isUpdate && isAmbiguous(field, part)) {
-        warnOnce(`${name}: ${TAKEN_AS_INPUT}`, "TitanValueWarning", TAKEN_AS_INPUT);
+        const topic = `codec of ${name.replace(/\.\d+/g, "")}`;
+        warnOnce(`${name}: ${TAKEN_AS_INPUT}`, "TitanValueWarning", topic);
       }
       return part;
     });
