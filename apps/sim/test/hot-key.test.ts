@@ -4,6 +4,7 @@ import { sim } from "./sim-command.js";
 type Figure = "perSecond" | "sold" | "failed" | "attempts" | "stored" | "slowestMs";
 type Row = { readonly name: string } & Readonly<Record<Figure, number>>;
 
+/** These count only the hot key. A shop with half of its checkouts on that key has twice the rate. */
 const EXPECTED = [
   { name: "one client", leastPerSecond: 10, mostAttempts: 64 },
   { name: "eight clients", leastPerSecond: 15, mostAttempts: 64 },

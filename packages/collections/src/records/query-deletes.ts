@@ -274,7 +274,8 @@ class Deletion implements RunningDeletion {
       // later write's callback, or it would queue behind the write that waits for it.
       const work = (tx: TextTransaction): Promise<Step> => {
         if (++attempts > 1) {
-          this.#size = Math.max(1, Math.floor(SHARE_AFTER_CONFLICT * this.#size));
+          const size = ids.length > 1 ? ids.length : this.#size;
+          this.#size = Math.max(1, Math.floor(SHARE_AFTER_CONFLICT * size));
           ids = ids.slice(0, this.#size);
         }
         const wanted = { ids, limit: left, isSpared, isTrial };
