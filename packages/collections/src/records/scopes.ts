@@ -226,7 +226,7 @@ export function transactionScope(
     getMany: (keys) => call(read(afterPrefetch(keys, () => keyLimit.read(tx, keys)))),
     scan: (range) => call(read(() => listRange(tx, range))),
     snapshot: (work) => call(read(() => work(tx))),
-    lookUp: (work) => call(shared(() => work(tx))),
+    lookUp: (work) => call(read(() => work(tx))),
     transaction: (work) => call(work(tx)),
     exclusively: (own, work) => lock.exclusive(() => detectingOverlap(own, work, onOverlap)),
     inOrder(work, updated, keys) {
