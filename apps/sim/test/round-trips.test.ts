@@ -10,7 +10,7 @@ const EXPECTED = `
 | Get a record | 1 + 1 | 1 + 1 |
 | Unique lookup | 1 + 1 | 1 + 1 |
 | Page | 1 + 1 | 1 + 1 |
-| Small count | 3 + 4 | 3 + 2 |
+| Small count | 1 + 1 | 1 + 1 |
 | Insert | 1 + 1 | 1 + 3 |
 | Update a record | 2 + 1 | 2 + 3 |
 | Checkout | 4 + 1 | 4 + 3 |
@@ -20,7 +20,7 @@ const EXPECTED = `
 | Read-only transaction of ten gets | 2 + 3 | 2 + 2 |
 | Connect, open three, page | 6 + 4 | 6 + 4 |
 | The same with opaque schemas | 8 + 6 | 8 + 6 |
-| Page on six nodes | 1 + 1 | 4 + 7 |
+| Page on six nodes | 1 + 1 | 1 + 3 |
 `;
 
 test("everyday calls take the documented number of round trips", async () => {
