@@ -107,3 +107,16 @@ test("a node withholds a large record from a long read, and the step reads it ag
   expect(gets).toBeGreaterThan(1_000);
   expect(await users.verify()).toMatchObject({ problemCount: 0, entries: 0 });
 });
+
+test("a unique lookup sees the writes that were called before it", async () => {
+  const { db, users } = await start();
+  const [first, second] = [
+    { id: 20, email: 20 },
+    { id: 21, email: 21 },
+  ];
+  const results = await db.transaction((tx) => {
+    const own = users.in(tx);
+    return Promise.all([own.insert(first), own.insert(second), own.by.email.get(21)]);
+  });
+  expect(results[2]).toEqual(second);
+});
