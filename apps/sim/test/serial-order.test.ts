@@ -36,7 +36,7 @@ test("abandons an order that overwrites a version before its reader", () => {
     steps++;
     return version;
   };
-  const versions = [..."abcdefghijklmnop"];
+  const versions = Array.from({ length: 16 }, (_, at) => `v${at}`);
   const history = versions.flatMap((version, at) => [
     { ...append(version, 0, 100), apply: () => overwrite(version) },
     { ...read(version, 2 * at + 1, 2 * at + 2), seen: [version] },
@@ -44,6 +44,6 @@ test("abandons an order that overwrites a version before its reader", () => {
   const replaced = (before: string, after: string) => (before === after ? [] : [before]);
   expect(findContradiction("", history, String, replaced)).toBeUndefined();
   expect(steps).toBeLessThan(versions.length ** 3);
-  const stale = { ...read("a", 40, 41), seen: ["a"] };
+  const stale = { ...read("v0", 40, 41), seen: ["v0"] };
   expect(findContradiction("", [...history, stale], String, replaced)).toMatch(/^no order/);
 });

@@ -84,7 +84,8 @@ export async function confirmSoleHolder(
     const mayReturn = peer !== undefined && clock.monotonicMs() < graceEndMs;
     const problem = isForced ? undefined : await doubtAbout(own, answers, mayReturn, deps);
     if (problem === undefined) {
-      if (contradiction !== undefined) deps.logger.warn(contradiction);
+      if (contradiction !== undefined)
+        deps.logger.warn({ contradiction }, "moving although --peers contradict the members");
       if (peer !== undefined) await announce(peer.grpcAddr, map, deps);
       break;
     }
