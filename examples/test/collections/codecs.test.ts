@@ -234,7 +234,9 @@ test("an update takes an ambiguous text for an input, as a put does, and warns",
   await view.put("k", record);
   expect(await things.update(1, () => record)).toEqual({ id: 1, a: "a b" });
   expect(await view.update("k", () => record)).toEqual({ id: 1, a: "a b" });
-  expect(warn.mock.calls.join()).toContain("decoded this value as an input");
+  expect(warn.mock.calls.map(([text]) => String(text)).join()).toContain(
+    "decoded this value as an input",
+  );
 });
 
 describe.each([millis, millis.nullable().catch(null)])("a nested codec: %#", (at) => {

@@ -35,6 +35,8 @@ export async function countInStore(
   if (count === 0) return { count, ends: [] };
   // Without bounds, the check only asks whether there is a match, so no key has to be read.
   if (plan.bounds.length === 0) return { count, ends: [plan.from] };
+  // The check of the bounds needs the last key within the limit, which only a listing finds.
+  if (count === limit) return undefined;
   return {
     count,
     ends: await Promise.all([endOf(source, tx, "first"), endOf(source, tx, "last")]),
