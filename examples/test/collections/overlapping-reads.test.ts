@@ -120,3 +120,11 @@ test("a unique lookup sees the writes that were called before it", async () => {
   });
   expect(results[2]).toEqual(second);
 });
+
+test("a transaction can start more lists than its client has scans", async () => {
+  const { db, users } = await start();
+  const pages = await db.transaction((tx) =>
+    Promise.all(idsUpTo(100).map(() => users.in(tx).list({ limit: 1 }))),
+  );
+  expect(pages.flatMap(({ items }) => items)).toHaveLength(100);
+});

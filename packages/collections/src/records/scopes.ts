@@ -148,6 +148,8 @@ interface SharedState {
   /** By the name of the collection. */
   readonly orders: Map<string, CallOrder>;
   readonly prefetched: Set<string>;
+  /** The unanswered `get` of each key. Later ones wait for it, and then need no request. */
+  readonly firstGets: Map<string, Promise<unknown>>;
 }
 
 const states = new WeakMap<object, SharedState>();
@@ -157,6 +159,7 @@ function stateOf(given: object, name: string): [SharedState, CallOrder] {
     lock: new TransactionLock(),
     orders: new Map(),
     prefetched: new Set(),
+    firstGets: new Map(),
   };
   const order = state.orders.get(name) ?? new CallOrder();
   state.orders.set(name, order);
@@ -180,7 +183,7 @@ export function transactionScope(
 ): Scope {
   const { keyLimit, layout } = context;
   tx[EXPECT]?.([layout.definitionKey], "unchanged");
-  const [{ lock, prefetched }, order] = stateOf(given, layout.name);
+  const [{ lock, prefetched, firstGets }, order] = stateOf(given, layout.name);
   const mayPrefetch = (): boolean => tx[EXPECT] !== undefined && !isDeleting();
   const prefetch = (keys: string[]): Promise<unknown> | undefined => {
     const wanted = keys.filter(
@@ -217,24 +220,42 @@ export function transactionScope(
       "writes of the same record or unique value overlapped in one transaction; await each, or pass the same tx to in() instead of different views",
     );
   };
-  const get = (key: string): Promise<string | undefined> =>
-    keyLimit.isDoubtful(key) ? keyLimit.read(tx, [key]).then(([text]) => text) : tx.get(key);
-  const shared: TransactionLock["shared"] = (work) => lock.shared(work);
-  const scopeWith = (read: typeof shared): Scope => ({
-    isShared: true,
-    get: (key) => call(read(afterPrefetch([key], () => get(key)))),
-    getMany: (keys) => call(read(afterPrefetch(keys, () => keyLimit.read(tx, keys)))),
-    scan: (range) => call(read(() => listRange(tx, range))),
-    snapshot: (work) => call(read(() => work(tx))),
-    lookUp: (work) => call(read(() => work(tx))),
-    transaction: (work) => call(work(tx)),
-    exclusively: (own, work) => lock.exclusive(() => detectingOverlap(own, work, onOverlap)),
-    inOrder(work, updated, keys) {
-      const result = order.run((invoke) => work(scopeWith(shared), invoke), updated);
-      return call(result, keys);
-    },
-  });
-  return scopeWith((work) => order.read(() => shared(work)));
+  const get = (key: string): Promise<string | undefined> => {
+    if (keyLimit.isDoubtful(key)) return keyLimit.read(tx, [key]).then(([text]) => text);
+    const read = (): Promise<string | undefined> => tx.get(key);
+    const first = firstGets.get(key);
+    if (first !== undefined) return first.then(read, read);
+    const text = read();
+    firstGets.set(key, text);
+    return text.finally(() => firstGets.delete(key));
+  };
+  const scopeWith = (inTurn: CallOrder["read"]): Scope => {
+    const read: typeof inTurn = (work) => inTurn(() => lock.shared(work));
+    // Scans run one at a time, because a client limits how many may be open.
+    const scan: typeof inTurn = (work) => inTurn(() => lock.exclusive(work));
+    return {
+      isShared: true,
+      get: (key) => call(read(afterPrefetch([key], () => get(key)))),
+      getMany: (keys) => call(read(afterPrefetch(keys, () => keyLimit.read(tx, keys)))),
+      scan: (range) => call(scan(() => listRange(tx, range))),
+      snapshot: (work) => call(scan(() => work(tx))),
+      lookUp: (work) => call(read(() => work(tx))),
+      transaction: (work) => call(work(tx)),
+      exclusively: (own, work) => lock.exclusive(() => detectingOverlap(own, work, onOverlap)),
+      inOrder(work, updated, keys) {
+        const result = order.run(
+          (invoke) =>
+            work(
+              scopeWith((step) => step()),
+              invoke,
+            ),
+          updated,
+        );
+        return call(result, keys);
+      },
+    };
+  };
+  return scopeWith((work) => order.read(work));
 }
 
 /**
