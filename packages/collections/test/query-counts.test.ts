@@ -32,7 +32,7 @@ test.each(QUERIES)("a count with pending entries agrees with a listing: %o", asy
   const added = query.reverse ? ["i8", "i3"] : ["i3", "i8"];
   const source = {
     context: { keyLimit: { read } },
-    plan: { prefix: "", from: "0", to: "9", bounds: [{}], ...query },
+    plan: { prefix: "", base: "", from: "0", to: "9", bounds: [{ type: "" }], ...query },
     start: "i",
     pending: {
       added: new Map(added.map((key) => [key, "id"])),
@@ -42,8 +42,10 @@ test.each(QUERIES)("a count with pending entries agrees with a listing: %o", asy
   const listed: unknown[] = [];
   const range = storedRange(source, query.after, Infinity);
   for await (const { key } of entriesWith(source.pending, tx, range)) listed.push(key.slice(1));
-  expect(await countInStore(source, tx)).toEqual({
-    count: listed.slice(0, query.limit).length,
-    ends: [listed[0], listed.at(-1)],
-  });
+  const count = listed.slice(0, query.limit).length;
+  expect(await countInStore(source, tx)).toEqual({ count, ends: [listed[0]] });
+  const mistyped = { ...source, plan: { ...source.plan, bounds: [{ type: "#s:" }] } };
+  expect(await countInStore(mistyped as unknown as Source, tx)).toEqual(
+    count === query.limit ? undefined : { count, ends: [listed[0], listed.at(-1)] },
+  );
 });

@@ -35,12 +35,12 @@ export async function countInStore(
   if (count === 0) return { count, ends: [] };
   // Without bounds, the check only asks whether there is a match, so no key has to be read.
   if (plan.bounds.length === 0) return { count, ends: [plan.from] };
-  // The check of the bounds needs the last key within the limit, which only a listing finds.
-  if (count === limit) return undefined;
-  return {
-    count,
-    ends: await Promise.all([endOf(source, tx, "first"), endOf(source, tx, "last")]),
-  };
+  const first = await endOf(source, tx, "first");
+  // One key of the bounds' type satisfies the check.
+  if (plan.bounds.every(({ type }) => first?.startsWith(plan.base + type)))
+    return { count, ends: [first] };
+  // Otherwise it needs the last counted key. Within a limit, only a listing finds that.
+  return count === limit ? undefined : { count, ends: [first, await endOf(source, tx, "last")] };
 }
 
 /** How the number of entries will change once the marked records are migrated. */
