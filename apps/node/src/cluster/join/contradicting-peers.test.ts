@@ -38,7 +38,8 @@ async function start(listed: string, running: string, { marked = "", lookupMs = 
     readClaim: async () => undefined,
   };
   const { signal } = new AbortController();
-  const deps = { self: peers[0], dialer, clock, logger: silentLogger, signal };
+  const random = { nextInt: () => 0 };
+  const deps = { self: peers[0], dialer, clock, random, logger: silentLogger, signal };
   const seeds = peers.map(({ grpcAddr }) => grpcAddr);
   const outcome = confirmSoleHolder(directory as never, MAP, seeds, deps as never, peers).then(
     () => "started",
