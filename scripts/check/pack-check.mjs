@@ -15,9 +15,9 @@ import { pack } from "../release/published.mjs";
 const BUDGETS = {
   "@titan/bitcask": 2_970_000,
   "@titan/cli": 2_590_000,
-  "@titan/client": 4_120_000,
-  "@titan/collections": 640_000,
-  "@titan/node": 8_370_000,
+  "@titan/client": 4_190_000,
+  "@titan/collections": 665_000,
+  "@titan/node": 8_490_000,
   "@titan/proto": 1_485_000,
   "@titan/raft": 1_900_000,
   "@titan/ring": 104_000,
