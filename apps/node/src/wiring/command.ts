@@ -1,6 +1,7 @@
 /** The command line: settings, start, signals and exit code. */
 
 import type { Clock } from "@titan/platform";
+import { hostLookups } from "@titan/platform/host-lookups";
 import { logGrpcTo } from "../frontends/grpc/grpc-server.js";
 import type { NodeExtension } from "../frontends/node-extension.js";
 import {
@@ -144,6 +145,10 @@ async function serve(
     if (node !== undefined) void partsOf(node).tls?.reload();
   });
   const deps = { ports, logger, signal: stop.signal };
+  // Lookups are shared by the whole process, so this listener lasts as long as the process does.
+  hostLookups().onProblem((problem) => {
+    logger.warn({ problem }, "a DNS lookup is slow or has failed, which delays connections");
+  });
   const reportStart = createStartReporter(io.environment, logger);
   try {
     const modeWaits = input.mode?.variables.includes("WAIT_FOR") && io.environment["WAIT_FOR"];

@@ -41,11 +41,6 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   opened.push(async () => tls?.close());
   const monitoring = await openMonitoring(given, { clock, logger, tls });
   opened.push(async () => monitoring?.close());
-  const lookups = hostLookups();
-  const stopReportingLookups = lookups.onProblem((problem) => {
-    logger.warn({ problem }, "a DNS lookup is slow or has failed, which delays connections");
-  });
-  opened.push(async () => stopReportingLookups());
   const dialer = createDialer(tls);
   const data = await openData(given, loggingAs("store", deps));
   opened.push(() => data.close());
@@ -61,7 +56,7 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
     directory,
     signal: deps.signal,
     routes: systemRoutes,
-    resolve: (host) => lookups.resolve(host),
+    resolve: (host) => hostLookups().resolve(host),
   });
   const failure = new StoreFailure(logger);
   const access = await AccessControl.load(settings, { clock, logger, tls, directory });
@@ -81,5 +76,5 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
   tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
   monitoring?.watch({ nodeId: self.id, failure, health, server, log });
-  return { ...parts, ...frontends, settings, data, front, monitoring, stopReportingLookups };
+  return { ...parts, ...frontends, settings, data, front, monitoring };
 }

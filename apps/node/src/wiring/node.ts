@@ -115,7 +115,6 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   });
   const closeLog = async (): Promise<void> => {
     gate?.stop();
-    local.stopReportingLookups();
     tls?.close();
     try {
       await sync.close();
