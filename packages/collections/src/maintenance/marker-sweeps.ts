@@ -26,6 +26,7 @@ export async function settleMarkers(
   stored: StoredDefinition,
   options: CallOptions,
   onProblems?: OnProblems,
+  hasDeadline: boolean = false,
 ): Promise<boolean> {
   let hasFound = false;
   for (const reason of ownReasons(context, stored)) {
@@ -34,7 +35,14 @@ export async function settleMarkers(
       const ids = keys.map((key) => key.slice(markers.length));
       return migrateRecords(context, tx, ids, { markers });
     };
-    const job = { prefix: markers + SEPARATOR, after: undefined, readOnly: false, options, step };
+    const job = {
+      prefix: markers + SEPARATOR,
+      after: undefined,
+      readOnly: false,
+      options,
+      hasDeadline,
+      step,
+    };
     for await (const { keys, problems } of sweep(context, job)) {
       hasFound = true;
       // The sweep itself reports a record that is too large.
@@ -55,7 +63,8 @@ export async function settleForQuery(
   onProblems: OnProblems,
 ): Promise<void> {
   const { stored } = context.definitions.last as Definition;
-  const hasFound = await settleMarkers(context, stored, options, onProblems);
+  const hasDeadline = options.timeoutMs !== undefined;
+  const hasFound = await settleMarkers(context, stored, options, onProblems, hasDeadline);
   const quiet = quietQueries.of(context.db, context.layout.name);
   quiet.count = hasFound ? 0 : quiet.count + 1;
   if (quiet.count < quiet.needed) return;

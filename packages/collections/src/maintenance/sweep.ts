@@ -32,6 +32,8 @@ export interface Sweep {
   after: string | undefined;
   readonly readOnly: boolean;
   readonly options: CallOptions;
+  /** Set if a caller with a deadline waits, so that a listing that has timed out is not repeated. */
+  readonly hasDeadline?: boolean;
   /** Must be safe to repeat. It ends the sweep by returning nothing. */
   step(tx: TextTransaction, keys: readonly string[]): Promise<Problem[] | undefined>;
 }
@@ -48,12 +50,12 @@ export async function* sweep(
   job: Sweep,
 ): AsyncGenerator<{ readonly keys: readonly string[]; readonly problems: Problem[] }> {
   const { prefix, readOnly, options } = job;
-  const last = await lastKey(context, prefix, options);
+  const last = await lastKey(context, job);
   if (last === undefined) return;
   const reader = new BoundedReader(4, LARGEST_READ / 2);
   for (let [size, failures] = [LARGEST_STEP, 0]; ; ) {
     const range = { ...options, prefix, gt: job.after, lte: last, limit: size };
-    const { keys, entries } = await listStep(context, range, readOnly);
+    const { keys, entries } = await listStep(context, range, job);
     const [storedKey] = keys;
     if (storedKey === undefined) return;
     let problems: Problem[] | undefined;
@@ -91,11 +93,11 @@ export async function countKeys(context: Context, job: Sweep): Promise<number> {
   const range = {
     ...options,
     prefix,
-    lte: await lastKey(context, prefix, options),
+    lte: await lastKey(context, job),
     limit: LARGEST_STEP,
   };
   for (let [count, gt] = [0, job.after]; ; ) {
-    const keys = await listKeys(context, { ...range, gt });
+    const keys = await listKeys(context, { ...range, gt }, job);
     count += keys.length;
     if (keys.length < LARGEST_STEP) return count;
     gt = keys.at(-1);
@@ -114,12 +116,15 @@ export function listOf(problems: readonly Problem[]): string {
 }
 
 /** Runs `work`, which must be safe to repeat, again after a failure that may pass. */
-export async function retrying<R>(work: () => Promise<R>): Promise<R> {
+export async function retrying<R>(
+  work: () => Promise<R>,
+  isFinal?: (error: unknown) => boolean,
+): Promise<R> {
   for (let failures = 1; ; failures++) {
     try {
       return await work();
     } catch (error) {
-      if (failures === MAX_FAILURES || !isTransient(error)) throw error;
+      if (failures === MAX_FAILURES || !isTransient(error) || isFinal?.(error)) throw error;
     }
   }
 }
@@ -135,24 +140,25 @@ function exceedsLimit(error: unknown): boolean {
 }
 
 /** Where a sweep ends. Without it, the sweep could follow inserts forever. */
-async function lastKey(
-  context: Context,
-  prefix: string,
-  options: CallOptions,
-): Promise<string | undefined> {
-  return (await listKeys(context, { ...options, prefix, reverse: true, limit: 1 }))[0];
+async function lastKey(context: Context, job: Sweep): Promise<string | undefined> {
+  const { prefix, options } = job;
+  return (await listKeys(context, { ...options, prefix, reverse: true, limit: 1 }, job))[0];
 }
 
-async function listStep(context: Context, range: ScanOptions, readOnly: boolean): Promise<Listing> {
-  if (!readOnly && !context.defaultTtl.isEmbedded) {
+function isOverdue({ hasDeadline }: Sweep, error: unknown): boolean {
+  return hasDeadline === true && ["timeout", "unavailable"].includes(classifyError(error).kind);
+}
+
+async function listStep(context: Context, range: ScanOptions, job: Sweep): Promise<Listing> {
+  if (!job.readOnly && !context.defaultTtl.isEmbedded) {
     try {
       return await listEntries(context, range);
     } catch (error) {
       // The values may be too much for a slow link. A step that reads them itself can be halved.
-      if (!isTransient(error) && !exceedsLimit(error)) throw error;
+      if (isOverdue(job, error) || (!isTransient(error) && !exceedsLimit(error))) throw error;
     }
   }
-  return { keys: await listKeys(context, range) };
+  return { keys: await listKeys(context, range, job) };
 }
 
 /** Stops as soon as the values fill a step. */
@@ -172,11 +178,12 @@ async function listEntries({ store }: Context, range: ScanOptions): Promise<List
   return { keys, entries };
 }
 
-function listKeys({ store }: Context, range: ScanOptions): Promise<string[]> {
-  return retrying(async () => {
+function listKeys({ store }: Context, range: ScanOptions, job: Sweep): Promise<string[]> {
+  const list = async (): Promise<string[]> => {
     const keys: string[] = [];
     for await (const key of store.keys(range)) keys.push(key);
     if (keys.length === LARGEST_STEP) await nextTurn();
     return keys;
-  });
+  };
+  return retrying(list, (error) => isOverdue(job, error));
 }
