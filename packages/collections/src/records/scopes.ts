@@ -220,22 +220,13 @@ export function transactionScope(
       "writes of the same record or unique value overlapped in one transaction; await each, or pass the same tx to in() instead of different views",
     );
   };
-  const get = (key: string): Promise<string | undefined> => {
-    if (keyLimit.isDoubtful(key)) return keyLimit.read(tx, [key]).then(([text]) => text);
-    const read = (): Promise<string | undefined> => tx.get(key);
-    const first = firstGets.get(key);
-    if (first !== undefined) return first.then(read, read);
-    const text = read();
-    firstGets.set(key, text);
-    return text.finally(() => firstGets.delete(key));
-  };
   const scopeWith = (inTurn: CallOrder["read"]): Scope => {
     const read: typeof inTurn = (work) => inTurn(() => lock.shared(work));
     // Scans run one at a time, because a client limits how many may be open.
     const scan: typeof inTurn = (work) => inTurn(() => lock.exclusive(work));
     return {
       isShared: true,
-      get: (key) => call(read(afterPrefetch([key], () => get(key)))),
+      get: (key) => call(read(afterPrefetch([key], () => getOnce(context, tx, firstGets, key)))),
       getMany: (keys) => call(read(afterPrefetch(keys, () => keyLimit.read(tx, keys)))),
       scan: (range) => call(scan(() => listRange(tx, range))),
       snapshot: (work) => call(scan(() => work(tx))),
@@ -256,6 +247,22 @@ export function transactionScope(
     };
   };
   return scopeWith((work) => order.read(work));
+}
+
+/** Concurrent gets of one key share a request. */
+function getOnce(
+  { keyLimit }: Context,
+  tx: TextTransaction,
+  firstGets: SharedState["firstGets"],
+  key: string,
+): Promise<string | undefined> {
+  if (keyLimit.isDoubtful(key)) return keyLimit.read(tx, [key]).then(([text]) => text);
+  const read = (): Promise<string | undefined> => tx.get(key);
+  const first = firstGets.get(key);
+  if (first !== undefined) return first.then(read, read);
+  const text = read();
+  firstGets.set(key, text);
+  return text.finally(() => firstGets.delete(key));
 }
 
 /**
