@@ -145,10 +145,7 @@ async function serve(
     if (node !== undefined) void partsOf(node).tls?.reload();
   });
   const deps = { ports, logger, signal: stop.signal };
-  // Lookups are shared by the whole process, so this listener lasts as long as the process does.
-  hostLookups().onProblem((problem) => {
-    logger.warn({ problem }, "a DNS lookup is slow or has failed, which delays connections");
-  });
+  logLookupsTo(logger);
   const reportStart = createStartReporter(io.environment, logger);
   try {
     const modeWaits = input.mode?.variables.includes("WAIT_FOR") && io.environment["WAIT_FOR"];
@@ -192,6 +189,13 @@ async function serve(
   if (why === "left" && settings.autoJoin)
     await idleAfterLeaving(settings, partsOf(node).gate?.wasActive === true, deps);
   return why instanceof NodeError ? EXIT_BY_ERROR[why.code] : EXIT_OK;
+}
+
+/** Lookups are shared by the whole process, so this listener lasts as long as the process does. */
+function logLookupsTo(logger: Logger): void {
+  hostLookups().onProblem((problem) => {
+    logger.warn({ problem }, "a DNS lookup is slow or has failed, which delays connections");
+  });
 }
 
 /** Resolves at the first signal, or when the parent is gone; a second request ends the process. */
