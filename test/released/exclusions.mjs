@@ -193,4 +193,5 @@ export const EXCLUSIONS = {
         "It counts on a needless transaction in each open. Today's copy differs only in that count.",
     },
   ],
+  "06984175": [],
 };

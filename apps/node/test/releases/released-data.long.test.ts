@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { withNodes } from "../cluster/support/nodes.js";
 import { unpackRelease } from "../support/released-data.js";
 
-describe.each(["e77ed7d", "2b353c36", "9eb556e5", "9c69d673", "2d6265e2", "b4920257"])(
+describe.each(["e77ed7d", "2b353c36", "9eb556e5", "9c69d673", "2d6265e2", "b4920257", "06984175"])(
   "a node with the data of release %s",
   (release) => {
     test.each([

@@ -6,6 +6,7 @@ import { Bitcask, decodeKey, encodeKey, keyPrefix } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { followBackup, restore } from "@titan/client/backup";
 import { openCollection } from "@titan/collections";
+import { openQueue } from "@titan/collections/queue";
 import { freeAddress } from "@titan/testkit";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
@@ -97,7 +98,59 @@ test("the migrations and tuple keys of release b4920257 work in its store and on
     expect(await client.get("price")).toBe('{"net":0.2}');
   }));
 
-describe.each(["2d6265e2", "b4920257"])("the data of release %s", (release) => {
+async function expectNamedMigration(db: Bitcask | TitanClient): Promise<void> {
+  const prices = await openCollection(db, "prices", {
+    schema: z.object({ id: z.number(), amount: z.number() }),
+    key: "id",
+    migrations: [
+      {
+        name: "cents",
+        up: (price) => ({ ...price, amount: Number(price.amount) * 100 }),
+        olderVersions: "refuse",
+      },
+    ],
+  });
+  expect(await prices.get(1)).toEqual({ id: 1, amount: 400 });
+  const writeAsOlderVersion = async () =>
+    (await openCollection(db, "prices", { key: "id" })).put({ id: 2, amount: 5 });
+  await expect(writeAsOlderVersion()).rejects.toThrow("cents");
+}
+
+async function expectQueue(db: Bitcask | TitanClient): Promise<void> {
+  const mails = await openQueue<{ to: string }>(db, "mails");
+  expect(await mails.count()).toBe(2);
+  const letters = [];
+  for await (const letter of mails.deadLetters()) letters.push(letter);
+  expect(letters).toMatchObject([
+    { job: { to: "dead" }, attempts: 1, error: expect.stringContaining("no such mailbox") },
+  ]);
+  for (const { id } of letters) await mails.retry(id);
+  const sent: string[] = [];
+  const stop = new AbortController();
+  await mails.work(
+    ({ to }) => {
+      sent.push(to);
+      if (sent.length === 2) stop.abort();
+    },
+    { signal: stop.signal },
+  );
+  expect(sent).toEqual(["due", "dead"]);
+  expect(await mails.count()).toBe(1);
+}
+
+test("the named migrations and queues of release 06984175 work in its store and on its node", () =>
+  withNodes(async (nodes) => {
+    unpack("06984175", nodes);
+    await using store = await Bitcask.open(nodes.dataDir("store"));
+    await using client = await connect(nodes, "n1");
+    for (const db of [store, client]) {
+      await expectMigrations(db);
+      await expectNamedMigration(db);
+      await expectQueue(db);
+    }
+  }));
+
+describe.each(["2d6265e2", "b4920257", "06984175"])("the data of release %s", (release) => {
   test("has its collection in an embedded store", () =>
     withNodes(async (nodes) => {
       unpack(release, nodes);

@@ -15,6 +15,7 @@ test.each([
   ["9c69d673", "disk"],
   ["2d6265e2", "memory"],
   ["b4920257", "disk"],
+  ["06984175", "memory"],
 ] as const)(
   "the data of release %s survives a split with a %s index",
   (release, index) =>

@@ -46,7 +46,7 @@ function run(
   return () => (stopping.abort(), ended);
 }
 
-describe.each(["9c69d673", "2d6265e2", "b4920257"])("from release %s", (commit) => {
+describe.each(["9c69d673", "2d6265e2", "b4920257", "06984175"])("from release %s", (commit) => {
   test
     .runIf(canInstallRelease(commit))
     .each(["standby, restorer, primary, follower", "follower, primary, restorer, standby"])(

@@ -19,7 +19,15 @@ const TODAY = join(import.meta.dirname, "..", "..", "bin", "titan-node.js");
 const COUNTERS = 4;
 const PAUSE_MS = 20;
 
-type Release = "e77ed7d" | "2b353c36" | "9eb556e5" | "9c69d673" | "2d6265e2" | "b4920257" | "today";
+type Release =
+  | "e77ed7d"
+  | "2b353c36"
+  | "9eb556e5"
+  | "9c69d673"
+  | "2d6265e2"
+  | "b4920257"
+  | "06984175"
+  | "today";
 
 export interface UpgradedCluster {
   readonly directory: string;

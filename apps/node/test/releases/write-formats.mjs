@@ -1,5 +1,5 @@
 /**
- * Writes the forms of data that releases 0.3.0 and 0.4.0 introduced, for
+ * Writes the forms of data that releases 0.3.0 to 0.5.0 introduced, for
  * `released-formats.long.test.ts`. Run it for a release that changes one of them:
  *
  *     node write-formats.mjs <built checkout of the release> <file to write>
@@ -26,6 +26,7 @@ const { Bitcask, encodeKey } = await load("bitcask/dist");
 const { TitanClient } = await load("client/dist");
 const { backup, followBackup } = await load("client/dist/backup");
 const { openCollection } = await load("collections/dist");
+const { openQueue } = await load("collections/dist/queue");
 
 const folder = await mkdtemp(join(tmpdir(), "titan-release-"));
 const at = (name) => join(folder, name);
@@ -58,9 +59,36 @@ async function writeMigrationsAndTuples(db) {
     await db.put(encodeKey(["tuple", part, 1]), JSON.stringify(part));
 }
 
+/** Writes a collection of format 3, whose migration refuses older versions. */
+async function writeNamedMigration(db) {
+  const older = await openCollection(db, "prices", { key: "id" });
+  await older.put({ id: 1, amount: 4 });
+  const up = (price) => ({ ...price, amount: price.amount * 100 });
+  await openCollection(db, "prices", {
+    key: "id",
+    migrations: [{ name: "cents", up, olderVersions: "refuse" }],
+  });
+}
+
+/** Writes a queue with a dead letter, a job that is due and a delayed job. */
+async function writeQueue(db) {
+  const mails = await openQueue(db, "mails", { backoffMs: [] });
+  await mails.add({ to: "dead" });
+  const stop = new AbortController();
+  const fail = () => {
+    stop.abort();
+    throw new Error("no such mailbox");
+  };
+  await mails.work(fail, { signal: stop.signal, onError() {} });
+  await mails.add({ to: "due" });
+  await mails.add({ to: "delayed" }, { delayMs: 86_400_000 });
+}
+
 const store = await Bitcask.open(at("store"));
 await writeCollection(store);
 await writeMigrationsAndTuples(store);
+await writeNamedMigration(store);
+await writeQueue(store);
 await store.close();
 
 const [grpc, raft, api] = await freeAddresses(3);
@@ -80,6 +108,8 @@ await waitUntil(async () => /"featureLevel":(9|\d\d)/.test(await readMap()), {
 
 await writeCollection(client);
 await writeMigrationsAndTuples(client);
+await writeNamedMigration(client);
+await writeQueue(client);
 for (const number of [1, 2, 3, 4]) await client.put(`page/${number}`, String(number));
 await client.admin.createKeyspace("carts", { quorum: true });
 const carts = client.keyspace("carts");

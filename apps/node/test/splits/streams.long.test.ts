@@ -25,7 +25,15 @@ afterAll(() => rm(directory, { recursive: true }));
 
 const today = { TitanClient, backup };
 
-const RELEASES = ["e77ed7d", "2b353c36", "9eb556e5", "9c69d673", "2d6265e2", "b4920257"];
+const RELEASES = [
+  "e77ed7d",
+  "2b353c36",
+  "9eb556e5",
+  "9c69d673",
+  "2d6265e2",
+  "b4920257",
+  "06984175",
+];
 const KEYS = Array.from({ length: 48 }, (_, number) => `key/${String(number).padStart(2, "0")}`);
 
 function start(nodes = 3): Promise<TestCluster> {
