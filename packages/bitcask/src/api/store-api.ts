@@ -238,16 +238,19 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
   /**
    * Deletes the keys of a range, in batches. It is not atomic as a whole: a failure after the
    * first batch has the outcome "unknown". A later write into the range waits for the deletion,
-   * and holds back only the writes that share a key with it.
+   * and so do the writes behind that one, unless `allowOvertaking` is set.
    * @returns how many keys it deleted
    * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
    *   `BITCASK_TOO_MANY_SNAPSHOTS`
    * @inheritDoc
    */
   deleteRange(options: DeleteRangeOptions): Promise<number> {
-    return this.#write("deleteRange()", options, RANGE_OPTIONS, () =>
-      this.#backend.deleteRange(toBoundedRange(options, "deleteRange()"), options),
-    );
+    return this.#write("deleteRange()", options, RANGE_OPTIONS, () => {
+      const range = toBoundedRange(options, "deleteRange()");
+      if (typeof (options.allowOvertaking ?? false) !== "boolean")
+        throw new TypeError("allowOvertaking must be true or false");
+      return this.#backend.deleteRange(range, options);
+    });
   }
 
   /**

@@ -328,11 +328,11 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#inOrder(scope, () => this.#use(work));
   }
 
-  /** Starts a write after the clears and the held writes that share a key with it. */
+  /** Starts a write after the clears that include one of its keys, and after all held writes. */
   #inOrder(scope: Scope, start: () => Promise<void>): Promise<void> {
     return new Promise((resolve) => {
       const offer = (): void => {
-        if (this.#fences.stops(scope)) this.#fences.hold(offer, scope);
+        if (this.#fences.heldCount > 0 || this.#fences.stops(scope)) this.#fences.hold(offer, []);
         else resolve(start());
       };
       offer();

@@ -1,8 +1,7 @@
-/** A write that waits for a deletion holds back only the writes that share a key with it. */
+/** With `allowOvertaking`, a write that waits for a deletion holds back only the writes that share a key with it. */
 import { COLLECTION } from "@titan/kv-common";
 import { expect, test, vi } from "vitest";
 import type { TypedBitcask } from "../../src/index.js";
-import { BitcaskLevel } from "../../src/level/index.js";
 import { WorkSlices } from "../../src/model/work-slices.js";
 import { Bench } from "../behaviour/bench-store.js";
 import { newDirectory, open, openPair, range } from "../shared/rig.js";
@@ -11,6 +10,7 @@ import { newDirectory, open, openPair, range } from "../shared/rig.js";
 const longKeys = (prefix: string, count: number): string[] =>
   range(count).map((at) => `${prefix}0${at}`.padEnd(400, "-"));
 const KEYS = [...longKeys("k", 119), "k9"];
+const DELETION = { prefix: "k", allowOvertaking: true };
 const QUERY = { readOnly: true, [COLLECTION]: "users" };
 
 async function filled(bench = new Bench()): Promise<TypedBitcask> {
@@ -32,7 +32,7 @@ test.each(
   }),
 )("a waiting %s delays no call on other keys", async (_, write) => {
   await using db = await filled();
-  const waiting = Promise.all([db.deleteRange({ prefix: "k" }), write(db)]);
+  const waiting = Promise.all([db.deleteRange(DELETION), write(db)]);
 
   await db.put("a", "1");
   await db.update("a", (old) => `${old}2`);
@@ -49,7 +49,7 @@ test.each(
 
 test("a write continues once the deletion has passed its key", async () => {
   await using db = await filled();
-  const waiting = Promise.all([db.deleteRange({ prefix: "k" }), db.put("k9", "1")]);
+  const waiting = Promise.all([db.deleteRange(DELETION), db.put("k9", "1")]);
   await db.put("k02", "1");
   expect(db.getSync("k9")).toBe("5");
   await waiting;
@@ -59,7 +59,7 @@ test("a write continues once the deletion has passed its key", async () => {
 test("a transaction's scan sees an earlier write that waits for a deletion", async () => {
   await using db = await filled();
   await Promise.all([
-    db.deleteRange({ prefix: "k" }),
+    db.deleteRange(DELETION),
     db.batch(["k9", "x1"].map((key) => ({ type: "put", key, value: "1" }))),
     db.transaction(async (tx) => {
       for await (const { key } of tx.entries({ prefix: "x" })) tx.put("found", key);
@@ -74,7 +74,7 @@ test("a full disk refuses the waiting writes, and frees their keys", async () =>
   const fault = { type: "error", code: "ENOSPC" } as const;
   bench.fileSystem.faults.add({ fault, kind: "write", path: /\.data$/ });
   const first = db.put("a", "1");
-  const deletion = db.deleteRange({ prefix: "k" });
+  const deletion = db.deleteRange(DELETION);
   const waiting = db.batch(["k9", "x"].map((key) => ({ type: "put", key, value: "1" })));
 
   const refused = { reason: { code: "BITCASK_DISK_FULL" } };
@@ -84,21 +84,6 @@ test("a full disk refuses the waiting writes, and frees their keys", async () =>
   expect(db.stats().writes).toMatchObject({ queuedWrites: 0, queuedBytes: 0 });
 });
 
-test.each([false, true])("Level's clear() delays no other key (shared: %s)", async (shared) => {
-  await using db = new BitcaskLevel(newDirectory(), { shared, maxBatchBytes: 1024 });
-  await Promise.all(KEYS.map((key) => db.put(key, "old")));
-  const waiting = Promise.all([
-    db.clear({ gte: "k", lt: "l" }),
-    db.batch(["k9", "x"].map((key) => ({ type: "put", key, value: "first" }))),
-    db.put("x", "second"),
-  ]);
-  await db.put("a", "unrelated");
-  expect(await db.get("k9")).toBe("old");
-  await Promise.all([waiting, db.close()]);
-  await db.open();
-  expect(await db.values().all()).toEqual(["unrelated", "first", "second"]);
-});
-
 test("calls that wait at a shared store's owner delay no other call of their member", async () => {
   const { owner, follower } = await openPair({ maxBatchBytes: 1024 });
   await Promise.all(KEYS.map((key) => owner.put(key, "5")));
@@ -106,7 +91,7 @@ test("calls that wait at a shared store's owner delay no other call of their mem
   const paused = new Promise<void>((resolve) => (resume = resolve));
   const pause = vi.spyOn(WorkSlices.prototype, "pause").mockReturnValue(paused);
   const waiting = Promise.all([
-    follower.deleteRange({ prefix: "k" }),
+    follower.deleteRange(DELETION),
     follower.increment("k9"),
     // These write nothing, and outnumber the reads that an owner runs at once for a member.
     ...range(40).map((at) => follower.update(`k8${at}`, () => undefined)),
@@ -123,7 +108,7 @@ test("calls that wait at a shared store's owner delay no other call of their mem
 
 test("sync() and a read-only transaction follow a waiting write, and hold back no other", async () => {
   await using db = await filled();
-  const waiting = Promise.all([db.deleteRange({ prefix: "k" }), db.put("k9", "1")]);
+  const waiting = Promise.all([db.deleteRange(DELETION), db.put("k9", "1")]);
   const synced = db.sync().then(() => db.getSync("k9"));
   const seen = db.transaction((tx) => tx.get("k9"), { readOnly: true });
 
@@ -137,7 +122,7 @@ test("sync() and a read-only transaction follow a waiting write, and hold back n
 test("transactions that wait for a deletion give up their slots", async () => {
   const bench = new Bench();
   await using db = await filled(bench);
-  const deleted = db.deleteRange({ prefix: "k" });
+  const deleted = db.deleteRange(DELETION);
   const waiting = range(64).map((at) => db.transaction((tx) => tx.put(`k9${at}`, "1")));
   const other = db.transaction((tx) => tx.put("a", "1"));
 
@@ -158,7 +143,7 @@ test("a member's commits that wait for another's deletion give up their slots af
   let resume!: () => void;
   const paused = new Promise<void>((resolve) => (resume = resolve));
   const pause = vi.spyOn(WorkSlices.prototype, "pause").mockReturnValue(paused);
-  const deleted = owner.deleteRange({ prefix: "k" });
+  const deleted = owner.deleteRange(DELETION);
   await member.get("a");
   const waiting = range(64).map((at) => member.transaction((tx) => tx.put(`k9${at}`, "1")));
   try {

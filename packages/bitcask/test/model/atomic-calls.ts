@@ -32,8 +32,16 @@ export function pass(model: Model, ms: number): void {
   }
 }
 
-/** @param withUpdate `update` keeps its place in the order only while the queue has room */
-export function randomCall(random: SeededRandom, sync: SyncMode, withUpdate: boolean): Call {
+/**
+ * @param withUpdate `update` keeps its place in the order only while the queue has room
+ * @param allowOvertaking the option of `deleteRange`
+ */
+export function randomCall(
+  random: SeededRandom,
+  sync: SyncMode,
+  withUpdate: boolean,
+  allowOvertaking = false,
+): Call {
   const [key, other] = [pick(random, KEYS), pick(random, KEYS)];
   const [value, expected] = [pick(random, VALUES), pick(random, VALUES)];
   const ttlMs = pick(random, [undefined, undefined, 10, 30]);
@@ -147,7 +155,7 @@ export function randomCall(random: SeededRandom, sync: SyncMode, withUpdate: boo
     },
     {
       name: "deleteRange",
-      real: (db) => db.deleteRange({ ...range, sync }),
+      real: (db) => db.deleteRange({ ...range, sync, allowOvertaking }),
       twin: (model) => [...model.keys()].filter((one) => includes(one) && model.delete(one)).length,
     },
   ]);

@@ -2,8 +2,8 @@
  * Random calls beside a deletion of many batches, against a Map that does them in call order.
  * `TITAN_SEED` replays a run, and `TITAN_RUNS` asks for more of them.
  */
-import { deepEqual, ok } from "node:assert/strict";
-import { expect, test } from "vitest";
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { describe, expect, test } from "vitest";
 import { isBitcaskError, type TypedBitcask } from "../../src/index.js";
 import { type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
 import { Bench } from "../behaviour/bench-store.js";
@@ -16,11 +16,14 @@ const SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
 const FILLERS = Array.from({ length: 120 }, (_, at) => `a0${at}`.padEnd(400, "-"));
 const OLD_KEYS = [...FILLERS, "a", "a1", "a2", "b1"];
 
-const DELETION: Call = {
+/** Which deletions allow overtaking. With "some", the long one does. */
+type Overtaking = "all" | "some" | "none";
+
+const longDeletion = (allowOvertaking: boolean): Call => ({
   name: "the long deletion",
-  real: (db) => db.deleteRange({ prefix: "a" }),
+  real: (db) => db.deleteRange({ prefix: "a", allowOvertaking }),
   twin: (model) => [...model.keys()].filter((key) => key[0] === "a" && model.delete(key)).length,
-};
+});
 
 /** No other call touches its key. */
 const UNRELATED: Call = {
@@ -43,19 +46,25 @@ class History {
   /** For each key, the state after the latest answered call that changed it. */
   readonly answered = new Map<string, number>();
 
-  async run(db: TypedBitcask, random: SeededRandom): Promise<void> {
+  async run(db: TypedBitcask, random: SeededRandom, overtaking: Overtaking): Promise<void> {
+    const choices = { all: [true], some: [true, false], none: [false] }[overtaking];
+    const nextCall = (): Call => randomCall(random, "always", false, pick(random, choices));
+    const deletion = longDeletion(overtaking !== "none");
     let isDeleting = true;
-    const answers = [this.#call(db, DELETION).finally(() => (isDeleting = false))];
+    const answers = [this.#call(db, deletion).finally(() => (isDeleting = false))];
     for (let count = 1; count <= 24; count++) {
-      answers.push(this.#call(db, randomCall(random, "always", false)));
+      answers.push(this.#call(db, nextCall()));
       if (count % 6 !== 0) continue;
       await this.#call(db, UNRELATED);
-      ok(isDeleting, "an unrelated write has waited for the deletion");
+      if (overtaking === "all") ok(isDeleting, "an unrelated write has waited for the deletion");
+      if (overtaking !== "none") continue;
+      for (const [key, { value }] of this.model)
+        equal(db.getSync(key), value, `a write of ${key} was overtaken`);
     }
     // These calls arrive while the earlier ones are being released.
     await pick(random, answers);
     for (let count = 0; count < 6; count++) {
-      answers.push(this.#call(db, randomCall(random, "always", false)));
+      answers.push(this.#call(db, nextCall()));
     }
     await Promise.all(answers);
   }
@@ -73,7 +82,11 @@ class History {
   }
 }
 
-async function checkRun(index: IndexMode, random: SeededRandom): Promise<void> {
+async function checkRun(
+  index: IndexMode,
+  random: SeededRandom,
+  overtaking: Overtaking,
+): Promise<void> {
   const options = {
     ...(index === "disk" && { index, memtableEntries: 32 }),
     maxBatchBytes: 1024,
@@ -90,7 +103,7 @@ async function checkRun(index: IndexMode, random: SeededRandom): Promise<void> {
     cuts.push({ disk: bench.fileSystem.snapshot(), answered: new Map(history.answered) });
   };
 
-  await history.run(db, random);
+  await history.run(db, random, overtaking);
 
   const { model, states } = history;
   expect([...db.entriesSync()]).toEqual([...model.keys()].sort().map((key) => entryOf(model, key)));
@@ -109,10 +122,13 @@ async function checkRun(index: IndexMode, random: SeededRandom): Promise<void> {
   }
 }
 
-test.each(["memory", "disk"] as const)(
-  `a deletion keeps each key's call order and delays no other key (%s index, TITAN_SEED=${SEED})`,
-  async (index) => {
+describe.each(["memory", "disk"] as const)(`with the %s index (TITAN_SEED=${SEED})`, (index) => {
+  test.each([
+    ["deletions keep the call order of all other writes", "none"],
+    ["deletions that allow overtaking keep each key's call order and delay no other key", "all"],
+    ["deletions of both kinds keep each key's call order", "some"],
+  ] as const)("%s", async (_, overtaking) => {
     const random = new SeededRandom(SEED);
-    for (let run = 0; run < RUNS; run++) await checkRun(index, random);
-  },
-);
+    for (let run = 0; run < RUNS; run++) await checkRun(index, random, overtaking);
+  });
+});

@@ -4,7 +4,7 @@ import { guardListener, isError, unknownOption } from "@titan/platform";
 import { continuingScan } from "../api/continuing-scan.js";
 import { classifyError } from "../api/errors.js";
 import type { KeyValueStore } from "../api/key-value-store.js";
-import type { Key } from "../api/requests.js";
+import type { DeleteRangeOptions, Key } from "../api/requests.js";
 import type { KeyWatchEvent } from "../api/watch.js";
 import { mapList } from "../calls/map-list.js";
 import { utf8ToBytes } from "../values/values.js";
@@ -104,13 +104,21 @@ export function driverMethods(text: KeyValueStore<string>, options: DriverOption
       return keys;
     },
     async clear(below = "") {
-      await text.deleteRange({ prefix: prefix + below });
+      await text.deleteRange(withOvertaking({ prefix: prefix + below }));
     },
     async dispose() {
       for (const stop of watches) stop.abort();
     },
     watch: (callback) => watchKeys(stringKeys, prefix, callback, watches),
   };
+}
+
+/**
+ * Keeps a cache that is refilled during `clear()` from delaying the other writes of its store. The
+ * option is not enumerable, because clients, and stores up to 0.5.0, would refuse it as unknown.
+ */
+function withOvertaking(range: DeleteRangeOptions): DeleteRangeOptions {
+  return Object.defineProperty(range, "allowOvertaking", { value: true });
 }
 
 export function prefixOf({ base = "" }: DriverOptions): string {

@@ -10,7 +10,7 @@ import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
 import type { Key } from "../../model/entries.js";
-import type { ScanOptions, WriteOptions } from "../../model/options.js";
+import type { ScanOptions } from "../../model/options.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { Holds } from "./holds.js";
 import {
@@ -99,7 +99,11 @@ export function* keysIn(
   }
 }
 
-export const RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = { ...BOUNDS, ...WRITE_OPTIONS };
+export const RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
+  ...BOUNDS,
+  ...WRITE_OPTIONS,
+  allowOvertaking: true,
+};
 
 /** `deleteRange` ignores holds, but an empty table of them lets it seek past queued deletions. */
 const emptyHolds = new WeakMap<LatestState, Holds>();
@@ -108,7 +112,7 @@ const emptyHolds = new WeakMap<LatestState, Holds>();
 export async function deleteRange(
   state: LatestState,
   range: BoundedRange,
-  options: WriteOptions,
+  options: DeleteRangeOptions,
 ): Promise<number> {
   const settings = state.store.options;
   const limit = limitWrites(settings.clock, options);
@@ -126,7 +130,7 @@ export async function deleteRange(
     describe: (message: string, deleted: number) =>
       `deleteRange() stopped after ${deleted} keys: ${message}`,
   };
-  const rest = { ...range };
+  const rest = { ...range, keepsOrder: options.allowOvertaking !== true };
   let isDone = false;
   let deleted = 0;
   const { onDecided } = queue.backlog;

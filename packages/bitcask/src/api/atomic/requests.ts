@@ -29,7 +29,13 @@ export interface UpdateOptions extends kv.UpdateOptions, WriteOptions {
 export interface IncrementOptions extends kv.IncrementOptions, WriteOptions {}
 
 /** At least one bound is required; `prefix: ""` means all keys. */
-export interface DeleteRangeOptions extends kv.DeleteRangeOptions, WriteOptions {}
+export interface DeleteRangeOptions extends kv.DeleteRangeOptions, WriteOptions {
+  /**
+   * Lets writes of other keys overtake a write that waits for this deletion. They are then not
+   * delayed, but can be visible before that write, and survive a crash without it. @default false
+   */
+  readonly allowOvertaking?: boolean | undefined;
+}
 
 /**
  * At least one bound is required; `prefix: ""` means all keys. Holds are kept in memory, 100,000 at

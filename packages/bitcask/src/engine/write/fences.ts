@@ -1,7 +1,8 @@
 /**
  * A **fence** is the part of its range that a deletion has yet to delete. A later call that touches
- * it is held, and so is a call that touches a key of a held call. All other calls pass, so calls
- * with a common key keep their order and no others wait.
+ * it has to wait. If the fence keeps the order, that call stays in line and all later ones wait
+ * behind it. Otherwise it is **held** aside, and so is a call that touches a key of a held call. All
+ * other calls then pass, so calls with a common key keep their order and no others wait.
  *
  * When a fence has moved, all held calls are handed back in order. The owner offers them again
  * before any later call, and those that still have to wait are held again.
@@ -11,19 +12,26 @@ import { SortedMap, SpanTree, type TextSpan, toLatin1 } from "@titan/kv-common";
 /** A review takes time for each held call, so many of them are reviewed after more batches. */
 const REVIEWED_CALLS_PER_BATCH = 128;
 
+export interface Fence extends TextSpan {
+  /** Whether no call may overtake one that waits at this fence. */
+  readonly keepsOrder?: boolean;
+}
+
 /** A call's range, or its keys and ranges. */
-export type Scope = TextSpan | readonly (TextSpan | { readonly key: Uint8Array | string })[];
+export type Scope = Fence | readonly (TextSpan | { readonly key: Uint8Array | string })[];
 
 /** The scope of a call that follows all held calls and holds back none, such as a sync. */
 export const AFTER_HELD_CALLS: Scope = [];
 
 export class Fences<Call> {
   /** A deletion adds its range, and advances `from`. It ends with {@link Fences.remove}. */
-  readonly ranges = new Set<TextSpan>();
+  readonly ranges = new Set<Fence>();
   /** In call order. Invariant: empty if there is no fence. */
   #held: Call[] = [];
   readonly #heldKeys = new SortedMap<string, undefined>();
   #heldRanges = new SpanTree<undefined>();
+  /** The ranges of held deletions that keep the order, which they do before they begin, too. */
+  #heldFences = new SpanTree<undefined>();
   /** The fences that a call has touched since the last review. No other can free a call. */
   readonly #touched = new Set<TextSpan>();
   #batchesSinceReview = 0;
@@ -36,17 +44,26 @@ export class Fences<Call> {
     return this.#held.at(-1);
   }
 
-  /** Whether a call with this scope has to be held. */
+  /** Whether a call with this scope has to wait. */
   stops(scope: Scope | undefined): boolean {
     if (this.ranges.size === 0 || scope === undefined) return false;
     if (scope === AFTER_HELD_CALLS) return this.#held.length > 0;
-    if ("from" in scope) return this.#stopsSpan(scope);
-    return scope.some((part) => this.#stopsSpan("key" in part ? spanOf(part.key) : part));
+    return someSpan(scope, (span) => this.#stopsSpan(span));
+  }
+
+  /** Whether a call with this scope has to wait, and all later calls behind it. */
+  stopsLine(scope: Scope | undefined): boolean {
+    if (this.ranges.size === 0 || scope === undefined) return false;
+    return someSpan(scope, (span) => {
+      for (const fence of this.ranges) if (fence.keepsOrder && overlap(span, fence)) return true;
+      return this.#heldFences.some(span, () => true);
+    });
   }
 
   /** Holds a call that was stopped. Later calls that touch `scope` are then stopped too. */
   hold(call: Call, scope: Scope): void {
     this.#held.push(call);
+    if ("from" in scope && scope.keepsOrder) this.#heldFences.add(scope, undefined);
     for (const part of "from" in scope ? [scope] : scope) {
       if ("key" in part) this.#heldKeys.set(textOf(part.key), undefined);
       else this.#heldRanges.add(part, undefined);
@@ -73,21 +90,32 @@ export class Fences<Call> {
     this.#held = [];
     this.#heldKeys.clear();
     this.#heldRanges = new SpanTree();
+    this.#heldFences = new SpanTree();
     this.#touched.clear();
     this.#batchesSinceReview = 0;
     return held;
   }
 
   #stopsSpan(span: TextSpan): boolean {
-    if (span.from >= span.to) return false;
     for (const fence of this.ranges) {
-      if (span.to <= fence.from || fence.to <= span.from) continue;
+      if (!overlap(span, fence)) continue;
       this.#touched.add(fence);
       return true;
     }
     const heldKey = this.#heldKeys.ceiling(span.from)?.[0];
     return (heldKey !== undefined && heldKey < span.to) || this.#heldRanges.some(span, () => true);
   }
+}
+
+/** Whether `test` holds for a key of `scope`, or for one of its ranges that is not empty. */
+function someSpan(scope: Scope, test: (span: TextSpan) => boolean): boolean {
+  return ("from" in scope ? [scope] : scope).some((part) =>
+    "key" in part ? test(spanOf(part.key)) : part.from < part.to && test(part),
+  );
+}
+
+function overlap(one: TextSpan, other: TextSpan): boolean {
+  return one.from < other.to && other.from < one.to;
 }
 
 function textOf(key: Uint8Array | string): string {

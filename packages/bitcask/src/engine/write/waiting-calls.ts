@@ -1,11 +1,12 @@
 /**
  * The writes that wait for admission while the backlog is full, or behind a call that waits for a
- * slow disk, in the order of the calls.
+ * slow disk or at a fence, in the order of the calls.
  * `maxWaitingBytes` bounds them, though a single write of any size may wait; the write queue bounds
  * their number. Adjacent syncs share one entry.
  *
- * A call that a fence stops leaves the line when it reaches the front, and returns to the front
- * later. Held calls are therefore older than all calls in the line. The bounds count both.
+ * If a fence allows overtaking, a call that it stops leaves the line when it reaches the front, and
+ * returns to the front later. Held calls are therefore older than all calls in the line. The bounds
+ * count both.
  */
 
 import { captureContext, type InContext } from "@titan/platform";
@@ -28,7 +29,7 @@ export interface WriteSize {
 export interface StepNeeds {
   /** If it is itself a fence, the step continues that deletion, ahead of the waiting calls. */
   readonly scope: Scope;
-  /** What the step only validates. It waits at a fence for these, but later writes of them pass. */
+  /** What the step only validates. It waits at a fence for these, but does not hold them. */
   readonly validated?: Scope | undefined;
   /** They bring data from a slow disk into the caches, and never reject. Later writes wait too. */
   readonly reads?: Promise<void> | undefined;
@@ -80,7 +81,7 @@ export class WaitingCalls {
   /** Whether the first call waits only for room. */
   get isNextReady(): boolean {
     const next = this.#calls[0];
-    return next !== undefined && !this.#blocked.has(next);
+    return next !== undefined && !this.#blocked.has(next) && !this.#stopsLine(next);
   }
 
   /** Whether a new call has to wait even if the backlog has room. */
@@ -90,6 +91,10 @@ export class WaitingCalls {
 
   #isFenced(scope: Scope, validated: Scope | undefined): boolean {
     return this.#fences.stops(scope) || this.#fences.stops(validated);
+  }
+
+  #stopsLine({ scope, validated }: WaitingCall): boolean {
+    return this.#fences.stopsLine(scope) || this.#fences.stopsLine(validated);
   }
 
   /** @returns whether the call is now held at a fence */
@@ -173,7 +178,8 @@ export class WaitingCalls {
       [resolve, reject] = settlers;
     });
     const waiting = { ...call, onDecided: this.#backlog.onDecided, answer, resolve, reject };
-    if (this.#calls.length > 0 || !this.#holdIfFenced(waiting)) this.#calls.push(waiting);
+    const staysInLine = this.#calls.length > 0 || this.#stopsLine(waiting);
+    if (staysInLine || !this.#holdIfFenced(waiting)) this.#calls.push(waiting);
     this.bytes += bytes;
     return waiting;
   }
@@ -183,6 +189,7 @@ export class WaitingCalls {
     let removed = 0;
     this.#isAdmitting = true;
     for (const call of this.#calls) {
+      if (this.#stopsLine(call)) break;
       if (!this.#holdIfFenced(call)) {
         if (this.#blocked.has(call) || !this.#backlog.fits(call.size.bytes)) break;
         const { onDecided, inContext } = call;

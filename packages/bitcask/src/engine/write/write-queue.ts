@@ -3,7 +3,7 @@
  * to disk in one contiguous write and share one fdatasync. Very many are split into two halves. A
  * group becomes visible, and its promises settle, once it is as durable as its most demanding
  * member asked. What is applied is always a prefix of what was queued: when a group is refused,
- * everything behind it is refused as well. Only a call that is held at a fence is overtaken.
+ * everything behind it is refused as well. Only a deletion can allow overtaking (`fences.ts`).
  *
  * Beyond `maxQueuedBytes`, writes wait for admission, in order. Beyond `maxWaitingBytes` or
  * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
@@ -173,7 +173,7 @@ export class WriteQueue {
     return call.answer as Promise<Awaited<T>>;
   }
 
-  /** Takes the calls that {@link WriteQueue.fences} has handed back. */
+  /** Continues after a fence has moved, with the calls that it has handed back. */
   readmit(calls: readonly WaitingCall[]): void {
     if (calls.length > 0) this.#waiting.putBack(calls);
     if (!this.#health.isPoisoned) this.#admitWaiting();

@@ -72,8 +72,10 @@ export function ownerBackend(handle: Handle): ByteBackend {
     },
     setExpiry: (key, ttlMs, options) =>
       handle.call("expire", [key, ttlMs, handle.syncOf(options)], options),
-    deleteRange: (_, options) =>
-      handle.call("deleteRange", [{ ...boundsOf(options), sync: handle.syncOf(options) }], options),
+    deleteRange(_, options) {
+      const request = { ...boundsOf(options), sync: handle.syncOf(options) };
+      return handle.call("deleteRange", [request, options.allowOvertaking === true], options);
+    },
     take: (range, options) => take(handle, range, options),
   };
 }

@@ -107,7 +107,8 @@ interface Calls {
   txn(request: TxnRequest<Bytes>, sync: SyncMode, rounded?: boolean[]): ByteResult;
   increment(key: Bytes, delta: number, options: IncrementOptions): IncrementResult;
   expire(key: Bytes, ttlMs: number | undefined, sync: SyncMode): boolean;
-  deleteRange(options: DeleteRangeOptions): number;
+  /** Owners up to 0.5.0 ignore the second argument, but would refuse it as one of the options. */
+  deleteRange(options: DeleteRangeOptions, allowOvertaking: boolean): number;
   take(options: TakeOptions): ByteEntry[];
   /** @returns the keys in conflict, if any */
   commit(
