@@ -193,5 +193,12 @@ export const EXCLUSIONS = {
         "It counts on a needless transaction in each open. Today's copy differs only in that count.",
     },
   ],
-  "06984175": [],
+  "06984175": [
+    {
+      file: "packages/bitcask/test/model/range-deletions.test.ts",
+      test: "a deletion keeps each key's call order and delays no other key",
+      corrected:
+        "A write overtook an earlier one that waited for deleteRange, which broke programs for b4920257. Today's copy passes allowOvertaking.",
+    },
+  ],
 };
