@@ -21,7 +21,7 @@ import type {
 import { CollectionError, messageOf, show } from "./model/errors.js";
 import { refuseTtl } from "./model/ttl-option.js";
 import { MigratingCodec } from "./records/codec/migrating-codec.js";
-import type { Context } from "./records/context/context.js";
+import { type Context, warnOnce } from "./records/context/context.js";
 import { DefaultTtlCheck } from "./records/context/default-ttl-check.js";
 import { KeyLimit } from "./records/context/key-limit.js";
 import { seenDefaults } from "./records/context/varying-defaults.js";
@@ -144,7 +144,13 @@ export async function openCollection(
     declared,
     indexed: { paths, filled: [], unfilled: [], unstored: [], names: [] },
     definitions,
-    codec: new MigratingCodec(layout, schema, { db, migrations, definitions, indexedPaths: paths }),
+    codec: new MigratingCodec(layout, schema, {
+      db,
+      migrations,
+      definitions,
+      indexedPaths: paths,
+      warn: (message) => warnOnce(context, message, message),
+    }),
     seenDefaults: seenDefaults.of(db, name, schema),
     check: { id: "", unchanged: [] },
     wallClockMs: () => Date.now(),

@@ -141,11 +141,11 @@ describe("a migration says what it is", () => {
     await older.putMany([item(0), item(1)]);
   });
 
-  test("a bare function is probed a bounded number of times, however often it is opened", async () => {
+  test("a bare function is probed on each result, but only 40 times on written records", async () => {
     const { deploy } = await withItems(300);
     const up = vi.fn(upperSku.up);
     for (const id of range(30)) await (await deploy([up])).put(item(-1 - id));
-    expect(up).toHaveBeenCalledTimes(2 * 300 + 100 + 40);
+    expect(up).toHaveBeenCalledTimes(2 * 2 * 300 + 40);
   });
 
   test.each([
@@ -262,7 +262,8 @@ describe("the check", () => {
     await expect(deploy([upperSku], stopAt("(check)"))).rejects.toThrow("stopped");
     await older.put(item(0, "jam"));
     const items = await deploy([upperSku], { build: false });
-    await expect(items.by.sku.get("JAM")).rejects.toMatchObject(code("INDEX_NOT_READY"));
+    expect(await items.by.sku.get("JAM")).toMatchObject({ id: 0 });
+    await expect(items.by.sku.count()).rejects.toMatchObject(code("INDEX_NOT_READY"));
   });
 
   test("fails on a duplicate that an older version has written behind it", async () => {

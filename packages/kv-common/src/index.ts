@@ -140,7 +140,14 @@ export {
 } from "./update/value-changes.js";
 export { formatPath, type JsonPath } from "./values/json-path.js";
 export { SchemaEncoder } from "./values/schema-encoder.js";
-export { codecsAt, featuresOf, mapFields, outputOf, unwrapped } from "./values/schema-fields.js";
+export {
+  codecsAt,
+  featuresOf,
+  mapFields,
+  outputOf,
+  schemasAt,
+  unwrapped,
+} from "./values/schema-fields.js";
 export { conform, isStandardSchema, type StandardSchema } from "./values/standard-schema.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./values/undecodable.js";
 export { attempt, contentOf, hasParts, isSameJson } from "./values/value-parts.js";

@@ -15,13 +15,17 @@ type Answer = boolean | undefined;
 interface ZodSchema extends StandardSchema {
   readonly def: {
     readonly type: string;
-    readonly checks?: readonly unknown[];
+    readonly checks?: readonly ZodCheck[];
     readonly shape: Record<string, ZodSchema>;
     readonly options: readonly ZodSchema[];
     readonly getter: () => ZodSchema;
   } & Partial<Record<ZodPart, ZodSchema>>;
 }
 type ZodPart = "innerType" | "element" | "valueType" | "catchall" | "in" | "out" | "left" | "right";
+
+interface ZodCheck {
+  readonly _zod: { readonly def: { readonly check: string } };
+}
 
 interface ValibotSchema extends StandardSchema {
   readonly type: string;
@@ -53,6 +57,12 @@ export function hasPlainItems(schema: StandardSchema, path: string): boolean {
   return hasKnownStructure(schema) && declaresDefault(schema, `${path}[].#undeclared`) === false;
 }
 
+/** Whether nothing but the field's own schema decides what a missing value at `path` becomes. */
+export function isIndependent(schema: StandardSchema, path: string): boolean {
+  if (!hasKnownStructure(schema) || (isZod(schema) && hasOverwrite(schema))) return false;
+  return declaresDefault(schema, path.replace(/[^.]+$/, "#undeclared")) === false;
+}
+
 function isZod(schema: StandardSchema): schema is ZodSchema {
   return schema["~standard"].vendor === "zod" && "def" in schema;
 }
@@ -63,15 +73,15 @@ function inZod(schema: ZodSchema | undefined, steps: readonly string[]): Answer 
   const [step, ...rest] = steps;
   if (step === undefined) return hasZodDefault(schema) || fillsMissingValue(schema);
   const inAny = (parts: readonly (ZodSchema | undefined)[]): Answer => {
-    const answers = parts.map((part) => inZod(part, steps));
+    const answers = parts.map((part) => inNestedZod(part, steps));
     return answers.includes(true) || (answers.includes(undefined) ? undefined : false);
   };
   switch (def.type) {
     case "object":
-      return inZod(def.shape[step] ?? def.catchall, rest);
+      return inNestedZod(def.shape[step] ?? def.catchall, rest);
     case "array":
     case "record":
-      return inZod(def.element ?? def.valueType, rest);
+      return inNestedZod(def.element ?? def.valueType, rest);
     case "union":
       return inAny(def.options);
     case "intersection":
@@ -79,15 +89,25 @@ function inZod(schema: ZodSchema | undefined, steps: readonly string[]): Answer 
     case "pipe":
       return inAny([def.in, def.out]) || undefined;
     case "lazy":
-      return inZod(def.getter(), steps);
+      return inNestedZod(def.getter(), steps);
     case "catch":
       return inZod(def.innerType, steps) || undefined;
     case "transform":
     case "tuple":
       return undefined;
     default:
-      return inZod(def.innerType, steps);
+      return inNestedZod(def.innerType, steps);
   }
+}
+
+/** As `inZod`, for a nested schema. Its `overwrite` may add any field, as a transform may. */
+function inNestedZod(schema: ZodSchema | undefined, steps: readonly string[]): Answer {
+  const answer = inZod(schema, steps);
+  return steps.length > 0 && hasOverwrite(schema) ? answer || undefined : answer;
+}
+
+function hasOverwrite(schema: ZodSchema | undefined): boolean {
+  return schema?.def?.checks?.some(({ _zod }) => _zod.def.check === "overwrite") === true;
 }
 
 /**
@@ -126,9 +146,17 @@ function inValibot(schema: ValibotSchema | undefined, steps: readonly string[]):
   return mayChangeIt ? answer || undefined : answer;
 }
 
+/** What a field's schema gives for a missing value. It throws if the field is required. */
+export function readMissing(field: StandardSchema): unknown {
+  // Valibot's `exactOptional` refuses `undefined`. The object around it passes the default instead.
+  const { type, default: given } = field as ValibotSchema;
+  const isExact = field["~standard"].vendor === "valibot" && type === "exact_optional";
+  return conform(field, isExact ? given : undefined);
+}
+
 function fillsMissingValue(field: StandardSchema): boolean {
   try {
-    return (conform(field, undefined) ?? null) !== null;
+    return (readMissing(field) ?? null) !== null;
   } catch {
     return false;
   }

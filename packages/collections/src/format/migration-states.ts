@@ -58,6 +58,11 @@ export function checkIdsOf(check: StoredCheck | undefined): string[] {
   return check ? [check.id, ...(check.repeats ?? [])] : [];
 }
 
+/** Whether an index was added after the check began. */
+export function isAddedAfter(check: StoredCheck, indexId: string): boolean {
+  return Number(indexId.split(".").at(-1)) > check.lastIndex;
+}
+
 /** The entry of a version that has passed its check. */
 export function entryOf(stored: StoredMigrations, version: number): StoredMigration | undefined {
   return stored.migrations?.find((one) => one.version === version);

@@ -22,10 +22,11 @@ import {
 } from "../records/context/context.js";
 import { ownReasons } from "../records/context/markers.js";
 import { type Scope, storeScope, waitFor } from "../records/context/scopes.js";
+import { excludesDefault } from "../records/plans/excluded-defaults.js";
 import type { FindPending, PendingEntries } from "../records/plans/pending-entries.js";
 import { isInRange, type QueryPlan } from "../records/plans/query-plan.js";
 import { type Entry, readOwners } from "../records/writes/changes.js";
-import { lacksDefault, unstoredIn } from "../records/writes/unstored-defaults.js";
+import { unstoredIn, unstoredPaths } from "../records/writes/unstored-defaults.js";
 import {
   type Pending,
   problemOf,
@@ -84,18 +85,24 @@ export async function whenCurrent<R>(
 /**
  * Stores the schema's new default for an indexed field in the existing records, so that the index
  * finds them by that value. Opening the collection normally does this, but not with `build: false`.
- * The first query of the index starts the sweep, and other queries wait for the same one.
+ * The first query of the index starts the sweep, and each query whose result it may change waits.
  */
 export async function storeDefaults(
   { context, scope, name }: IndexRead,
-  { options }: QueryPlan,
+  plan: QueryPlan,
 ): Promise<void> {
   const { indexed, definitions } = context;
-  const { stored } = definitions.last as Definition;
-  const index = stored.indexes.find((one) => one.name === name);
-  if (index?.state !== "ready" || !lacksDefault(context, stored, index)) return;
-  if (scope.isShared && (await scope.snapshot((tx) => searchIfReadOnly(context, tx), options)))
+  const { options } = plan;
+  const { stored, indexes } = definitions.last as Definition;
+  const index = indexes.find((one) => one.stored.name === name);
+  if (index?.stored.state !== "ready") return;
+  const paths = unstoredPaths(context, stored, index.stored);
+  if (paths.length === 0) return;
+  plan.excludesDefaults = paths.every((path) => excludesDefault(context, index, plan, path));
+  if (scope.isShared && (await scope.snapshot(async (tx) => READ_ONLY in tx, options))) {
+    if (!plan.excludesDefaults) await scope.snapshot((tx) => searchSnapshot(context, tx), options);
     return;
+  }
   // A failure is ignored here. The read then says that the index is not ready, and `build()` says
   // why.
   indexed.storing ??= migrate(context, stored, {})
@@ -103,6 +110,7 @@ export async function storeDefaults(
     .finally(() => {
       indexed.storing = undefined;
     });
+  if (plan.excludesDefaults) return;
   const awaited = `the default of index "${name}" to be stored`;
   await waitFor(storeScope(context), indexed.storing, awaited, { ...options, independent: true });
 }
@@ -110,16 +118,13 @@ export async function storeDefaults(
 /**
  * In a read-only transaction, searches the snapshot for records that lack a default. Storing the
  * defaults would not change the snapshot, but the index is usable if no record lacks one.
- * @returns whether the transaction is read-only
  */
-async function searchIfReadOnly(context: Context, tx: TextTransaction): Promise<boolean> {
-  if (!(READ_ONLY in tx)) return false;
+async function searchSnapshot(context: Context, tx: TextTransaction): Promise<void> {
   async function* texts(): AsyncGenerator<string> {
     const range = { prefix: context.layout.recordPrefix + SEPARATOR };
     for await (const { value } of tx.view({ values: "bytes" }).entries(range)) yield textOf(value);
   }
   context.indexed.unstored = await unstoredIn(context, context.indexed.unstored, texts());
-  return true;
 }
 
 /** A marked record that the index lacks, because it cannot be brought up to date. */

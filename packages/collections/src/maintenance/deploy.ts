@@ -178,8 +178,11 @@ async function withDeclared(
   if (!hasMigrations(context, stored)) return stored;
   if (entryOf(stored, version) !== entryOf(old.stored, version)) {
     // The check has included the schema's defaults, and the sweep that now begins stores them.
-    stored = withDefaults(context, stored, found);
-    tx.delete(layout.buildKey(`${version}`));
+    const next = withDefaults(context, stored, found);
+    // A sweep that has already begun keeps its position, unless it has further defaults to store.
+    if (next !== stored || entryOf(old.stored, version) === undefined)
+      tx.delete(layout.buildKey(`${version}`));
+    stored = next;
   }
   return withDeclaredIndexes(context, tx, { ...old, stored: withNames(context, stored) }, found);
 }

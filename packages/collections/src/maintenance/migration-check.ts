@@ -11,6 +11,7 @@ import {
   checkIdsOf,
   checkingEntry,
   entryOf,
+  isAddedAfter,
   isChecking,
   isMigrating,
   type StoredCheck,
@@ -236,8 +237,9 @@ export function withPassed(
   if (!isUnchecked(context, old)) return next;
   // Programs with the earlier functions may still run, so an index has to be unchanged by both.
   const { check: earlier = check } = entry;
-  const isLater = (id: string): boolean => Number(id.split(".").at(-1)) > earlier.lastIndex;
-  const unchanged = check.unchanged.filter((id) => earlier.unchanged.includes(id) || isLater(id));
+  const unchanged = check.unchanged.filter(
+    (id) => earlier.unchanged.includes(id) || isAddedAfter(earlier, id),
+  );
   const repeats = checkIdsOf(entry.check).slice(0, MAX_CHECKS);
   return withEntry(next, { ...entry, check: { ...check, unchanged, repeats } });
 }

@@ -107,10 +107,29 @@ export function mergeUpdate(update: Update): unknown {
   undo([...groups].filter(([, group]) => isWanted(group)).map(([name]) => name));
   for (const [name, group] of groups) {
     const [{ kind }] = group;
+    if (tidies && undone.has(name)) warnOfKeptValue(group);
     if (undone.has(name) || kind === "added" || (isUnchanged && kind !== "stripped")) continue;
     checkDroppable(group, prober, indexed !== undefined);
   }
   return merged;
+}
+
+/** The groups that have caused a warning. Their number is bounded, since field names may be data. */
+const reportedGroups = new Set<string>();
+const MAX_REPORTED_GROUPS = 32;
+
+/**
+ * A function that returns its argument may have assigned a fallback, or may want filtered items to
+ * go. Release 0.4.0 stored both, so the program is told that the stored value stays.
+ */
+function warnOfKeptValue([effect]: Group): void {
+  const { kind, path } = effect;
+  if (kind !== "replaced" && kind !== "omitted") return;
+  if (reportedGroups.size === MAX_REPORTED_GROUPS) return;
+  reportedGroups.add(nameOf(effect));
+  const change = kind === "omitted" ? "filters out" : "replaces by a fallback";
+  const message = `${formatPath(path) || "the value"}: update() keeps this stored value, which the schema ${change}; to overwrite it, use put() or a collection's patch(). A function that has nothing to change can return undefined`;
+  warnOnce(message, "TitanValueWarning", nameOf(effect));
 }
 
 function addTo(groups: Map<string, Group>, effect: Effect): void {

@@ -106,15 +106,23 @@ export function mapFields(
   return mapParts(value, (part, name) => mapFields(fieldAt(name), part, map, [...path, name]));
 }
 
-/** The codecs of the field at `steps`, where `[]` stands for an array's items. A union may have several. */
-export function codecsAt(schema: Schema | undefined, steps: Path): StandardSchema[] {
-  if (schema === undefined || !featuresOf(schema).hasCodec) return [];
+/** The schemas of the field at `steps`, where `[]` stands for an array's items. A union may have several. */
+export function schemasAt(schema: Schema | undefined, steps: Path): StandardSchema[] {
+  if (schema === undefined) return [];
   const [step, ...rest] = steps;
   if (step === undefined) return [schema];
   const container = containerOf(schema);
-  const others = [...branchesOf(container), definitionOf(container).in];
-  const own = codecsAt(partOf(container, step, step === "[]"), rest);
-  return own.concat(others.flatMap((other) => codecsAt(other, steps)));
+  const def = definitionOf(container);
+  // The fields of a codec are those of its input, and the fields of `z.preprocess` those of its output.
+  const others = [...branchesOf(container), def.reverseTransform ? def.in : def.out];
+  const own = schemasAt(partOf(container, step, step === "[]"), rest);
+  return own.concat(others.flatMap((other) => schemasAt(other, steps)));
+}
+
+/** Those schemas of the field at `steps` that have a codec. */
+export function codecsAt(schema: Schema | undefined, steps: Path): StandardSchema[] {
+  if (schema === undefined || !featuresOf(schema).hasCodec) return [];
+  return schemasAt(schema, steps).filter((field) => featuresOf(field).hasCodec);
 }
 
 /**

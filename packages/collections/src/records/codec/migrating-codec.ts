@@ -8,24 +8,26 @@
  * unknown fields strips the version too. In a collection without migrations, `#version` is a field
  * like any other.
  */
-import { attempt, isSameJson, type StandardSchema } from "@titan/kv-common";
+import { attempt, isSameJson, type StandardSchema, schemasAt } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
 import { hasPlainItems } from "../../format/declared-defaults.js";
-import { pathsAlong } from "../../format/defaults.js";
+import { pathsAlong, stepsOf } from "../../format/defaults.js";
 import type { DefinitionParser } from "../../format/definition.js";
 import { dataOf, keyOf, type Layout } from "../../format/layout.js";
 import { describeMigration, type ListedMigration } from "../../format/migration-list.js";
 import type { Migration } from "../../model/api.js";
-import { CollectionError, messageOf } from "../../model/errors.js";
+import { CollectionError, messageOf, show } from "../../model/errors.js";
 import { Repeatability } from "../guesses/repeatability.js";
 import { toJsonData } from "./json-data.js";
-import { combine } from "./migration-result.js";
+import { type Combining, combine, strippedFields } from "./migration-result.js";
 import { type EncodedRecord, RecordCodec } from "./record-codec.js";
 
 const VERSION = "#version";
 const RESERVED = `the field "${VERSION}" is reserved in a collection with migrations`;
 /** Holds a newer record's version. A spread copies it, but `Object.keys` and JSON leave it out. */
 const HIDDEN_VERSION = Symbol.for("titan.version");
+/** Bounds the warnings about stripped fields, whose names may be data. */
+const MAX_REPORTED_FIELDS = 32;
 
 type Fields = Record<string | symbol, unknown>;
 
@@ -39,6 +41,8 @@ interface Program {
   readonly migrations: readonly ListedMigration[];
   readonly definitions: DefinitionParser;
   readonly indexedPaths: readonly string[];
+  /** Gives a warning, unless the collection has given the same one before. */
+  readonly warn: (message: string) => void;
 }
 
 export class MigratingCodec extends RecordCodec {
@@ -54,6 +58,7 @@ export class MigratingCodec extends RecordCodec {
   readonly #ending: string;
   /** The position of the last bare function, counted from 1, or 0 if there is none. */
   readonly #lastBare: number;
+  readonly #reportedFields = new Set<string>();
 
   constructor(layout: Layout, schema: StandardSchema | undefined, program: Program) {
     super(layout, schema);
@@ -239,7 +244,7 @@ export class MigratingCodec extends RecordCodec {
 
   /**
    * Encodes the result of the migrations. Indexes hold stored values, so indexed fields are stored
-   * as the schema converts them. Other fields stay as the migrations returned them.
+   * as the schema converts or removes them. Other fields stay as the migrations returned them.
    * @param convertsAll converts the other fields too, as programs with bare functions expect
    */
   #encodeResult(returned: unknown, convertsAll: boolean): EncodedRecord {
@@ -249,13 +254,16 @@ export class MigratingCodec extends RecordCodec {
     // The stored indexes count too, since a script may migrate without declaring them.
     const stored = definitions.last?.stored.indexes.flatMap(({ fields }) => fields) ?? [];
     const paths = [...indexedPaths, ...pathsAlong([this.#layout.keyPath, ...stored])];
-    const how = {
-      converts: (path: string) => convertsAll || paths.includes(path),
-      keepsPlaces: (path: string) => hasPlainItems(this.schema as StandardSchema, path),
+    const how: Combining = {
+      converts: (path) => convertsAll || paths.includes(path),
+      addsDefaults: () => true,
+      // An indexed field that the schema does not declare may belong to another program.
+      removes: (path) => paths.includes(path) && schemasAt(this.schema, stepsOf(path)).length > 0,
+      keepsPlaces: (path) => hasPlainItems(this.schema as StandardSchema, path),
       mayLoseFields: convertsAll,
     };
-    const ifItReadsBack = (addsDefaults: (path: string) => boolean): unknown => {
-      const combined = combine(returned, encoded.data, { ...how, addsDefaults });
+    const ifItReadsBack = (exceptions: Partial<Combining>): unknown => {
+      const combined = combine(returned, encoded.data, { ...how, ...exceptions });
       return isSameJson(
         attempt(() => this.encodeData(combined).data),
         encoded.data,
@@ -265,11 +273,31 @@ export class MigratingCodec extends RecordCodec {
     };
     // What looks like a nested default can be part of a fallback for its whole object. If the
     // record does not read back with all defaults, it gets only those of the top level.
-    const data = ifItReadsBack(() => true) ?? ifItReadsBack((path) => path === "");
-    if (data !== undefined) return { ...encoded, data, text: JSON.stringify(data) };
+    // A removed field stays if the schema requires it, or would give it a default.
+    const data =
+      ifItReadsBack({}) ??
+      ifItReadsBack({ addsDefaults: (path) => path === "" }) ??
+      ifItReadsBack({ removes: () => false });
+    if (data !== undefined) {
+      if (convertsAll) this.#warnOfKeptFields(strippedFields(data, encoded.data));
+      return { ...encoded, data, text: JSON.stringify(data) };
+    }
     if (convertsAll) return encoded;
     throw new TypeError(
       "its result would not read back, because the schema replaces some of its fields; return those as the schema gives them",
+    );
+  }
+
+  /** Release 0.4.0 erased the fields that the schema strips, so a bare function may rely on that. */
+  #warnOfKeptFields(paths: readonly string[]): void {
+    const reported = this.#reportedFields;
+    const fields = [...new Set(paths)]
+      .filter((path) => !reported.has(path))
+      .slice(0, MAX_REPORTED_FIELDS - reported.size);
+    if (fields.length === 0) return;
+    for (const field of fields) reported.add(field);
+    this.#program.warn(
+      `a migration of ${this.#layout.name} returns fields that the schema strips, and they stay stored: ${fields.map((field) => show(field)).join(", ")}. To erase them, add a migration that leaves them out of its result. To keep them without this warning, write each migration as { name, up, olderVersions }`,
     );
   }
 

@@ -136,7 +136,7 @@ async function misplacesDate(
   text: string,
   isDeletion: boolean,
 ): Promise<boolean> {
-  const [{ base, values, options }, start] = [plan, startOf(querying)];
+  const [{ base, values, options }, start] = [plan, startOf(querying, plan)];
   const end = name === "gt" || name === "lte" ? AFTER_PARTS : "";
   // Dates begin with a digit, and ":" follows the digits.
   const nearest = text < ":" ? text : ":";
@@ -179,7 +179,7 @@ async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
   if (other === base) return;
   const moved = (position: string): string => other + position.slice(base.length);
   const range = { prefix: moved(plan.prefix), from: moved(plan.from), to: moved(plan.to) };
-  const source = { start: startOf(querying), plan: { ...plan, ...range } };
+  const source = { start: startOf(querying, plan), plan: { ...plan, ...range } };
   if ((await scope.scan(storedRange(source, undefined, 1), options, true)).length === 0) return;
   const message = `prefix is ${show(values)}, but ${target.label} holds it as ${show(meant)}; pass that`;
   throw refusal(querying, message);
@@ -218,9 +218,9 @@ function pathsOf({ context, target }: Querying): readonly string[] {
   return target.index?.fields ?? [context.layout.keyPath];
 }
 
-function startOf({ context, target }: Querying): string {
+function startOf({ context, target }: Querying, plan: QueryPlan): string {
   const { definitions, layout } = context;
-  const index = definitions.last && readyIndex(context, definitions.last, target);
+  const index = definitions.last && readyIndex(context, definitions.last, target, plan);
   return index?.prefix ?? layout.recordPrefix;
 }
 
@@ -234,11 +234,12 @@ function refusal({ target: { index } }: Querying, message: string): CollectionEr
  */
 async function findPart(
   querying: Querying,
-  { base, values, options }: QueryPlan,
+  plan: QueryPlan,
   type: string,
-  at: number = values.length,
+  at: number = plan.values.length,
 ): Promise<string> {
-  const [{ scope }, start] = [querying, startOf(querying)];
+  const { base, options } = plan;
+  const [{ scope }, start] = [querying, startOf(querying, plan)];
   const partsAt = async (prefix: string, limit: number): Promise<string[]> => {
     const found = await scope.scan({ prefix: start + prefix, reverse: true, limit }, options, true);
     return found.map(({ key }) => SEPARATOR + key.slice(start.length).split(SEPARATOR)[at + 1]);

@@ -1,7 +1,7 @@
 /**
  * A migration that is a bare function does not say whether older programs may write beside it. Such a
  * program can read a result and put it back as an old record, which is then migrated again. So the
- * function is tried on a few of its own results, and counts as *unrepeatable* if it changes one.
+ * function is tried on each of its own results, and counts as *unrepeatable* if it changes one.
  *
  * For example, a function that multiplies a price by 100 is unrepeatable. The definition's
  * `oldestWriter` then keeps older programs from writing such records.
@@ -13,13 +13,12 @@ import { Memory } from "../../model/memory.js";
 import { toJsonData } from "../codec/json-data.js";
 
 interface Probe {
-  /** How many extra calls of the function remain: on its own results, and on written records. */
-  results: number;
+  /** How many extra calls remain for written records. Writes never end, so they need a bound. */
   writes: number;
   isUnrepeatable: boolean;
 }
 
-const probes = new Memory<Probe>(() => ({ results: 100, writes: 40, isUnrepeatable: false }));
+const probes = new Memory<Probe>(() => ({ writes: 40, isUnrepeatable: false }));
 
 export class Repeatability {
   readonly #bare: { readonly at: number; readonly up: Migration; readonly probe: Probe }[];
@@ -33,12 +32,10 @@ export class Repeatability {
   /** Migrates a record by `apply`, and tries the bare function at `position` on the result. */
   observe(position: number, record: unknown, apply: (record: unknown) => unknown): unknown {
     const bare = this.#bare.find(({ at }) => at === position);
-    if (bare === undefined || bare.probe.results === 0 || bare.probe.isUnrepeatable)
-      return apply(record);
+    if (bare === undefined || bare.probe.isUnrepeatable) return apply(record);
     // The function gets a copy, since it may change its argument.
     const result = apply(toJsonData(record));
     if (isSameJson(result, record)) return result;
-    bare.probe.results -= 1;
     bare.probe.isUnrepeatable = !leavesUnchanged(bare.up, result);
     return result;
   }

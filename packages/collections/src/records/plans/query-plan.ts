@@ -86,6 +86,10 @@ export interface QueryPlan {
   readonly filter: ((record: unknown) => unknown) | undefined;
   readonly onError: ((error: Error) => unknown) | undefined;
   readonly options: RecordOptions;
+  /** Whether the query is the `get` of a unique value. */
+  readonly isLookup: boolean;
+  /** Whether the defaults that are not stored yet are outside the range. `storeDefaults` sets this. */
+  excludesDefaults: boolean;
 }
 
 export function planQuery(
@@ -142,6 +146,8 @@ export function planQuery(
     filter: filter as QueryPlan["filter"],
     onError: onError as QueryPlan["onError"],
     options: { timeoutMs, signal, independent } as RecordOptions,
+    isLookup: call === "get()",
+    excludesDefaults: false,
   };
 }
 

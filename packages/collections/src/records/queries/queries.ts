@@ -37,17 +37,18 @@ import {
   type Entry,
   firstOfEachRecord,
   isSelective,
+  type Reading,
   type Row,
   type Rows,
   readyIndex,
   report,
   SKIPPED,
-  type Source,
   select,
   storedRange,
   toRows,
 } from "./query-rows.js";
 import { yieldedRecords } from "./seen-records.js";
+import { readUnique } from "./unique-lookups.js";
 
 export const DEFAULT_LIMIT = 100;
 const SETTLE_ATTEMPTS = 4;
@@ -57,11 +58,6 @@ const FIRST_PAGE = 50;
 const LARGEST_PAGE = 800;
 /** A caller may rely on a full page, so a page that would exhaust a usual heap is refused. */
 const PAGE_BYTES = 2 ** 30;
-
-/** One query within one transaction. */
-interface Reading extends Source {
-  readonly tx: TextTransaction;
-}
 
 interface Counted {
   count: number;
@@ -218,7 +214,7 @@ export function pageReader(context: Context, scope: Scope, target: QueryTarget):
     const { after, limit, kind } = wanted;
     const work = async (tx: TextTransaction): Promise<Rows> => {
       const reading = await begin(context, tx, target, plan, findPending);
-      if (kind === "unique") return readUnique(reading);
+      if (kind === "unique") return readUnique(reading, target);
       return kind === "page"
         ? readPage(reading, limit)
         : readPart(reading, after, limit, READ_BYTES);
@@ -262,19 +258,11 @@ async function begin(
   plan: QueryPlan,
   findPending: FindPending | undefined,
 ): Promise<Reading> {
-  const index = target.index && readyIndex(context, await readDefinition(context, tx), target);
+  const definition = target.index && (await readDefinition(context, tx));
+  const index = definition && readyIndex(context, definition, target, plan);
   const pending = index && findPending && (await findPending(tx, index));
-  return { context, tx, plan, index, pending, start: index?.prefix ?? context.layout.recordPrefix };
-}
-
-async function readUnique(reading: Reading): Promise<Rows> {
-  const { context, tx, pending } = reading;
-  const key = reading.start + reading.plan.prefix;
-  const [stored] = pending?.removed.has(key) === true ? [] : await context.keyLimit.read(tx, [key]);
-  const value = pending?.added.get(key) ?? stored;
-  if (value === undefined) return { rows: [], last: undefined };
-  const [fetched] = await tx.getMany([context.layout.recordPrefix + value]);
-  return { rows: toRows(reading, [{ key, value, fetched }]), last: undefined };
+  const start = index?.prefix ?? context.layout.recordPrefix;
+  return { context, tx, plan, definition, index, pending, start };
 }
 
 async function readPage(reading: Reading, limit: number): Promise<Rows> {

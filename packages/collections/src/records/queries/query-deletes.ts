@@ -230,7 +230,7 @@ class Deletion implements RunningDeletion {
     const onError = plan.onError && ((error: Error): unknown => this.#unread.push(error));
     if (context.indexed.unstored.length > 0) await target.storeDefaults?.(scope, plan);
     const definition = await scope.get(context.layout.definitionKey, plan.options);
-    const index = readyIndex(context, context.definitions.parse(definition), target);
+    const index = readyIndex(context, context.definitions.parse(definition), target, plan);
     const start = index?.prefix ?? context.layout.recordPrefix;
     this.#source = { context, plan: { ...plan, onError }, index, start };
     return this.#listFirst(plan);
@@ -344,7 +344,7 @@ async function deleteStep(
     reader.read(keys, maxBytes, (part) => readLeniently(tx, part)),
   ]);
   // If the index was dropped meanwhile, its listing has missed records, so the deletion must fail.
-  if (readyIndex(context, definition, target)?.prefix !== index?.prefix) {
+  if (readyIndex(context, definition, target, plan)?.prefix !== index?.prefix) {
     const message = `${target.label} was dropped and added again during the deletion`;
     throw new CollectionError("COLLECTION_INDEX_NOT_READY", message);
   }

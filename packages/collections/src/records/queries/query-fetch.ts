@@ -18,6 +18,7 @@ import { inOwnLine } from "../context/scopes.js";
 import type { QueryPlan, QueryTarget } from "../plans/query-plan.js";
 import {
   firstOfEachRecord,
+  isBeingMigrated,
   type Rows,
   readyIndex,
   type Source,
@@ -91,7 +92,10 @@ export async function fetchRows(
   const { page, leftMs } = answer;
   if (!declared && page?.rows.some(({ value }) => context.codec.hasUnknownVersion(value)))
     learnVersions(context, page.values[0]);
-  const index = page && declared && readyIndex(context, definitions.parse(page.values[0]), target);
+  const definition = page && declared && definitions.parse(page.values[0]);
+  const index = definition && readyIndex(context, definition, target, plan);
+  if (index && isBeingMigrated(context, definition.stored, index.stored))
+    return fallbackAfter(options, leftMs);
   const isConfirmed = page !== undefined && (index?.prefix ?? start) === start;
   const rows = isConfirmed ? pageRows({ context, plan, index, start }, page, wanted) : undefined;
   return rows ?? fallbackAfter(options, leftMs);
@@ -125,7 +129,7 @@ export async function fetchCount(
   if (page === undefined) return fallbackAfter(options, leftMs);
   const { values, rows, hasMore } = page;
   const [definition, unverified] = values;
-  const index = target.index && readyIndex(context, definitions.parse(definition), target);
+  const index = target.index && readyIndex(context, definitions.parse(definition), target, plan);
   // The entries of an unverified index have to be compared with their records.
   const isConfirmed = (index?.prefix ?? start) === start && unverified === undefined;
   if (!isConfirmed || (hasMore && rows.length < limit)) return fallbackAfter(options, leftMs);

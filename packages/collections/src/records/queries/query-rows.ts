@@ -9,7 +9,7 @@ import { compareKeys } from "../../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../../format/layout.js";
 import { awaitsMigration } from "../../format/migration-states.js";
 import { CollectionError, show } from "../../model/errors.js";
-import type { Context } from "../context/context.js";
+import type { Context, TextTransaction } from "../context/context.js";
 import { decodeShown } from "../context/varying-defaults.js";
 import type { PendingEntries } from "../plans/pending-entries.js";
 import { isInRange, type QueryPlan, type QueryTarget } from "../plans/query-plan.js";
@@ -44,6 +44,12 @@ export interface Source {
   readonly pending?: PendingEntries | undefined;
 }
 
+/** One query within one transaction. Only the query of an index reads the `definition`. */
+export interface Reading extends Source {
+  readonly tx: TextTransaction;
+  readonly definition: Definition | undefined;
+}
+
 /** A key of the range with its value, and for an index entry the text of its record. */
 export type Entry = FetchedRow<string>;
 
@@ -54,30 +60,39 @@ export type Entry = FetchedRow<string>;
 export function readyIndex(
   context: Context,
   definition: Definition,
-  { index: declared, label }: QueryTarget,
+  target: QueryTarget,
+  plan: QueryPlan,
 ): IndexLayout | undefined {
-  if (declared === undefined) return undefined;
-  const index = context.definitions.find(definition, declared);
-  const reason = index
-    ? whyNotReady(context, definition.stored, index.stored)
-    : "has been dropped, or its build has failed";
-  if (reason === undefined) return index;
-  const message = `${label} ${reason}; build() completes it`;
-  throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, { index: declared.name });
+  if (target.index === undefined) return undefined;
+  const { stored } = definition;
+  const index = context.definitions.find(definition, target.index);
+  if (index === undefined) throw notReady(target, "has been dropped, or its build has failed");
+  if (index.stored.state !== "ready") throw notReady(target, "is not built yet");
+  // `unique-lookups.ts` answers a lookup during a migration.
+  if (!plan.isLookup && isBeingMigrated(context, stored, index.stored))
+    throw notReady(target, UNFINISHED_MIGRATION);
+  if (!plan.excludesDefaults && lacksDefault(context, stored, index.stored))
+    throw notReady(
+      target,
+      "lacks a default, which a read-only transaction or program cannot store",
+    );
+  return index;
 }
 
-function whyNotReady(
-  context: Context,
+export const UNFINISHED_MIGRATION = "is changed by an unfinished migration";
+
+export function notReady({ label, index }: QueryTarget, reason: string): CollectionError {
+  const message = `${label} ${reason}; build() completes it`;
+  return new CollectionError("COLLECTION_INDEX_NOT_READY", message, index && { index: index.name });
+}
+
+/** Whether the index may still have entries that the program's migrations change. */
+export function isBeingMigrated(
+  { codec, check }: Context,
   stored: StoredDefinition,
   index: StoredIndex,
-): string | undefined {
-  const { codec, check } = context;
-  if (index.state !== "ready") return "is not built yet";
-  if (awaitsMigration(stored, codec.version, index) && !check.unchanged.includes(index.id))
-    return "is changed by an unfinished migration";
-  return lacksDefault(context, stored, index)
-    ? "lacks a default, which a read-only transaction or program cannot store"
-    : undefined;
+): boolean {
+  return awaitsMigration(stored, codec.version, index) && !check.unchanged.includes(index.id);
 }
 
 export function storedRange(

@@ -1,15 +1,24 @@
 /**
  * A *claim* says that a record will have a unique value once it is migrated. The check of a migration
  * stores claims in order to find duplicates among any number of records. Until the migration is
- * complete, they also tell a write whom a value belongs to. A claim's key has only a hash of the value,
- * and its record may have changed since, so whoever reads a claim examines the record.
+ * complete, they also tell a write or a lookup whom a value belongs to. A claim's key has only a hash of
+ * the value, and its record may have changed since, so whoever reads a claim examines the record.
  */
+import type { StoredDefinition } from "../../format/definition.js";
 import { hashOf } from "../../format/hash.js";
 import { SEPARATOR } from "../../format/key-values.js";
+import type { StoredIndex } from "../../format/layout.js";
+import { checkIdsOf, entryOf, isAddedAfter } from "../../format/migration-states.js";
 import type { Context, TextTransaction } from "../context/context.js";
 import type { Entry } from "./changes.js";
 
-export function claimKey({ layout }: Context, checkId: string, { key, index }: Entry): string {
+type UniqueValue = Pick<Entry, "key" | "index">;
+
+export function claimKey(
+  { layout }: Context,
+  checkId: string,
+  { key, index }: UniqueValue,
+): string {
   const value = index.stored.name + key.slice(index.prefix.length);
   return layout.checkKey(checkId) + SEPARATOR + hashOf(value);
 }
@@ -19,9 +28,33 @@ export async function readClaims(
   context: Context,
   tx: TextTransaction,
   checkId: string,
-  entries: readonly Entry[],
+  entries: readonly UniqueValue[],
 ): Promise<Map<string, string[]>> {
   const keys = entries.map((entry) => claimKey(context, checkId, entry));
   const texts = await tx.getMany(keys);
   return new Map(keys.map((key, at) => [key, JSON.parse(texts[at] ?? "[]") as string[]]));
+}
+
+/** The ID of the check whose claims the program uses: its own, or else the latest of its version. */
+export function claimsCheckId(context: Context, stored: StoredDefinition): string | undefined {
+  const check = entryOf(stored, context.codec.version)?.check;
+  return checkIdsOf(check).find((id) => id === context.check.id) ?? check?.id;
+}
+
+/**
+ * Whether every value that an unmarked record will get in the index has a claim. That is not so if
+ * the migration has had no check, or if the keyspace has had no room for the check's keys.
+ */
+export async function hasAllClaims(
+  context: Context,
+  tx: TextTransaction,
+  stored: StoredDefinition,
+  index: StoredIndex,
+): Promise<boolean> {
+  const check = entryOf(stored, context.codec.version)?.check;
+  const checkId = claimsCheckId(context, stored);
+  if (check === undefined || checkId === undefined) return false;
+  if (checkId !== context.check.id && isAddedAfter(check, index.id)) return false;
+  // Each step of a check writes this filler key with its claims, and a deletion removes it before them.
+  return (await tx.get(context.layout.checkKey(checkId) + SEPARATOR)) !== undefined;
 }

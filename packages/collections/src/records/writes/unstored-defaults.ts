@@ -17,13 +17,21 @@ import { fillDefaults } from "./writes.js";
 
 /** Whether an index still waits for a default that opening has not stored. */
 export function lacksDefault(
-  { codec, indexed }: Context,
+  context: Context,
   stored: StoredDefinition,
   index: StoredIndex,
 ): boolean {
-  if (indexed.unstored.length === 0) return false;
+  return context.indexed.unstored.length > 0 && unstoredPaths(context, stored, index).length > 0;
+}
+
+/** The paths of the defaults for which an index waits. */
+export function unstoredPaths(
+  { codec, indexed }: Context,
+  stored: StoredDefinition,
+  index: StoredIndex,
+): string[] {
   const isSweeping = entryOf(stored, codec.version)?.state === "building";
-  return pathsAlong(index.fields).some(
+  return pathsAlong(index.fields).filter(
     (path) => indexed.unstored.includes(path) && (isSweeping || !index.defaults?.includes(path)),
   );
 }

@@ -10,7 +10,6 @@ import { fillDefault, lacks } from "../../format/defaults.js";
 import type { StoredDefinition } from "../../format/definition.js";
 import { SEPARATOR } from "../../format/key-values.js";
 import { dataOf } from "../../format/layout.js";
-import { checkIdsOf, entryOf } from "../../format/migration-states.js";
 import type { Problem } from "../../model/api.js";
 import { type CollectionError, isCollectionError } from "../../model/errors.js";
 import { versionOf } from "../codec/migrating-codec.js";
@@ -26,7 +25,7 @@ import {
   type Replaced,
   readOwners,
 } from "./changes.js";
-import { readClaims } from "./claims.js";
+import { claimsCheckId, readClaims } from "./claims.js";
 
 export type { RecordChange, Replaced };
 
@@ -101,8 +100,7 @@ async function holdersOf(
   stored: StoredDefinition,
   taken: readonly Entry[],
 ): Promise<Set<string>> {
-  const check = entryOf(stored, context.codec.version)?.check;
-  const checkId = checkIdsOf(check).find((id) => id === context.check.id) ?? check?.id;
+  const checkId = claimsCheckId(context, stored);
   const [owners, claims] = await Promise.all([
     readOwners(context, tx, taken),
     checkId === undefined ? undefined : readClaims(context, tx, checkId, taken),

@@ -1,0 +1,69 @@
+/**
+ * Finds the record that has a unique value, within a transaction.
+ *
+ * This also works while a migration changes the index. Suppose that the migration trims addresses,
+ * and has not reached the record with " b@example.com". The index has no entry for "b@example.com"
+ * yet, but the migration's check has left a claim that leads to the record (see `writes/claims.ts`).
+ */
+import type { StoredDefinition } from "../../format/definition.js";
+import { dataOf, type IndexLayout } from "../../format/layout.js";
+import type { QueryTarget } from "../plans/query-plan.js";
+import { claimsCheckId, hasAllClaims, readClaims } from "../writes/claims.js";
+import { currentData } from "../writes/writes.js";
+import {
+  isBeingMigrated,
+  notReady,
+  type Reading,
+  type Row,
+  type Rows,
+  toRows,
+  UNFINISHED_MIGRATION,
+} from "./query-rows.js";
+
+/** @throws CollectionError `COLLECTION_INDEX_NOT_READY` if a migration may hide the record */
+export async function readUnique(reading: Reading, target: QueryTarget): Promise<Rows> {
+  const { context, tx, definition, index, pending } = reading;
+  const key = reading.start + reading.plan.prefix;
+  const [stored] = pending?.removed.has(key) === true ? [] : await context.keyLimit.read(tx, [key]);
+  const value = pending?.added.get(key) ?? stored;
+  if (definition && index && isBeingMigrated(context, definition.stored, index.stored)) {
+    const row =
+      (await firstHolder(reading, index, value === undefined ? [] : [value])) ??
+      (await claimant(reading, definition.stored, index));
+    if (row === undefined && !(await hasAllClaims(context, tx, definition.stored, index.stored)))
+      throw notReady(target, UNFINISHED_MIGRATION);
+    return { rows: row ? [row] : [], last: undefined };
+  }
+  if (value === undefined) return { rows: [], last: undefined };
+  const [fetched] = await tx.getMany([context.layout.recordPrefix + value]);
+  return { rows: toRows(reading, [{ key, value, fetched }]), last: undefined };
+}
+
+/** The record that will get the value from the migration. */
+async function claimant(
+  reading: Reading,
+  stored: StoredDefinition,
+  index: IndexLayout,
+): Promise<Row | undefined> {
+  const { context, tx, start, plan } = reading;
+  const checkId = claimsCheckId(context, stored);
+  if (checkId === undefined) return undefined;
+  const claims = await readClaims(context, tx, checkId, [{ key: start + plan.prefix, index }]);
+  return firstHolder(reading, index, [...claims.values()].flat());
+}
+
+/** The first of the records that has the value once it is migrated. */
+async function firstHolder(
+  { context, tx, start, plan: { prefix: position } }: Reading,
+  index: IndexLayout,
+  ids: readonly string[],
+): Promise<Row | undefined> {
+  for (const id of ids) {
+    const text = await tx.get(context.layout.recordPrefix + id);
+    // If the migration fails on the record, its stored value counts, and decoding reports the failure.
+    const data = currentData(context, text, id) ?? dataOf(text);
+    if (text !== undefined && index.entriesOfStored(data, id).includes(start + position))
+      return { position, id, text };
+  }
+  return undefined;
+}
