@@ -19,7 +19,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
-        node: ["20.19", "26"]
+        node: ["20.19", "22", "26"]
         include:
           - { os: ubuntu-24.04-arm, node: "24" }
     runs-on: ${{ matrix.os }}

@@ -1,7 +1,8 @@
 /**
  * The tests beyond `npm test`, in the two parts that CI runs on separate machines.
- * `--part=packages` has the packages' long tests and those of the releases. `--part=system` has
- * simulation, chaos, installations and deployments. Without `--part`, both run.
+ * `--part=packages` has the packages' long tests, those of the releases, and the checks of the
+ * cluster's safety. `--part=system` has fresh seeds, further chaos suites, all ways to install, and
+ * the deployments. Without `--part`, both run.
  *
  * `--deployment` adds the tests that need root and the programs of `.ci/install`. The variable
  * `NEWER_NODE_BIN` names the folder of a second Node.js, which runs some of the jobs.
@@ -19,6 +20,7 @@ const only = (task, ...names) => [task, ...names.map((name) => `--filter=@titan/
 const except = (task, ...names) => [task, ...names.map((name) => `--filter=!@titan/${name}`)];
 
 const onNewerNode = (job) => Object.assign(job, { path: process.env.NEWER_NODE_BIN });
+const withArguments = (job, ...words) => Object.assign(job, { passed: ["--", ...words] });
 
 /** The packages whose long tests share one job on the newer Node.js, which runs them faster. */
 const ON_NEWER_NODE = ["collections", "examples", "kv-common", "raft"];
@@ -38,10 +40,16 @@ const PARTS = {
       onNewerNode(only("test:long", "backend-tests")),
       except("test:long", "node", "bitcask", "sim", "backend-tests", ...ON_NEWER_NODE),
       onNewerNode(only("test:long", ...ON_NEWER_NODE)),
+      ["//#test:docs:long"],
+      ["test:chaos"],
+      ["test:kills"],
     ],
     background: [
       onNewerNode(only("test:long", "bitcask")),
+      onNewerNode(only("test:long", "sim")),
+      onNewerNode(["//#test:differential"]),
       ["//#test:frameworks"],
+      withArguments(["//#install-check"], "npm-tarballs"),
       ["//#pack-check"],
     ],
   },
@@ -49,12 +57,10 @@ const PARTS = {
     wide: [],
     foreground: [
       only("test:thorough", "node"),
-      onNewerNode(except("test:thorough", "node")),
+      onNewerNode(except("test:thorough", "node", "sim")),
       ...(given.includes("--deployment") ? DEPLOYMENT.map((task) => [task]) : []),
-      ["//#test:docs:long"],
-      ["test:kills"],
     ],
-    background: [onNewerNode(only("test:long", "sim")), ["//#install-check"], ["//#test:site"]],
+    background: [onNewerNode(only("test:thorough", "sim")), ["//#install-check"], ["//#test:site"]],
   },
 };
 if (part !== undefined && !Object.hasOwn(PARTS, part)) {
@@ -75,7 +81,7 @@ async function run(queue, workers, priority) {
     for (const job of queue) {
       if (failed() && !options.includes("--continue")) return;
       const start = performance.now();
-      const args = [...job, "--only", "--concurrency=1", ...options];
+      const args = [...job, "--only", "--concurrency=1", ...options, ...(job.passed ?? [])];
       const result = await turboChecks(args, { priority, path: job.path });
       results.push({ job, ...result, seconds: Math.round((performance.now() - start) / 1000) });
     }

@@ -40,6 +40,7 @@ const DENO = { DENO_DIR: join(scratch, "deno-cache"), DENO_NO_UPDATE_CHECK: "1" 
 
 const RUNTIMES = {
   "node-20": { install: "nodejs=20", program: "bin/node" },
+  "node-22": { install: "nodejs=22", program: "bin/node" },
   "node-24": { install: "nodejs=24", program: "bin/node" },
   "node-newest": { install: "nodejs>=26", program: "bin/node" },
   "deno-linked": {

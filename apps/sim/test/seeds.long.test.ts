@@ -1,6 +1,4 @@
-import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import recorded from "../src/planted/seeds.json" with { type: "json" };
 import { sim } from "./sim-command.js";
 
 /** Seeds that once found a bug. */
@@ -32,7 +30,6 @@ test.each([
   ["a snapshot whose cut uses up its time is no internal error", "--recovery --seeds 590 --jobs 1"],
   ["a base that a second follower finishes is not resumed", "--recovery --seeds 809 --jobs 1"],
   ["a node that has just left is no copy of its cluster", "--recovery --seeds 847 --jobs 1"],
-  ["fresh seeds pass", "--minutes 0.3 --jobs 1"],
 ])("%s", async (_title, words) => {
   const { code, output } = await sim(words);
   expect(code, output).toBe(0);
@@ -44,24 +41,4 @@ test("transaction seeds pass, twice with the same trace, and check backups and w
   const countOf = (name: string) => Number(new RegExp(`(\\d+)  ${name}$`, "m").exec(output)?.[1]);
   expect(countOf("bank: backups checked"), output).toBeGreaterThanOrEqual(8);
   expect(countOf("batches: shard orders checked"), output).toBeGreaterThan(0);
-});
-
-// Each bug needs its own bundle and process, about ten minutes of CPU time in all, so they take turns.
-const commit = spawnSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).stdout;
-const SHARE = `${1 + ((Number.parseInt(commit, 16) || Date.now()) % 6)}/6`;
-
-test(`share ${SHARE} of the planted bugs is found`, { timeout: 3_600_000 }, async () => {
-  const { code, output } = await sim(`--planted --share ${SHARE} --jobs 1`);
-  expect(code, output).toBe(0);
-  expect(output).toMatch(/^(\d\d+) of \1 found/m);
-});
-
-test("a failure prints its history and a smaller schedule, whose command fails too", async () => {
-  const bug = "log-is-not-synced";
-  const { code, output } = await sim(`--plant ${bug} --seed ${recorded[bug]}`);
-  expect(code).toBe(1);
-  expect(output).toMatch(/FAULT \d/);
-  const [, smallest] = /still fails: pnpm sim (.* --faults .*)/.exec(output)!;
-  const [violation] = /^VIOLATION.*? s:/m.exec(output)!;
-  expect((await sim(`${smallest} --history`)).output).toContain(violation);
 });
