@@ -1,0 +1,41 @@
+/** Starts a process for a build, which runs one program at a time. */
+import { fork } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "../../../scripts/toolchain.mjs";
+import { buildRelease } from "../build-release.mjs";
+import { sourceOf } from "./code.mjs";
+
+export const THIS_BUILD = "build";
+/** Ends an endless loop. The largest programs take a few seconds. */
+const PROGRAM_TIMEOUT_MS = 600_000;
+/** A new warning breaks no program. The other flags save time in the garbage collector and in the compiler. */
+const FLAGS = [
+  "--no-warnings",
+  "--single-threaded-gc",
+  "--min-semi-space-size=32",
+  "--max-semi-space-size=32",
+  ...(process.versions.node.startsWith("20.") ? ["--interrupt-budget=2000000"] : []),
+];
+
+/** @param {string} name a commit, or {@link THIS_BUILD} */
+export function startBuild(name) {
+  const folder = name === THIS_BUILD ? ROOT : buildRelease(name).folder;
+  const manifest = JSON.parse(readFileSync(join(folder, "packages/bitcask/package.json"), "utf8"));
+  const options = { execArgv: FLAGS };
+  const child = fork(join(import.meta.dirname, "execute/worker.mjs"), [folder], options);
+  let pending;
+  child.on("message", (observations) => pending.resolve(observations));
+  child.on("error", (error) => pending?.reject(error));
+  child.on("exit", () => pending?.reject(new Error(`the process of ${name} crashed or hung`)));
+  const stop = () => child.kill("SIGKILL");
+
+  function run({ backend, steps }) {
+    const timer = setTimeout(stop, PROGRAM_TIMEOUT_MS);
+    return new Promise((resolve, reject) => {
+      pending = { resolve, reject };
+      child.send({ backend, steps: steps.map((step) => ({ ...step, code: sourceOf(step.code) })) });
+    }).finally(() => clearTimeout(timer));
+  }
+  return { version: manifest.version, run, stop };
+}

@@ -1,0 +1,39 @@
+/** Reduces a program until no single removal or simplification keeps its difference. */
+import { simplerForms } from "./code.mjs";
+
+/** A bound in runs rather than in time, so that every machine prints the same program. */
+const MAX_ATTEMPTS = 1_000;
+
+/**
+ * @param {import("./code.mjs").Program} program
+ * @param {(candidate: import("./code.mjs").Program) => Promise<boolean>} stillDiffers
+ */
+export async function shrink(program, stillDiffers) {
+  let { steps } = program;
+  let attempts = 0;
+  async function adopt(candidate) {
+    if (attempts++ >= MAX_ATTEMPTS) return false;
+    if (!(await stillDiffers({ ...program, steps: candidate }))) return false;
+    steps = candidate;
+    return true;
+  }
+
+  for (let previous; previous !== steps; ) {
+    previous = steps;
+    for (const length of [4, 1]) {
+      for (let at = steps.length - length; at >= 0; at -= length) {
+        await adopt(steps.toSpliced(at, length));
+      }
+    }
+    for (const [at, step] of steps.entries()) {
+      let forms = [...simplerForms(step.code)];
+      // After a success, the forms before this position are those that have just failed.
+      for (let next = 0; next < forms.length; ) {
+        const code = forms[next];
+        if (await adopt(steps.with(at, { ...step, code }))) forms = [...simplerForms(code)];
+        else next += 1;
+      }
+    }
+  }
+  return { ...program, steps };
+}
