@@ -10,6 +10,7 @@ export {
   BackupError,
   type BackupErrorCode,
   isBackupError,
+  type Outcome,
 } from "./model/errors.js";
 export type {
   FeedInterval,
@@ -25,10 +26,13 @@ export type {
   InDoubtTransaction,
 } from "./model/in-doubt.js";
 export type {
+  BackupCounts,
   BackupKeyspace,
   BackupManifest,
+  BackupPlan,
   BackupRescue,
   BackupShard,
+  BackupSite,
 } from "./model/manifest.js";
 export type {
   BackupContents,
@@ -42,6 +46,7 @@ export type {
   RestoreChanges,
   RestoreOptions,
   RestoreResult,
+  TransferOptions,
   VerifyOptions,
 } from "./model/options.js";
 export type {

@@ -120,3 +120,67 @@ export type {
   TornTail,
   WriteStats,
 } from "./model/stats.js";
+
+// The types that those above mention, so that programs can name them.
+
+export type {
+  AnyValueCodec,
+  ConsistentOption,
+  DecodeOptions as CommonDecodeOptions,
+  DeleteRangeOptions as CommonDeleteRangeOptions,
+  IncrementOptions as CommonIncrementOptions,
+  Issue as SchemaIssue,
+  KeyOf,
+  KeyOnly,
+  KeyOr,
+  KeyPut,
+  OrderedRange,
+  PutEntry as CommonPutEntry,
+  PutOptions as CommonPutOptions,
+  RangeBounds,
+  RangeOptions as CommonRangeOptions,
+  RawChange,
+  RawEntry,
+  Revision as WatchRevision,
+  ScanOptions as CommonScanOptions,
+  SchedulingOptions,
+  TakeOptions as CommonTakeOptions,
+  TransactionOptions as CommonTransactionOptions,
+  TxnOperation as CommonTxnOperation,
+  TxnRequest as CommonTxnRequest,
+  UncheckedValues,
+  UpdateOptions as CommonUpdateOptions,
+  ValueSerializer,
+  ValuesOption as CommonValuesOption,
+  Verdict as SchemaResult,
+  WatchEventOf,
+  WatchOptions as CommonWatchOptions,
+  WriteOperation as CommonWriteOperation,
+} from "@titan/kv-common";
+export type {
+  BasicClock,
+  BasicFileHandle,
+  BasicFileStat,
+  BasicFileSystem,
+  DirectoryGuard,
+  DirectoryHolder,
+  DirectoryRef,
+  Liveness,
+} from "@titan/platform";
+export type { Doubts as KeysInDoubt } from "./api/maintenance/keys-in-doubt.js";
+export type {
+  CreateView,
+  Embedded as EmbeddedFamily,
+  OpenBitcask,
+  OpenStore,
+  StoreFamily,
+  StoreOf,
+} from "./api/signatures.js";
+export type { StoreApi } from "./api/store-api.js";
+export type { TypedApi } from "./api/typed-api.js";
+export type { TypedReads } from "./api/typed-bitcask.js";
+export type { ViewOptions as AnyViewOptions } from "./model/coding.js";
+export type { Entry, KeyedEntry } from "./model/entries.js";
+export type { BitcaskErrorInit, TakenBytes } from "./model/errors.js";
+export type { OptionalPorts } from "./model/options.js";
+export type { OpenProgress } from "./model/stats.js";

@@ -100,3 +100,57 @@ export type { CallSummary, InterceptedCall, Interceptor } from "./model/intercep
 export type { Key, RangeBounds } from "./model/keys.js";
 export type { RetryOptions } from "./model/options.js";
 export type { Clock, LogEntry, Logger, Random } from "./model/ports.js";
+
+// The types that those above mention, so that programs can name them.
+
+export type {
+  AnyValueCodec,
+  CasRequest as CommonCasRequest,
+  CasResult as CommonCasResult,
+  CodecOption,
+  DecodeOptions as CommonDecodeOptions,
+  DeleteRangeOptions as CommonDeleteRangeOptions,
+  Expected as CommonExpected,
+  IncrementResult as CommonIncrementResult,
+  InputOf,
+  Issue as SchemaIssue,
+  KeyOf,
+  KeyOnly,
+  KeyOr,
+  KeyPut,
+  KeysOption,
+  KeyWatchEvent as CommonKeyWatchEvent,
+  OrderedRange,
+  PutOptions as CommonPutOptions,
+  RangeOptions as CommonRangeOptions,
+  RawChange,
+  RawEntry,
+  Revision as WatchRevision,
+  ScanOptions as CommonScanOptions,
+  SchedulingOptions,
+  TakeOptions as CommonTakeOptions,
+  TxnAnswer as CommonTxnAnswer,
+  TxnCompare as CommonTxnCompare,
+  TxnOperation as CommonTxnOperation,
+  TxnRequest as CommonTxnRequest,
+  TxnResult as CommonTxnResult,
+  UncheckedValues,
+  ValueOf,
+  ValueSerializer,
+  ValuesOption as CommonValuesOption,
+  Verdict as SchemaResult,
+  Watch as CommonWatch,
+  WatchEvent as CommonWatchEvent,
+  WatchEventOf,
+  WatchOptions as CommonWatchOptions,
+  WatchPosition as CommonWatchPosition,
+  WriteOperation as CommonWriteOperation,
+} from "@titan/kv-common";
+export type { HotSpot } from "./features/admin/cluster-status.js";
+export type { StatusOptions } from "./features/admin/status-request.js";
+export type { TitanClient as TitanClientApi } from "./features/client/api.js";
+export type { CountOptions } from "./features/operations/range-calls.js";
+export type { QuorumWriteOptions } from "./features/quorum/api.js";
+export type { EventOf, EventWith, IsEvent, ReadingOf, Readings } from "./features/watch/watch.js";
+export type { ClientErrorInit } from "./model/errors.js";
+export type { RetryUnknown as RetryUnknownOption } from "./model/requests.js";

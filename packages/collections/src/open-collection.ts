@@ -26,8 +26,8 @@ import { DefaultTtlCheck } from "./records/context/default-ttl-check.js";
 import { KeyLimit } from "./records/context/key-limit.js";
 import { seenDefaults } from "./records/context/varying-defaults.js";
 
-type NoIndexes = { readonly [Name in never]: never };
-type Database = Pick<KeyValueStore<unknown, Key, never>, "view">;
+export type NoIndexes = { readonly [Name in never]: never };
+export type Database = Pick<KeyValueStore<unknown, Key, never>, "view">;
 type AnyOptions = {
   readonly [Name in keyof CollectionOptions<unknown, unknown, string, unknown>]?: unknown;
 };

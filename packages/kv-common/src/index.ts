@@ -148,10 +148,17 @@ export {
   schemasAt,
   unwrapped,
 } from "./values/schema-fields.js";
-export { conform, isStandardSchema, type StandardSchema } from "./values/standard-schema.js";
+export {
+  conform,
+  type Issue,
+  isStandardSchema,
+  type StandardSchema,
+  type Verdict,
+} from "./values/standard-schema.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./values/undecodable.js";
 export { attempt, contentOf, hasParts, isSameJson } from "./values/value-parts.js";
 export {
+  type AnyValueCodec,
   bytesValues,
   type Change,
   type CodecOption,
@@ -168,6 +175,7 @@ export {
   utf8ToBytes,
   type ValueCodec,
   type ValueOf,
+  type ValueSerializer,
   type ValuesOption,
 } from "./values/values.js";
 export { reverse, storedForm } from "./values/zod-codecs.js";

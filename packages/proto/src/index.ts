@@ -17,7 +17,17 @@ export {
   ServerReflectionRequest,
   ServerReflectionResponse,
 } from "./gen/grpc/reflection/v1/codec.js";
-export type { ServerReflectionServiceImplementation } from "./gen/grpc/reflection/v1/reflection.js";
+export type {
+  ErrorResponse,
+  ExtensionNumberResponse,
+  ExtensionRequest,
+  FileDescriptorResponse,
+  ListServiceResponse,
+  ServerReflectionServiceImplementation,
+  ServerStreamingMethodResult,
+  ServiceResponse,
+} from "./gen/grpc/reflection/v1/reflection.js";
 
 export { HealthDefinition } from "./gen/grpc/health/v1/codec.js";
+export type { HealthCheckRequest, HealthCheckResponse } from "./gen/grpc/health/v1/health.js";
 export { HealthCheckResponse_ServingStatus as ServingStatus } from "./gen/grpc/health/v1/health.js";

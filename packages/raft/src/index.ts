@@ -46,3 +46,11 @@ export type {
   StateMachine,
   TakenSnapshot,
 } from "./host/state-machine.js";
+
+// The types that those above mention, so that programs can name them.
+
+export type { RaftErrorInit } from "./core/errors.js";
+export type { Brand } from "./core/ids.js";
+export type { Windows as ReplicationWindows } from "./core/options.js";
+export type { RaftHostErrorInit } from "./host/errors.js";
+export type { Founders as InitialMembers } from "./host/group/founding.js";

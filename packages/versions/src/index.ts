@@ -1,10 +1,13 @@
 export { VersionFormatError } from "./byte-reader.js";
 export { decodeContext, decodeVersioned, encodeContext, encodeVersioned } from "./encoding.js";
 export { LWW } from "./merges/lww.js";
+export type { Observed } from "./merges/observed.js";
 export { ORMap } from "./merges/or-map.js";
 export { ORSet } from "./merges/or-set.js";
+export type { CounterOptions } from "./merges/pn-counter.js";
 export { PNCounter } from "./merges/pn-counter.js";
 export type { ChangeOptions, Merge } from "./merges/tag.js";
+export type { Share as WriterShare } from "./merges/writer-shares.js";
 export {
   type Actor,
   compareContexts,

@@ -67,6 +67,7 @@ export class RunningNode {
   readonly #parts: RunningNodeParts;
   #closing: Promise<void> | undefined;
 
+  /** @internal Use `startNode`. */
   constructor(parts: RunningNodeParts) {
     this.#parts = parts;
     this.address = parts.server.address;

@@ -23,7 +23,7 @@ export type BackupErrorCode =
   /** A file, a stream or object storage failed, or its URL or settings are invalid. */
   | "BACKUP_IO";
 
-type Outcome = "not-applied" | "unknown";
+export type Outcome = "not-applied" | "unknown";
 
 export class BackupError extends Error {
   override readonly name: string = "BackupError";

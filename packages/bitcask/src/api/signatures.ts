@@ -7,14 +7,14 @@ import type { Bitcask } from "./bitcask.js";
 import type { TypedBitcask } from "./typed-bitcask.js";
 
 /** Stands for a generic class: `store` is its instance for the `types` that `StoreOf` supplies. */
-interface StoreFamily {
+export interface StoreFamily {
   readonly store: unknown;
 }
-type StoreOf<Family extends StoreFamily, V, K = string, W = V> = (Family & {
+export type StoreOf<Family extends StoreFamily, V, K = string, W = V> = (Family & {
   types: [V, K, W];
 })["store"];
 
-interface Embedded {
+export interface Embedded {
   readonly store: this extends { types: [infer V, infer K extends Key, infer W] }
     ? TypedBitcask<V, K, W>
     : never;

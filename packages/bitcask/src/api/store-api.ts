@@ -65,6 +65,10 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
   readonly #coding: Coding<V, K, W>;
   readonly #transactionCoding: TransactionCoding<V, K, W>;
 
+  /** Only this package makes stores. */
+  protected constructor(source: never, coding: never);
+  /** @internal */
+  protected constructor(source: Changes | ByteBackend, coding: Coding<V, K, W>);
   protected constructor(source: Changes | ByteBackend, coding: Coding<V, K, W>) {
     const backend = source instanceof Changes ? localBackend(source) : source;
     this.#backend = backend;

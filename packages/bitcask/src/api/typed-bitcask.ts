@@ -52,6 +52,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V>
   readonly #coding: Coding<V, K, W>;
   readonly #reads: TypedReads<V, K>;
 
+  /** @internal */
   constructor(raw: Bitcask, changes: Changes, coding: Coding<V, K, W>, role: "owner" | "view") {
     const reads = new TypedReads(raw, accessToStore(changes), coding, changes.store.time);
     super(localBackend(changes), raw, reads, coding, role === "view");
@@ -160,7 +161,7 @@ function accessToStore(changes: Changes): ReadAccess {
 }
 
 /** The reads that a typed store and its snapshots share. `TypedApi` documents them. */
-class TypedReads<V, K extends Key> {
+export class TypedReads<V, K extends Key> {
   readonly #source: Bitcask | Snapshot;
   readonly #access: ReadAccess;
   readonly #isText: boolean;
@@ -170,6 +171,7 @@ class TypedReads<V, K extends Key> {
   readonly #toKey = ({ key }: EncodedRow) => this.#coding.key(key);
   readonly #toValue = ({ key, value }: EncodedRow) => this.#coding.value(value, key);
 
+  /** @internal */
   constructor(
     source: Bitcask | Snapshot,
     access: ReadAccess,
@@ -285,6 +287,7 @@ class TypedReads<V, K extends Key> {
 export class TypedSnapshot<V, K extends Key = string> extends TypedReads<V, K> {
   readonly #snapshot: Snapshot;
 
+  /** @internal */
   constructor(snapshot: Snapshot, coding: Coding<V, K, never>, time: StoreTime) {
     super(snapshot, accessToSnapshot(snapshot), coding, time);
     this.#snapshot = snapshot;

@@ -57,22 +57,22 @@ const SHARED_MANIFEST = {
   additionalMethods: { sync: true, merge: true },
 };
 
-interface ReadRequest extends SnapshotRequest {
+export interface ReadRequest extends SnapshotRequest {
   readonly valueEncoding: LevelFormat;
 }
 
-interface WriteRequest {
+export interface WriteRequest {
   readonly sync?: unknown;
   readonly ttlMs?: unknown;
 }
 
-type LevelOperation = WriteRequest &
+export type LevelOperation = WriteRequest &
   (
     | { readonly type: "put"; readonly key: LevelKey; readonly value: LevelKey }
     | { readonly type: "del"; readonly key: LevelKey }
   );
 
-interface ClearRequest extends LevelRange, WriteRequest, SnapshotRequest {
+export interface ClearRequest extends LevelRange, WriteRequest, SnapshotRequest {
   /** Most keys to delete; -1 for no limit. */
   readonly limit: number;
 }

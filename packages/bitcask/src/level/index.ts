@@ -7,3 +7,22 @@ export type {
   BitcaskLevelOptions,
   BitcaskLevelPutOptions,
 } from "./level-options.js";
+
+// The types that those above mention, so that programs can name them.
+
+export type { ClearRequest, LevelOperation, ReadRequest, WriteRequest } from "./bitcask-level.js";
+export type {
+  AnySnapshot,
+  BitcaskLevelSnapshot,
+  IteratorRequest,
+  SnapshotRequest,
+} from "./iterators.js";
+export type { BitcaskLevelErrorInit } from "./level-error.js";
+export type {
+  ClassicOptions,
+  Durability as LevelDurability,
+  Expiry as LevelExpiry,
+  LevelDbSetting,
+  LevelRange,
+} from "./level-options.js";
+export type { LevelFormat, LevelKey } from "./stored-key.js";

@@ -24,7 +24,7 @@ import {
 } from "./stored-key.js";
 
 export type LevelStore = Bitcask | SharedBytes;
-type AnySnapshot = Snapshot | SharedSnapshot<Uint8Array, Uint8Array>;
+export type AnySnapshot = Snapshot | SharedSnapshot<Uint8Array, Uint8Array>;
 
 /** What abstract-level hands to `_iterator`, `_keys` and `_values`. */
 export interface IteratorRequest extends LevelRange, SnapshotRequest {

@@ -27,7 +27,7 @@ export type BitcaskLevelErrorCode =
   /** The store's format is newer than this release, or the store keeps no order. */
   | "LEVEL_NOT_SUPPORTED";
 
-interface BitcaskLevelErrorInit {
+export interface BitcaskLevelErrorInit {
   readonly code: BitcaskLevelErrorCode;
   readonly message: string;
   readonly outcome?: WriteOutcome | undefined;

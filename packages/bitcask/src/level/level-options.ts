@@ -40,15 +40,19 @@ export interface ClassicOptions<K, V>
   readonly multithreading?: boolean | undefined;
 }
 
-type LevelDbSetting = "writeBufferSize" | "blockSize" | "blockRestartInterval" | "maxFileSize";
+export type LevelDbSetting =
+  | "writeBufferSize"
+  | "blockSize"
+  | "blockRestartInterval"
+  | "maxFileSize";
 
-interface Durability {
+export interface Durability {
   /** true: as `"always"`, acknowledged once on stable storage. false: as `"never"`, like LevelDB's
    *  default. @default the store's `sync` */
   readonly sync?: boolean | undefined;
 }
 
-interface Expiry {
+export interface Expiry {
   /** Milliseconds until the key counts as absent; a positive integer. @default never */
   readonly ttlMs?: number | undefined;
 }

@@ -130,3 +130,10 @@ export async function promote(
 ): Promise<core.PromoteResult> {
   return core.promote(connectionOf(client), location, options);
 }
+export type {
+  BackupCounts,
+  BackupPlan,
+  BackupSite,
+  Outcome as BackupOutcome,
+  TransferOptions,
+} from "@titan/backup";

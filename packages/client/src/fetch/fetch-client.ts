@@ -23,7 +23,7 @@ import { type ClientOptions, resolveFetchOptions } from "./fetch-options.js";
 /** A client of values `V` whose keys come back as `K`. It is the type that `@titan/client` has. */
 export type TitanClient<V = string, K extends Key = string, W = NoInfer<V>> = Api<V, K, W>;
 
-type Ports = Partial<Pick<ClientPorts, "clock" | "random">>;
+export type Ports = Partial<Pick<ClientPorts, "clock" | "random">>;
 
 /** Makes clients; the types of keys and values follow from the options. */
 export interface TitanClientConstructor {

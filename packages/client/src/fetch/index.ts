@@ -1,6 +1,6 @@
 /** The SDK of Titan over `fetch`, for browsers, edge functions and any other runtime. */
 export * from "../common-exports.js";
-export type { TitanClientConstructor } from "./fetch-client.js";
+export type { Ports as FetchPorts, TitanClientConstructor } from "./fetch-client.js";
 export { TitanClient } from "./fetch-client.js";
 export type { ClientOptions, Fetch } from "./fetch-options.js";
 

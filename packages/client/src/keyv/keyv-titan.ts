@@ -27,7 +27,7 @@ const MAX_LEGACY_READS = 256;
 /** Keeps the default TTL of a keyspace from applying to a namespace's marker. */
 const MARKER_TTL_MS = 10 * 365 * 86_400_000;
 
-type AnyClient = Pick<Api<never>, "withValues">;
+export type AnyClient = Pick<Api<never>, "withValues">;
 
 /** The options for a client that the adapter makes itself. */
 export type KeyvTitanOptions = Omit<ClientOptions, "keys" | "values">;

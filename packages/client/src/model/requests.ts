@@ -50,7 +50,7 @@ export type GetOptions = WithQuorum<ReadOptions>;
 
 export interface WriteOptions extends kv.PutOptions {}
 
-interface RetryUnknown {
+export interface RetryUnknown {
   /**
    * Also retries when it is unknown whether the write happened. It may then happen twice, and undo
    * a write in between. A `delete` may report `false` for a key that it removed. @default false

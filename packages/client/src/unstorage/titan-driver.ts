@@ -14,7 +14,7 @@ import type { ClientOptions } from "../model/options.js";
 import { TitanClient } from "../titan-client.js";
 
 /** What `openShared` and `Bitcask.open` return, also in releases without `KeyValueStore`. */
-interface OpenStore {
+export interface OpenStore {
   readonly directory: string;
   readonly view: (options: never) => unknown;
 }
@@ -39,11 +39,11 @@ export interface TitanDriver extends DriverMethods {
   getInstance(): Api;
 }
 
-type OptionsWith<Store> = Omit<TitanDriverOptions, "store"> & { readonly store: Store };
-type AnyOptions = TitanDriverOptions | OptionsWith<AnyStore>;
+export type OptionsWith<Store> = Omit<TitanDriverOptions, "store"> & { readonly store: Store };
+export type AnyOptions = TitanDriverOptions | OptionsWith<AnyStore>;
 
 /** The driver of a `KeyValueStore` whose backend is not known. */
-interface PortableDriver extends Omit<TitanDriver, "options" | "getInstance"> {
+export interface PortableDriver extends Omit<TitanDriver, "options" | "getInstance"> {
   readonly options: AnyOptions;
   getInstance(): KeyValueStore<string>;
 }

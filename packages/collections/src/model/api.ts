@@ -111,9 +111,9 @@ export type LooseIndexes<I> = {
     readonly fields: I[Name] extends { readonly fields: infer Paths } ? AnyPaths<Paths> : never;
   };
 };
-type AnyPaths<Paths> = { readonly [At in keyof Paths]: string };
+export type AnyPaths<Paths> = { readonly [At in keyof Paths]: string };
 
-interface Bounds<Value> {
+export interface Bounds<Value> {
   readonly gt?: Value | undefined;
   readonly gte?: Value | undefined;
   readonly lt?: Value | undefined;
@@ -123,7 +123,7 @@ interface Bounds<Value> {
 }
 
 /** `prefix` has exact values for the first fields, and the bounds apply to the field after them. */
-type Selection<Values, Given extends unknown[] = []> =
+export type Selection<Values, Given extends unknown[] = []> =
   | ((Given extends [] ? { readonly prefix?: readonly [] } : { readonly prefix: Readonly<Given> }) &
       Bounds<Values extends readonly [infer Next, ...unknown[]] ? Next : never>)
   | (Values extends readonly [infer Next, ...infer Rest]
@@ -204,7 +204,7 @@ export interface LiveView<T> extends AsyncIterableIterator<Page<T>>, AsyncDispos
 }
 
 /** This is not part of `Index`, so that programs which implement that interface need no `live`. */
-interface Live<T, Values> {
+export interface Live<T, Values> {
   /**
    * Yields the page that `list` gives, and a new one whenever it changes, also after outages and
    * deploys. A slow reader skips pages. Once writes stop, the last page is current.
@@ -214,13 +214,13 @@ interface Live<T, Values> {
   live(query?: LiveQuery<Values>): LiveView<T>;
 }
 
-type ValuesOf<T, W, Paths, Options> = {
+export type ValuesOf<T, W, Paths, Options> = {
   -readonly [At in keyof Paths]:
     | FieldValue<T, W, Paths[At]>
     | (Options extends { readonly includeMissing: true } ? null : never);
 };
 
-type Indexes<T, W, I> = {
+export type Indexes<T, W, I> = {
   readonly [Name in keyof I]: I[Name] extends { readonly fields: infer Paths }
     ? I[Name] extends { readonly unique: true }
       ? UniqueIndex<T, ValuesOf<T, W, Paths, I[Name]>> & Live<T, ValuesOf<T, W, Paths, I[Name]>>
@@ -304,7 +304,7 @@ export interface Records<T, W = T, K = string, I = unknown>
 }
 
 /** Some fields of `T`. The optional ones may be `undefined`. */
-type Patch<T> = {
+export type Patch<T> = {
   readonly [Name in keyof T]?: T[Name] | (undefined extends T[Name] ? undefined : never);
 };
 

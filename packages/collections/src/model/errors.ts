@@ -24,7 +24,9 @@ export type CollectionErrorCode =
   /** A call of several steps failed with `cause`, after it had stored or deleted `written` records. The message says how to continue. */
   | "COLLECTION_PARTLY_WRITTEN";
 
-type Details = Partial<Pick<CollectionError, "index" | "value" | "key" | "written" | "cause">>;
+export type Details = Partial<
+  Pick<CollectionError, "index" | "value" | "key" | "written" | "cause">
+>;
 
 /** A failure of a collection's own rules. Errors of the store or client are passed on unchanged. */
 export class CollectionError extends Error {

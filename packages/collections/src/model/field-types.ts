@@ -8,7 +8,7 @@ export type Scalar = string | number | boolean;
 
 export type Leaf = Scalar | Date;
 
-type Child<T, Step> = unknown extends T
+export type Child<T, Step> = unknown extends T
   ? unknown
   : Step extends `${infer Name}[]`
     ? Element<Child<T, Name>>
@@ -17,18 +17,22 @@ type Child<T, Step> = unknown extends T
       : Step extends keyof T
         ? T[Step]
         : undefined;
-type Element<T> = unknown extends T ? unknown : T extends readonly (infer Item)[] ? Item : never;
-type At<T, Path> = Path extends `${infer Head}.${infer Rest}`
+export type Element<T> = unknown extends T
+  ? unknown
+  : T extends readonly (infer Item)[]
+    ? Item
+    : never;
+export type At<T, Path> = Path extends `${infer Head}.${infer Rest}`
   ? At<Child<T, Head>, Rest>
   : Child<T, Path>;
 
 /** The paths of the first two levels, which editors and compiler errors suggest. */
-type Suggested<T, IsNested = false, Name = keyof T> = Name extends `${string}.${string}`
+export type Suggested<T, IsNested = false, Name = keyof T> = Name extends `${string}.${string}`
   ? never
   : Name extends keyof T & string
     ? `${Name}${Ending<T[Name], IsNested> | `[]${Ending<Element<T[Name]>, IsNested>}`}`
     : never;
-type Ending<T, IsNested> = T extends Leaf
+export type Ending<T, IsNested> = T extends Leaf
   ? ""
   : T extends readonly unknown[]
     ? never
@@ -51,7 +55,7 @@ export type FieldPath<T, Path> = Path extends unknown
   : never;
 
 /** The members of the union `Path` that can be a primary key: required strings and numbers. */
-type Keys<T, Path> = Path extends `${string}[]${string}`
+export type Keys<T, Path> = Path extends `${string}[]${string}`
   ? never
   : (unknown extends At<T, Path> ? string : At<T, Path>) extends string | number
     ? Path

@@ -4,9 +4,8 @@
  */
 import type { openCollection, RecordOptions, StandardSchema } from "../index.js";
 
-export type Database = Parameters<typeof openCollection>[0];
-type AnyTransaction = Parameters<Awaited<ReturnType<typeof openCollection>>["in"]>[0];
-type CallOptions = Omit<RecordOptions, "independent">;
+export type AnyTransaction = Parameters<Awaited<ReturnType<typeof openCollection>>["in"]>[0];
+export type CallOptions = Omit<RecordOptions, "independent">;
 
 /** `timeoutMs` and `signal` apply only to the opening. */
 export interface QueueOptions<T = unknown, W = T> extends CallOptions {

@@ -1,5 +1,7 @@
 export type {
   AddOptions,
+  AnyTransaction,
+  CallOptions as QueueCallOptions,
   DeadLetter,
   JobContext,
   JobHandler,

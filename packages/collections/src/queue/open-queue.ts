@@ -1,7 +1,8 @@
 import { type CallOptions, classifyError } from "@titan/kv-common";
+import type { Database } from "../index.js";
 import { CollectionError } from "../model/errors.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
-import type { Database, Queue, QueueOptions } from "./api.js";
+import type { Queue, QueueOptions } from "./api.js";
 import { JobCodec } from "./job-codec.js";
 import { Mover } from "./moves.js";
 import { portsOf } from "./ports.js";

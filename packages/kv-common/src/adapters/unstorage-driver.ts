@@ -9,12 +9,12 @@ import type { KeyWatchEvent } from "../api/watch.js";
 import { mapList } from "../calls/map-list.js";
 import { utf8ToBytes } from "../values/values.js";
 
-interface CallSettings {
+export interface CallSettings {
   /** Seconds that the value lives; 0 is no expiry, as with unstorage's other drivers. */
   readonly ttl?: number | undefined;
 }
 
-interface Item<Value> {
+export interface Item<Value> {
   readonly key: string;
   readonly value: Value;
   readonly options?: CallSettings | undefined;
@@ -50,7 +50,7 @@ export interface DriverMethods {
   watch(callback: WatchCallback): Promise<() => void>;
 }
 
-type WatchCallback = (event: "update" | "remove", key: string) => unknown;
+export type WatchCallback = (event: "update" | "remove", key: string) => unknown;
 
 const WARNING = "TitanUnstorageWarning";
 

@@ -35,7 +35,7 @@ export interface WatchOptions<Failure = Error> extends RangeBounds, CallOptions 
   readonly onError?: ((error: Failure, change: RawChange) => unknown) | undefined;
 }
 
-interface Revision {
+export interface Revision {
   /** Always 0 in a store. */
   readonly shard: number;
   /** Orders the events of one shard. Several events can have the same revision. */
@@ -57,8 +57,8 @@ export type WatchEventOf<Put, Removed, Position = WatchPosition> =
   /** All changes up to here have been delivered. The first one says that the watch has begun. */
   | { readonly type: "progress"; readonly position: Position };
 
-type KeyOnly<K> = { readonly key: K };
-type KeyPut<K extends Key> = Omit<StoredEntry<unknown, K>, "value">;
+export type KeyOnly<K> = { readonly key: K };
+export type KeyPut<K extends Key> = Omit<StoredEntry<unknown, K>, "value">;
 
 export type WatchEvent<V, K extends Key = string> = WatchEventOf<StoredEntry<V, K>, KeyOnly<K>>;
 

@@ -10,12 +10,12 @@ export interface StandardSchema<Input = unknown, Output = unknown> {
   };
 }
 
-interface Verdict {
+export interface Verdict {
   readonly value?: unknown;
   readonly issues?: readonly Issue[] | undefined;
 }
 
-interface Issue {
+export interface Issue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }

@@ -16,7 +16,7 @@ const CHANGES = [
 ] as const;
 
 /** Calls that change nothing. Closing a handle is not an operation: it cannot fail here. */
-type Query = "open" | "read" | "size" | "list" | "stat" | "free-bytes";
+export type Query = "open" | "read" | "size" | "list" | "stat" | "free-bytes";
 
 export type OperationKind = (typeof CHANGES)[number] | Query;
 

@@ -48,6 +48,7 @@ export class MemoryFile {
   /** By dirty sector: the ordinal up to which a failed sync has given up on its contents. */
   readonly #abandoned = new Map<number, number>();
 
+  /** @internal */
   constructor(inode: number, content: SectorBytes = new SectorBytes()) {
     this.inode = inode;
     this.#cached = content.clone();

@@ -63,7 +63,7 @@ export type InvariantReason =
   /** The leader knows of entries that this node acknowledged and does not have. */
   "acknowledged-lost";
 
-interface RaftErrorInit {
+export interface RaftErrorInit {
   readonly code: RaftErrorCode;
   readonly message: string;
   readonly reason?: ConfigChangeReason | InvariantReason;

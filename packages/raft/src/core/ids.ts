@@ -8,7 +8,7 @@
 import { describe } from "./arguments.js";
 
 declare const brand: unique symbol;
-type Brand<T, Name extends string> = T & { readonly [brand]: Name };
+export type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 
 /** Election term: 0 before the first election, then never decreases. Safe integer. */
 export type Term = Brand<number, "Term">;

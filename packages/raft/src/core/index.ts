@@ -32,12 +32,14 @@ export {
 } from "./membership.js";
 export { MemoryStorage } from "./memory-storage.js";
 export type {
+  Addressed as AddressedMessage,
   AppendDone,
   AppendRequest,
   AppendResponse,
   ApplyDone,
   HeartbeatRequest,
   HeartbeatResponse,
+  InTerm as MessageInTerm,
   Message,
   MessageType,
   PeerMessage,
@@ -70,4 +72,11 @@ export type { ConfigChangeOptions, Proposed } from "./raft-core.js";
 export { RaftCore } from "./raft-core.js";
 export type { AppendTask, ApplyTask, ReadState, Ready, SoftState } from "./ready.js";
 export type { MemberStatus, NodeStatus } from "./status.js";
-export type { HardState, History, LogStorage, Snapshot, SnapshotMeta } from "./storage.js";
+export type {
+  HardState,
+  History,
+  LogStorage,
+  Snapshot,
+  SnapshotMeta,
+  TermStart,
+} from "./storage.js";

@@ -14,7 +14,7 @@ export interface Addressed {
   readonly to: NodeId;
 }
 
-interface InTerm extends Addressed {
+export interface InTerm extends Addressed {
   readonly term: Term;
 }
 

@@ -58,7 +58,7 @@ export type RaftHostErrorCode =
  */
 export type ProposalOutcome = "applied" | "not-applied" | "unknown";
 
-interface RaftHostErrorInit {
+export interface RaftHostErrorInit {
   readonly code: RaftHostErrorCode;
   readonly message: string;
   readonly outcome?: ProposalOutcome;

@@ -79,7 +79,7 @@ export class RaftGroup {
   readonly #hosted: HostedGroup;
   readonly #engine: HostEngine;
 
-  /** Made by `RaftHost.openGroup`. */
+  /** @internal Made by `RaftHost.openGroup`. */
   constructor(hosted: HostedGroup, engine: HostEngine) {
     this.#hosted = hosted;
     this.#engine = engine;

@@ -22,7 +22,7 @@ export type RaftServiceErrorCode =
   /** This member has been closed. */
   | "RAFT_SERVICE_CLOSED";
 
-interface RaftServiceErrorInit {
+export interface RaftServiceErrorInit {
   readonly code: RaftServiceErrorCode;
   readonly message: string;
   readonly outcome?: ProposalOutcome;

@@ -21,7 +21,7 @@ export type RaftTransportErrorCode =
   /** The receiver's handler failed; the message is that of its error. */
   | "RAFT_TRANSPORT_STREAM_REFUSED";
 
-interface RaftTransportErrorInit {
+export interface RaftTransportErrorInit {
   readonly code: RaftTransportErrorCode;
   readonly message: string;
 }

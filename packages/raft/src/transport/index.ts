@@ -1,6 +1,6 @@
 /** The interface through which hosts reach one another, over TCP or within a process. */
 
-export type { RaftTransportErrorCode } from "./errors.js";
+export type { RaftTransportErrorCode, RaftTransportErrorInit } from "./errors.js";
 export { isRaftTransportError, RaftTransportError } from "./errors.js";
 export type { LossyTransportDeps, NetworkFaults } from "./lossy-transport.js";
 export { LossyTransport } from "./lossy-transport.js";
@@ -11,6 +11,7 @@ export type {
   TcpListener,
   TcpSecurity,
   TcpTlsOptions,
+  TcpTraffic,
   TcpTransportDeps,
   TcpTransportOptions,
 } from "./tcp-options.js";

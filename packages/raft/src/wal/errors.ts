@@ -38,7 +38,7 @@ export type RaftWalErrorCode =
 /** What became of the write. `"unknown"`: it may or may not be there after the next open. */
 export type WalOutcome = "not-applied" | "unknown";
 
-interface RaftWalErrorInit {
+export interface RaftWalErrorInit {
   readonly code: RaftWalErrorCode;
   readonly message: string;
   readonly outcome?: WalOutcome;

@@ -1,9 +1,10 @@
 /** The write-ahead log that all groups of a process share, and tools to inspect one. */
 
+export type { DirectoryGuard, DirectoryHolder, DirectoryRef, Liveness } from "@titan/platform";
 export type { AppendReceipt } from "./append-queue.js";
 export type { DamagedRegion, DamageReport, LostEntries } from "./damage.js";
 export { describeDamage } from "./damage.js";
-export type { RaftWalErrorCode, WalOutcome } from "./errors.js";
+export type { RaftWalErrorCode, RaftWalErrorInit, WalOutcome } from "./errors.js";
 export { isRaftWalError, RaftWalError } from "./errors.js";
 export type { CollectReport, PinnedSegment } from "./garbage-collector.js";
 export type { GroupUpdate } from "./group-update.js";

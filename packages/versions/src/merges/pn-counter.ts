@@ -15,7 +15,7 @@ export interface PNCounter {
   readonly shares: readonly Share[];
 }
 
-interface CounterOptions extends ChangeOptions {
+export interface CounterOptions extends ChangeOptions {
   /**
    * A name that this writer keeps across restarts, such as `worker-3`, so that the counter does not
    * grow with each process. It has 1 to 64 characters. All readers need release 0.4.0 or later.

@@ -50,6 +50,10 @@ export class Snapshot {
   readonly #reader: RecordReader;
   readonly #scans: Scans;
 
+  /** Use `Bitcask.snapshot`. */
+  constructor(store: never);
+  /** @internal */
+  constructor(store: Store);
   constructor(store: Store) {
     this.#store = store;
     this.#view = new FrozenView(store);

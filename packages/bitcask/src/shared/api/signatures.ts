@@ -12,7 +12,7 @@ export type SharedBytes = Omit<
   readonly view: CreateSharedView<string, string, string>;
 };
 
-interface Shared {
+export interface Shared {
   readonly store: this extends { types: [infer V, infer K extends Key, infer W] }
     ? SharedBitcask<V, K, W>
     : never;

@@ -84,7 +84,7 @@ export interface NodeStatus {
 }
 
 /** A place where calls have contended in about the last minute. The counts are lower bounds. */
-interface HotSpot {
+export interface HotSpot {
   readonly shard: number;
   /** Empty unless the caller is an administrator. */
   readonly keyspace: string;

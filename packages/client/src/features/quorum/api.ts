@@ -4,7 +4,7 @@ import type { Change } from "@titan/kv-common";
 import type { CallOptions, Key, QuorumOptions, WriteOptions } from "../../model/requests.js";
 import type { RangeOptions } from "../operations/range-calls.js";
 
-interface QuorumWriteOptions extends QuorumOptions {
+export interface QuorumWriteOptions extends QuorumOptions {
   /**
    * Resends a write whose outcome is unknown, and sends one with a context to a second replica if
    * the first is slow. A late copy can reappear as a sibling after the value has been replaced or

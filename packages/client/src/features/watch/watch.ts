@@ -33,7 +33,7 @@ export interface WatchOptions extends kv.WatchOptions<ClientError> {
   readonly initial?: boolean | undefined;
 }
 
-type EventWith<Put, K extends Key> = kv.WatchEventOf<
+export type EventWith<Put, K extends Key> = kv.WatchEventOf<
   Put,
   Omit<KeyEntry<K>, "ttlMs">,
   WatchPosition
@@ -72,9 +72,9 @@ export interface Watch<V, K extends Key = never>
 }
 
 /** The events of `Watch<V, K>`. Without `K`, `V` is either the value type or the event type. */
-type EventOf<V, K extends Key> = Readings<V, K>[ReadingOf<V, K>];
+export type EventOf<V, K extends Key> = Readings<V, K>[ReadingOf<V, K>];
 
-type Readings<V, K extends Key> = {
+export type Readings<V, K extends Key> = {
   /** Never selected. `Required` makes TypeScript 5 compare watches by their events, not by `V`. */
   readonly structural: [Required<V>, Required<K>];
   readonly event: V;
@@ -85,9 +85,11 @@ type Readings<V, K extends Key> = {
  * ignores while `V` is a type parameter, so that a generic `Watch<E>` yields `E`.
  */
 // oxlint-disable-next-line typescript/no-explicit-any
-type ReadingOf<V, K> = ([K] extends [never] ? IsEvent<V> : false) extends true ? "event" : any;
+export type ReadingOf<V, K> = ([K] extends [never] ? IsEvent<V> : false) extends true
+  ? "event"
+  : any;
 
-type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? true : false;
+export type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? true : false;
 
 type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
 /** Moves places past one change. It may modify its argument. */
