@@ -125,6 +125,7 @@ export type {
   TransactionBackend,
   TransactionCall,
   TransactionCoding,
+  TransactionHost,
   TransactionLimits,
 } from "./transaction/backend.js";
 export { Priority } from "./transaction/priority.js";

@@ -71,6 +71,32 @@ test.each(
   await earlier;
 });
 
+test("the wait counts toward a caller's own deadline, but not toward a default one", async () => {
+  const bench = new Bench();
+  const db = await embedded(bench);
+  const earlier = Promise.all([db.deleteRange({ prefix: "k" }), db.put("k9", "new")]);
+  const withDefault = Promise.allSettled([
+    db.update("a", () => "1"),
+    db.transaction((tx) => tx.get("a"), { readOnly: true }),
+    // Most of these also wait for a slot.
+    ...range(1000).map((at) => db.transaction((tx) => tx.put(`b${at}`, "1"))),
+  ]);
+  const withOwn = Promise.allSettled([
+    db.update("c", () => "1", { timeoutMs: 5000 }),
+    db.transaction((tx) => tx.put("d", "1"), { timeoutMs: 5000 }),
+  ]);
+  let slowSyncs = 25;
+  bench.fileSystem.onOperation = ({ kind }) => {
+    if (kind === "sync" && slowSyncs-- > 0) bench.clock.advance(500);
+  };
+
+  await earlier;
+
+  const timeout = { reason: { code: "BITCASK_TIMEOUT", outcome: "not-applied" } };
+  expect(await withOwn).toMatchObject([timeout, timeout]);
+  expect((await withDefault).find(({ status }) => status === "rejected")).toBeUndefined();
+});
+
 test("reads do not wait, and an abort releases the writes in order", async () => {
   const db = await embedded();
   const stop = new AbortController();

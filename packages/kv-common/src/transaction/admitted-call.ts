@@ -27,6 +27,7 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   protected reject: ((error: unknown) => void) | undefined;
   /** The `maxWaitMs` of the store or client, unless this call is exempt from it. */
   protected maxWaitMs: number | undefined;
+  readonly #host: TransactionHost;
   readonly #line: Admission;
   readonly #reportThrottling: (() => void) | undefined;
   readonly #madeMs: number;
@@ -37,6 +38,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   #wake: (() => void) | undefined;
   /** The lines' `busyMs` when the deadline began. */
   #busyMs = 0;
+  /** The host's `stoppedMs` when the deadline began, or until then, when the call was made. */
+  #earlierStopsMs: number;
   /** When the call's current wait for other calls began, if it is waiting. */
   #waitingSinceMs: number | undefined;
   /** The duration of its earlier waits, which counts toward `maxWaitMs`. */
@@ -53,6 +56,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     this.ownTimeoutMs = timeoutMs;
     this.statedTimeoutMs = statedTimeoutMs(options) ?? host.timeoutMs;
     this.maxWaitMs = host.maxWaitMs;
+    this.#host = host;
+    this.#earlierStopsMs = host.stoppedMs?.() ?? 0;
     this.#line = line;
     this.#reportThrottling = options[ON_THROTTLED];
     this.#madeMs = this.endMs - this.timeoutMs;
@@ -99,7 +104,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     if (movedMs !== undefined && this.#waitingSinceMs === undefined) this.#restartAt(movedMs);
     const busyMs = this.#line.group.busyMs - this.#busyMs;
     const latestMs = this.#madeMs + (this.maxWaitMs ?? Number.POSITIVE_INFINITY) + this.timeoutMs;
-    const endMs = Math.min(this.endMs + this.#stoodStillMs(), latestMs) + busyMs;
+    const endMs =
+      Math.min(this.endMs + this.#stoodStillMs() + this.#stoppedMs(), latestMs) + busyMs;
     return Math.max(0, endMs - this.clock.monotonicMs());
   }
 
@@ -148,6 +154,8 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
   }
 
   onStall(): void {
+    const stoppedMs = this.#stoppedMs();
+    if (stoppedMs > 0 && this.ageMs - stoppedMs < this.timeoutMs) return;
     if (this.ownTimeoutMs === undefined) this.#expire();
   }
 
@@ -261,6 +269,7 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     if (this.ownTimeoutMs !== undefined) return;
     this.endMs = (this.#ticket as Ticket).sinceMs + this.timeoutMs;
     this.#busyMs = this.#line.group.busyMs;
+    this.#earlierStopsMs += this.#stoppedMs();
     this.#arm(this.timeoutMs);
   }
 
@@ -273,6 +282,10 @@ export abstract class AdmittedCall extends Deadline implements Applicant {
     if (sinceMs === undefined) return 0;
     const isOnlyForKeys = this.idleReason === "keys" && !this.isCrowded;
     return Math.max(0, (isOnlyForKeys ? this.keysMovedMs : this.#line.movedMs) - sinceMs);
+  }
+
+  #stoppedMs(): number {
+    return (this.#host.stoppedMs?.() ?? 0) - this.#earlierStopsMs;
   }
 
   #restartAt(startMs: number): void {

@@ -202,6 +202,8 @@ export interface TransactionHost extends AdmissionOptions, SchedulingOptions {
   readonly error: TransactionErrorFactory;
   /** Identifies the store or client, whose transactions cannot be nested. @default the runner */
   readonly owner?: object;
+  /** For how long range deletions have stopped the store's writes. Default deadlines exclude it. */
+  readonly stoppedMs?: () => number;
 }
 
 export type TransactionErrorFactory = (

@@ -96,7 +96,9 @@ export class Changes {
         state,
         takes: new Takes(state),
         turns,
-        transactions: createRunner(this.store.options),
+        transactions: createRunner(this.store.options, {
+          stoppedMs: () => this.store.queue.fences.stoppedMs,
+        }),
       };
     }
     return this.#parts;

@@ -18,6 +18,7 @@ import {
   type TransactionBackend,
   type TransactionCall,
   type TransactionCoding,
+  type TransactionHost,
   type TransactionLimits,
   TransactionRunner,
 } from "@titan/kv-common";
@@ -68,14 +69,14 @@ export interface StoreRead extends KeyRead {
 
 export function createRunner(
   { clock, random, maxWaitMs, maxConcurrentTransactions }: ResolvedOptions,
-  timeoutMs = DEFAULT_TIMEOUT_MS,
-  overdueMs = OVERDUE_MS,
+  timing: Partial<Pick<TransactionHost, "timeoutMs" | "overdueMs" | "stoppedMs">>,
 ): TransactionRunner {
   return new TransactionRunner({
     clock,
     random,
-    timeoutMs,
-    overdueMs,
+    timeoutMs: DEFAULT_TIMEOUT_MS,
+    overdueMs: OVERDUE_MS,
+    ...timing,
     maxWaitMs,
     maxConcurrentTransactions,
     slots: { ...TRANSACTION_SLOTS, most: MOST_SLOTS },

@@ -31,6 +31,10 @@ interface Finished<V> {
   answer(): V | undefined;
 }
 
+interface Stops {
+  readonly stoppedMs: number;
+}
+
 interface Closable {
   readonly isClosing: boolean;
 }
@@ -62,6 +66,7 @@ export class Update<V, W> {
     this.#ttlMs = ttlMs;
     this.#sync = toSyncMode(options, settings.sync);
     this.#deadline = new UpdateDeadline(settings.clock, timeoutMs ?? DEFAULT_TIMEOUT_MS, signal);
+    if (timeoutMs === undefined) this.#deadline.excludeStops(state.store.queue.fences);
   }
 
   async run(turns: KeyTurns, store: Closable): Promise<V | undefined> {
@@ -148,6 +153,21 @@ export class UpdateDeadline extends Deadline {
   store: Closable | undefined;
   #failure: BitcaskError | undefined;
   #isLifted = false;
+  #stops: Stops | undefined;
+  #countedStopsMs = 0;
+
+  /** Leaves out the time for which a range deletion stops all writes. */
+  excludeStops(stops: Stops): void {
+    this.#stops = stops;
+    this.#countedStopsMs = stops.stoppedMs;
+  }
+
+  override remainingMs(): number {
+    const stoppedMs = this.#stops?.stoppedMs ?? 0;
+    this.endMs += stoppedMs - this.#countedStopsMs;
+    this.#countedStopsMs = stoppedMs;
+    return super.remainingMs();
+  }
 
   /** @throws BitcaskError `BITCASK_ABORTED`, `BITCASK_TIMEOUT` */
   check(): void {
@@ -164,10 +184,15 @@ export class UpdateDeadline extends Deadline {
     let cancel: (() => void) | undefined;
     return new Promise<T>((resolve, reject) => {
       work.then(resolve, reject);
-      cancel = this.whenOver(() => {
-        if (!this.#isLifted) reject(this.#fail());
-      });
-    }).finally(cancel);
+      const onOver = (): void => {
+        if (this.#isLifted) return;
+        const isExtended = this.remainingMs() >= 1 && this.#countedStopsMs > 0;
+        if (this.isAborted || !isExtended) return reject(this.#fail());
+        cancel?.();
+        cancel = this.whenOver(onOver);
+      };
+      cancel = this.whenOver(onOver);
+    }).finally(() => cancel?.());
   }
 
   #fail(): BitcaskError {

@@ -26,6 +26,8 @@ export const AFTER_HELD_CALLS: Scope = [];
 export class Fences<Call> {
   /** A deletion adds its range, and advances `from`. It ends with {@link Fences.remove}. */
   readonly ranges = new Set<Fence>();
+  /** For how long fences have stopped the line in total. `waiting-calls.ts` adds it up. */
+  stoppedMs = 0;
   /** In call order. Invariant: empty if there is no fence. */
   #held: Call[] = [];
   readonly #heldKeys = new SortedMap<string, undefined>();

@@ -9,7 +9,7 @@
  * count both.
  */
 
-import { captureContext, type InContext } from "@titan/platform";
+import { type Clock, captureContext, type InContext } from "@titan/platform";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
@@ -58,6 +58,9 @@ export class WaitingCalls {
   readonly #isCompressing: boolean;
   readonly #backlog: WriteBacklog;
   readonly #fences: Fences<WaitingCall>;
+  readonly #clock: Clock;
+  /** Set while a fence stops the line. It counts at each admission, so not while the disk hangs. */
+  #stoppedSinceMs: number | undefined;
   #calls: WaitingCall[] = [];
   /** The steps that wait for their reads. */
   readonly #blocked = new Set<WaitingCall>();
@@ -69,6 +72,7 @@ export class WaitingCalls {
 
   constructor(options: ResolvedOptions, backlog: WriteBacklog, fences: Fences<WaitingCall>) {
     this.#fences = fences;
+    this.#clock = options.clock;
     this.#backlog = backlog;
     this.#maxBytes = options.maxWaitingBytes;
     this.#isCompressing = options.encoding.packer !== undefined;
@@ -93,8 +97,17 @@ export class WaitingCalls {
     return this.#fences.stops(scope) || this.#fences.stops(validated);
   }
 
+  /** Whether the first call waits at a fence that keeps the order. Notes when that began. */
   #stopsLine({ scope, validated }: WaitingCall): boolean {
-    return this.#fences.stopsLine(scope) || this.#fences.stopsLine(validated);
+    const isStopped = this.#fences.stopsLine(scope) || this.#fences.stopsLine(validated);
+    if (isStopped) this.#stoppedSinceMs ??= this.#clock.monotonicMs();
+    return isStopped;
+  }
+
+  #countStop(): void {
+    if (this.#stoppedSinceMs === undefined) return;
+    this.#fences.stoppedMs += this.#clock.monotonicMs() - this.#stoppedSinceMs;
+    this.#stoppedSinceMs = undefined;
   }
 
   /** @returns whether the call is now held at a fence */
@@ -186,6 +199,7 @@ export class WaitingCalls {
 
   /** Hands calls to `enqueue`, in order, for as long as their bytes fit. */
   admit(enqueue: (call: WaitingCall) => void): void {
+    this.#countStop();
     let removed = 0;
     this.#isAdmitting = true;
     for (const call of this.#calls) {
@@ -206,6 +220,7 @@ export class WaitingCalls {
   /** Removes and returns all calls. */
   drain(): WaitingCall[] {
     const calls = this.#fences.drain().concat(this.#calls);
+    this.#countStop();
     this.#calls = [];
     this.#blocked.clear();
     this.bytes = 0;

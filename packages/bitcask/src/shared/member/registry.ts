@@ -78,7 +78,7 @@ function create(name: string, target: Target): Membership & { handles: number } 
   const membership = {
     handles: 0,
     member: new Member(target),
-    transactions: createRunner(options, timeoutMs, OVERDUE_MS),
+    transactions: createRunner(options, { timeoutMs, overdueMs: OVERDUE_MS }),
     turns: new KeyTurns(options.clock),
     takeLines: new Map<string, Set<() => void>>(),
     async leave() {
