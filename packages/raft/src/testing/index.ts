@@ -5,6 +5,7 @@ export type {
   FileHandle as ExtendedFileHandle,
   FileStat as ExtendedFileStat,
   FileSystem as ExtendedFileSystem,
+  Liveness,
   Uptime,
 } from "@titan/platform";
 export type {
