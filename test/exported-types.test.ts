@@ -70,7 +70,17 @@ const PROGRAM = `
     return { users, byAge: users.by.age, live: users.live, changes: users.watch() };
   }`;
 
-test("a program that exports inferred types compiles with declaration: true", () => {
+const WITHOUT_MAIN_ENTRIES = `
+  import { openShared } from "@titan/bitcask/shared";
+  import type { TitanClient } from "@titan/client/fetch";
+
+  export const stats = async () => (await openShared("data")).stats();
+  export const health = async (client: TitanClient) => ({ ...(await client.status()) });`;
+
+test.each([
+  ["main", PROGRAM],
+  ["other", WITHOUT_MAIN_ENTRIES],
+])("inferred types of the %s entry points compile with declaration: true", (_, program) => {
   const compilerOptions = {
     module: "nodenext",
     lib: ["esnext"],
@@ -82,8 +92,8 @@ test("a program that exports inferred types compiles with declaration: true", ()
   };
   const folder = folderWith({
     "tsconfig.json": JSON.stringify({ compilerOptions }),
-    "module.mts": PROGRAM,
-    "common.cts": PROGRAM,
+    "module.mts": program,
+    "common.cts": program,
   });
   // Through a link, the compiler could name files that the package does not export.
   const copy = { recursive: true, filter: (path: string) => !/\.c?js$/.test(path) };

@@ -8,7 +8,15 @@
  * that they share with it move to a chunk.
  */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { build } from "tsup";
 import { ROOT, TSC } from "../toolchain.mjs";
@@ -92,6 +100,18 @@ function indentWithTabs() {
   }
 }
 
+/**
+ * The compiler can name a type only through an entry point that it has loaded, so the others load the
+ * main one. That must not make them depend on Node's types. The fetch client exports all of its own.
+ */
+function loadMainEntry(name) {
+  const needsNode = (entry) => readFileSync(`dist/${entry}.d.cts`, "utf8").includes("'node:");
+  if (name === "index" || name === "fetch/index" || IMPORTS_MAIN) return;
+  if (needsNode("index") && !needsNode(name)) return;
+  appendFileSync(`dist/${name}.d.cts`, 'import "../index.cjs";\n');
+  appendFileSync(`dist/${name}.d.ts`, 'import "../index.js";\n');
+}
+
 /** An ES module can import CommonJS declarations, but not the other way round. */
 function declareModule(name) {
   const hasDefault = /^export \{.*\bdefault\b/m.test(readFileSync(`dist/${name}.d.cts`, "utf8"));
@@ -119,6 +139,7 @@ try {
   });
   indentWithTabs();
   names.forEach(declareModule);
+  names.forEach(loadMainEntry);
 } finally {
   rmSync(PER_FILE, { recursive: true, force: true });
 }
