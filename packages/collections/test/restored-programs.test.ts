@@ -78,6 +78,15 @@ describe.each([
     expect(JSON.stringify(await older.get(0))).toBe('{"id":0,"x":1}');
   });
 
+  test("keeps an indexed field that only another branch of a union declares", async () => {
+    const records = [0, 1].map((id) => ({ id, phone: "" }));
+    const { deploy, older } = await existing(records, { fields: ["phone"] });
+    const phone = z.string().transform(orNothing).optional();
+    const schema = z.union([z.object({ id: z.literal(0) }), z.object({ id: z.number(), phone })]);
+    await deploy({ schema, migrations: [migration] });
+    expect(JSON.stringify(await older.getMany([0, 1]))).toBe('[{"id":0,"phone":""},{"id":1}]');
+  });
+
   test("keeps an indexed field that the schema does not declare, and warns only if it is bare", async () => {
     const records = range(3).map((id) => ({ id, password: "secret" }));
     const { deploy, older } = await existing(records, { fields: ["password"] });

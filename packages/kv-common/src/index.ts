@@ -143,6 +143,7 @@ export { formatPath, type JsonPath } from "./values/json-path.js";
 export { SchemaEncoder } from "./values/schema-encoder.js";
 export {
   codecsAt,
+  declaresField,
   featuresOf,
   mapFields,
   outputOf,

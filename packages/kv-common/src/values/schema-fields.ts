@@ -5,6 +5,7 @@
  * A *codec* here is a two-way transform of zod, such as between milliseconds and a `Date`. A
  * *fallback* is what a schema returns in place of an invalid value, as zod's `catch` does.
  */
+import type { JsonPath } from "./json-path.js";
 import { isStandardSchema, type StandardSchema } from "./standard-schema.js";
 import { attempt, hasParts, mapParts } from "./value-parts.js";
 
@@ -112,11 +113,27 @@ export function schemasAt(schema: Schema | undefined, steps: Path): StandardSche
   const [step, ...rest] = steps;
   if (step === undefined) return [schema];
   const container = containerOf(schema);
-  const def = definitionOf(container);
-  // The fields of a codec are those of its input, and the fields of `z.preprocess` those of its output.
-  const others = [...branchesOf(container), def.reverseTransform ? def.in : def.out];
+  const others = [...branchesOf(container), sideWithFields(container)];
   const own = schemasAt(partOf(container, step, step === "[]"), rest);
   return own.concat(others.flatMap((other) => schemasAt(other, steps)));
+}
+
+/** Whether the schema declares the field at `path` of `value`. In a union, the branch that reads it counts. */
+export function declaresField(schema: Schema | undefined, value: unknown, path: JsonPath): boolean {
+  const [step, ...rest] = path;
+  if (schema === undefined || step === undefined) return schema !== undefined;
+  const container = containerOf(schema, value);
+  const inner =
+    branchesOf(container).find((branch) => outputOf(branch, value)) ?? sideWithFields(container);
+  if (inner !== undefined) return declaresField(inner, value, path);
+  const part = partOf(container, String(step), typeof step === "number");
+  return declaresField(part, Object(value)[step], rest);
+}
+
+/** The fields of a codec are those of its input, and the fields of `z.preprocess` those of its output. */
+function sideWithFields(container: Schema): Schema | undefined {
+  const def = definitionOf(container);
+  return def.reverseTransform ? def.in : def.out;
 }
 
 /** Those schemas of the field at `steps` that have a codec. */

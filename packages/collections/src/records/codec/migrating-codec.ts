@@ -8,10 +8,10 @@
  * unknown fields strips the version too. In a collection without migrations, `#version` is a field
  * like any other.
  */
-import { attempt, isSameJson, type StandardSchema, schemasAt } from "@titan/kv-common";
+import { attempt, declaresField, isSameJson, type StandardSchema } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
 import { hasPlainItems } from "../../format/declared-defaults.js";
-import { pathsAlong, stepsOf } from "../../format/defaults.js";
+import { pathsAlong } from "../../format/defaults.js";
 import type { DefinitionParser } from "../../format/definition.js";
 import { dataOf, keyOf, type Layout } from "../../format/layout.js";
 import { describeMigration, type ListedMigration } from "../../format/migration-list.js";
@@ -19,8 +19,9 @@ import type { Migration } from "../../model/api.js";
 import { CollectionError, messageOf, show } from "../../model/errors.js";
 import { Repeatability } from "../guesses/repeatability.js";
 import { toJsonData } from "./json-data.js";
-import { type Combining, combine, strippedFields } from "./migration-result.js";
+import { combine } from "./migration-result.js";
 import { type EncodedRecord, RecordCodec } from "./record-codec.js";
+import { strippedFields, toFieldPath, withoutFields } from "./stripped-fields.js";
 
 const VERSION = "#version";
 const RESERVED = `the field "${VERSION}" is reserved in a collection with migrations`;
@@ -254,38 +255,35 @@ export class MigratingCodec extends RecordCodec {
     // The stored indexes count too, since a script may migrate without declaring them.
     const stored = definitions.last?.stored.indexes.flatMap(({ fields }) => fields) ?? [];
     const paths = [...indexedPaths, ...pathsAlong([this.#layout.keyPath, ...stored])];
-    const how: Combining = {
-      converts: (path) => convertsAll || paths.includes(path),
-      addsDefaults: () => true,
-      // An indexed field that the schema does not declare may belong to another program.
-      removes: (path) => paths.includes(path) && schemasAt(this.schema, stepsOf(path)).length > 0,
-      keepsPlaces: (path) => hasPlainItems(this.schema as StandardSchema, path),
-      mayLoseFields: convertsAll,
-    };
-    const ifItReadsBack = (exceptions: Partial<Combining>): unknown => {
-      const combined = combine(returned, encoded.data, { ...how, ...exceptions });
-      return isSameJson(
-        attempt(() => this.encodeData(combined).data),
-        encoded.data,
-      )
-        ? combined
-        : undefined;
+    const combined = (addsDefaults: (path: string) => boolean): unknown =>
+      combine(returned, encoded.data, {
+        converts: (path) => convertsAll || paths.includes(path),
+        addsDefaults,
+        keepsPlaces: (path) => hasPlainItems(this.schema as StandardSchema, path),
+        mayLoseFields: convertsAll,
+      });
+    const ifItReadsBack = (data: unknown): unknown => {
+      const read = attempt(() => this.encodeData(data).data);
+      return isSameJson(read, encoded.data) ? data : undefined;
     };
     // What looks like a nested default can be part of a fallback for its whole object. If the
     // record does not read back with all defaults, it gets only those of the top level.
-    // A removed field stays if the schema requires it, or would give it a default.
-    const data =
-      ifItReadsBack({}) ??
-      ifItReadsBack({ addsDefaults: (path) => path === "" }) ??
-      ifItReadsBack({ removes: () => false });
-    if (data !== undefined) {
-      if (convertsAll) this.#warnOfKeptFields(strippedFields(data, encoded.data));
-      return { ...encoded, data, text: JSON.stringify(data) };
+    const whole =
+      ifItReadsBack(combined(() => true)) ?? ifItReadsBack(combined((path) => path === ""));
+    if (whole === undefined) {
+      if (convertsAll) return encoded;
+      throw new TypeError(
+        "its result would not read back, because the schema replaces some of its fields; return those as the schema gives them",
+      );
     }
-    if (convertsAll) return encoded;
-    throw new TypeError(
-      "its result would not read back, because the schema replaces some of its fields; return those as the schema gives them",
+    // An indexed field that the schema does not declare stays, as it may belong to another program.
+    const removed = strippedFields(whole, encoded.data).filter(
+      (path) => paths.includes(toFieldPath(path)) && declaresField(this.schema, whole, path),
     );
+    const data =
+      removed.length === 0 ? whole : (ifItReadsBack(withoutFields(whole, removed)) ?? whole);
+    if (convertsAll) this.#warnOfKeptFields(strippedFields(data, encoded.data).map(toFieldPath));
+    return { ...encoded, data, text: JSON.stringify(data) };
   }
 
   /** Release 0.4.0 erased the fields that the schema strips, so a bare function may rely on that. */

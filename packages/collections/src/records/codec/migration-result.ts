@@ -11,8 +11,6 @@ export interface Combining {
   converts(path: string): boolean;
   /** Whether the schema's defaults are added within the object at `path`. */
   addsDefaults(path: string): boolean;
-  /** Whether the field at `path` is removed if the schema's output lacks it. */
-  removes?(path: string): boolean;
   /** Whether the schema is known neither to reorder nor to filter the array at `path`. */
   keepsPlaces(path: string): boolean;
   /** Whether array items may lose their unknown fields if the schema has rearranged the array. */
@@ -29,15 +27,11 @@ export function combine(
   const converts = how.converts(path.replace(/(\[\])+$/, ""));
   if (!converts && !how.addsDefaults(path)) return returned;
   if (isRecord(returned) && isRecord(output)) {
-    const pathOf = (name: string): string => (path === "" ? name : `${path}.${name}`);
-    const kept = Object.entries(returned).filter(
-      ([name]) => Object.hasOwn(output, name) || how.removes?.(pathOf(name)) !== true,
-    );
     const fields = Object.entries(output).map(([name, value]) => {
       if (!Object.hasOwn(returned, name)) return [name, value];
-      return [name, combine(returned[name], value, how, pathOf(name))];
+      return [name, combine(returned[name], value, how, path === "" ? name : `${path}.${name}`)];
     });
-    return Object.fromEntries([...kept, ...fields]);
+    return { ...returned, ...Object.fromEntries(fields) };
   }
   if (Array.isArray(returned) && Array.isArray(output)) {
     if (returned.length === output.length && (how.keepsPlaces(path) || agree(returned, output)))
@@ -60,17 +54,6 @@ function agree(a: unknown, b: unknown): boolean {
     return a.length === b.length && a.every((item, at) => agree(item, b[at]));
   if (!isRecord(a) || !isRecord(b)) return a === b;
   return Object.keys(a).every((name) => !Object.hasOwn(b, name) || agree(a[name], b[name]));
-}
-
-/** The paths of the outermost fields that `combined` has and the schema's `output` lacks. */
-export function strippedFields(combined: unknown, output: unknown, path: string = ""): string[] {
-  if (Array.isArray(combined) && Array.isArray(output))
-    return combined.flatMap((item, at) => strippedFields(item, output[at], `${path}[]`));
-  if (!isRecord(combined) || !isRecord(output)) return [];
-  return Object.entries(combined).flatMap(([name, value]) => {
-    const inner = path === "" ? name : `${path}.${name}`;
-    return Object.hasOwn(output, name) ? strippedFields(value, output[name], inner) : [inner];
-  });
 }
 
 /** The paths of all fields within a value. */
