@@ -68,7 +68,13 @@ function publicPart(text, packageName) {
   const file = ts.createSourceFile("x.d.ts", text, ts.ScriptTarget.Latest, true);
   const { factory } = ts;
   const withType = (alias, type) =>
-    factory.updateTypeAliasDeclaration(alias, alias.modifiers, alias.name, undefined, type);
+    factory.updateTypeAliasDeclaration(
+      alias,
+      alias.modifiers,
+      alias.name,
+      alias.typeParameters,
+      type,
+    );
   const publicClass = (node) => {
     const members = node.members.flatMap((member) => {
       if (!isHidden(member)) return [member];
@@ -97,7 +103,10 @@ function publicPart(text, packageName) {
     }
     if (!/\[brand\]/.test(node.type.getText(file))) return node;
     const from = factory.createLiteralTypeNode(factory.createStringLiteral(packageName));
-    return withType(node, factory.createImportTypeNode(from, undefined, node.name));
+    const parameters = node.typeParameters?.map(({ name }) =>
+      factory.createTypeReferenceNode(name),
+    );
+    return withType(node, factory.createImportTypeNode(from, undefined, node.name, parameters));
   };
   const transformer = (context) => {
     const visit = (node) => {

@@ -84,10 +84,9 @@ export type Readings<V, K extends Key> = {
  * `any` selects the index signature of `Readings`. It is also the only branch that TypeScript
  * ignores while `V` is a type parameter, so that a generic `Watch<E>` yields `E`.
  */
-// oxlint-disable-next-line typescript/no-explicit-any
 export type ReadingOf<V, K> = ([K] extends [never] ? IsEvent<V> : false) extends true
   ? "event"
-  : any;
+  : any; // oxlint-disable-line typescript/no-explicit-any
 
 export type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? true : false;
 
