@@ -195,6 +195,18 @@ export const EXCLUSIONS = {
   ],
   "06984175": [
     {
+      file: "packages/collections/test/named-migrations.test.ts",
+      test: "a bare function is probed a bounded number of times, however often it is opened",
+      corrected:
+        "Only 100 results were probed, so a migration could run twice on a later record, and turn 400 into 40,000.",
+    },
+    {
+      file: "packages/collections/test/named-migrations.test.ts",
+      test: "misses no record that an older version writes behind it",
+      corrected:
+        "A unique lookup was refused during a migration, which broke programs for b4920257. It now finds the record.",
+    },
+    {
       file: "packages/bitcask/test/model/range-deletions.test.ts",
       test: "a deletion keeps each key's call order and delays no other key",
       corrected:
