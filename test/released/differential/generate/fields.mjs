@@ -33,8 +33,18 @@ export const FIELDS = {
     values: ['"free"', '"pro"', '"pro"', '"team"'],
     fallback: '"free"',
     conversions: ['$ === "team" ? "pro" : $', '$ === "team" ? "pro" : "free"'],
-    zod: ["z.string()", 'z.enum(["free", "pro", "team"])', 'z.enum(["free", "pro"])'],
-    valibot: ["v.string()", 'v.picklist(["free", "pro", "team"])', 'v.picklist(["free", "pro"])'],
+    zod: [
+      "z.string()",
+      'z.enum(["free", "pro", "team"])',
+      'z.enum(["free", "pro"])',
+      'z.enum(["free", "pro"]).catch("free")',
+    ],
+    valibot: [
+      "v.string()",
+      'v.picklist(["free", "pro", "team"])',
+      'v.picklist(["free", "pro"])',
+      'v.fallback(v.picklist(["free", "pro"]), "free")',
+    ],
     arktype: ['type("string")', 'type.enumerated("free", "pro", "team")'],
   },
   price: {

@@ -45,5 +45,8 @@ export function* typedValueSteps(random) {
     yield { name, code: code`db.view({ values: ${values} })` };
   }
   for (const id of [0, 1, 2]) yield code`older.put("k${id}", ${recordOf(random, older.shape, id)})`;
-  yield* random.repeat(6, 20, () => call(random, random.pick([older, newer])));
+  for (const updater of random.repeat(1, 3, () => updaterOf(random, newer.shape))) {
+    for (const id of [0, 1, 2]) yield code`newer.update("k${id}", ${updater})`;
+  }
+  yield* random.repeat(6, 16, () => call(random, random.pick([older, newer])));
 }
