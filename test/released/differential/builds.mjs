@@ -9,6 +9,8 @@ import { sourceOf } from "./code.mjs";
 export const THIS_BUILD = "build";
 /** Ends an endless loop. The largest programs take a few seconds. */
 const PROGRAM_TIMEOUT_MS = 600_000;
+/** Bounds the memory of a long run, in which schemas and the node's log accumulate. */
+const RUNS_PER_PROCESS = 1_000;
 /** A new warning breaks no program. The other flags save time in the garbage collector and in the compiler. */
 const FLAGS = [
   "--no-warnings",
@@ -18,10 +20,7 @@ const FLAGS = [
   ...(process.versions.node.startsWith("20.") ? ["--interrupt-budget=2000000"] : []),
 ];
 
-/** @param {string} name a commit, or {@link THIS_BUILD} */
-export function startBuild(name) {
-  const folder = name === THIS_BUILD ? ROOT : buildRelease(name).folder;
-  const manifest = JSON.parse(readFileSync(join(folder, "packages/bitcask/package.json"), "utf8"));
+function startWorker(name, folder) {
   const options = { execArgv: FLAGS };
   const child = fork(join(import.meta.dirname, "execute/worker.mjs"), [folder], options);
   let pending;
@@ -37,5 +36,21 @@ export function startBuild(name) {
       child.send({ backend, steps: steps.map((step) => ({ ...step, code: sourceOf(step.code) })) });
     }).finally(() => clearTimeout(timer));
   }
-  return { version: manifest.version, run, stop };
+  return { run, stop };
+}
+
+/** @param {string} name a commit, or {@link THIS_BUILD} */
+export function startBuild(name) {
+  const folder = name === THIS_BUILD ? ROOT : buildRelease(name).folder;
+  const manifest = JSON.parse(readFileSync(join(folder, "packages/bitcask/package.json"), "utf8"));
+  let worker;
+  let runs = 0;
+  function run(program) {
+    if (runs++ % RUNS_PER_PROCESS === 0) {
+      worker?.stop();
+      worker = startWorker(name, folder);
+    }
+    return worker.run(program);
+  }
+  return { version: manifest.version, run, stop: () => worker?.stop() };
 }

@@ -76,7 +76,7 @@ function* differencesOf(program, observations) {
  *
  * @param {import("./code.mjs").Program} program
  * @param {(program: import("./code.mjs").Program) => Promise<Observation[][]>} runOnBoth
- * @param {{ matches: (difference: Difference) => boolean }[]} entries
+ * @param {readonly { matches: (difference: Difference) => boolean }[]} entries
  * @returns the difference if there is one, the program up to it, and the entries that were used
  */
 export async function compare(program, runOnBoth, entries) {
