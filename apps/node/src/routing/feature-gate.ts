@@ -1,7 +1,7 @@
 /** Keeps a command out of the shards' logs until every node of the cluster can apply it. */
 
 import { KvError } from "../model/kv/kv-error.js";
-import { featureLevelOf } from "../model/map/feature-level.js";
+import { featureLevelOf, howToRaiseLevel } from "../model/map/feature-level.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { type Timers, waitFor } from "../model/waiting.js";
 import type { ClusterView } from "./shard-routes.js";
@@ -43,12 +43,13 @@ export class FeatureGate {
   async require(level: number, what: string, scope: RequestScope): Promise<RequestScope> {
     const left = await this.seek(level, scope);
     if (this.has(level)) return left;
+    const { map, peers } = this.#view;
+    const remedy = howToRaiseLevel(map, (node) => peers.isReachable(node));
     throw new KvError({
       code: "CLUSTER_STATE",
       message:
         `${what} needs feature level ${level}, and the cluster is at level ` +
-        `${featureLevelOf(this.#view.map)}: upgrade and start every node, and resume the ` +
-        "balancer if it is paused",
+        `${featureLevelOf(map)}: ${remedy}`,
     });
   }
 }

@@ -152,6 +152,8 @@ export const shardStatusSchema = z.object({
   keys: count,
   liveBytes: count,
   deadBytes: count,
+  /** The memory that its keys take. Releases up to 0.5.0 omit this. */
+  indexBytes: z.number().optional(),
   dataFiles: count,
   /** Node numbers, by the configuration that this replica has applied. */
   voters: z.array(count).readonly(),

@@ -31,6 +31,7 @@ export function shardStatus(shard: number, status: NodeStatus, machine: Machine)
     keys,
     liveBytes: Math.round((store?.liveBytes ?? 0) * (stored === 0 ? 1 : keys / stored)),
     deadBytes: store?.deadBytes ?? 0,
+    indexBytes: store?.indexBytes ?? 0,
     dataFiles: store?.files.length ?? 0,
     voters,
     votersOutgoing,

@@ -14,7 +14,7 @@ function settle(cluster: ToyCluster, lose: () => boolean = () => false): Step[] 
   for (let turn = 0; turn < STEPS; turn += 1) {
     cluster.tick(100);
     const plan = planNext(cluster.facts(transfers), OPTIONS);
-    if (plan.type === "even") {
+    if (plan.type === "even" || (plan.type === "wait" && plan.reason.endsWith("not responding"))) {
       if (transfers.size === 0) return done;
       transfers = new Set();
       continue;

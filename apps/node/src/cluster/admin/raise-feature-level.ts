@@ -2,7 +2,7 @@
 
 import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
-import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { FEATURE_LEVELS, featureLevelOf, howToRaiseLevel } from "../../model/map/feature-level.js";
 import { sleep } from "../../model/waiting.js";
 import { commonLevel } from "../balancer/cluster-balancer.js";
 import type { ClusterParts } from "./cluster.js";
@@ -76,8 +76,7 @@ export async function requireFeatureLevel(
     await raiseFeatureLevel(cluster);
   }
   if (isReached()) return;
-  const message =
-    `${need} feature level ${level}: upgrade and start every node, and resume ` +
-    "the balancer if it is paused";
+  const remedy = howToRaiseLevel(cluster.map.current, (node) => cluster.calls.isReachable(node));
+  const message = `${need} feature level ${level}: ${remedy}`;
   throw new KvError({ code: "CLUSTER_STATE", message });
 }

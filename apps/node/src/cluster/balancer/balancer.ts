@@ -6,9 +6,11 @@
 
 import { reasonOf } from "@titan/platform";
 import { BackgroundLoop, type Timers } from "../../model/waiting.js";
-import type { ClusterFacts, Plan, Step } from "./facts.js";
+import { blockedWork } from "./blocked-work.js";
+import type { ClusterFacts, Move, Plan, Step } from "./facts.js";
 import { GrowthPolicy } from "./growth-policy.js";
 import { LeaderPolicy } from "./leader-policy.js";
+import { NO_OUTAGE, type Outage, outageOf, RemovalDelay } from "./lost-nodes.js";
 import { movesUnderWay, planNext } from "./plan.js";
 import { SplitProgress } from "./split-progress.js";
 import { StalledMoves } from "./stalled-moves.js";
@@ -47,6 +49,8 @@ type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
 const MAX_EARLY_STEPS = 5;
 /** The rest of a batch of steps waits for a new look after this time. */
 const MAX_FACTS_AGE_MS = 1_000;
+/** Nodes measure their free disk space every second, so a report includes a copy after this time. */
+const MEASURED_MS = 2_500;
 
 export interface BalancerStatus {
   readonly isInCharge: boolean;
@@ -58,6 +62,8 @@ export interface BalancerStatus {
   readonly failure: string | undefined;
   /** What each stalled move or split is waiting for. */
   readonly stalls: readonly string[];
+  /** The work that waits for a silent or full node, each with its remedy. */
+  readonly blocked: readonly string[];
 }
 
 export class Balancer {
@@ -68,7 +74,12 @@ export class Balancer {
   readonly #stalledMoves = new StalledMoves();
   #splits = new SplitProgress();
   #growth = new GrowthPolicy();
+  #removalDelay = new RemovalDelay();
   #stalls: readonly string[] = [];
+  #blocked: readonly string[] = [];
+  #outage = NO_OUTAGE;
+  /** The copies that ended within `MEASURED_MS` before the last look, or since. */
+  #copies: (Move & { readonly atMs: number })[] = [];
   #plan: Plan | undefined;
   #leaders: LeaderPolicy | undefined;
   /** The map has changed since the last look began. */
@@ -112,10 +123,22 @@ export class Balancer {
     this.#loop.runIn(0);
   }
 
+  /** As of the last look. It is empty while the balancer is paused or runs on another node. */
+  get outage(): Outage {
+    return this.#outage;
+  }
+
   status(): BalancerStatus {
     const { isInCharge } = this.#port;
     const plan = this.#isOutdated ? undefined : this.#plan;
-    return { isInCharge, plan, steps: this.#steps, failure: this.#failure, stalls: this.#stalls };
+    return {
+      isInCharge,
+      plan,
+      steps: this.#steps,
+      failure: this.#failure,
+      stalls: this.#stalls,
+      blocked: this.#blocked,
+    };
   }
 
   /** @returns milliseconds until the next look */
@@ -132,18 +155,30 @@ export class Balancer {
       this.#stalledMoves.clear();
       this.#splits = new SplitProgress();
       this.#growth = new GrowthPolicy();
+      this.#removalDelay = new RemovalDelay();
       this.#stalls = [];
+      this.#blocked = [];
+      this.#outage = NO_OUTAGE;
       this.#leaders = undefined;
       return idleMs;
     }
-    const facts = await this.#port.look();
+    this.#copies = this.#copies.filter(({ atMs }) => this.#port.monotonicMs() - atMs < MEASURED_MS);
+    const facts = { ...(await this.#port.look()), recentCopies: this.#copies };
     if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
     const stalls = this.#stalledMoves.judge(facts, this.#port.monotonicMs());
     const splits = this.#splits.judge(facts, this.#port.monotonicMs());
     const stalled = new Set([...(stalls.stalled ?? []), ...splits.stalled.keys()]);
     const { splitBackoff } = splits;
-    const judged = { ...facts, ...stalls, stalled, splitBackoff, settling: this.#settling() };
+    const observed = { ...facts, ...stalls, stalled, splitBackoff, settling: this.#settling() };
+    const defersRemoval = this.#removalDelay.isRunning(
+      observed,
+      this.#options,
+      this.#port.monotonicMs(),
+    );
+    const judged = { ...observed, defersRemoval };
     this.#stalls = [...this.#describeStalls(judged), ...splits.stalled.values()];
+    this.#blocked = blockedWork(judged, this.#options);
+    this.#outage = facts.map.isBalancerPaused ? NO_OUTAGE : outageOf(judged, this.#options);
     const plan = this.#decide(judged);
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
@@ -182,6 +217,8 @@ export class Balancer {
     if (step.type === "begin-move" || step.type === "finish-move") {
       this.#transfers.delete(step.shard);
     }
+    if (step.type === "change-voters")
+      this.#copies.push({ ...step, atMs: this.#port.monotonicMs() });
     if (step.type === "begin-split") this.#splits.begun(step.shard, shardCount);
     this.#failure = undefined;
     this.#earlySteps = 0;

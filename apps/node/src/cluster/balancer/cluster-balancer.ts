@@ -67,8 +67,13 @@ export class ClusterPort implements BalancerPort {
     const quorumTransfers = hasQuorumKeyspaces(map.current)
       ? await repair.transfers(reachable)
       : undefined;
-    const nodes = presentNodes(map.current).map(({ number }) => number);
-    const silentMs = silenceOf(nodes, byNode);
+    const nodes = presentNodes(map.current);
+    // A dead node with quorum data drains until it is forced out, and must not hinder later repairs.
+    const members = nodes.filter(
+      ({ number, state }) => state === "active" || reachable.has(number),
+    );
+    const numbers = nodes.map(({ number }) => number);
+    const silentMs = silenceOf(numbers, byNode, members.length);
     const unfit = new Set([...byNode].flatMap(([node, { isFit }]) => (isFit ? [] : [node])));
     this.#shards = leadersOf(byNode);
     return {
@@ -163,12 +168,18 @@ export class ClusterPort implements BalancerPort {
   }
 }
 
-/** The balancer in a line; "" when this node is not in charge. The doctor looks for `stalled: `. */
+/**
+ * The balancer in a line; "" when this node is not in charge. Clients look for the parts that begin
+ * with `stalled: ` and `blocked: `.
+ */
 export function describeBalancer(status: BalancerStatus): string {
   if (!status.isInCharge) return "";
-  const { plan, stalls } = status;
+  const { plan, stalls, blocked } = status;
   const isOnlyStalled = plan?.type === "wait" && stalls.includes(plan.reason);
-  const lines = stalls.map((reason) => `stalled: ${reason}`);
+  const lines = [
+    ...stalls.map((reason) => `stalled: ${reason}`),
+    ...blocked.map((work) => `blocked: ${work}`),
+  ];
   return (isOnlyStalled ? lines : [describePlan(status), ...lines]).join("; ");
 }
 
@@ -224,14 +235,15 @@ function leadersOf(reports: ReadonlyMap<number, NodeReport>): ReadonlyMap<number
 }
 
 /**
- * For each node that a majority of all `nodes` gets no answer from, the milliseconds for which that
+ * For each node that a majority of the members gets no answer from, the milliseconds for which that
  * has been so. One broken link between healthy nodes is no reason to empty one of them.
  */
 export function silenceOf(
   nodes: readonly number[],
   reports: ReadonlyMap<number, Pick<NodeReport, "silent">>,
+  memberCount: number = nodes.length,
 ): ReadonlyMap<number, number> {
-  const majority = Math.floor(nodes.length / 2) + 1;
+  const majority = Math.floor(memberCount / 2) + 1;
   const found = new Map<number, number>();
   for (const node of nodes) {
     const heard = [...reports].filter(([witness]) => witness !== node);

@@ -35,8 +35,12 @@ export interface ClusterFacts extends TransferFacts {
   readonly placement?: LeaderPlacement;
   /** By node. Older releases send none. */
   readonly leaderReports?: ReadonlyMap<number, LeaderReport | undefined>;
-  /** By node, for deciding on splits. @default none, so that nothing is split */
+  /** By node, for deciding on splits and copies. @default none, so that nothing is split */
   readonly reports?: ReadonlyMap<number, SplitReport>;
+  /** The copies that the reports of free disk space may not include yet. @default none */
+  readonly recentCopies?: readonly Move[];
+  /** Whether the cluster has needed its silent nodes too recently to remove one. @default false */
+  readonly defersRemoval?: boolean;
   /** Set while the next split is put off, because the last one was cancelled. */
   readonly splitBackoff?: string | undefined;
   /** The shards whose leader was changed so recently that they are left alone. */
@@ -54,11 +58,15 @@ export interface Transfer {
   readonly to: number;
 }
 
-interface MemberStep<Type> {
-  readonly type: Type;
+/** A change of a shard's replicas. */
+export interface Move {
   readonly shard: number;
   readonly add: number | undefined;
   readonly remove: number | undefined;
+}
+
+interface MemberStep<Type> extends Move {
+  readonly type: Type;
 }
 
 /** One action of the balancer. Each is idempotent. */

@@ -81,15 +81,15 @@ export function keepsMajority(
   return alive * 2 > after.size;
 }
 
-/** Whether the node that is to get a replica went away, or was told to leave, before it voted. */
+/** Whether the node that is to get a replica went away, began to leave or ran out of disk space before it voted. */
 function isAbandoned(
   { add }: ShardMove,
   group: ShardFacts,
-  { map, reachable }: ClusterFacts,
+  { map, reachable, reports }: ClusterFacts,
 ): boolean {
   if (add === undefined || group.voters.includes(add)) return false;
   const node = map.nodes.find(({ number }) => number === add);
-  return node?.state !== "active" || !reachable.has(add);
+  return node?.state !== "active" || !reachable.has(add) || reports?.get(add)?.isDiskLow === true;
 }
 
 function giveUp(shard: MapShard, { add }: ShardMove, group: ShardFacts): Plan {

@@ -1,21 +1,21 @@
 /**
  * Decides the balancer's next step from the facts alone. In order of priority: raise the feature
- * level; finish the moves under way; replace nodes that are gone for too long; wait for a split;
- * move replicas off leaving nodes, then to shards that lack some; split a shard; move replicas to
- * even the load; let empty leaving nodes go; even out the leaders, unless `LeaderPolicy` places them.
+ * level; finish the moves under way; remove lost nodes; wait for a split; move replicas off lost and
+ * leaving nodes, then to shards that lack some; split a shard; move replicas to even the load; let
+ * empty leaving nodes go; even out the leaders, unless `LeaderPolicy` places them.
  */
 
-import { planReplicaMoves } from "@titan/ring";
 import { type ClusterMap, hasReplicas, type MapNode, nodeOf } from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
-import { placeReplicas } from "../../model/map/genesis.js";
-import { zoneOf } from "../../model/map/zones.js";
-import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
+import { nodesNamed } from "./blocked-work.js";
+import type { ClusterFacts, Move, Plan, PlanOptions, Step } from "./facts.js";
 import { canTakeOver } from "./leader-transfers.js";
+import { nodeToRemove, outageOf, silentNodes } from "./lost-nodes.js";
 import { keepsMajority, moveStep, step } from "./move-step.js";
-import { pendingHandover } from "./quorum-gates.js";
+import { type Placement, placementOf, type Target } from "./placement.js";
+import { awaitedHandover, pendingHandover } from "./quorum-gates.js";
 import { isChanging, nextSplit, splitUnderWay } from "./split-plan.js";
-import { batchOf, dueSteps, type Move, waveOf } from "./waves.js";
+import { batchOf, dueSteps, waveOf } from "./waves.js";
 
 const EVEN: Plan = { type: "even" };
 
@@ -36,20 +36,22 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
     batchOf(dueSteps(underWay, map), map) ??
     underWay.find(({ plan, isStalled }) => !isStalled && plan.type === "wait")?.plan;
   if (next !== undefined) return next;
-  const gone = nodeToReplace(facts, options);
-  if (gone !== undefined) return step({ type: "drain", node: gone.number });
+  const outage = outageOf(facts, options);
+  const gone = nodeToRemove(facts, outage);
+  if (gone !== undefined) return step({ type: "drain", node: gone });
   const splitting = splitUnderWay(facts);
   if (splitting?.isStalled === false) return splitting.plan;
-  const target = targetReplicas(map);
-  if (target === undefined) return { type: "wait", reason: "no node is active" };
-  const moves = movesTo(target, facts);
+  const placement = placementOf(facts, outage.lost);
+  if (placement === undefined) return { type: "wait", reason: "no node is active" };
+  const { target, moves, staying } = placement;
+  const isRepair = (move: Move): boolean => urgency(move, staying) < EVENING;
   // A shard that has just been split still has the other half's keys, which need not be copied.
-  const isEarly = (move: Move): boolean => isChanging(facts, move.shard, isRepair(move, map));
+  const isEarly = (move: Move): boolean => isChanging(facts, move.shard, isRepair(move));
   const possible = moves.filter((move) => !isEarly(move) && isPossible(move, facts));
   const split = splitting?.plan ?? nextSplit(facts, options);
-  const splitsFirst = split?.type === "step" && !possible.some((move) => isRepair(move, map));
+  const splitsFirst = split?.type === "step" && !possible.some(isRepair);
   return (
-    (splitsFirst ? undefined : batchOf(waveOf(byUrgency(possible, map), facts), map)) ??
+    (splitsFirst ? undefined : batchOf(waveOf(byUrgency(possible, facts, staying), facts), map)) ??
     nodeThatMayGo(facts) ??
     (splitsFirst ? split : undefined) ??
     batchOf(preferences(map, target), map) ??
@@ -60,6 +62,8 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
     waitForTrim(moves) ??
     waitForVote(facts) ??
     waitForHandover(facts) ??
+    waitForNodes(facts) ??
+    waitForRoom(placement) ??
     EVEN
   );
 }
@@ -73,51 +77,10 @@ export function movesUnderWay(facts: ClusterFacts, options: PlanOptions) {
   });
 }
 
-/**
- * A node that has been silent for too long, if enough others answer to take its replicas. Only one
- * is replaced at a time, so that a partition does not empty half of the cluster.
- */
-function nodeToReplace(facts: ClusterFacts, options: PlanOptions): MapNode | undefined {
-  const { map, reachable, silentMs } = facts;
-  // A node that only has to hand over is replaced already, and may never return.
-  const draining = map.nodes.filter(
-    ({ state, number }) => state === "draining" && awaitedHandover(facts, number) === undefined,
-  );
-  if (draining.some(({ number }) => !reachable.has(number))) return undefined;
-  const active = map.nodes.filter(({ state }) => state === "active");
-  const answering = active.filter(({ number }) => reachable.has(number)).length;
-  if (answering < map.replicationFactor) return undefined;
-  return active.find(
-    ({ number }) => !reachable.has(number) && (silentMs.get(number) ?? 0) >= options.replaceAfterMs,
-  );
-}
-
-function movesTo(target: Target, { map, reachable }: ClusterFacts): readonly Move[] {
-  return (
-    planReplicaMoves(asPlacement(map.shards.map(({ replicas }) => replicas)), asPlacement(target))
-      .map(({ shard, to, from }) => ({ shard, add: toNumber(to), remove: toNumber(from) }))
-      .map((move) => withinZone(move, target, map))
-      .filter(({ shard }) => map.shards[shard]?.move === undefined)
-      // A replica is not moved to a node that does not answer.
-      .filter(({ add }) => add === undefined || reachable.has(add))
-  );
-}
-
-/** A new replica replaces the one that leaves its zone, or the zone would have two for a while. */
-function withinZone(move: Move, target: Target, map: ClusterMap): Move {
-  const { shard, add, remove } = move;
-  if (add === undefined) return move;
-  const leaving = (map.shards[shard]?.replicas ?? []).filter(
-    (node) => !target[shard]?.includes(node) && zoneOf(map, node) === zoneOf(map, add),
-  );
-  const isPaired = remove === undefined || leaving.includes(remove);
-  return isPaired ? move : { shard, add, remove: leaving[0] ?? remove };
-}
-
 /** Other moves wait for the current one, so none begins that could not finish now. */
 function isPossible(move: Move, facts: ClusterFacts): boolean {
   const group = facts.shards.get(move.shard);
-  if (stalledOnTarget(move, facts.map) >= MOST_STALLED) return false;
+  if (stalledOnTarget(move, facts) >= MOST_STALLED) return false;
   if (group === undefined) return false;
   // A lower replication factor must not cost a working replica while it keeps one that is down.
   const isSurplus = move.add === undefined && isWorking(facts, move.remove);
@@ -129,15 +92,20 @@ function isWorking({ map, reachable }: ClusterFacts, node: number | undefined): 
   return node !== undefined && reachable.has(node) && stateOf(map, node) === "active";
 }
 
-/** A move begins only when all moves in the map have stalled. */
-function stalledOnTarget({ add }: Move, { shards }: ClusterMap): number {
-  return add === undefined ? 0 : shards.filter(({ move }) => move?.add === add).length;
+/** A move begins only when all moves in the map have stalled. A missing leader is not the node's fault. */
+function stalledOnTarget({ add }: Move, { map, shards }: ClusterFacts): number {
+  if (add === undefined) return 0;
+  return map.shards.filter(({ shard, move }) => move?.add === add && shards.has(shard)).length;
 }
 
 /** Moves that only even the load do not hold up repairs, so they never begin beside one. */
-function byUrgency(moves: readonly Move[], map: ClusterMap): readonly Move[] {
+function byUrgency(
+  moves: readonly Move[],
+  facts: ClusterFacts,
+  staying: ReadonlySet<number>,
+): readonly Move[] {
   const ranked = moves
-    .map((move) => ({ move, stalled: stalledOnTarget(move, map), rank: urgency(move, map) }))
+    .map((move) => ({ move, stalled: stalledOnTarget(move, facts), rank: urgency(move, staying) }))
     .sort((a, b) => a.stalled - b.stalled || a.rank - b.rank || a.move.shard - b.move.shard);
   const isUrgent = (ranked[0]?.rank ?? EVENING) < EVENING;
   return ranked.filter(({ rank }) => !isUrgent || rank < EVENING).map(({ move }) => move);
@@ -152,20 +120,23 @@ function waitForTrim([move]: readonly Move[]): Plan | undefined {
   return move && { type: "wait", reason: `shard ${move.shard}: its split is being completed` };
 }
 
-/** Whether a move does more than even the load. */
-function isRepair(move: Move, map: ClusterMap): boolean {
-  return urgency(move, map) < EVENING;
+function waitForNodes(facts: ClusterFacts): Plan | undefined {
+  const nodes = silentNodes(facts);
+  if (nodes.length === 0) return undefined;
+  const verb = nodes.length === 1 ? "is" : "are";
+  return { type: "wait", reason: `${nodesNamed(nodes)} ${verb} not responding` };
+}
+
+function waitForRoom({ blocked: [move] }: Placement): Plan | undefined {
+  return (
+    move && { type: "wait", reason: `shard ${move.shard}: there is no room for its new replica` }
+  );
 }
 
 /** A lower number is more urgent. */
-function urgency({ add, remove }: Move, map: ClusterMap): number {
-  if (remove !== undefined && stateOf(map, remove) !== "active") return add === undefined ? 1 : 0;
+function urgency({ add, remove }: Move, staying: ReadonlySet<number>): number {
+  if (remove !== undefined && !staying.has(remove)) return add === undefined ? 1 : 0;
   return remove === undefined ? 2 : EVENING;
-}
-
-function awaitedHandover(facts: ClusterFacts, node: number): string | undefined {
-  const isEmptied = stateOf(facts.map, node) === "draining" && !hasReplicas(facts.map, node);
-  return isEmptied ? pendingHandover(facts, node) : undefined;
 }
 
 function waitForHandover(facts: ClusterFacts): Plan | undefined {
@@ -220,25 +191,3 @@ function stateOf(map: ClusterMap, number: number): MapNode["state"] {
 function isSameSet(a: readonly number[], b: readonly number[]): boolean {
   return a.length === b.length && a.every((one) => b.includes(one));
 }
-
-function asPlacement(replicas: readonly (readonly number[])[]): readonly (readonly string[])[] {
-  return replicas.map((numbers) => numbers.map(String));
-}
-
-function toNumber(id: string | undefined): number | undefined {
-  return id === undefined ? undefined : Number(id);
-}
-
-type Target = readonly (readonly number[])[];
-
-/** Where the replicas should be, on active nodes only; undefined when there is none. */
-function targetReplicas(map: ClusterMap): Target | undefined {
-  // The result is cached per map, because computing it hashes every virtual node.
-  const active = map.nodes.filter(({ state }) => state === "active");
-  if (active.length > 0 && !targets.has(map)) {
-    targets.set(map, placeReplicas(active, { ...map, shards: map.shards.length }, map.shards));
-  }
-  return targets.get(map);
-}
-
-const targets = new WeakMap<ClusterMap, Target>();

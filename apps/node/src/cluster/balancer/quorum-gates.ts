@@ -1,6 +1,6 @@
 /** Holds back moves and departures until the data of quorum keyspaces has been transferred. */
 
-import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
+import { type ClusterMap, hasReplicas, nodeOf } from "../../model/map/cluster-map.js";
 import type { QuorumTransfers } from "../../quorum/repair/transfers.js";
 
 export interface TransferFacts {
@@ -23,6 +23,12 @@ export function pendingCopy(
   if (!hasQuorumKeyspaces(map)) return undefined;
   const isChecked = transfers?.epoch === map.epoch && transfers.copies.has(shard);
   return isChecked ? transfers.copies.get(shard) : UNCHECKED;
+}
+
+/** The handover of a draining node that has no replicas left. */
+export function awaitedHandover(facts: TransferFacts, node: number): string | undefined {
+  const isEmptied = nodeOf(facts.map, node)?.state === "draining" && !hasReplicas(facts.map, node);
+  return isEmptied ? pendingHandover(facts, node) : undefined;
 }
 
 /** Why a draining node may not leave yet: it may have the only copy of an acknowledged write. */

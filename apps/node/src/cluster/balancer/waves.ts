@@ -3,10 +3,9 @@
  * at any size. A cluster of fewer than eight nodes moves one replica or leader at a time.
  */
 import type { ClusterMap } from "../../model/map/cluster-map.js";
-import type { ClusterFacts, Plan, Step } from "./facts.js";
+import { lackOfRoom } from "./copy-room.js";
+import type { ClusterFacts, Move, Plan, Step } from "./facts.js";
 import { hasQuorumKeyspaces } from "./quorum-gates.js";
-
-export type Move = Omit<Step & { readonly type: "begin-move" }, "type">;
 
 /** A copy occupies two nodes, so at least half of the cluster is free of them. */
 const NODES_PER_MOVE = 4;
@@ -18,14 +17,16 @@ function widthOf({ nodes }: ClusterMap): number {
 }
 
 /** The first moves that can run together: no node sends or receives two copies. */
-export function waveOf(moves: readonly Move[], { map, shards }: ClusterFacts): readonly Step[] {
+export function waveOf(moves: readonly Move[], facts: ClusterFacts): readonly Step[] {
+  const { map, shards } = facts;
   const width = widthOf(map);
-  const wave = new Map<number, Step>();
+  const wave = new Map<number, Step & Move>();
   const busy = new Set<number | undefined>();
   for (const move of moves) {
     if (wave.size === width) break;
     const nodes = move.add === undefined ? [] : [move.add, shards.get(move.shard)?.leader];
     if (wave.has(move.shard) || nodes.some((node) => busy.has(node))) continue;
+    if (lackOfRoom(facts, move, [...wave.values()]) !== undefined) continue;
     wave.set(move.shard, { type: "begin-move", ...move });
     for (const node of nodes) busy.add(node);
   }

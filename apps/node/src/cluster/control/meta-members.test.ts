@@ -115,3 +115,33 @@ test("the last vote goes to a node that answers, or the change waits", () => {
   expect(changes).toEqual([1, 3].map((node) => ({ operation: "add-learner", node })));
   expect(nextMetaChange(map, { config, caughtUp: new Set([3]) })).toBeUndefined();
 });
+
+test.each([
+  { overdue: [], lost: [], changes: undefined },
+  { overdue: [1, 2], lost: [], changes: ["add-voter 6", "add-learner 2"] },
+  { overdue: [1, 2], lost: [1, 2], changes: ["add-learner 1", "add-learner 2"] },
+])("two silent voters of six nodes: %j", ({ changes, ...outage }) => {
+  const map = mapOf(...Array<NodeState>(6).fill("active"));
+  const config = { ...metaFounders(map), votersOutgoing: [] } as unknown as ConfigState;
+  const next = nextMetaChange(map, { config, caughtUp: new Set([3, 4, 5, 6]), outage });
+  expect(next?.map(({ operation, node }) => `${operation} ${node}`)).toEqual(changes);
+});
+
+test.each([
+  ["aaabbbccc", "", 9, [1, 2, 3, 4, 5]],
+  ["aaabbbccc", "", 10, [1, 2, 4, 5, 7]],
+  ["aaabc", "xxxyy", 10, [1, 4, 5]],
+])(
+  "the hosts %s in the zones %j at level %i have the voters %j",
+  (hosts, zones, featureLevel, voters) => {
+    const plain = mapOf(...Array<NodeState>(hosts.length).fill("active"));
+    const nodes = plain.nodes.map((node, at) => ({
+      ...node,
+      raftAddr: `${hosts[at]}:${at}`,
+      zone: zones.charAt(at),
+    }));
+    const map = { ...plain, nodes, featureLevel };
+    expect(metaFounders(map).voters).toEqual(voters);
+    expect(sorted(settle(map, metaFounders(plain))).voters).toEqual(voters);
+  },
+);

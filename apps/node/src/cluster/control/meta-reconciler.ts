@@ -12,14 +12,16 @@ import {
   toNodeId,
 } from "@titan/raft";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
-import { zoneOf } from "../../model/map/zones.js";
+import { hostOfNode, separatesHosts, zoneOf } from "../../model/map/zones.js";
 import { BackgroundLoop } from "../../model/waiting.js";
+import { NO_OUTAGE, type Outage } from "../balancer/lost-nodes.js";
 import type { MetaMachine } from "./meta-group.js";
 import type { WorkerDeps } from "./worker-deps.js";
 
 interface MetaReconcilerDeps extends WorkerDeps {
   readonly group: RaftGroup;
   readonly machine: MetaMachine;
+  readonly balancer: { readonly outage: Outage };
 }
 
 /**
@@ -70,7 +72,8 @@ export class MetaReconciler {
       .filter((member) => member.recentActive && member.match + MAX_LAG >= status.lastIndex)
       .map(({ id }) => id);
     const { config } = status;
-    const changes = nextMetaChange(machine.map, { config, caughtUp: new Set(caughtUp) });
+    const { outage } = this.#deps.balancer;
+    const changes = nextMetaChange(machine.map, { config, caughtUp: new Set(caughtUp), outage });
     if (changes === undefined) return false;
     await group.changeConfig(
       { transition: "auto", changes },
@@ -94,14 +97,19 @@ export function metaFounders(map: ClusterMap): {
   readonly learners: readonly number[];
 } {
   const numbers = map.nodes.map(({ number }) => number);
-  const count = metaVoterCount(numbers.length);
-  return { voters: numbers.slice(0, count), learners: numbers.slice(count) };
+  // Every initial member computes this, and earlier releases take the first numbers.
+  const voters = separatesHosts(map)
+    ? chooseVoters(map, numbers).toSorted((a, b) => a - b)
+    : numbers.slice(0, metaVoterCount(numbers.length));
+  return { voters, learners: numbers.filter((number) => !voters.includes(number)) };
 }
 
 interface MetaMembers {
   readonly config: ConfigState;
   /** The members that answer and are at most `MAX_LAG` entries behind. */
   readonly caughtUp: ReadonlySet<number>;
+  /** @default none */
+  readonly outage?: Outage;
 }
 
 /**
@@ -110,7 +118,7 @@ interface MetaMembers {
  */
 export function nextMetaChange(
   map: ClusterMap,
-  { config, caughtUp }: MetaMembers,
+  { config, caughtUp, outage = NO_OUTAGE }: MetaMembers,
 ): readonly MemberChange[] | undefined {
   if (config.votersOutgoing.length > 0) return undefined;
   const voters = new Set<number>(config.voters);
@@ -120,9 +128,14 @@ export function nextMetaChange(
   if (missing !== undefined) return [{ operation: "add-learner", node: toNodeId(missing) }];
 
   const active = map.nodes.filter(({ state }) => state === "active").map(({ number }) => number);
-  const ready = active.filter((number) => voters.has(number) || caughtUp.has(number));
-  // Voters stay. Where some must go, those that do not answer go first.
-  const rank = (number: number): number => (voters.has(number) ? Number(!caughtUp.has(number)) : 2);
+  const ready = active.filter(
+    (number) => caughtUp.has(number) || (voters.has(number) && !outage.lost.includes(number)),
+  );
+  // Voters stay unless they are overdue. Where some must go, those that do not answer go first.
+  const rank = (number: number): number => {
+    if (caughtUp.has(number)) return voters.has(number) ? 0 : 2;
+    return outage.overdue.includes(number) ? 3 : 1;
+  };
   const wanted = new Set(
     chooseVoters(
       map,
@@ -138,19 +151,42 @@ export function nextMetaChange(
   return gone === undefined ? undefined : [{ operation: "remove", node: toNodeId(gone) }];
 }
 
-/** An odd number of the candidates, from each zone in turn and otherwise in the given order. */
+/** An odd number of the candidates, from each zone and host in turn and otherwise in the given order. */
 function chooseVoters(map: ClusterMap, candidates: readonly number[]): readonly number[] {
-  const zones = candidates.map((number) => zoneOf(map, number));
-  const chosen = candidates
+  const hosts = new Map(map.nodes.map((node) => [node.number, hostOfNode(node)]));
+  const usesHosts = separatesHosts(map);
+  const byHost = (nodes: readonly number[]): readonly Turn[] =>
+    inTurns(nodes, (node) => (usesHosts ? hosts.get(node) : `${node}`));
+  const byZone = inTurns(numbersOf(byHost(candidates)), (node) => zoneOf(map, node));
+  const chosen = byZone.slice(0, metaVoterCount(candidates.length));
+  // Three voters in three domains survive the loss of one; five with three in one domain do not.
+  const lopsided = [chosen, byHost(numbersOf(chosen))].find(
+    (turns) => turns[2]?.turn === 0 && turns[4]?.turn === 2 && map.replicationFactor <= 3,
+  );
+  return numbersOf(lopsided?.slice(0, 3) ?? chosen);
+}
+
+interface Turn {
+  readonly number: number;
+  readonly turn: number;
+}
+
+function numbersOf(turns: readonly Turn[]): readonly number[] {
+  return turns.map(({ number }) => number);
+}
+
+/** The first node of each domain, then the second of each, and so on. */
+function inTurns(
+  nodes: readonly number[],
+  domainOf: (node: number) => string | undefined,
+): readonly Turn[] {
+  const domains = nodes.map(domainOf);
+  return nodes
     .map((number, at) => ({
       number,
-      turn: zones.slice(0, at).filter((zone) => zone === zones[at]).length,
+      turn: domains.slice(0, at).filter((domain) => domain === domains[at]).length,
     }))
-    .sort((a, b) => a.turn - b.turn)
-    .slice(0, metaVoterCount(candidates.length));
-  // Three voters in three zones survive the loss of a zone; five with three in one zone do not.
-  const isLopsided = chosen[2]?.turn === 0 && chosen[4]?.turn === 2 && map.replicationFactor <= 3;
-  return (isLopsided ? chosen.slice(0, 3) : chosen).map(({ number }) => number);
+    .sort((a, b) => a.turn - b.turn);
 }
 
 function voteChanges(

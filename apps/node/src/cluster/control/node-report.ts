@@ -25,12 +25,14 @@ const quorumSchema = z.object({
   comparisonOverdueMs: count,
   collectionStalledMs: count,
 });
-/** What a node has left for the clones that splits make. */
+/** What a node has left for new replicas, and for the clones that splits make. */
 const roomSchema = z.object({
   /** Free disk space above `--min-free-bytes`; absent until it has been measured. */
   diskBytes: z.number().optional(),
   /** Absent with `--index disk`. */
   keyMemory: z.object({ usedBytes: z.number(), maxBytes: z.number() }).optional(),
+  /** The live bytes of its quorum store. Releases up to 0.5.0 omit this. */
+  quorumBytes: z.number().optional(),
 });
 /** A field that may be absent is one that older releases do not send. */
 export const reportSchema = z.object({
@@ -96,6 +98,7 @@ export function roomOf(
   freeBytes: number | undefined,
   { minFreeBytes }: { readonly minFreeBytes: number },
   keyMemory: Pick<KeyMemory, "usedBytes" | "maxBytes"> | undefined,
+  quorumBytes: number | undefined,
 ): NodeReport["room"] {
   return {
     // JSON has no Infinity, which a file system without a limit reports.
@@ -104,6 +107,7 @@ export function roomOf(
         ? undefined
         : Math.min(freeBytes, Number.MAX_SAFE_INTEGER) - minFreeBytes,
     keyMemory: keyMemory && { usedBytes: keyMemory.usedBytes, maxBytes: keyMemory.maxBytes },
+    quorumBytes,
   };
 }
 

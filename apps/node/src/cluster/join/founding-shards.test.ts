@@ -34,3 +34,27 @@ test.each([
   foundingMap([], deps as never);
   expect(warn.mock.calls.filter(([, text]) => text.includes("locate()"))).toHaveLength(count);
 });
+
+test.each([
+  [FEATURE_LEVEL, FEATURE_LEVEL, true],
+  [9, undefined, false],
+])(
+  "with a member of level %i, the first map has level %s and separates hosts: %s",
+  (lowest, level, isSpread) => {
+    const [self, ...peers] = ["a1", "a2", "b1", "b2", "c1", "c2"].map((id) => ({
+      ...nodeOf(id),
+      raftAddr: `${id[0]}:${id[1]}`,
+    }));
+    const greetings = peers.map((peer, at) => ({
+      peer,
+      answer: { joinToken: peer.id, featureLevel: at === 2 ? lowest : FEATURE_LEVEL },
+    }));
+    const shape = { shards: 16, replicationFactor: 3, virtualNodes: 4 };
+    const deps = { self, shape, random: { nextInt: () => 0 }, logger: silentLogger };
+    const { featureLevel, shards, nodes } = foundingMap(greetings as never, deps as never);
+    const hosts = shards.map(
+      ({ replicas }) => new Set(replicas.map((one) => nodes[one - 1]?.id[0])),
+    );
+    expect([featureLevel, hosts.every(({ size }) => size === 3)]).toEqual([level, isSpread]);
+  },
+);

@@ -137,7 +137,8 @@ export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): 
     );
   }
   warnOfEarlierClients(shape, deps);
-  return genesisMap(clusterId, shape, [deps.self, ...founders]);
+  const levels = others.map(({ answer }) => answer?.featureLevel ?? 0);
+  return genesisMap(clusterId, shape, [deps.self, ...founders], Math.min(FEATURE_LEVEL, ...levels));
 }
 
 /** They compute a key's shard from its rank in the map, which no server can correct. */

@@ -95,7 +95,12 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
       ...findingsOf(deps, map, replicas, keyMemory),
       quorum: quorumReportOf(quorum, opened.repair),
       transactions: transactions.report(),
-      room: roomOf(deps.freeBytes(), settings, hasDiskIndex ? undefined : keyMemory),
+      room: roomOf(
+        deps.freeBytes(),
+        settings,
+        hasDiskIndex ? undefined : keyMemory,
+        quorum.store.stats()?.liveBytes,
+      ),
     }),
     onLeft,
     onSilence: () => finder.look(),

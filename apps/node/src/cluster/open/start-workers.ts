@@ -33,7 +33,11 @@ export function startWorkers(
   const { self, map, clock, calls, replicas, reports, finder, repair } = parts;
   const deps: WorkerDeps = { self, clock, map, meta, replicas, reports, calls, logger };
   const workers = new Workers();
-  workers.start(new MetaReconciler({ ...deps, group, machine }));
+  const balancer = new Balancer(new ClusterPort(loggingAs("balancer", { ...deps, repair })), {
+    ...BALANCER_DEFAULTS,
+    replaceAfterMs: settings.replaceAfter === 0 ? Infinity : settings.replaceAfter,
+  });
+  workers.start(new MetaReconciler({ ...deps, group, machine, balancer }));
   // The replicas and the quorum store serve until the cluster closes, so they are not workers.
   workers.start(parts.clones);
   const splits = workers.start(new SplitDriver(loggingAs("balancer", deps)));
@@ -50,10 +54,6 @@ export function startWorkers(
       // The saved map only tells the next start where to look for the others.
       logger.warn({ error }, "the cluster map could not be saved in the data directory");
     });
-  });
-  const balancer = new Balancer(new ClusterPort(loggingAs("balancer", { ...deps, repair })), {
-    ...BALANCER_DEFAULTS,
-    replaceAfterMs: settings.replaceAfter === 0 ? Infinity : settings.replaceAfter,
   });
   workers.start(balancer);
   map.onChange(() => balancer.nudge());

@@ -28,7 +28,7 @@ export const nodeFacts = {
   grpcAddr: text,
   /** The address that peers dial. */
   raftAddr: text,
-  /** With "" the node is a zone by itself. */
+  /** "" if the node has no `--zone`; see `zones.ts`. */
   zone: z.string().max(255),
   weight: z.number().min(0.01).max(1000),
 };

@@ -5,7 +5,7 @@
  */
 
 import { NodeError } from "../node-error.js";
-import type { ClusterMap } from "./cluster-map.js";
+import { type ClusterMap, presentNodes } from "./cluster-map.js";
 
 export const FEATURE_LEVELS = {
   /** The map has no level, and a field that a node does not know stops it. */
@@ -80,6 +80,10 @@ export const FEATURE_LEVELS = {
   backupProblems: 9,
   /** Peers count the keys of a range without sending them. */
   counts: 9,
+  /** Without `--zone`, the nodes of one host are one zone. */
+  hostZones: 10,
+  /** Placement ignores every node that has been silent for `--replace-after`. */
+  healing: 10,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
@@ -101,6 +105,15 @@ export const FEATURE_LEVEL = Math.max(...Object.values(FEATURE_LEVELS));
 
 export function featureLevelOf({ featureLevel }: Pick<ClusterMap, "featureLevel">): number {
   return featureLevel ?? 0;
+}
+
+/** The remedy for a call that the cluster's level does not allow. */
+export function howToRaiseLevel(map: ClusterMap, responds: (node: number) => boolean): string {
+  const remedy = "upgrade and start every node, and resume the balancer if it is paused";
+  const silent = presentNodes(map).filter(({ number }) => !responds(number));
+  if (silent.length === 0) return remedy;
+  const ids = silent.map(({ id }) => id).join(", ");
+  return `${remedy}. There is no response from ${ids}: remove a node that is permanently lost with titan leave`;
 }
 
 /** @throws NodeError `NODE_DATA_NEWER` if the cluster uses a level beyond this release's */

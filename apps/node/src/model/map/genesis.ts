@@ -6,6 +6,7 @@ import { evenLeaders } from "./even-leaders.js";
 import type { NodeFacts } from "./map-command.js";
 import { formatToken, layoutOf } from "./shard-layout.js";
 import { NEW_STANDBY } from "./standby.js";
+import { countHosts, separatesHosts, zoneOf } from "./zones.js";
 
 export const DEFAULT_SHARDS = 16;
 
@@ -27,18 +28,26 @@ export interface Self extends NodeFacts {
   readonly joinToken: string;
 }
 
-/** Founders are numbered in the order of their ids. */
+/**
+ * Founders are numbered in the order of their ids.
+ * @param featureLevel the highest level that all of them know
+ */
 export function genesisMap(
   clusterId: string,
   founding: FoundingShape,
   founders: readonly Self[],
+  featureLevel: number = 0,
 ): ClusterMap {
   const shape = { ...founding, shards: founding.shards === "auto" ? 1 : founding.shards };
   const nodes = founders
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))
     .map((founder, at): MapNode => ({ ...founder, number: at + 1, state: "active" }));
   const { replicationFactor, virtualNodes } = shape;
-  const placement = placeReplicas(nodes, shape);
+  const members = { nodes, replicationFactor, featureLevel };
+  // A placement that depends on the level begins at that level, so that no balancer undoes it.
+  const needsLevel = separatesHosts(members) && countHosts(nodes) < nodes.length;
+  const zoned = nodes.map((node) => ({ ...node, zone: zoneOf(members, node.number) }));
+  const placement = placeReplicas(zoned, shape);
   const shards = TokenRanges.even(shape.shards).starts.map((token, shard): MapShard => {
     const replicas = placement[shard] ?? [];
     const start = formatToken(token);
@@ -58,6 +67,7 @@ export function genesisMap(
     isBalancerPaused: false,
     ...(founding.shards === "auto" && { isAutoSplit: true }),
     ...(founding.standby === true && NEW_STANDBY),
+    ...(needsLevel && { featureLevel }),
   };
 }
 

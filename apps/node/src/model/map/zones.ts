@@ -1,7 +1,52 @@
-/** The failure domains of nodes. */
-import { type ClusterMap, nodeOf } from "./cluster-map.js";
+/** The failure domains of nodes. They are derived from the map, and never stored in it. */
+import { hostOf } from "../settings/host-port.js";
+import type { ClusterMap, MapNode } from "./cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "./feature-level.js";
 
-/** A value that is equal for the nodes of one zone. A node without `--zone` is a zone by itself. */
-export function zoneOf(map: ClusterMap, node: number): string | number {
-  return nodeOf(map, node)?.zone || node;
+type Members = Pick<ClusterMap, "nodes" | "replicationFactor" | "featureLevel">;
+
+/** Three hosts can share any larger number of replicas so that none has a majority. */
+const ENOUGH_HOSTS = 3;
+
+/** The nodes that advertise one host in their Raft addresses fail together. */
+export function hostOfNode({ raftAddr }: Pick<MapNode, "raftAddr">): string {
+  return hostOf(raftAddr).toLowerCase();
+}
+
+export function countHosts(nodes: readonly MapNode[]): number {
+  return new Set(nodes.map(hostOfNode)).size;
+}
+
+/** Whether placement keeps the nodes of one host apart. Too few hosts would only be loaded unevenly. */
+export function separatesHosts(map: Members): boolean {
+  if (featureLevelOf(map) < FEATURE_LEVELS.hostZones) return false;
+  const active = map.nodes.filter(({ state }) => state === "active");
+  return countHosts(active) >= Math.max(2, Math.min(map.replicationFactor, ENOUGH_HOSTS));
+}
+
+/** A value that is equal for the nodes of one zone. */
+export function zoneOf(map: Members, node: number): string {
+  const zones = zonesByMap.get(map) ?? zonesOf(map);
+  zonesByMap.set(map, zones);
+  return zones.get(node) ?? `node ${node}`;
+}
+
+const zonesByMap = new WeakMap<Members, ReadonlyMap<number, string>>();
+
+/** A node without `--zone` takes the zone of another node of its host, or else the host is its zone. */
+function zonesOf(map: Members): ReadonlyMap<number, string> {
+  const usesHosts = separatesHosts(map);
+  const named = map.nodes.filter(({ state, zone }) => state === "active" && zone !== "");
+  const zonesByHost = new Map(named.toReversed().map((node) => [hostOfNode(node), node.zone]));
+  const zones = new Map<number, string>();
+  for (const node of map.nodes) {
+    const host = hostOfNode(node);
+    if (node.zone !== "") zones.set(node.number, node.zone);
+    else if (usesHosts) zones.set(node.number, zonesByHost.get(host) ?? `host ${host}`);
+  }
+  const active = map.nodes.filter(({ state }) => state === "active");
+  const isOneZone = new Set(active.map(({ number }) => zones.get(number))).size === 1;
+  // A zone that contains every node separates nothing, so its hosts take its place.
+  if (!usesHosts || !isOneZone) return zones;
+  return new Map(map.nodes.map((node) => [node.number, `host ${hostOfNode(node)}`]));
 }

@@ -1,0 +1,96 @@
+/** Checks that nodes have the disk space and the memory for a new replica, before it is copied. */
+import { formatSize } from "@titan/platform";
+import { nodeOf } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
+import { hostOfNode } from "../../model/map/zones.js";
+import type { ClusterFacts, Move } from "./facts.js";
+
+/** A snapshot is saved as a file and then unpacked, and writes arrive meanwhile. */
+const DISK_FACTOR = 2.25;
+/** The memory that a key is assumed to take if the sender has a disk index. */
+const KEY_BYTES = 128;
+
+interface Size {
+  readonly snapshotBytes: number;
+  readonly diskBytes: number;
+  readonly memoryBytes: number;
+}
+
+/**
+ * Why the receiver cannot take a replica, and the remedy.
+ * @param beside the moves that begin together with this one
+ */
+export function lackOfRoom(
+  facts: ClusterFacts,
+  { shard, add }: Move,
+  beside: readonly Move[] = [],
+): string | undefined {
+  const { map, reports, recentCopies = [] } = facts;
+  if (add === undefined) return undefined;
+  const [node, report] = [nodeOf(map, add), reports?.get(add)];
+  if (node === undefined || report === undefined) return undefined;
+  let { diskBytes, memoryBytes } = sizeOf(facts, shard);
+  for (const other of [...copiesUnderWay(facts), ...recentCopies, ...beside]) {
+    const receiver = other.add === undefined ? undefined : nodeOf(map, other.add);
+    // The nodes of one host may share a disk.
+    if (receiver === undefined || hostOfNode(receiver) !== hostOfNode(node)) continue;
+    const size = sizeOf(facts, other.shard);
+    diskBytes += size.diskBytes;
+    if (receiver === node && !recentCopies.includes(other)) memoryBytes += size.memoryBytes;
+  }
+  const { diskBytes: freeBytes = Infinity, keyMemory } = report.room ?? {};
+  if (report.isDiskLow === true || freeBytes < diskBytes) {
+    return `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for shard ${shard} and has ${shown(freeBytes)}: free some, or add a node`;
+  }
+  const freeMemory = keyMemory === undefined ? Infinity : keyMemory.maxBytes - keyMemory.usedBytes;
+  if (freeMemory < memoryBytes) {
+    return `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for shard ${shard} and has ${shown(freeMemory)}: restart it with a higher --max-key-memory or with --index disk, or add a node`;
+  }
+  if (report.writeRate === undefined) return undefined;
+  return `node ${node.id}, which is too near its memory limit to take shard ${shard}: raise --max-memory, or add a node`;
+}
+
+/** The leader writes a snapshot to a file before it sends it. */
+export function lackOfRoomToSend(facts: ClusterFacts, shard: number): string | undefined {
+  const leader = facts.shards.get(shard)?.leader;
+  if (leader === undefined) return undefined;
+  const freeBytes = facts.reports?.get(leader)?.room?.diskBytes ?? Infinity;
+  const { snapshotBytes } = sizeOf(facts, shard);
+  if (freeBytes >= snapshotBytes) return undefined;
+  return `node ${nodeOf(facts.map, leader)?.id}, which needs ${shown(snapshotBytes)} of disk space above --min-free-bytes to send shard ${shard} and has ${shown(freeBytes)}: free some`;
+}
+
+function copiesUnderWay({ map }: ClusterFacts): readonly Move[] {
+  return map.shards
+    .filter(({ move }) => move !== undefined)
+    .map(({ shard, move }) => ({ shard, add: move?.add, remove: move?.remove }));
+}
+
+/** What a new replica takes, judged by the leader's. */
+function sizeOf({ map, shards, reports }: ClusterFacts, shard: number): Size {
+  const leader = shards.get(shard)?.leader;
+  const report = leader === undefined ? undefined : reports?.get(leader);
+  const status = report?.shards.find((one) => one.shard === shard);
+  if (report === undefined || status === undefined) {
+    return { snapshotBytes: 0, diskBytes: 0, memoryBytes: 0 };
+  }
+  const { keyMemory, quorumBytes = 0 } = report.room ?? {};
+  // A node has one store for its quorum data, of which a shard is assumed to have its share.
+  const { sizes } = layoutOf(map);
+  const held = report.shards.reduce((sum, one) => sum + (sizes[one.shard] ?? 0), 0);
+  const share = (sizes[shard] ?? 0) / Math.max(1, held);
+  const quorumKeys = (report.quorum?.keys ?? 0) + (report.quorum?.tombstones ?? 0);
+  const allKeys = report.shards.reduce((sum, { keys }) => sum + keys, quorumKeys);
+  const keyBytes = keyMemory === undefined ? KEY_BYTES : keyMemory.usedBytes / Math.max(1, allKeys);
+  const indexBytes = (keyMemory && status.indexBytes) ?? status.keys * keyBytes;
+  const snapshotBytes = status.liveBytes + status.deadBytes;
+  return {
+    snapshotBytes,
+    diskBytes: DISK_FACTOR * (snapshotBytes + share * quorumBytes),
+    memoryBytes: indexBytes + share * quorumKeys * keyBytes,
+  };
+}
+
+function shown(bytes: number): string {
+  return formatSize(Math.max(0, Math.ceil(bytes)));
+}

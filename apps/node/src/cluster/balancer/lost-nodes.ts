@@ -1,0 +1,136 @@
+/**
+ * Decides what happens to nodes that stay silent. Placement ignores all of them at once, which is
+ * not stored, so a node that returns gets replicas again. Removal is final, and is a separate step.
+ */
+import {
+  hasReplicas,
+  type MapNode,
+  type MapShard,
+  presentNodes,
+} from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { countHosts, zoneOf } from "../../model/map/zones.js";
+import type { ClusterFacts, PlanOptions } from "./facts.js";
+import { awaitedHandover } from "./quorum-gates.js";
+
+export interface Outage {
+  /** The active nodes that a majority has missed for `--replace-after`. */
+  readonly overdue: readonly number[];
+  /** The nodes that placement ignores: all overdue ones, or none if they cannot be replaced. */
+  readonly lost: readonly number[];
+}
+
+export const NO_OUTAGE: Outage = { overdue: [], lost: [] };
+
+export function outageOf(facts: ClusterFacts, options: PlanOptions): Outage {
+  const { reachable, silentMs } = facts;
+  const overdue = activeNodes(facts)
+    .map(({ number }) => number)
+    .filter((node) => !reachable.has(node) && (silentMs.get(node) ?? 0) >= options.replaceAfterMs);
+  if (overdue.length === 0) return NO_OUTAGE;
+  const canIgnore = shortageOf(facts) === undefined && isUpgraded(facts, overdue);
+  return { overdue, lost: canIgnore ? overdue : [] };
+}
+
+interface Shortage {
+  readonly of: "node" | "host";
+  readonly needed: number;
+  readonly responding: number;
+}
+
+/** What the responding nodes lack to hold all replicas without crowding them onto fewer hosts. */
+export function shortageOf(facts: ClusterFacts): Shortage | undefined {
+  const factor = facts.map.replicationFactor;
+  const nodes = respondingNodes(facts);
+  if (nodes.length < factor) return { of: "node", needed: factor, responding: nodes.length };
+  const needed = Math.min(factor, countHosts(activeNodes(facts)));
+  const responding = countHosts(nodes);
+  return responding < needed ? { of: "host", needed, responding } : undefined;
+}
+
+/**
+ * The balancer of an earlier release would undo the moves. A dead node holds the feature level
+ * back, so it is enough that every node that could take the balancer over is upgraded.
+ */
+function isUpgraded({ map, reports }: ClusterFacts, overdue: readonly number[]): boolean {
+  if (featureLevelOf(map) >= FEATURE_LEVELS.healing) return true;
+  return presentNodes(map).every(({ number, state }) => {
+    const level = reports?.get(number)?.featureLevel;
+    if (level !== undefined) return level >= FEATURE_LEVELS.healing;
+    return state === "draining" || overdue.includes(number);
+  });
+}
+
+/** Whether the responding nodes cover fewer zones than the replicas of a shard should. */
+export function lacksZone(facts: ClusterFacts): boolean {
+  const { map } = facts;
+  const countZones = (nodes: readonly MapNode[]): number =>
+    new Set(nodes.map(({ number }) => zoneOf(map, number))).size;
+  const needed = Math.min(map.replicationFactor, countZones(activeNodes(facts)));
+  return countZones(respondingNodes(facts)) < needed;
+}
+
+export function shardsWithoutMajority({
+  map,
+  reachable,
+  shards,
+}: ClusterFacts): readonly MapShard[] {
+  return map.shards.filter(({ shard, replicas }) => {
+    const voters = shards.get(shard)?.voters ?? replicas;
+    return 2 * voters.filter((node) => reachable.has(node)).length <= voters.length;
+  });
+}
+
+export function needsSilentNodes(facts: ClusterFacts): boolean {
+  return (
+    shortageOf(facts) !== undefined || lacksZone(facts) || shardsWithoutMajority(facts).length > 0
+  );
+}
+
+/**
+ * The nodes of a zone return one by one, and the first must not make the others removable. So
+ * removal waits until the cluster has managed without its silent nodes for `--replace-after`.
+ */
+export class RemovalDelay {
+  /** A new balancer assumes that they were needed until its first look. */
+  #neededAtMs: number | undefined;
+
+  /** Takes the facts of each look. */
+  isRunning(facts: ClusterFacts, { replaceAfterMs }: PlanOptions, nowMs: number): boolean {
+    // A node that has only missed this look does not start the delay again.
+    const late = silentNodes(facts).filter(({ number }) => !facts.silentMs.has(number));
+    const reachable = new Set([...facts.reachable, ...late.map(({ number }) => number)]);
+    const areNeeded = facts.silentMs.size > 0 && needsSilentNodes({ ...facts, reachable });
+    if (areNeeded || this.#neededAtMs === undefined) this.#neededAtMs = nowMs;
+    return nowMs - this.#neededAtMs < replaceAfterMs;
+  }
+}
+
+/** The next overdue node to remove. None is removed while the cluster needs the silent ones back. */
+export function nodeToRemove(facts: ClusterFacts, { overdue, lost }: Outage): number | undefined {
+  const { map, reachable } = facts;
+  if (overdue.length === 0 || facts.defersRemoval === true || needsSilentNodes(facts))
+    return undefined;
+  // A node that only has to hand over is replaced already, and may never return.
+  const isRemoving = map.nodes.some(
+    ({ state, number }) =>
+      state === "draining" &&
+      !reachable.has(number) &&
+      awaitedHandover(facts, number) === undefined,
+  );
+  if (isRemoving) return undefined;
+  // During an upgrade, draining is the only way to rebuild that both releases agree on.
+  return lost.length === 0 ? overdue[0] : lost.find((node) => !hasReplicas(map, node));
+}
+
+export function silentNodes({ map, reachable }: ClusterFacts): readonly MapNode[] {
+  return presentNodes(map).filter(({ number }) => !reachable.has(number));
+}
+
+export function respondingNodes(facts: ClusterFacts): readonly MapNode[] {
+  return activeNodes(facts).filter(({ number }) => facts.reachable.has(number));
+}
+
+function activeNodes({ map }: ClusterFacts): readonly MapNode[] {
+  return map.nodes.filter(({ state }) => state === "active");
+}

@@ -1,0 +1,187 @@
+import { describe, expect, test } from "vitest";
+import { blockedWork } from "../../src/cluster/balancer/blocked-work.js";
+import { lackOfRoom } from "../../src/cluster/balancer/copy-room.js";
+import { outageOf, RemovalDelay } from "../../src/cluster/balancer/lost-nodes.js";
+import type { SplitReport } from "../../src/cluster/balancer/split-obstacles.js";
+import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
+import { advance, clusterOf, liveReplicas, lose, OPTIONS, settle } from "./support/layouts.js";
+import type { ToyCluster } from "./support/toy-cluster.js";
+
+const SHARD = { keys: 10, liveBytes: 900, deadBytes: 100, indexBytes: 500 };
+
+/** Facts with reports, in which each replica takes 1,000 bytes of disk and 500 of key memory. */
+function reporting(
+  cluster: ToyCluster,
+  change: (node: number, replicas: number) => object = () => ({}),
+) {
+  const reportOf = (node: number) => {
+    const shards = cluster.shards.flatMap(({ voters }, shard) =>
+      voters.includes(node) ? [{ shard, ...SHARD }] : [],
+    );
+    return {
+      featureLevel: FEATURE_LEVEL,
+      shards,
+      ...change(node, shards.length),
+    } as unknown as SplitReport;
+  };
+  return () => {
+    const facts = cluster.facts();
+    return {
+      ...facts,
+      reports: new Map([...facts.reachable].map((node) => [node, reportOf(node)])),
+    };
+  };
+}
+
+const heldBy = ({ shards }: ToyCluster, node: number) =>
+  shards.filter(({ voters }) => voters.includes(node)).length;
+const statesOf = ({ map }: ToyCluster) => new Set(map.nodes.map(({ state }) => state));
+const isHealed = (cluster: ToyCluster) =>
+  liveReplicas(cluster).every((count) => count === cluster.map.replicationFactor);
+
+describe("room for a rebuild", () => {
+  test.each([
+    ["--min-free-bytes", (replicas: number) => ({ diskBytes: 8_500 - 1_000 * replicas })],
+    [
+      "--max-key-memory",
+      (replicas: number) => ({ keyMemory: { usedBytes: 500 * replicas, maxBytes: 3_600 } }),
+    ],
+  ])("it stops before %s, keeps the lost node, and resumes with more room", (flag, roomOf) => {
+    const cluster = clusterOf({ hosts: "abcd" });
+    const facts = reporting(cluster, (_node, replicas) => ({ room: roomOf(replicas) }));
+    lose(cluster, [4]);
+    expect(settle(cluster, facts).type).toBe("wait");
+    expect([1, 2, 3].map((node) => heldBy(cluster, node))).toEqual([7, 7, 7]);
+    expect(statesOf(cluster)).toEqual(new Set(["active"]));
+    expect(blockedWork(facts(), OPTIONS)).toEqual([expect.stringContaining(flag)]);
+    expect(settle(cluster).type).toBe("even");
+  });
+
+  test.each([{ isDiskLow: true }, { writeRate: 1 }])(
+    "it avoids a node that reports %j",
+    (report) => {
+      const cluster = clusterOf({ hosts: "abcde" });
+      const before = heldBy(cluster, 1);
+      lose(cluster, [5]);
+      settle(
+        cluster,
+        reporting(cluster, (node) => (node === 1 ? report : {})),
+      );
+      expect(isHealed(cluster)).toBe(true);
+      expect(heldBy(cluster, 1)).toBeLessThanOrEqual(before);
+    },
+  );
+
+  test("a copy is abandoned when its receiver runs out of disk space", () => {
+    const cluster = clusterOf({ hosts: "abcd" });
+    lose(cluster, [4]);
+    advance(cluster, 2);
+    const before = heldBy(cluster, 4);
+    settle(
+      cluster,
+      reporting(cluster, () => ({ isDiskLow: true })),
+    );
+    expect(cluster.shards.flatMap(({ learners }) => learners)).toEqual([]);
+    expect(heldBy(cluster, 4)).toBe(before);
+  });
+
+  test("quorum data, other copies to the host and unmeasured copies count", () => {
+    const cluster = clusterOf({ hosts: "aabc" });
+    const factsOf = (quorumBytes: number) =>
+      reporting(cluster, () => ({ room: { diskBytes: 3_000, quorumBytes } }))();
+    const to = (add: number) => ({ shard: add, add, remove: undefined });
+    expect(lackOfRoom(factsOf(0), to(1), [to(3)])).toBeUndefined();
+    expect(lackOfRoom(factsOf(0), to(1), [to(2)])).toContain("disk space");
+    expect(lackOfRoom({ ...factsOf(0), recentCopies: [to(2)] }, to(1))).toContain("disk space");
+    expect(lackOfRoom(factsOf(8_000), to(1))).toContain("disk space");
+  });
+});
+
+test("the first node of a zone that returns does not make the others removable", () => {
+  const cluster = clusterOf({ hosts: "abcdef", zones: "xxyyzz" });
+  const delay = new RemovalDelay();
+  const after = (periods: number, balancer = delay) => {
+    const nowMs = periods * OPTIONS.replaceAfterMs;
+    settle(cluster, () => ({ defersRemoval: balancer.isRunning(cluster.facts(), OPTIONS, nowMs) }));
+    return cluster.map.nodes[5]?.state;
+  };
+  after(0);
+  lose(cluster, [5, 6]);
+  expect(after(3)).toBe("active");
+  cluster.down.delete(5);
+  expect(after(3.9)).toBe("active");
+  expect(after(3.9, new RemovalDelay())).toBe("active");
+  expect(after(4)).toBe("left");
+});
+
+describe("during an upgrade", () => {
+  test("placement ignores no node while an earlier release could run the balancer", () => {
+    const cluster = clusterOf({ hosts: "abcdefg", level: 9 });
+    const mixed = reporting(cluster, (node) => (node === 1 ? { featureLevel: 9 } : {}));
+    lose(cluster, [6, 7]);
+    expect(outageOf(mixed(), OPTIONS).lost).toEqual([]);
+    expect(blockedWork(mixed(), OPTIONS).join()).toContain("finish the upgrade");
+    cluster.down.add(1);
+    expect(outageOf(mixed(), OPTIONS).lost).toEqual([]);
+    cluster.down.delete(1);
+    expect(outageOf(reporting(cluster)(), OPTIONS).lost).toEqual([6, 7]);
+  });
+
+  test.each([
+    [{ hosts: "abcde" }, false],
+    [{ hosts: "aaaaa" }, false],
+    [{ hosts: "aaab" }, false],
+    [{ hosts: "abcde", zones: "xxxxx" }, false],
+    [{ hosts: "aabbcc", zones: "uvwxyz" }, false],
+    [{ hosts: "aabbcc" }, true],
+    [{ hosts: "aabbcc", zones: "xxxxxx" }, true],
+    [{ hosts: "abca", zones: "   x" }, true],
+  ])("level 10 moves the replicas of %j: %s", (layout, moves) => {
+    const cluster = clusterOf({ ...layout, level: 9 });
+    cluster.commonLevel = 10;
+    expect(settle(cluster).type).toBe("even");
+    expect(cluster.moves > 0).toBe(moves);
+  });
+});
+
+describe("blocked work names its cause and the remedy", () => {
+  test.each([
+    [{ hosts: "abcdef", factor: 5 }, /node5 and node6 .* 5 responding nodes .* has 4: .*--join/],
+    [{ hosts: "aabbcc" }, /node5 and node6 .* 3 responding hosts .*: .*another host/],
+    [{ hosts: "abcdef", zones: "xxyyzz" }, /keeps nodes node5 and node6, .*zones: .*leave node6/],
+    [{ hosts: "abcdef", factor: 1 }, /^[^`]*majority, which needs nodes node5 and node6[^`]*$/],
+  ])("without two nodes of %j", (layout, sentence) => {
+    const cluster = clusterOf(layout);
+    lose(cluster, [5, 6]);
+    expect(settle(cluster).type).toBe("wait");
+    expect(blockedWork(cluster.facts(), OPTIONS).join()).toMatch(sentence);
+  });
+
+  const sloppy = { name: "q", number: 2, defaultTtlMs: 0, quorum: { r: 1, w: 1, sloppy: true } };
+  test.each([
+    [{}, /are rebuilt after 1h.* of silence/],
+    [{}, /a vote in the meta group/],
+    [{ replicationFactor: 4 }, /reaching the replication factor of 4 waits/],
+    [{ replicationFactor: 2 }, /lowering the replication factor/],
+    [{ growth: { target: 9, reason: "size" } }, /splitting shards/],
+    [{ featureLevel: 9 }, /feature level \d\d/],
+    [{ droppedKeyspaces: [2] }, /dropped keyspaces/],
+    [{ keyspaces: [sloppy] }, /tombstones, the delivery of hints and a complete backup .*--force/],
+  ])("with %j: %s", (change, work) => {
+    const cluster = clusterOf({ hosts: "abcd" });
+    cluster.map = { ...cluster.map, ...change };
+    cluster.down.add(3);
+    const all = blockedWork({ ...reporting(cluster)(), metaVoters: [1, 2, 3] }, OPTIONS);
+    expect(all.find((one) => work.test(one))).toMatch(/^[^;:]*node node3[^;:]*: [^;]*leave node3/);
+  });
+
+  test("a leave that needs a dead node, while replacement is off", () => {
+    const cluster = clusterOf({ hosts: "abcd" });
+    cluster.down.add(3);
+    const blocked = () =>
+      blockedWork(cluster.facts(), { ...OPTIONS, replaceAfterMs: Infinity }).join();
+    expect(blocked()).toContain("--replace-after is 0s");
+    cluster.setState(1, "draining");
+    expect(blocked()).toContain("the removal of node node1 waits for node node3");
+  });
+});
