@@ -23,6 +23,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   --recovery                the same for snapshots, continuous backups, standbys and rescues
   --forks                   the same for rollbacks of a majority's disks
   --collections             the same for collections, with index builds and splits
+  --healing                 the same for nodes, hosts and zones that stay down
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -55,6 +56,7 @@ const OPTIONS = {
   recovery: SWITCH,
   forks: SWITCH,
   collections: SWITCH,
+  healing: SWITCH,
   planted: SWITCH,
   "round-trips": SWITCH,
   record: SWITCH,

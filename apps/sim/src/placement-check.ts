@@ -8,6 +8,7 @@ import {
 } from "./cluster/replica-checker.js";
 import type { SimCluster } from "./cluster/sim-cluster.js";
 import type { SimNode } from "./cluster/sim-node.js";
+import { metaVoterCounts, spreadProblems } from "./healing/topology.js";
 import { splitProblems } from "./splits/phases.js";
 
 /** The first thing that is not yet as it should be; undefined when the cluster is settled. */
@@ -38,10 +39,10 @@ function* problemsOf(cluster: SimCluster): Generator<string, void> {
   if (map.featureLevel === undefined && nodes.every(({ isUpgraded }) => isUpgraded)) {
     yield "the feature level was not raised";
   }
-  const voters = Math.min(5, nodes.length - 1 + (nodes.length % 2));
-  yield* groupProblems("the meta group", META_GROUP, nodes, voters);
+  yield* groupProblems("the meta group", META_GROUP, nodes, metaVoterCounts(nodes));
   if (cluster.scenario.splits) yield* splitProblems(cluster, map);
   for (const shard of map.shards.keys()) yield* shardProblems(cluster, map, shard);
+  if (cluster.scenario.locations) yield* spreadProblems(cluster);
 }
 
 function* shardProblems(cluster: SimCluster, map: ClusterMap, shard: number): Generator<string> {
@@ -59,7 +60,7 @@ function* shardProblems(cluster: SimCluster, map: ClusterMap, shard: number): Ge
       yield `${node.id} ${isKept ? "keeps" : "lacks"} shard ${shard}`;
     if (isKept && internalsOf(node, group)?.loss) yield `${node.id} has lost shard ${shard}`;
   }
-  yield* groupProblems(`shard ${shard}`, group, holders, wanted);
+  yield* groupProblems(`shard ${shard}`, group, holders, [wanted]);
   const leader = holders.find(({ raft }) => raft?.group(group)?.role === "leader");
   if (scenario.settings.leaderPlacement === "even" || nodes.some((node) => !node.isUpgraded)) {
     if (leader?.raft?.nodeId === replicas[0]) return;
@@ -87,7 +88,7 @@ function* groupProblems(
   name: string,
   group: number,
   holders: readonly SimNode[],
-  voters: number,
+  voterCounts: readonly number[],
 ): Generator<string, void> {
   const views = holders.map(({ raft }) => raft?.group(group)?.status());
   const leader = views.find((view) => view?.role === "leader");
@@ -97,7 +98,7 @@ function* groupProblems(
   }
   const { config } = leader;
   const members = config.voters.length + config.votersOutgoing.length + config.learners.length;
-  if (config.voters.length !== voters || members !== holders.length) {
+  if (!voterCounts.includes(config.voters.length) || members !== holders.length) {
     yield `${name} has the members ${JSON.stringify(config)}`;
   }
   for (const [at, view] of views.entries()) {

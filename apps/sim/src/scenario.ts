@@ -8,6 +8,8 @@ import { Dice } from "@titan/testkit/world";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { COLLECTION_FAULTS, collectionPlanOf } from "./collections/plan.js";
 import { FAULTS } from "./faults.js";
+import { HEALING_FAULTS } from "./healing/faults.js";
+import { withOutage } from "./healing/plan.js";
 import { QUORUM_FAULTS } from "./quorum/faults.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { RECOVERY_FAULTS, STANDBY_SITE_FAULTS } from "./recovery/faults.js";
@@ -27,6 +29,7 @@ export const ALL_FAULTS = {
   ...SPLIT_FAULTS,
   ...RECOVERY_FAULTS,
   ...STANDBY_SITE_FAULTS,
+  ...HEALING_FAULTS,
 };
 export type FaultName = keyof typeof ALL_FAULTS;
 
@@ -38,6 +41,7 @@ export const MODES = [
   "recovery",
   "forks",
   "collections",
+  "healing",
 ] as const;
 export type Mode = (typeof MODES)[number];
 
@@ -142,6 +146,7 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     transactions: transactionScenario,
     recovery: recoveryScenario,
     collections: collectionScenario,
+    healing: healingScenario,
   };
   const family = mode === "splits" ? dice.pick(SPLIT_FAMILIES) : (mode ?? "raft");
   const base = makers[family](seed, dice);
@@ -158,10 +163,10 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     };
   }
   const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
-  const indexed = mixesModes ? withDiskIndex(plain, dice) : plain;
+  const indexed = mixesModes && mode !== "healing" ? withDiskIndex(plain, dice) : plain;
   const isFactorSeed = seed % NEW_FACTOR_EVERY === 28 || (mode === "splits" && seed % 25 === 3);
   const changesFactor = isFactorSeed && !plain.isUpgrade && !plain.splits?.isAuto;
-  const whole = changesFactor ? withNewFactor(indexed, dice) : indexed;
+  const whole = changesFactor && mode !== "healing" ? withNewFactor(indexed, dice) : indexed;
   return {
     ...whole,
     ...((family === "transactions" || family === "collections") && {
@@ -436,6 +441,12 @@ function recoveryScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> 
   return withSplits(plain, dice);
 }
 
+function healingScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
+  const base = seed % 2 === 0 ? quorumScenario(seed, dice) : raftScenario(seed, dice);
+  const slow = { settings: { ...base.settings, ...LONG_SETTINGS }, ticks: LONG_TICKS };
+  return withOutage({ ...base, ...PLAIN_RUN, ...slow }, dice);
+}
+
 /** A fault's workload runs as it begins, and again while the locks that it stranded are held. */
 function turnsOf({ faults, workloads }: Omit<Scenario, "burstsMs">, dice: Dice) {
   const order = sample(dice, workloads, workloads.length);
@@ -450,7 +461,9 @@ function turnsOf({ faults, workloads }: Omit<Scenario, "burstsMs">, dice: Dice) 
 
 /** When a fault begins and ends, and in between once another node has had time to take over. */
 function burstsOf({ name, atMs, forMs }: PlannedFault): number[] {
-  // Its moves follow each other all the while.
+  // Their moves follow each other all the while.
+  if (name === "lasting outage")
+    return [atMs, atMs + 0.8 * forMs, atMs + forMs, atMs + 1.3 * forMs];
   if (name === "replication factor")
     return Array.from({ length: 7 }, (_, at) => atMs + (at * forMs) / 6);
   return [atMs, atMs + forMs, ...(forMs > 2_500 ? [atMs + forMs - 1_000] : [])];

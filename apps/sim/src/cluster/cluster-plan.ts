@@ -2,10 +2,19 @@ import type { NodeOptions } from "@titan/node";
 import type { CompactionOptions, RaftHostOptions } from "@titan/raft";
 import type { RecoveryPlan } from "../recovery/plan.js";
 
+export interface NodeLocation {
+  /** An IP address, which several nodes may share. */
+  readonly host: string;
+  /** The node's `--zone`, or "" if it has none. */
+  readonly zone: string;
+}
+
 /** The part of a scenario that configures nodes and clients. */
 export interface ClusterPlan {
   readonly seed: number;
   readonly nodes: number;
+  /** Where the first nodes run. By default, each has its own host and no zone. */
+  readonly locations?: readonly NodeLocation[];
   /** Whether the nodes found the cluster together, or one does and the others join it. */
   readonly founding: "peers" | "join";
   /** Whether the faults begin while the cluster is still being founded. */

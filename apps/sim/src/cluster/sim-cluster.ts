@@ -1,13 +1,13 @@
 /** The nodes and clients of a run, and the operator who follows `docs/operate/runbooks.md`. */
 import type { NodeOptions } from "@titan/node";
 import { World } from "@titan/testkit/world";
-import type { ClusterPlan } from "./cluster-plan.js";
+import type { ClusterPlan, NodeLocation } from "./cluster-plan.js";
 import { OwnerChecker } from "./owner-checker.js";
 import { QuorumChecker } from "./quorum-checker.js";
 import type { Release } from "./release.js";
 import { type ClusterMap, ReplicaChecker } from "./replica-checker.js";
 import { SimClient } from "./sim-client.js";
-import { RAFT_PORT, SimNode } from "./sim-node.js";
+import { SimNode } from "./sim-node.js";
 import { TimeChecker } from "./time-checker.js";
 
 export interface Releases {
@@ -94,7 +94,11 @@ export class SimCluster {
   }
 
   found(): void {
-    const { nodes, founding } = this.scenario;
+    const { nodes, founding, locations } = this.scenario;
+    if (locations !== undefined) {
+      for (const location of locations) this.addAt("peers", location);
+      return;
+    }
     this.add(founding === "peers" && nodes > 1 ? "peers" : "alone");
     while (this.#all.length < nodes) this.add(founding);
   }
@@ -105,6 +109,16 @@ export class SimCluster {
     this.#all.push(node);
     this.place(node, host);
     this.world.after(node.machine.dice.between(0, 5), () => node.start());
+    return node;
+  }
+
+  /** Adds a node on the next free ports of a host. It has its own disk and clocks. */
+  addAt(entry: SimNode["entry"], { host, zone }: NodeLocation): SimNode {
+    const neighbours = this.#all.filter((other) => other.host === host);
+    const node = this.add(entry, host);
+    node.zone = zone;
+    node.port += 2 * neighbours.length;
+    this.world.network.hosts.set(node.address, node.machine).set(node.raftAddress, node.machine);
     return node;
   }
 
@@ -122,7 +136,7 @@ export class SimCluster {
     const founders = this.#all.filter(({ entry }) => entry === "peers");
     const others = this.nodes.filter((other) => other !== node).slice(0, MAX_JOIN_ADDRESSES);
     if (node.entry === "peers" && founders.every((one) => !one.isRetired)) {
-      return { peers: founders.map((one) => `${one.id}|${one.address}|${one.host}:${RAFT_PORT}`) };
+      return { peers: founders.map((one) => `${one.id}|${one.address}|${one.raftAddress}`) };
     }
     const isFounding = node.entry === "alone" && this.entryOf(node) === undefined;
     return isFounding || node.lacksJoin ? {} : { join: others.map(({ address }) => address) };

@@ -9,8 +9,7 @@ import { NODES } from "./release.js";
 import type { SimCluster } from "./sim-cluster.js";
 import { MAX_DRIFT } from "./time-checker.js";
 
-export const GRPC_PORT = 7420;
-export const RAFT_PORT = 7421;
+const GRPC_PORT = 7420;
 /** Without a mode, a node keeps its previous one. */
 const INDEX_MODES = ["disk", "disk", "disk", "disk", "memory", undefined] as const;
 const RESTART_MS = 2_000;
@@ -27,6 +26,9 @@ export class SimNode {
   readonly entry: "peers" | "join" | "alone";
   machine: Machine;
   host = "";
+  /** The port for clients. Peers use the next one. */
+  port = GRPC_PORT;
+  zone = "";
   /** Whether the next start runs this checkout, and not the first release. */
   isUpgraded: boolean;
   /** The share of its Raft frames that are lost, doubled or delayed. */
@@ -58,7 +60,11 @@ export class SimNode {
   }
 
   get address(): string {
-    return `${this.host}:${GRPC_PORT}`;
+    return `${this.host}:${this.port}`;
+  }
+
+  get raftAddress(): string {
+    return `${this.host}:${this.port + 1}`;
   }
 
   /** Does nothing if it runs, or is being kept down. */
@@ -168,6 +174,7 @@ export class SimNode {
       ...(this.isUpgraded && { cacheBytes: this.cluster.scenario.cacheBytes }),
       ...(this.isUpgraded &&
         this.cluster.scenario.diskIndex && { index: machine.dice.pick(INDEX_MODES) }),
+      ...(this.zone !== "" && { zone: this.zone }),
       nodeId: this.id,
       dataDir: "/data",
       grpcAddr: this.address,

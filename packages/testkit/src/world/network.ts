@@ -23,7 +23,10 @@ const RETRANSMIT_MS = 200;
 export class Network {
   /** The longest time that a message takes on a sound link. */
   latencyMs = 1;
-  /** Machines by IP address. Nothing answers at any other address. */
+  /**
+   * Machines by IP address, or by `address:port` where several stand for the processes of one host.
+   * Nothing answers at any other address.
+   */
   readonly hosts = new Map<string, Machine>();
   readonly #world: World;
   readonly #links = new Map<string, Link>();
@@ -57,7 +60,7 @@ export class Network {
 
   /** The endpoint hears `onOpen` or `onClose`, or nothing if no machine answers. */
   connect(process: Process, host: string, port: number): Endpoint {
-    const target = this.hosts.get(host);
+    const target = this.hosts.get(`${host}:${port}`) ?? this.hosts.get(host);
     const near = new Endpoint(process, target ?? process.machine, host, port);
     if (target === undefined) return near;
     this.carry(this.link(process.machine, target), target, () => {

@@ -1,0 +1,154 @@
+/** Outages of a minority that no operator attends to, and operations for them to interrupt. */
+import { sample } from "@titan/testkit/transactions";
+import { META_GROUP } from "../cluster/replica-checker.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import type { SimNode } from "../cluster/sim-node.js";
+import { cut, type Strike } from "../faults.js";
+import { describeGroups } from "../placement-check.js";
+import { setFactor } from "../replication.js";
+import { HealingInvariant } from "./invariant.js";
+import { hostAt } from "./plan.js";
+import { watchRemovals } from "./removal-check.js";
+import { falseStatus, vagueStatus } from "./status-check.js";
+import { configOf, countHosts, factorOf, groupsOf, haveMajority, numberOf } from "./topology.js";
+
+const HEAL_WITHIN_MS = 120_000;
+/** The balancer pauses for 3 s between looks, and waits a second for each answer. */
+const NOTICE_WITHIN_MS = 5_000;
+const STEP_WITHIN_MS = 1_500;
+/** Machines never return at the same moment. This is less than any `--replace-after` of a run. */
+const RETURN_WITHIN_MS = 3_000;
+
+const DOMAINS = {
+  nodes: ({ id }: SimNode): string => id,
+  hosts: ({ host }: SimNode): string => host,
+  zones: ({ host, zone }: SimNode): string => zone || host,
+};
+
+export const HEALING_FAULTS = {
+  "brief outage": (strike: Strike): Promise<void> => outage(strike, strike.last),
+
+  "lasting outage": (strike: Strike): Promise<void> =>
+    outage(strike, (down) => awaitHealing(strike, down)),
+
+  /** The new node is in the zone of another, on the same host or on a new one. */
+  async "join on a host"({ cluster, dice, node, tell }: Strike): Promise<void> {
+    const host = dice.chance(0.5) ? node.host : hostAt(countHosts(cluster.nodes));
+    tell(`${cluster.addAt("join", { host, zone: node.zone }).id} on ${host}`);
+  },
+
+  async "other replication factor"({ cluster, tell }: Strike): Promise<void> {
+    const factor = factorOf(cluster) === 3 ? 5 : 3;
+    tell(String(factor));
+    await setFactor(cluster, factor);
+  },
+};
+
+async function outage(
+  strike: Strike,
+  meanwhile: (down: readonly SimNode[]) => Promise<void>,
+): Promise<void> {
+  const { cluster, dice, tell } = strike;
+  const { world } = cluster;
+  await awaitStep(strike);
+  const down = chooseMinority(strike);
+  const how = dice.pick(["kill", "power cut", "partition", "partition"]);
+  tell(`${how} of ${down.map(({ id }) => id).join(" ")}`);
+  for (const operation of operationsUnderWay(cluster)) cluster.count(`outages during ${operation}`);
+  watchRemovals(cluster, down);
+  const ended = checkStatusDuring(cluster, down, meanwhile(down));
+  const others = cluster.nodes.filter((node) => !down.includes(node)).map(({ machine }) => machine);
+  const spreadMs = dice.pick([0, RETURN_WITHIN_MS]);
+  const last = (): Promise<void> => ended.then(() => world.sleep(dice.between(0, spreadMs)));
+  await Promise.all(
+    down.map((node) =>
+      how === "partition"
+        ? cut({ ...strike, last, tell: () => undefined }, [node.machine], others, true)
+        : node.restart(how, last),
+    ),
+  );
+}
+
+/** Waits until shortly after one of the next changes of the map, if an operation makes any. */
+function awaitStep({ cluster: { world, replicas }, dice }: Strike): Promise<void> {
+  let skipped = dice.pick([0, 1, 1, 2, 3]);
+  const delayMs = dice.between(0, dice.pick([5, 50, 400]));
+  return new Promise((resolve) => {
+    world.after(STEP_WITHIN_MS, resolve);
+    replicas.mapListeners.add(() => {
+      if (skipped-- === 0) world.after(delayMs, resolve);
+    });
+  });
+}
+
+/** Any minority can be chosen, but those that leave the map its majority have more to show. */
+function chooseMinority({ cluster, dice }: Strike): SimNode[] {
+  const { nodes } = cluster;
+  const most = Math.floor((nodes.filter((node) => numberOf(node) > 0).length - 1) / 2);
+  for (;;) {
+    const domainOf = dice.pick(Object.values(DOMAINS));
+    const domains = sample(dice, [...new Set(nodes.map(domainOf))], 1 + dice.nextInt(most));
+    const down = nodes.filter((node) => domains.includes(domainOf(node)));
+    const live = nodes.filter((node) => !down.includes(node));
+    const isPreferred = down.length > 1 && haveMajority(live, configOf(nodes, META_GROUP));
+    if (down.length <= most && (isPreferred || dice.chance(0.15))) return down;
+  }
+}
+
+function* operationsUnderWay(cluster: SimCluster): Generator<string, void> {
+  const { nodes = [], shards = [] } = cluster.replicas.map ?? {};
+  const isMoving = shards.some(({ move }) => move !== undefined);
+  const joiner = cluster.nodes.find(({ entry }) => entry === "join");
+  if (isMoving) yield "a move";
+  if (joiner !== undefined && (isMoving || joiner.running === undefined)) yield "a join";
+  if (nodes.some(({ state }) => state === "draining")) yield "a leave";
+  if (shards.some(({ split }) => split !== undefined)) yield "a split";
+  if (shards.some(({ replicas }) => replicas.length !== factorOf(cluster))) {
+    yield "a change of replication";
+  }
+}
+
+async function checkStatusDuring(
+  cluster: SimCluster,
+  down: readonly SimNode[],
+  period: Promise<void>,
+): Promise<void> {
+  const { world } = cluster;
+  const noticedMs = world.nowMs + NOTICE_WITHIN_MS;
+  let isOver = false;
+  void period.then(() => (isOver = true));
+  await cluster.until(() => {
+    const problem = world.nowMs < noticedMs ? undefined : falseStatus(cluster, down);
+    if (problem !== undefined) world.fail("true status", problem);
+    return isOver;
+  });
+}
+
+/** Waits until the invariant holds and the balancer is at rest, since a later step could do harm. */
+async function awaitHealing({ cluster, last }: Strike, down: readonly SimNode[]): Promise<void> {
+  const { world, replicas } = cluster;
+  const invariant = new HealingInvariant(cluster, down);
+  let changedMs = world.nowMs;
+  replicas.mapListeners.add(() => {
+    changedMs = world.nowMs;
+  });
+  const violation = (): readonly [check: string, message: string] | undefined => {
+    const [problem] = invariant.problems();
+    if (problem !== undefined) return ["heals unattended", problem];
+    if (world.nowMs < changedMs + NOTICE_WITHIN_MS) {
+      return ["heals unattended", "the map keeps changing"];
+    }
+    const vague = vagueStatus(cluster, down);
+    return vague === undefined ? undefined : ["true status", vague];
+  };
+  await last();
+  await cluster.until(() => violation() === undefined, HEAL_WITHIN_MS);
+  const [check, message] = violation() ?? [];
+  if (check !== undefined) {
+    const ids = down.map(({ id }) => id).join(" ");
+    world.fail(check, `without ${ids}, ${message}\n${describeGroups(cluster)}`);
+  }
+  const isWhole = groupsOf(cluster).every((group) => invariant.hasMajority(group));
+  const healed = isWhole ? "all groups healed" : "the groups with a majority healed";
+  cluster.count(`lasting outages: ${invariant.obstacle() ?? healed}`);
+}

@@ -1,0 +1,93 @@
+/** The hosts, zones and schedule of a run in which a minority stays down. */
+import type { Dice } from "@titan/testkit/world";
+import type { FaultName, PlannedFault, Scenario } from "../scenario.js";
+
+type Draft = Omit<Scenario, "burstsMs">;
+
+/** A word is a host, and a character is a node: the name of its zone, or `-` without `--zone`. */
+const LAYOUTS = [
+  "- - - - -",
+  "- - - - -",
+  "- - - - - -",
+  "- - - - - - -",
+  "-----",
+  "--- --",
+  "-- -- -",
+  "-- -- --",
+  "--- - -",
+  "-- - - -",
+  "-- -- - -",
+  "-- -- -- --",
+  "-a - - -",
+  "aa bb cc",
+  "aa bb c d",
+  "a a b b c",
+  "a a b b c",
+  "a a b b c c",
+  "a a a b b c c",
+  "aa a b b c c",
+  "a a a b b",
+];
+const OPERATIONS = [
+  undefined,
+  undefined,
+  "join on a host",
+  "leave",
+  "split",
+  "other replication factor",
+] as const;
+const DISTURBANCES = ["kill", "power cut", "reset connections"] as const;
+const OUTAGE_AT_MS = 1_000;
+const REPLACE_AFTER_MS = 6_000;
+/** A brief outage leaves its nodes as much time again to reconnect. */
+const BRIEF_MS = 10_000;
+const BRIEF_EVERY = 11;
+
+/** Replaces the nodes and the faults of a scenario. */
+export function withOutage(base: Draft, dice: Dice): Draft {
+  const isBrief = base.seed % BRIEF_EVERY === 0;
+  const locations = dice
+    .pick(LAYOUTS)
+    .split(" ")
+    .flatMap((word, at) =>
+      word.split("").map((zone) => ({ host: hostAt(at), zone: zone === "-" ? "" : zone })),
+    );
+  const faults: PlannedFault[] = [];
+  const add = (name: FaultName, atMs: number, forMs: number): void => {
+    faults.push({ number: faults.length + 1, name, atMs, forMs, seed: dice.fork().seed });
+  };
+  const operation = dice.pick(OPERATIONS);
+  if (operation !== undefined) {
+    // A node that joined later could be on a host that is down, or on both sides of a partition.
+    const isLate = operation !== "join on a host" && dice.chance(0.2);
+    add(operation, OUTAGE_AT_MS + (isLate ? dice.nextInt(REPLACE_AFTER_MS) : -1), 0);
+  }
+  if (dice.chance(0.15)) {
+    add(dice.pick(DISTURBANCES), REPLACE_AFTER_MS + dice.nextInt(REPLACE_AFTER_MS), 300);
+  }
+  if (isBrief) add("brief outage", OUTAGE_AT_MS, dice.nextInt(BRIEF_MS));
+  else add("lasting outage", OUTAGE_AT_MS, 2 * REPLACE_AFTER_MS);
+  const settings = {
+    ...base.settings,
+    ...(base.quorum && { repairInterval: 3_000 }),
+    shards: operation === "split" ? 2 : dice.pick([2, 3, 4]),
+    replicationFactor: dice.chance(locations.length >= 7 ? 0.5 : 0.1) ? 5 : 3,
+    replaceAfter: isBrief ? 2 * BRIEF_MS : REPLACE_AFTER_MS,
+  };
+  return {
+    ...base,
+    nodes: locations.length,
+    founding: "peers",
+    locations,
+    settings,
+    ...(base.quorum
+      ? { quorum: { ...base.quorum, checksLoneNode: false } }
+      : { workloads: [dice.pick(["ledger", "ledger", "transactions"])] }),
+    ...(operation === "split" && { splits: { mostShards: 3, isAuto: false } }),
+    faults,
+  };
+}
+
+export function hostAt(index: number): string {
+  return `10.0.0.${index + 1}`;
+}

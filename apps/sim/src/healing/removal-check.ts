@@ -1,0 +1,37 @@
+/** Removal is final, so every node that the cluster drains by itself needs a reason. */
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import type { SimNode } from "../cluster/sim-node.js";
+import { activeNodes, countZones, factorOf, zoneOf } from "./topology.js";
+
+/** Checks each map from the start of an outage to the end of the run, so also while nodes return. */
+export function watchRemovals(cluster: SimCluster, down: readonly SimNode[]): void {
+  const { world, scenario, replicas } = cluster;
+  const earliestMs = world.nowMs + Number(scenario.settings.replaceAfter);
+  let active = activeNodes(cluster);
+  let needed = nodesOfNeededZones(cluster, down);
+  if (needed.length > 0) cluster.count("outages of a needed zone");
+  replicas.mapListeners.add(() => {
+    for (const node of active) {
+      if (node.isLeaving || cluster.entryOf(node)?.state === "active") continue;
+      cluster.count("nodes removed without an operator");
+      if (!down.includes(node) || world.nowMs < earliestMs) {
+        world.fail("placement", `${node.id} was removed before --replace-after`);
+      } else if (needed.includes(node)) {
+        world.fail("zones kept", `${node.id} was removed, although the cluster needs its zone`);
+      }
+    }
+    active = activeNodes(cluster);
+    // A join, a leave or a lower replication factor may make a zone dispensable.
+    needed = nodesOfNeededZones(cluster, down).filter((node) => needed.includes(node));
+  });
+}
+
+/** The zones of several nodes that are down entirely, if the others are too few for the replicas. */
+function nodesOfNeededZones(cluster: SimCluster, down: readonly SimNode[]): SimNode[] {
+  const active = activeNodes(cluster);
+  if (countZones(active.filter((node) => !down.includes(node))) >= factorOf(cluster)) return [];
+  return active.filter((node) => {
+    const zone = active.filter((other) => zoneOf(other) === zoneOf(node));
+    return zone.length > 1 && zone.every((other) => down.includes(other));
+  });
+}
