@@ -9,6 +9,7 @@ import {
   factorOf,
   groupName,
   groupsOf,
+  hasThreeHosts,
   haveMajority,
   hostProblems,
   metaVoterCounts,
@@ -24,9 +25,8 @@ export class HealingInvariant {
   constructor(cluster: SimCluster, down: readonly SimNode[]) {
     this.#cluster = cluster;
     this.#down = down;
-    const hasHosts = countHosts(activeNodes(cluster)) >= factorOf(cluster);
     this.#wereSpread = groupsOf(cluster).filter(
-      (group) => hasHosts && [...hostProblems(cluster, cluster.nodes, group)].length === 0,
+      (group) => hasThreeHosts(cluster) && [...hostProblems(cluster, cluster.nodes, group)].length === 0,
     );
   }
 

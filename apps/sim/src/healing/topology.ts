@@ -23,11 +23,16 @@ export function countHosts(nodes: readonly SimNode[]): number {
   return new Set(nodes.map(({ host }) => host)).size;
 }
 
-/** Without `--zone`, a node shares the zone of its host, if there is a host for each replica. */
+/** Three hosts can share three or five replicas so that none has a majority. */
+export function hasThreeHosts(cluster: SimCluster): boolean {
+  return countHosts(activeNodes(cluster)) >= 3;
+}
+
+/** Without `--zone`, a node shares the zone of its host, unless there are too few hosts. */
 export function zoneOf({ cluster, id, host, zone }: SimNode): string {
   const active = activeNodes(cluster);
   if (zone !== "") return zone;
-  if (countHosts(active) < factorOf(cluster)) return id;
+  if (!hasThreeHosts(cluster)) return id;
   return active.find((other) => other.host === host && other.zone !== "")?.zone ?? host;
 }
 
@@ -62,16 +67,18 @@ export function haveMajority(nodes: readonly SimNode[], config: ConfigState | un
   );
 }
 
-/** With a host for each replica, the loss of one host must cost no group its majority. */
+/** No host may have the majority of a group, if the other hosts have nodes enough to avoid it. */
 export function* hostProblems(
   cluster: SimCluster,
   witnesses: readonly SimNode[],
   group: number,
 ): Generator<string, void> {
-  if (countHosts(activeNodes(cluster)) < factorOf(cluster)) return;
+  if (!hasThreeHosts(cluster)) return;
   const config = configOf(witnesses, group);
   for (const { host } of cluster.nodes) {
     const onHost = cluster.nodes.filter((node) => node.host === host);
+    const others = activeNodes(cluster).filter((node) => node.host !== host);
+    if (2 * others.length < factorOf(cluster)) continue;
     if (haveMajority(onHost, config)) yield `host ${host} has the majority of ${groupName(group)}`;
   }
 }
