@@ -1,6 +1,5 @@
 /** Outages of a minority that no operator attends to, and operations for them to interrupt. */
 import { sample } from "@titan/testkit/transactions";
-import { META_GROUP } from "../cluster/replica-checker.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import { cut, type Strike } from "../faults.js";
@@ -10,7 +9,7 @@ import { HealingInvariant } from "./invariant.js";
 import { hostAt } from "./plan.js";
 import { watchRemovals } from "./removal-check.js";
 import { falseStatus, vagueStatus } from "./status-check.js";
-import { configOf, countHosts, factorOf, groupsOf, haveMajority, numberOf } from "./topology.js";
+import { countHosts, factorOf, groupsOf, numberOf } from "./topology.js";
 
 const HEAL_WITHIN_MS = 120_000;
 /** The balancer pauses for 3 s between looks, and waits a second for each answer. */
@@ -81,7 +80,7 @@ function awaitStep({ cluster: { world, replicas }, dice }: Strike): Promise<void
   });
 }
 
-/** Any minority can be chosen, but those that leave the map its majority have more to show. */
+/** Any minority can be chosen, but several nodes that can be replaced have the most to show. */
 function chooseMinority({ cluster, dice }: Strike): SimNode[] {
   const { nodes } = cluster;
   const most = Math.floor((nodes.filter((node) => numberOf(node) > 0).length - 1) / 2);
@@ -89,9 +88,9 @@ function chooseMinority({ cluster, dice }: Strike): SimNode[] {
     const domainOf = dice.pick(Object.values(DOMAINS));
     const domains = sample(dice, [...new Set(nodes.map(domainOf))], 1 + dice.nextInt(most));
     const down = nodes.filter((node) => domains.includes(domainOf(node)));
-    const live = nodes.filter((node) => !down.includes(node));
-    const isPreferred = down.length > 1 && haveMajority(live, configOf(nodes, META_GROUP));
-    if (down.length <= most && (isPreferred || dice.chance(0.15))) return down;
+    if (down.length > most) continue;
+    const canHeal = new HealingInvariant(cluster, down).obstacle() === undefined;
+    if (dice.chance((canHeal ? 1 : 0.2) * (down.length > 1 ? 1 : 0.1))) return down;
   }
 }
 
