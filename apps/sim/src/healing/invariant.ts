@@ -26,7 +26,8 @@ export class HealingInvariant {
     this.#cluster = cluster;
     this.#down = down;
     this.#wereSpread = groupsOf(cluster).filter(
-      (group) => hasThreeHosts(cluster) && [...hostProblems(cluster, cluster.nodes, group)].length === 0,
+      (group) =>
+        hasThreeHosts(cluster) && [...hostProblems(cluster, cluster.nodes, group)].length === 0,
     );
   }
 

@@ -2,6 +2,7 @@
 
 import { COLLECTION_BUGS } from "./collection-bugs.js";
 import { FORK_BUGS } from "./fork-bugs.js";
+import { HEALING_BUGS } from "./healing-bugs.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
 import { QUORUM_BUGS } from "./quorum-bugs.js";
 import { RECOVERY_BUGS } from "./recovery-bugs.js";
@@ -248,9 +249,16 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     },
     {
       name: "silent-node-is-replaced-at-once",
-      file: "apps/node/src/cluster/balancer/plan.ts",
+      file: "apps/node/src/cluster/balancer/lost-nodes.ts",
       before: ">= options.replaceAfterMs",
       after: ">= 0",
+      also: [
+        {
+          file: "apps/node/src/cluster/balancer/lost-nodes.ts",
+          before: "facts.defersRemoval === true",
+          after: "false",
+        },
+      ],
       needs: ["kill", "stop", "power cut"],
       suits: ({ nodes, settings }) => nodes > settings.replicationFactor,
     },
@@ -378,4 +386,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...RECOVERY_BUGS,
   ...FORK_BUGS,
   ...COLLECTION_BUGS,
+  ...HEALING_BUGS,
 ];
