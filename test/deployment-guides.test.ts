@@ -8,12 +8,13 @@ import { ROOT } from "../scripts/toolchain.mjs";
 
 const SCENARIOS = "test/guest/scenarios";
 const UNIT = "deploy/systemd/titan-node.service";
+const TEMPLATE = "deploy/systemd/titan-node@.service";
 
 function read(...path: string[]): string {
   return readFileSync(join(ROOT, ...path), "utf8");
 }
 
-test.skipIf(process.platform === "win32").each(["systemd", "containers", "kubernetes"])(
+test.skipIf(process.platform === "win32").each(["systemd", "leaders", "containers", "kubernetes"])(
   "each command block of %s.md is valid, and belongs to a scenario of the guest",
   (guide) => {
     const path = `docs/operate/${guide}.md`;
@@ -34,10 +35,18 @@ test("the unit waits for the node's report, which comes from a child process", (
   expect(read(UNIT)).toMatch(/^NotifyAccess=all$/m);
 });
 
-test.each([UNIT, "docs/operate/systemd.md"])("%s requires the mount of its data", (path) => {
-  const dataDir = /^ExecStart=.* --data-dir (\S+)/m.exec(read(path))?.[1];
-  expect(read(path).split("\n")).toContain(`RequiresMountsFor=${dataDir}`);
+test("the template differs from the unit only in its names", () => {
+  const settingsOf = (path: string) => read(path).replace(/^(#|Description=).*\n/gm, "");
+  expect(settingsOf(TEMPLATE).replace(/[-/@]%i/g, "")).toBe(settingsOf(UNIT));
 });
+
+test.each([UNIT, TEMPLATE, "docs/operate/systemd.md"])(
+  "%s requires the mount of its data",
+  (path) => {
+    const dataDir = /^ExecStart=.* --data-dir (\S+)/m.exec(read(path))?.[1];
+    expect(read(path).split("\n")).toContain(`RequiresMountsFor=${dataDir}`);
+  },
+);
 
 test("the image tells the CLI that it runs in a container", () => {
   expect(read("deploy/docker/Dockerfile")).toMatch(/^ENV TITAN_IN_CONTAINER=true$/m);

@@ -4,7 +4,7 @@ set -euo pipefail
 
 SUITE=$(cd "$(dirname "$0")" && pwd)
 CHECKOUT=$(cd "$SUITE/../.." && pwd)
-ALL_STEPS=(build kubernetes systemd docker compose dockerfile)
+ALL_STEPS=(build kubernetes systemd template docker compose dockerfile)
 source "$SUITE/host/system.sh"
 source "$SUITE/host/images.sh"
 source "$SUITE/host/disk.sh"
@@ -17,12 +17,15 @@ refuse() {
 
 main() {
   local program step status=0 directory=${GUEST_DIR:-/var/tmp/titan-guest}
+  local choices="${ALL_STEPS[*]} build-systemd"
+  local programs=(micromamba mke2fs mmdebstrap qemu-system-x86_64 xz)
   if [ $# -eq 0 ]; then set -- "${ALL_STEPS[@]}"; fi
   for step in "$@"; do
-    [[ " ${ALL_STEPS[*]} " == *" $step "* ]] || refuse "Choose from: ${ALL_STEPS[*]}"
+    [[ " $choices " == *" $step "* ]] || refuse "Choose from: $choices"
+    case $step in build | dockerfile) programs+=(buildah unshare) ;; esac
   done
   [ "$(id -u)" -eq 0 ] || refuse "This suite needs root, to build file systems."
-  for program in buildah micromamba mke2fs mmdebstrap qemu-system-x86_64 unshare xz; do
+  for program in "${programs[@]}"; do
     command -v "$program" >/dev/null || refuse "This suite needs $program on PATH."
   done
   umask 022
@@ -30,7 +33,8 @@ main() {
   cd "$directory"
   for step in "$@"; do
     case $step in
-      build) build_disk ;;
+      build) build_disk kubernetes images packages ;;
+      build-systemd) build_disk packages ;;
       dockerfile) build_whole_dockerfile ;;
       *)
         run_scenario "$step"

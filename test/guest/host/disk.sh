@@ -1,19 +1,20 @@
 # shellcheck shell=bash
 # Assembles the guest's disk from the installed system and the checkout's build.
 
+# build_disk PART...: runs `add_PART` for each part.
 build_disk() {
   local part
-  for part in nodejs base debian kubernetes images ramdisk; do
+  for part in nodejs debian ramdisk; do
     install_once "$part"
   done
   rm -rf --one-file-system root
   # Existing files are changed only in /etc, so the others can be hard links.
   cp --archive --link debian root
   cp --archive --remove-destination debian/etc root/
-  cp --link --dereference kubernetes/bin/{kube*,helm,coredns} root/usr/local/bin/
   configure_system
-  add_images
-  add_packages
+  for part in "$@"; do
+    "add_$part"
+  done
   # A running guest keeps the disk that it has opened.
   rm -f disk.partial
   mke2fs -q -t ext4 -d root disk.partial 20G
@@ -31,7 +32,14 @@ configure_system() {
   chroot root systemctl --quiet enable scenario.service
 }
 
+add_kubernetes() {
+  install_once kubernetes
+  cp --link --dereference kubernetes/bin/{kube*,helm,coredns} root/usr/local/bin/
+}
+
 add_images() {
+  install_once base
+  install_once images
   export_images root/images
   install "$SUITE/host/import-images.sh" root/images/
   unshare --mount --net --pid --kill-child sh -ec '
