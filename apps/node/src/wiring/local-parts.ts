@@ -10,7 +10,7 @@ import { chooseListenAddress } from "../cluster/join/listen-address.js";
 import { reservePort } from "../cluster/join/reserved-port.js";
 import type { NodeExtension } from "../frontends/node-extension.js";
 import { type ComponentLogger, loggingAs } from "../model/logger.js";
-import { raftListenAddress, systemRoutes } from "../model/settings/addresses.js";
+import { interfaceWithOnly, raftListenAddress, systemRoutes } from "../model/settings/addresses.js";
 import type { Settings } from "../model/settings/settings.js";
 import type { StorePorts } from "../model/store-ports.js";
 import { openMonitoring } from "../monitoring/monitoring.js";
@@ -55,7 +55,10 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
     logger,
     directory,
     signal: deps.signal,
+    clusterId: identity.member?.clusterId,
+    dialer,
     routes: systemRoutes,
+    interfaceWithOnly,
     resolve: (host) => hostLookups().resolve(host),
   });
   const failure = new StoreFailure(logger);

@@ -25,6 +25,9 @@ class Machine {
       clock: this.clock,
       signal: this.stop.signal,
       logger: { ...silentLogger, warn: this.warn },
+      clusterId: undefined,
+      dialer: { hello: vi.fn(), reaches: vi.fn() },
+      interfaceWithOnly: () => undefined,
       directory: {
         textOf: async () => this.file,
         mark: async (_marker: string, text?: string) => {

@@ -4,52 +4,41 @@
  * `listen-address` tells the two apart.
  */
 
-import { reasonOf, waitFor } from "@titan/platform";
-import { z } from "zod";
-import { decodeJson } from "../../model/json.js";
 import { NodeError } from "../../model/node-error.js";
-import { type Routes, withReachableAddress } from "../../model/settings/addresses.js";
+import { withReachableAddress } from "../../model/settings/addresses.js";
 import { hostOf } from "../../model/settings/host-port.js";
 import type { PlacedSettings, Settings } from "../../model/settings/settings.js";
-import { type MembershipDeps, stopped } from "./membership.js";
-import type { NodeDirectory } from "./node-identity.js";
+import { readRecord, writeRecord } from "./address-record.js";
+import { createPause, type ListenDeps, routesFrom } from "./address-wait.js";
+import { chooseJoinedAddress, type JoinedDeps } from "./joined-address.js";
 import { isLoopback } from "./reserved-port.js";
 
-interface ListenDeps extends Pick<MembershipDeps, "clock" | "logger" | "signal"> {
-  readonly directory: Pick<NodeDirectory, "mark" | "textOf">;
-  readonly routes: Routes;
-  /** Returns the IP addresses of a host, which may be one itself. */
-  readonly resolve: (host: string) => Promise<readonly string[]>;
-}
-
-/** The node listened at `ip`, which `host` in its entry stood for, and advertised `advertised`. */
-const recordSchema = z.object({ host: z.string(), ip: z.string(), advertised: z.string() });
-type ListenRecord = z.output<typeof recordSchema>;
-
-const POLL_MS = 500;
-const REPORT_MS = 10_000;
 const ADVICE = "to move the node, change its entry in --peers or set --grpc-addr";
 
 /**
- * As {@link withReachableAddress}, but waits for an address in `--peers` that the node has had.
+ * As {@link withReachableAddress}, but waits for an address that the node has had.
  * @throws NodeError `NODE_ADDRESS`, `NODE_STOPPED`
  */
 export async function chooseListenAddress(
   settings: Settings,
   known: readonly string[],
-  deps: ListenDeps,
+  deps: JoinedDeps,
 ): Promise<PlacedSettings> {
   const place = (): Promise<PlacedSettings> => withReachableAddress(settings, known, deps.routes);
   const entry = settings.peers.find(({ id }) => id === settings.nodeId);
-  if (entry === undefined || settings.grpcAddr !== undefined) return place();
+  if (settings.grpcAddr !== undefined) return place();
+  if (entry === undefined) return chooseJoinedAddress(settings, known, deps);
   const hosts = new Set([hostOf(entry.grpcAddr), hostOf(entry.raftAddr)]);
   const advertised = hostOf(settings.advertiseGrpcAddr ?? entry.grpcAddr);
   const record = await readRecord(deps);
-  const applies = record?.advertised === advertised && hosts.has(record.host);
-  if (applies && (await waitForAddress(record, place, deps))) {
-    // The route to the others may still lead through another interface.
-    const routes: Routes = { ...deps.routes, sourceOf: async () => record.ip };
-    return withReachableAddress(settings, known, routes);
+  if (record !== undefined) {
+    // The record of a node that was not listed at its last start has no hosts.
+    const { ip, host = ip } = record;
+    const applies = (record.advertised ?? ip) === advertised && hosts.has(host);
+    if (applies && (await waitForAddress({ host, ip }, place, deps))) {
+      if (record.host === undefined) await writeRecord({ host, ip, advertised }, deps);
+      return withReachableAddress(settings, known, routesFrom(ip, deps.routes));
+    }
   }
   const placed = await place();
   // Loopback is never late.
@@ -69,30 +58,26 @@ export async function chooseListenAddress(
 
 /** @returns false if the recorded name now has other addresses, which is a deliberate move */
 async function waitForAddress(
-  { host, ip }: ListenRecord,
+  { host, ip }: { readonly host: string; readonly ip: string },
   place: () => Promise<unknown>,
   deps: ListenDeps,
 ): Promise<boolean> {
-  const { clock, logger, routes, signal } = deps;
-  let reportedMs: number | undefined;
-  while ((await standsFor(host, ip, deps)) !== false) {
+  const { logger, routes } = deps;
+  const pause = createPause(
+    { address: ip, advice: ADVICE },
+    "waiting until this machine has the node's address in --peers",
+    deps,
+  );
+  for (let round = 0; (await standsFor(host, ip, deps)) !== false; round++) {
     if (routes.isOwn(ip)) return true;
-    if (reportedMs === undefined) {
+    if (round === 0) {
       // Without any route, the start fails as that of every other node does.
       await place().catch((cause: unknown) => {
         const message = `this machine lacks ${ip}, the node's address in --peers, and cannot reach the other nodes: start it when the network is up; ${ADVICE}`;
         throw new NodeError("NODE_ADDRESS", message, { cause });
       });
     }
-    if (reportedMs === undefined || clock.monotonicMs() - reportedMs >= REPORT_MS) {
-      reportedMs = clock.monotonicMs();
-      logger.warn(
-        { address: ip, advice: ADVICE },
-        "waiting until this machine has the node's address in --peers",
-      );
-    }
-    await waitFor(clock, POLL_MS, signal);
-    if (signal.aborted) throw stopped();
+    await pause();
   }
   logger.warn(
     { host, address: ip },
@@ -105,23 +90,4 @@ async function waitForAddress(
 async function standsFor(host: string, ip: string, deps: ListenDeps): Promise<boolean | undefined> {
   const ips = await deps.resolve(host).catch(() => undefined);
   return ips?.includes(ip);
-}
-
-/** @returns undefined if the file is missing or damaged */
-async function readRecord({ directory }: ListenDeps): Promise<ListenRecord | undefined> {
-  const text = await directory.textOf("listen-address");
-  try {
-    return decodeJson(recordSchema, Buffer.from(text));
-  } catch {
-    return undefined;
-  }
-}
-
-/** A node with a full disk still has to start. */
-async function writeRecord(record: ListenRecord, { directory, logger }: ListenDeps): Promise<void> {
-  try {
-    await directory.mark("listen-address", `${JSON.stringify(record)}\n`);
-  } catch (error) {
-    logger.warn({ problem: reasonOf(error) }, "the node's listen address could not be recorded");
-  }
 }

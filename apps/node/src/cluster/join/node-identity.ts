@@ -49,7 +49,7 @@ type Marker =
   | "forked"
   /** A lone node has changed its addresses, so it was not created in a lost member's place. */
   | "moved"
-  /** Holds the address in `--peers` at which the node has listened; see `chooseListenAddress`. */
+  /** Holds the address at which the node has listened; see `chooseListenAddress`. */
   | "listen-address"
   /** The node stopped cleanly, so this is no snapshot of a running one. */
   | "stopped"

@@ -106,6 +106,15 @@ export const systemRoutes: Routes = {
     Object.values(networkInterfaces()).some((all) => all?.some((one) => one.address === address)),
 };
 
+/** Names the interface on which `ip` is the only address of its family, link-local ones aside. */
+export function interfaceWithOnly(ip: string): string | undefined {
+  for (const [name, all = []] of Object.entries(networkInterfaces())) {
+    const alike = all.filter(({ address, scopeid }) => isIP(address) === isIP(ip) && !scopeid);
+    if (alike.length === 1 && alike[0]?.address === ip) return name;
+  }
+  return undefined;
+}
+
 /** Asks the routing table. Sends nothing. */
 async function sourceOf(host: string, port: number): Promise<string | undefined> {
   try {

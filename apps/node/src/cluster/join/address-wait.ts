@@ -1,0 +1,40 @@
+/** What listed and joined nodes share while they wait for their addresses. */
+
+import { waitFor } from "@titan/platform";
+import type { Routes } from "../../model/settings/addresses.js";
+import type { RecordDeps } from "./address-record.js";
+import { type MembershipDeps, stopped } from "./membership.js";
+
+export interface ListenDeps extends RecordDeps, Pick<MembershipDeps, "clock" | "signal"> {
+  readonly routes: Routes;
+  /** Returns the IP addresses of a host, which may be one itself. */
+  readonly resolve: (host: string) => Promise<readonly string[]>;
+}
+
+const POLL_MS = 500;
+const REPORT_MS = 10_000;
+
+/**
+ * @returns a function that pauses between two checks, and warns at most once in `REPORT_MS`. It
+ * throws NodeError `NODE_STOPPED`.
+ */
+export function createPause(
+  fields: object,
+  message: string,
+  { clock, logger, signal }: ListenDeps,
+): () => Promise<void> {
+  let reportedMs = -Infinity;
+  return async () => {
+    if (clock.monotonicMs() - reportedMs >= REPORT_MS) {
+      reportedMs = clock.monotonicMs();
+      logger.warn(fields, message);
+    }
+    await waitFor(clock, POLL_MS, signal);
+    if (signal.aborted) throw stopped();
+  };
+}
+
+/** Chooses `ip`, although the route to the others may still lead through another interface. */
+export function routesFrom(ip: string, routes: Routes): Routes {
+  return { ...routes, sourceOf: async () => ip };
+}

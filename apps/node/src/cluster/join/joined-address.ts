@@ -1,0 +1,173 @@
+/**
+ * Keeps a node without an entry in `--peers` at its last address. It listens where its route to the
+ * others begins, and while that address is late at boot, the default route suggests another one,
+ * perhaps a public one. So the node moves only on evidence that the change is real.
+ */
+
+import { isIP } from "node:net";
+import { waitFor } from "@titan/platform";
+import { withReachableAddress } from "../../model/settings/addresses.js";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
+import type { PlacedSettings, Settings } from "../../model/settings/settings.js";
+import { endOf } from "../../model/waiting.js";
+import { type AddressRecord, readRecord, writeRecord } from "./address-record.js";
+import { createPause, type ListenDeps, routesFrom } from "./address-wait.js";
+import type { ClusterDialer } from "./cluster-dialer.js";
+import { isLoopback } from "./reserved-port.js";
+
+export interface JoinedDeps extends ListenDeps {
+  /** Undefined until the node is a member. */
+  readonly clusterId: string | undefined;
+  readonly dialer: Pick<ClusterDialer, "hello" | "reaches">;
+  /** Names the network interface on which `ip` is the only address, if there is one. */
+  readonly interfaceWithOnly: (ip: string) => string | undefined;
+}
+
+interface Start {
+  readonly settings: Settings;
+  /** The gRPC addresses of the other nodes in the saved map. */
+  readonly known: readonly string[];
+  readonly record: AddressRecord;
+}
+
+/** An ordinary start waits only this long for a name, which may be out of use. */
+const LOOKUP_MS = 1_000;
+const EVIDENCE_MS = 30_000;
+const ADVICE = "to move the node, start another member, update --join or set --grpc-addr";
+
+/**
+ * As {@link withReachableAddress}, but waits for the last address unless the node has moved.
+ * @throws NodeError `NODE_ADDRESS`, `NODE_STOPPED`
+ */
+export async function chooseJoinedAddress(
+  settings: Settings,
+  known: readonly string[],
+  deps: JoinedDeps,
+): Promise<PlacedSettings> {
+  const routed = await withReachableAddress(settings, known, deps.routes);
+  // Loopback is never late, and exposes nothing.
+  if (isLoopback(routed.grpcAddr)) return routed;
+  const record = await readRecord(deps);
+  let ip = hostOf(routed.grpcAddr);
+  if (record !== undefined && record.ip !== ip) {
+    ip = await waitForAddressOrMove({ settings, known, record }, deps);
+  }
+  const lookups = hostsIn(settings).map(async (host) => {
+    let ips = recordedIps(record, host) ?? [];
+    const lookup = deps.resolve(host).then((found) => {
+      ips = found;
+    });
+    await waitFor(deps.clock, LOOKUP_MS, deps.signal, (wake) => void lookup.then(wake, wake));
+    return { host, ips };
+  });
+  await writeRecord(
+    { ip, interface: deps.interfaceWithOnly(ip), lookups: await Promise.all(lookups) },
+    deps,
+  );
+  return withReachableAddress(settings, known, routesFrom(ip, deps.routes));
+}
+
+/** @returns the IP address to listen at */
+async function waitForAddressOrMove(start: Start, deps: JoinedDeps): Promise<string> {
+  const last = start.record.ip;
+  const pause = createPause(
+    { address: last, advice: ADVICE },
+    "waiting until this machine has the node's last address, or a member responds from another",
+    deps,
+  );
+  for (; ; await pause()) {
+    const ip = await routedIp(start, deps);
+    if (ip === last) return last;
+    if (ip === undefined) continue;
+    const reason = await evidenceOfMove(ip, start, deps);
+    // The last address may have come up meanwhile, and carried the member's response.
+    if (deps.signal.aborted || (await routedIp(start, deps)) !== ip) continue;
+    if (reason !== undefined) {
+      deps.logger.info({ from: last, to: ip, reason }, "the node moves to another address");
+      return ip;
+    }
+    // A node that was never admitted may have recorded the wrong address.
+    if (deps.routes.isOwn(last)) return deps.clusterId === undefined ? ip : last;
+  }
+}
+
+/** @returns undefined while there is no route to any other node */
+async function routedIp({ settings, known }: Start, deps: JoinedDeps): Promise<string | undefined> {
+  const placed = await withReachableAddress(settings, known, deps.routes).catch(() => undefined);
+  return placed && hostOf(placed.grpcAddr);
+}
+
+/** When all nodes move at once, no member can respond, so there are two other kinds of evidence. */
+async function evidenceOfMove(
+  ip: string,
+  start: Start,
+  deps: JoinedDeps,
+): Promise<string | undefined> {
+  const { settings, known, record } = start;
+  const name = deps.interfaceWithOnly(ip);
+  if (name !== undefined && name === record.interface && isIP(ip) === isIP(record.ip)) {
+    return `the only address of ${name} has changed`;
+  }
+  const end = endOf(deps.signal);
+  let reason: string | undefined;
+  const found = (evidence: string): void => {
+    reason ??= evidence;
+    end.abort();
+  };
+  // A lookup or a call that fails is no evidence.
+  const checks = Promise.allSettled([
+    ...hostsIn(settings).map(async (host) => {
+      if (await leadsToNewAddress(host, start, deps)) found(`${host} leads to a new address`);
+    }),
+    ...[...new Set([...seedsIn(settings), ...known])].map(async (address) => {
+      if (await memberResponds(address, ip, end.signal, deps)) found(`${address} responds`);
+    }),
+  ]);
+  await waitFor(deps.clock, EVIDENCE_MS, end.signal, (wake) => void checks.then(wake));
+  end.abort();
+  return reason;
+}
+
+/** Settings that were only updated to name the current members do not count. */
+async function leadsToNewAddress(
+  host: string,
+  { known, record }: Start,
+  deps: JoinedDeps,
+): Promise<boolean> {
+  const recorded = record.lookups?.flatMap(({ ips }) => ips) ?? [];
+  const familiar = new Set([record.ip, record.advertised, ...recorded, ...known.map(hostOf)]);
+  const before = recordedIps(record, host);
+  // Without an earlier lookup of a familiar name, there is nothing to compare.
+  if (before === undefined ? familiar.has(host) : before.length === 0) return false;
+  return (await deps.resolve(host)).some((ip) => !familiar.has(ip));
+}
+
+async function memberResponds(
+  address: string,
+  sourceIp: string,
+  signal: AbortSignal,
+  { routes, dialer, clusterId }: JoinedDeps,
+): Promise<boolean> {
+  const source = await routes.sourceOf(hostOf(address), splitAddress(address).port);
+  if (source !== sourceIp || !(await dialer.reaches(address))) return false;
+  // The call may cross a public network, so it carries no join token.
+  const answer = await dialer.hello(address, {}, signal);
+  return clusterId === undefined || answer.clusterId === clusterId;
+}
+
+function seedsIn({ join, peers }: Settings): readonly string[] {
+  return [...join, ...peers.map(({ grpcAddr }) => grpcAddr)];
+}
+
+function hostsIn(settings: Settings): readonly string[] {
+  const { raftAddr, advertiseGrpcAddr, advertiseRaftAddr } = settings;
+  const own = [raftAddr, advertiseGrpcAddr, advertiseRaftAddr].flatMap((address) => address ?? []);
+  return [...new Set([...seedsIn(settings), ...own].map(hostOf))];
+}
+
+function recordedIps(
+  record: AddressRecord | undefined,
+  host: string,
+): readonly string[] | undefined {
+  return record?.lookups?.find((lookup) => lookup.host === host)?.ips;
+}
