@@ -152,6 +152,9 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
         transactions: report?.transactions,
         dnsProblem: hostLookups().problemOf(hostOf(node.raftAddr)),
         keptReplicas: report?.keptReplicas,
+        maxMemoryBytes: report?.memory?.maxBytes,
+        machineMemoryBytes: report?.memory?.machineBytes,
+        metaVoter: cluster.meta.voters.includes(node.number),
         troubles: (report?.troubles ?? []).map((meaning) => ({ meaning })),
       };
     }),

@@ -64,6 +64,8 @@ export const reportSchema = z.object({
     .optional(),
   /** Not among the troubles, since any of those fails the `doctor` of earlier releases. */
   keptReplicas: z.string().optional(),
+  /** Its memory limit and its machine's memory. Releases up to 0.5.0 omit this. */
+  memory: z.object({ maxBytes: count, machineBytes: count }).optional(),
   /** Whether it may lead: its disk has room, answers in time and has lost no replica. */
   isFit: z.boolean().default(true),
   /** Whether its keys take all the memory that they may. */

@@ -37,7 +37,7 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   /** The parts of a full report that come from the balancer, the auditor and the replicas. */
   readonly findings: () => Pick<
     NodeReport,
-    keyof typeof NOTHING | "quorum" | "transactions" | "room" | "keptReplicas"
+    keyof typeof NOTHING | "quorum" | "transactions" | "room" | "keptReplicas" | "memory"
   >;
   /** Called when a peer says that this node has left the cluster. */
   readonly onLeft: () => void;

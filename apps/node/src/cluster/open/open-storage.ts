@@ -1,5 +1,6 @@
 /** Opens the replicas, the quorum store, their limits, and the reports about them. */
 
+import { totalmem } from "node:os";
 import type { RaftHost } from "@titan/raft";
 import { started } from "../../model/kv/kv-error.js";
 import type { MapView } from "../../model/map/map-source.js";
@@ -93,6 +94,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
     askMs,
     findings: () => ({
       ...findingsOf(deps, map, replicas, keyMemory),
+      memory: { maxBytes: data.memory.maxBytes, machineBytes: totalmem() },
       quorum: quorumReportOf(quorum, opened.repair),
       transactions: transactions.report(),
       room: roomOf(

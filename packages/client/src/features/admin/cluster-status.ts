@@ -239,6 +239,12 @@ export interface ClusterNodeStatus {
   readonly troubles?: readonly string[];
   /** The directories of replicas that the audit has replaced and the node keeps, as prose. */
   readonly keptReplicas?: string | undefined;
+  /** The node's memory limit. Absent if it did not answer or runs an earlier release. */
+  readonly maxMemoryBytes?: number | undefined;
+  /** The memory of the node's machine. Absent in the same cases. */
+  readonly machineMemoryBytes?: number | undefined;
+  /** Whether the node votes on the cluster map. Earlier releases leave it out. */
+  readonly metaVoter?: boolean | undefined;
   /** Describes a recent slow or failed lookup of this node's host by the node that reports. */
   readonly dnsProblem?: string | undefined;
   /** The node's part of all quorum keyspaces, if there are any and it answered. */

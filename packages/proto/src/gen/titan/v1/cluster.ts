@@ -424,7 +424,19 @@ export interface NodeStatus {
     | string
     | undefined;
   /** Set if the responding node's lookup of its host was slow or failed in the last minute, as prose. */
-  dnsProblem?: string | undefined;
+  dnsProblem?:
+    | string
+    | undefined;
+  /** Its memory limit in bytes. Absent if it did not answer, or runs release 0.5.0 or earlier. */
+  maxMemoryBytes?:
+    | number
+    | undefined;
+  /** The memory of its machine in bytes. Absent in the same cases. */
+  machineMemoryBytes?:
+    | number
+    | undefined;
+  /** Whether it votes in the meta group, as the responding node sees it. */
+  metaVoter?: boolean | undefined;
 }
 
 /** A node's part in transactions. */

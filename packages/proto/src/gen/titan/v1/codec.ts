@@ -2231,6 +2231,9 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
   if ($m.transactions != null) { $w.open(138); writeTransactionStatus($w, $m.transactions); $w.close(); }
   if ($m.keptReplicas != null) { $w.string(146, $m.keptReplicas); }
   if ($m.dnsProblem != null) { $w.string(154, $m.dnsProblem); }
+  if ($m.maxMemoryBytes != null) { $w.uint64(160, $m.maxMemoryBytes); }
+  if ($m.machineMemoryBytes != null) { $w.uint64(168, $m.machineMemoryBytes); }
+  if ($m.metaVoter != null) { $w.bool(176, $m.metaVoter); }
 }
 
 function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
@@ -2249,6 +2252,9 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
   let transactions: cluster.NodeStatus["transactions"] = undefined;
   let keptReplicas: cluster.NodeStatus["keptReplicas"] = undefined;
   let dnsProblem: cluster.NodeStatus["dnsProblem"] = undefined;
+  let maxMemoryBytes: cluster.NodeStatus["maxMemoryBytes"] = undefined;
+  let machineMemoryBytes: cluster.NodeStatus["machineMemoryBytes"] = undefined;
+  let metaVoter: cluster.NodeStatus["metaVoter"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2297,12 +2303,21 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
       case 154:
         dnsProblem = $r.stringVerify();
         break;
+      case 160:
+        maxMemoryBytes = $r.safeUint64();
+        break;
+      case 168:
+        machineMemoryBytes = $r.safeUint64();
+        break;
+      case 176:
+        metaVoter = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions, keptReplicas, dnsProblem };
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions, keptReplicas, dnsProblem, maxMemoryBytes, machineMemoryBytes, metaVoter };
 }
 
 function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
@@ -2322,6 +2337,9 @@ function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluste
     transactions: $m.transactions == null ? undefined : completeTransactionStatus($m.transactions),
     keptReplicas: $m.keptReplicas ?? undefined,
     dnsProblem: $m.dnsProblem ?? undefined,
+    maxMemoryBytes: $m.maxMemoryBytes ?? undefined,
+    machineMemoryBytes: $m.machineMemoryBytes ?? undefined,
+    metaVoter: $m.metaVoter ?? undefined,
   };
 }
 
