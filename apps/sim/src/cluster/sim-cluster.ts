@@ -27,7 +27,6 @@ interface Site {
 const RECOVERY_MS = 60_000;
 /** As many as `--join` takes. */
 const MAX_JOIN_ADDRESSES = 64;
-const FOUNDER_PAUSE = { atMs: 400, forMs: 4_600 };
 
 export class SimCluster {
   readonly world: World;
@@ -98,20 +97,10 @@ export class SimCluster {
     const { nodes, founding, locations } = this.scenario;
     if (locations !== undefined) {
       for (const location of locations) this.addAt("peers", location);
-      void this.#pauseFounders();
       return;
     }
     this.add(founding === "peers" && nodes > 1 ? "peers" : "alone");
     while (this.#all.length < nodes) this.add(founding);
-  }
-
-  /** While the first founder listens for a former cluster, the others would only poll each other. */
-  async #pauseFounders(): Promise<void> {
-    const others = this.nodes.slice(1);
-    await this.world.sleep(FOUNDER_PAUSE.atMs);
-    for (const { machine } of others) machine.process?.freeze();
-    await this.world.sleep(FOUNDER_PAUSE.forMs);
-    for (const { machine } of others) machine.process?.thaw();
   }
 
   /** Adds a node, which starts in a moment. */

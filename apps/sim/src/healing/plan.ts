@@ -79,6 +79,8 @@ export function withOutage(base: Draft, dice: Dice): Draft {
     nodes: locations.length,
     founding: "peers",
     locations,
+    // Idle groups fall asleep early, which saves heartbeats.
+    ticks: { ...base.ticks, quiesceTicks: 10 },
     settings,
     ...(base.quorum
       ? { quorum: { ...base.quorum, checksLoneNode: false } }
@@ -88,6 +90,7 @@ export function withOutage(base: Draft, dice: Dice): Draft {
   };
 }
 
+/** At other than loopback addresses, founders first listen for a former cluster, which costs time. */
 export function hostAt(index: number): string {
-  return `10.0.0.${index + 1}`;
+  return `127.0.0.${index + 2}`;
 }
