@@ -82,6 +82,23 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: titan_cluster_shards_under_replicated{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_cluster_shards_under_replicated{job="titan-healthy", instance="n2"}
+        values: 4+0x90
+      - series: titan_cluster_shards_under_replicated{job="titan", instance="n1"}
+        values: 7+0x90
+    alert_rule_test:
+      - alertname: TitanShardsUnderReplicated
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan }
+            exp_annotations:
+              summary: Live replicas are missing for 7 of the shards.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanshardsunderreplicated
+
+  - interval: 1m
+    input_series:
       - series: titan_raft_elections_won_total{job="titan-healthy", instance="n1"}
         values: 32+0x90
       - series: titan_raft_elections_won_total{job="titan-healthy", instance="n2"}

@@ -83,6 +83,14 @@ groups:
           summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanpeerunreachable
 
+      - alert: TitanShardsUnderReplicated
+        expr: min by (cluster, namespace, job) (titan_cluster_shards_under_replicated) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Live replicas are missing for {{ $value }} of the shards."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanshardsunderreplicated
+
       - alert: TitanFrequentElections
         expr: |
           increase(titan_raft_elections_won_total[10m]) > 3

@@ -109,6 +109,9 @@ export function progressText(cluster: ClusterStatus): string {
     `${shards - pending} of ${counted(shards, "shard")} at ${counted(replicas, "replica")}`,
     ...(replicas < replicationFactor ? ["more need more nodes"] : []),
     ...(pending > 0 && cluster.balancer.paused ? ["the balancer is paused"] : []),
+    ...(pending > 0
+      ? (/(?<=blocked: )[^;]*the replication factor[^;]*/.exec(cluster.balancer.activity) ?? [])
+      : []),
   ];
   return notes.join("; ");
 }

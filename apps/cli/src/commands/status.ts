@@ -265,7 +265,9 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   rows.push(["shards", shardsText(cluster)]);
   if (pendingShards(cluster) > 0) rows.push(["replicas", progressText(cluster)]);
   if (nodes.length > 1 && cluster.leaderPlacement) rows.push(["leaders", leadersText(cluster)]);
-  rows.push(["balancer", balancer.paused ? "paused" : balancer.activity || "unknown"]);
+  const [activity, ...blockedWork] = balancer.activity.split("; blocked: ");
+  rows.push(["balancer", balancer.paused ? "paused" : activity || "unknown"]);
+  for (const work of blockedWork) rows.push(["WAITING", work]);
   rows.push(...backupRows(cluster));
   if (divergent.length > 0) {
     const places = divergent.map(({ shard, nodeId }) => `shard ${shard} on ${nodeId}`).join(", ");
@@ -312,6 +314,10 @@ function shardsText(cluster: ClusterStatus): string {
   const moving = shards.filter(({ move }) => move !== undefined).length;
   const parts = [`${shards.length} with ${counted(replicationFactor, "replica")}`];
   if (orphans.length > 0) parts.push(`without leader: ${orphans.join(", ")}`);
+  const degraded = shards.filter(({ replicas }) =>
+    replicas.some(({ voter, reachable }) => voter && !reachable),
+  );
+  if (degraded.length > 0) parts.push(`${degraded.length} with a replica down`);
   if (moving > 0) parts.push(`${counted(moving, "replica")} moving`);
   return [...parts, ...splitNotes(cluster)].join("; ");
 }

@@ -34,6 +34,17 @@ function declareMembers(add: Sampler<Cluster>): void {
     ]),
   );
   add.one("titan_cluster_shards", "Shards of the cluster.", ({ map }) => map.current.shards.length);
+  add.one(
+    "titan_cluster_shards_under_replicated",
+    "Shards that have too few replicas on the nodes that this node reaches.",
+    ({ map, calls }) => {
+      const { shards, nodes, replicationFactor } = map.current;
+      // Nodes that have left count too, so only a cluster that was always small is exempt.
+      const wanted = Math.min(replicationFactor, nodes.length);
+      const live = shards.map(({ replicas }) => replicas.filter((node) => calls.isReachable(node)));
+      return live.filter(({ length }) => length < wanted).length;
+    },
+  );
   add.one("titan_cluster_feature_level", "The active feature level.", ({ map }) =>
     featureLevelOf(map.current),
   );

@@ -1,5 +1,6 @@
 /** Checks that the balancer runs, that splits make progress, and that leaders are placed as configured. */
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
+import { checkBlockedWork, withoutBlockedWork } from "./blocked-work.js";
 import {
   listed,
   type Observation,
@@ -20,7 +21,7 @@ const SATURATED_PERCENT = 85;
 const STUCK_SPLIT = /stalled: (shard \d+ is being split[^;]*)/;
 
 export function checkBalancer(cluster: ClusterStatus): readonly Observation[] {
-  return [...checkSplits(cluster), ...checkMoves(cluster)];
+  return [...checkSplits(cluster), ...checkMoves(cluster), ...checkBlockedWork(cluster)];
 }
 
 function checkSplits(cluster: ClusterStatus): readonly Observation[] {
@@ -42,7 +43,8 @@ function checkSplits(cluster: ClusterStatus): readonly Observation[] {
 }
 
 function checkMoves(cluster: ClusterStatus): readonly Observation[] {
-  const { paused, activity } = cluster.balancer;
+  const { paused } = cluster.balancer;
+  const activity = withoutBlockedWork(cluster.balancer.activity);
   if (paused) {
     const meaning =
       "The balancer is paused: lost replicas are not replaced, and load is not rebalanced.";
@@ -54,6 +56,10 @@ function checkMoves(cluster: ClusterStatus): readonly Observation[] {
     const advice =
       "Large shards need time. Otherwise, check the disks and logs of the nodes that `titan shards` shows for the move.";
     return [warning("balancer", meaning, advice, { cause: outageOf(cluster) })];
+  }
+  // Releases up to 0.5.0 say this while a node is down, and any release until its next look.
+  if (activity === "everything is in its place" && outageOf(cluster) !== undefined) {
+    return [ok("balancer", "The balancer is on.")];
   }
   if (activity !== "") return [ok("balancer", `The balancer is on: ${activity}.`)];
   // The meta group's leader runs the balancer, and its absence has a finding of its own.

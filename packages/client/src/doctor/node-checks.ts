@@ -1,5 +1,6 @@
 /** Whether the nodes of a cluster are there, reach each other, and agree. */
 import type { ClusterStatus } from "../features/admin/cluster-status.js";
+import { checkBlockedWork } from "./blocked-work.js";
 import { lookupAdvice } from "./dns-checks.js";
 import {
   damageCause,
@@ -33,6 +34,8 @@ type Node = ClusterStatus["nodes"][number];
  */
 const CLOCK_OFF_MS = 500;
 const CLOCK_FAR_OFF_MS = 5_000;
+/** The balancer's words for a repair whose new replica has no node to go to. */
+const BLOCKED_MOVE = /^(The removal of node \S+|Reaching the replication factor of \d+) waits for/;
 
 /** @param views of all nodes that answered: one may reach a node that another does not */
 export function checkNodes(views: readonly View[], cluster: ClusterStatus): readonly Observation[] {
@@ -136,8 +139,14 @@ export function checkLeaving(cluster: ClusterStatus): readonly Observation[] {
     .filter(({ state }) => state === "draining")
     .map(({ nodeId, replicas, reachable }) => {
       if (!reachable) {
-        const meaning = `${nodeId} is down and leaving the cluster; its replicas are being rebuilt on other nodes.`;
-        const force = cluster.nodes.some(({ quorum }) => quorum !== undefined)
+        const obstacle = obstacleToMoves(cluster);
+        const pending = obstacle === undefined ? "are being" : "have yet to be";
+        const progress =
+          replicas > 0
+            ? `its replicas ${pending} rebuilt on other nodes`
+            : "it has no replicas left";
+        const meaning = `${nodeId} is down and leaving the cluster; ${progress}.`;
+        const force = hasQuorumData(cluster)
           ? ` It is removed only once it has handed over its quorum writes, or after \`titan leave ${nodeId} --force\`, which gives them up.`
           : "";
         return warning(
@@ -160,20 +169,34 @@ export function checkLeaving(cluster: ClusterStatus): readonly Observation[] {
 
 /** Says what the replicas of a node that is down and leaving are waiting for. */
 export function howToReplace(cluster: ClusterStatus): string {
-  return obstacleToMoves(cluster) ?? "No action is needed: `titan status` shows the progress.";
+  const progress = "`titan status` shows the progress.";
+  const { balancer, nodes } = cluster;
+  const mayBeStuck =
+    hasQuorumData(cluster) ||
+    balancer.activity.includes("stalled: ") ||
+    nodes.some(({ state, reachable }) => state === "active" && !reachable);
+  return obstacleToMoves(cluster) ?? (mayBeStuck ? progress : `No action is needed: ${progress}`);
 }
 
-function obstacleToMoves({
-  nodes,
-  replicationFactor,
-  balancer,
-}: ClusterStatus): string | undefined {
+function hasQuorumData({ nodes }: ClusterStatus): boolean {
+  return nodes.some(({ quorum }) => quorum !== undefined);
+}
+
+/** What keeps new replicas from being created, with the remedy. */
+export function obstacleToMoves(cluster: ClusterStatus): string | undefined {
+  const { nodes, replicationFactor, balancer } = cluster;
   if (balancer.paused)
     return "The paused balancer cannot create them: run `titan balancer resume`.";
   const active = nodes.filter(({ state, reachable }) => state === "active" && reachable).length;
-  return active < replicationFactor
-    ? "There are too few nodes for them: start a new one, with an empty --data-dir and --join."
-    : undefined;
+  const blocked = checkBlockedWork(cluster).find(({ meaning }) => BLOCKED_MOVE.test(meaning));
+  if (blocked !== undefined) return `${blocked.meaning} ${blocked.advice}`;
+  const down = nodes.filter(({ reachable }) => !reachable);
+  if (active < replicationFactor) {
+    return "There are too few nodes for them: start a new one, with an empty --data-dir and --join.";
+  }
+  if (down.length === 0 || !(hasLostMajority(cluster) || cluster.metaLeader === undefined))
+    return undefined;
+  return `Replicas move only with a majority: restart ${listed(down.map(({ nodeId }) => nodeId))}.`;
 }
 
 export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {

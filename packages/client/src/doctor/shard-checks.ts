@@ -18,7 +18,7 @@ import {
 } from "./finding.js";
 import { isFork } from "./fork-checks.js";
 import { awayFrom, hasMajority, howToRegainMajority, upOf, votersOf } from "./majority.js";
-import { howToReplace, isOfReplica } from "./node-checks.js";
+import { howToReplace, isOfReplica, obstacleToMoves } from "./node-checks.js";
 
 /**
  * A replica this many entries behind gets a warning. The cluster hands no leadership to it either.
@@ -81,10 +81,8 @@ export function checkReplicas(cluster: ClusterStatus): readonly Observation[] {
 }
 
 /** Too few replicas are a problem if the cluster has nodes for more, and else a warning. */
-function tooFew(
-  few: readonly ShardStatus[],
-  { nodes, shards, replicationFactor, balancer }: ClusterStatus,
-): Observation {
+function tooFew(few: readonly ShardStatus[], cluster: ClusterStatus): Observation {
+  const { nodes, shards, replicationFactor, balancer } = cluster;
   const active = nodes.filter(({ state }) => state === "active").length;
   const verb = plural(few, "has", "have");
   const wanted = `fewer than the ${replicationFactor} configured replicas`;
@@ -95,9 +93,9 @@ function tooFew(
     const advice = `The cluster has ${counted(active, "node")} for them: add nodes, with titan-node --join.`;
     return warning("replicas", sentence(meaning), advice, relation);
   }
-  const advice = balancer.paused
-    ? "The paused balancer cannot create them: run `titan balancer resume`."
-    : "The balancer creates them one at a time: `titan status` shows its progress.";
+  const advice =
+    obstacleToMoves(cluster) ??
+    "The balancer creates them one at a time: `titan status` shows its progress.";
   const cause = balancer.paused ? PAUSED_BALANCER : undefined;
   return problem("replicas", sentence(meaning), advice, { ...relation, cause });
 }
@@ -108,9 +106,14 @@ function tooMany(
 ): Observation {
   const verb = plural(many, "still has", "still have");
   const meaning = `${shardsNamed(many, shards.length)} ${verb} more replicas than the replication factor, ${replicationFactor}.`;
+  const away = awayFrom(many);
+  const progress =
+    away.length > 0
+      ? `No working replica is removed while another is down: restart ${listed(away)}, or use \`titan leave\` if the loss is permanent.`
+      : "The balancer removes them one at a time: `titan replication` shows its progress.";
   const advice = balancer.paused
     ? "The paused balancer cannot remove them: run `titan balancer resume`."
-    : "The balancer removes them one at a time: `titan replication` shows its progress.";
+    : progress;
   const cause = balancer.paused ? PAUSED_BALANCER : undefined;
   return warning("replicas", sentence(meaning), advice, { delaysRestart: false, cause });
 }

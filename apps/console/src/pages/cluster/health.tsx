@@ -68,6 +68,6 @@ export function Health({ findings, causes }: Pick<Overview, "findings" | "causes
   );
 }
 
-function withCode(text: string): ComponentChildren {
+export function withCode(text: string): ComponentChildren {
   return text.split("`").map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part));
 }

@@ -7,6 +7,7 @@ import { ActionDialog, action } from "../../ui/action-dialog.js";
 import { DialogButton } from "../../ui/dialog.js";
 import { Card, type Column, Table } from "../../ui/layout.js";
 import { Badge } from "../../ui/status.js";
+import { withCode } from "./health.js";
 
 const COLUMNS: readonly Column<Shard>[] = [
   { title: "Shard", cell: ({ shard }) => <strong>{shard}</strong> },
@@ -24,6 +25,7 @@ function progressOf({ move, replicas }: Shard): string {
 
 export function Moves({ cluster: { shards, balancer } }: { cluster: Cluster }): VNode {
   const moving = shards.filter(({ move }) => move !== undefined);
+  const [activity, ...blockedWork] = balancer.activity.split("; blocked: ");
   const verb = balancer.paused ? "Resume" : "Pause";
   const dialog = (
     <ActionDialog
@@ -51,8 +53,13 @@ export function Moves({ cluster: { shards, balancer } }: { cluster: Cluster }): 
     <Card title="Moves" note={note}>
       <p class="card-text muted">
         {moving.length === 0 && "No replica is being moved. "}
-        {!balancer.paused && balancer.activity && `Balancer: ${balancer.activity}.`}
+        {!balancer.paused && activity && `Balancer: ${activity}.`}
       </p>
+      {blockedWork.map((work) => (
+        <p class="card-text">
+          <Badge tone="warning">Waiting</Badge> {withCode(work)}
+        </p>
+      ))}
       {moving.length > 0 && <Table label="Moves" columns={COLUMNS} rows={moving} />}
     </Card>
   );

@@ -102,7 +102,7 @@ const CLUSTER_SETTINGS = {
   zone: setting(
     zoneName().default(""),
     "NAME",
-    "Failure domain of this node, such as a rack, or a machine that runs several nodes. Replicas are spread across zones.",
+    "Failure domain of this node, such as a rack. Replicas are spread across zones. By default, the nodes of one host are one zone.",
   ),
   weight: setting(
     number(0.01, 1000).default(1),

@@ -551,7 +551,7 @@ export interface ClusterNode {
   grpcAddr: string;
   /** Where other nodes reach it. */
   raftAddr: string;
-  /** The node's failure domain. Empty: it is a zone by itself. */
+  /** The node's failure domain. Empty: it follows from its host. */
   zone: string;
   /** Its share of the data, compared with the others', in hundredths. */
   weightPercent: number;

@@ -1,0 +1,41 @@
+import type { ClusterStatus } from "@titan/client";
+import { expect, test } from "vitest";
+import { answerOf, THREE, withNodes, withReplicas } from "./cluster-of-three.js";
+import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
+
+const DOWN = { n3: { reachable: false } };
+const WITHOUT_N3 = withNodes(DOWN, withReplicas(DOWN));
+const LEAVING = { ...withNodes({ n3: { state: "draining" } }, WITHOUT_N3), replicationFactor: 2 };
+const LEVEL = "feature level 10 waits for node n3: restart or reconnect it";
+const ROOM = "the removal of node n3 waits for node n2, which needs disk space: free some";
+const ACTIVITY = `waiting: node n3 is not responding; blocked: ${ROOM}; blocked: ${LEVEL}`;
+
+async function run(command: string, cluster: ClusterStatus, activity: string) {
+  const client = testClient();
+  client.nodeStatus = answerOf("n1", { ...cluster, balancer: { paused: false, activity } }).status;
+  return titan([command], { client });
+}
+
+test("status has a row for each kind of blocked work", async () => {
+  const { stdout } = await run("status", LEAVING, ACTIVITY);
+  expect(stdout.match(/(?<=WAITING +)\S.*/g)).toEqual([ROOM, LEVEL]);
+  expect(stdout).toContain("6 with a replica down");
+});
+
+test("doctor gives the remedy for a removal that is stuck", async () => {
+  expect((await run("doctor", LEAVING, "add learner")).stdout).toContain("No action is needed");
+  const { stdout } = await run("doctor", LEAVING, ACTIVITY);
+  expect(stdout).not.toContain("No action is needed");
+  expect(stdout).toContain("→ Free some.");
+  expect(stdout).toContain("- Feature level 10 waits for node n3.");
+});
+
+test("blocked work alone does not change the exit code of doctor", async () => {
+  expect((await run("doctor", THREE, `waiting: no room; blocked: ${ROOM}`)).code).toBe(0);
+});
+
+test("doctor does not repeat an earlier release's claim while a node is down", async () => {
+  const { stdout } = await run("doctor", WITHOUT_N3, "everything is in its place");
+  expect(stdout).not.toContain("in its place");
+});
