@@ -6,7 +6,10 @@ import { testClient } from "./test-client.js";
 
 const DOWN = { n3: { reachable: false } };
 const WITHOUT_N3 = withNodes(DOWN, withReplicas(DOWN));
-const LEAVING = { ...withNodes({ n3: { state: "draining" } }, WITHOUT_N3), replicationFactor: 2 };
+const LEAVING = {
+  ...withNodes({ n3: { state: "draining", replicas: 0 } }, WITHOUT_N3),
+  replicationFactor: 2,
+};
 const LEVEL = "feature level 10 waits for node n3: restart or reconnect it";
 const ROOM = "the removal of node n3 waits for node n2, which needs disk space: free some";
 const ACTIVITY = `waiting: node n3 is not responding; blocked: ${ROOM}; blocked: ${LEVEL}`;
@@ -20,13 +23,14 @@ async function run(command: string, cluster: ClusterStatus, activity: string) {
 test("status has a row for each kind of blocked work", async () => {
   const { stdout } = await run("status", LEAVING, ACTIVITY);
   expect(stdout.match(/(?<=WAITING +)\S.*/g)).toEqual([ROOM, LEVEL]);
-  expect(stdout).toContain("6 with a replica down");
+  expect(stdout).toContain("6 shards with a replica down");
 });
 
 test("doctor gives the remedy for a removal that is stuck", async () => {
   expect((await run("doctor", LEAVING, "add learner")).stdout).toContain("No action is needed");
   const { stdout } = await run("doctor", LEAVING, ACTIVITY);
   expect(stdout).not.toContain("No action is needed");
+  expect(stdout).toContain("its replicas have yet to be rebuilt");
   expect(stdout).toContain("→ Free some.");
   expect(stdout).toContain("- Feature level 10 waits for node n3.");
 });

@@ -263,6 +263,10 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   rows.push(...standbyRows(cluster));
   if (nodes.length !== 1) rows.push(["nodes", nodesText(cluster)]);
   rows.push(["shards", shardsText(cluster)]);
+  const { length: degraded } = cluster.shards.filter(({ replicas }) =>
+    replicas.some(({ voter, reachable }) => voter && !reachable),
+  );
+  if (degraded > 0) rows.push(["degraded", `${counted(degraded, "shard")} with a replica down`]);
   if (pendingShards(cluster) > 0) rows.push(["replicas", progressText(cluster)]);
   if (nodes.length > 1 && cluster.leaderPlacement) rows.push(["leaders", leadersText(cluster)]);
   const [activity, ...blockedWork] = balancer.activity.split("; blocked: ");
@@ -314,10 +318,6 @@ function shardsText(cluster: ClusterStatus): string {
   const moving = shards.filter(({ move }) => move !== undefined).length;
   const parts = [`${shards.length} with ${counted(replicationFactor, "replica")}`];
   if (orphans.length > 0) parts.push(`without leader: ${orphans.join(", ")}`);
-  const degraded = shards.filter(({ replicas }) =>
-    replicas.some(({ voter, reachable }) => voter && !reachable),
-  );
-  if (degraded.length > 0) parts.push(`${degraded.length} with a replica down`);
   if (moving > 0) parts.push(`${counted(moving, "replica")} moving`);
   return [...parts, ...splitNotes(cluster)].join("; ");
 }

@@ -154,6 +154,8 @@ export const shardStatusSchema = z.object({
   deadBytes: count,
   /** The memory that its keys take. Releases up to 0.5.0 omit this. */
   indexBytes: z.number().optional(),
+  /** In a node's report, its records of quorum keyspaces in this shard, once they are counted. */
+  quorumRecords: z.number().optional(),
   dataFiles: count,
   /** Node numbers, by the configuration that this replica has applied. */
   voters: z.array(count).readonly(),

@@ -85,6 +85,16 @@ describe("room for a rebuild", () => {
     expect(heldBy(cluster, 4)).toBe(before);
   });
 
+  test("a shard that has all the quorum records needs memory for all of them", () => {
+    const facts = reporting(clusterOf({ hosts: "abcd" }), () => ({
+      shards: [100, 0].map((quorumRecords, shard) => ({ shard, ...SHARD, quorumRecords })),
+      quorum: { keys: 100, tombstones: 0 },
+      room: { keyMemory: { usedBytes: 6_000, maxBytes: 10_000 } },
+    }))();
+    expect(lackOfRoom(facts, { shard: 0, add: 1, remove: undefined })).toContain("key memory");
+    expect(lackOfRoom(facts, { shard: 1, add: 1, remove: undefined })).toBeUndefined();
+  });
+
   test("quorum data, other copies to the host and unmeasured copies count", () => {
     const cluster = clusterOf({ hosts: "aabc" });
     const factsOf = (quorumBytes: number) =>

@@ -20,6 +20,7 @@ import {
 } from "./finding.js";
 import { isFork } from "./fork-checks.js";
 import {
+  awayFrom,
   canReplace,
   hasLostMajority,
   hasMajority,
@@ -141,10 +142,9 @@ export function checkLeaving(cluster: ClusterStatus): readonly Observation[] {
       if (!reachable) {
         const obstacle = obstacleToMoves(cluster);
         const pending = obstacle === undefined ? "are being" : "have yet to be";
-        const progress =
-          replicas > 0
-            ? `its replicas ${pending} rebuilt on other nodes`
-            : "it has no replicas left";
+        const progress = awayFrom(cluster.shards).includes(nodeId)
+          ? `its replicas ${pending} rebuilt on other nodes`
+          : "it has no replicas left";
         const meaning = `${nodeId} is down and leaving the cluster; ${progress}.`;
         const force = hasQuorumData(cluster)
           ? ` It is removed only once it has handed over its quorum writes, or after \`titan leave ${nodeId} --force\`, which gives them up.`

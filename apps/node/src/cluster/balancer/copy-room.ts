@@ -1,7 +1,6 @@
 /** Checks that nodes have the disk space and the memory for a new replica, before it is copied. */
 import { formatSize } from "@titan/platform";
 import { nodeOf } from "../../model/map/cluster-map.js";
-import { layoutOf } from "../../model/map/shard-layout.js";
 import { hostOfNode } from "../../model/map/zones.js";
 import type { ClusterFacts, Move } from "./facts.js";
 
@@ -66,8 +65,8 @@ function copiesUnderWay({ map }: ClusterFacts): readonly Move[] {
     .map(({ shard, move }) => ({ shard, add: move?.add, remove: move?.remove }));
 }
 
-/** What a new replica takes, judged by the leader's. */
-function sizeOf({ map, shards, reports }: ClusterFacts, shard: number): Size {
+/** What a new replica takes, estimated from the leader's. */
+function sizeOf({ shards, reports }: ClusterFacts, shard: number): Size {
   const leader = shards.get(shard)?.leader;
   const report = leader === undefined ? undefined : reports?.get(leader);
   const status = report?.shards.find((one) => one.shard === shard);
@@ -75,11 +74,12 @@ function sizeOf({ map, shards, reports }: ClusterFacts, shard: number): Size {
     return { snapshotBytes: 0, diskBytes: 0, memoryBytes: 0 };
   }
   const { keyMemory, quorumBytes = 0 } = report.room ?? {};
-  // A node has one store for its quorum data, of which a shard is assumed to have its share.
-  const { sizes } = layoutOf(map);
-  const held = report.shards.reduce((sum, one) => sum + (sizes[one.shard] ?? 0), 0);
-  const share = (sizes[shard] ?? 0) / Math.max(1, held);
   const quorumKeys = (report.quorum?.keys ?? 0) + (report.quorum?.tombstones ?? 0);
+  // A node has one store for its quorum data, which is divided by the shards' numbers of records.
+  const share =
+    status.quorumRecords === undefined
+      ? 1 / report.shards.length
+      : status.quorumRecords / Math.max(1, quorumKeys);
   const allKeys = report.shards.reduce((sum, { keys }) => sum + keys, quorumKeys);
   const keyBytes = keyMemory === undefined ? KEY_BYTES : keyMemory.usedBytes / Math.max(1, allKeys);
   const indexBytes = (keyMemory && status.indexBytes) ?? status.keys * keyBytes;

@@ -86,7 +86,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
   const reports: NodeReports = new NodeReports({
     ...shared,
     leaders,
-    shards: () => replicas.replicas().map((replica) => replica.status()),
+    shards: () => replicas.replicas().map((replica) => statusOf(replica, opened.repair)),
     isMemoryFull: () => keyMemory.isFull,
     isDiskLow,
     writeRate: () => memory.writeRate,
@@ -132,6 +132,10 @@ function findingsOf(
       replicas.replicas().some((replica) => replica.isLeader && mayHaveKeyspace(replica, keyspace)),
     ),
   };
+}
+
+function statusOf(replica: OpenShardReplica, repair: QuorumRepair): NodeReport["shards"][number] {
+  return { ...replica.status(), quorumRecords: repair.recordCount(replica.shard) };
 }
 
 function quorumReportOf(

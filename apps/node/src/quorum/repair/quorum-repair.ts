@@ -109,6 +109,11 @@ export class QuorumRepair {
     };
   }
 
+  /** This node's records of a shard, including tombstones; undefined until they are counted. */
+  recordCount(shard: number): number | undefined {
+    return this.#context.index.tree(shard)?.get("").records;
+  }
+
   /** The keys with a value in each shard that this node holds and has counted. */
   keysByShard(): [shard: number, keys: number][] {
     const { self, index } = this.#context;
