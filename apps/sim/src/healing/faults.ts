@@ -86,7 +86,8 @@ function chooseMinority({ cluster, dice }: Strike): SimNode[] {
   const most = Math.floor((nodes.filter((node) => numberOf(node) > 0).length - 1) / 2);
   for (;;) {
     const domainOf = dice.pick(Object.values(DOMAINS));
-    const domains = sample(dice, [...new Set(nodes.map(domainOf))], 1 + dice.nextInt(most));
+    const all = [...new Set(nodes.map(domainOf))];
+    const domains = sample(dice, all, Math.min(all.length, 1 + dice.nextInt(most)));
     const down = nodes.filter((node) => domains.includes(domainOf(node)));
     if (down.length > most) continue;
     const canHeal = new HealingInvariant(cluster, down).obstacle() === undefined;
