@@ -20,7 +20,6 @@ import {
 } from "./finding.js";
 import { isFork } from "./fork-checks.js";
 import {
-  awayFrom,
   canReplace,
   hasLostMajority,
   hasMajority,
@@ -142,7 +141,11 @@ export function checkLeaving(cluster: ClusterStatus): readonly Observation[] {
       if (!reachable) {
         const obstacle = obstacleToMoves(cluster);
         const pending = obstacle === undefined ? "are being" : "have yet to be";
-        const progress = awayFrom(cluster.shards).includes(nodeId)
+        // A node that is down reports no replicas of its own.
+        const isHolder = cluster.shards.some((shard) =>
+          shard.replicas.some((one) => one.nodeId === nodeId),
+        );
+        const progress = isHolder
           ? `its replicas ${pending} rebuilt on other nodes`
           : "it has no replicas left";
         const meaning = `${nodeId} is down and leaving the cluster; ${progress}.`;
