@@ -263,9 +263,15 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   rows.push(...standbyRows(cluster));
   if (nodes.length !== 1) rows.push(["nodes", nodesText(cluster)]);
   rows.push(["shards", shardsText(cluster)]);
+  const { length: degraded } = cluster.shards.filter(({ replicas }) =>
+    replicas.some(({ voter, reachable }) => voter && !reachable),
+  );
+  if (degraded > 0) rows.push(["degraded", `${counted(degraded, "shard")} with a replica down`]);
   if (pendingShards(cluster) > 0) rows.push(["replicas", progressText(cluster)]);
   if (nodes.length > 1 && cluster.leaderPlacement) rows.push(["leaders", leadersText(cluster)]);
-  rows.push(["balancer", balancer.paused ? "paused" : balancer.activity || "unknown"]);
+  const [activity, ...blockedWork] = balancer.activity.split("; blocked: ");
+  rows.push(["balancer", balancer.paused ? "paused" : activity || "unknown"]);
+  for (const work of blockedWork) rows.push(["WAITING", work]);
   rows.push(...backupRows(cluster));
   if (divergent.length > 0) {
     const places = divergent.map(({ shard, nodeId }) => `shard ${shard} on ${nodeId}`).join(", ");

@@ -25,12 +25,14 @@ const quorumSchema = z.object({
   comparisonOverdueMs: count,
   collectionStalledMs: count,
 });
-/** What a node has left for the clones that splits make. */
+/** What a node has left for new replicas, and for the clones that splits make. */
 const roomSchema = z.object({
   /** Free disk space above `--min-free-bytes`; absent until it has been measured. */
   diskBytes: z.number().optional(),
   /** Absent with `--index disk`. */
   keyMemory: z.object({ usedBytes: z.number(), maxBytes: z.number() }).optional(),
+  /** The live bytes of its quorum store. Releases up to 0.5.0 omit this. */
+  quorumBytes: z.number().optional(),
 });
 /** A field that may be absent is one that older releases do not send. */
 export const reportSchema = z.object({
@@ -62,6 +64,8 @@ export const reportSchema = z.object({
     .optional(),
   /** Not among the troubles, since any of those fails the `doctor` of earlier releases. */
   keptReplicas: z.string().optional(),
+  /** Its memory limit and its machine's memory. Releases up to 0.5.0 omit this. */
+  memory: z.object({ maxBytes: count, machineBytes: count }).optional(),
   /** Whether it may lead: its disk has room, answers in time and has lost no replica. */
   isFit: z.boolean().default(true),
   /** Whether its keys take all the memory that they may. */
@@ -96,6 +100,7 @@ export function roomOf(
   freeBytes: number | undefined,
   { minFreeBytes }: { readonly minFreeBytes: number },
   keyMemory: Pick<KeyMemory, "usedBytes" | "maxBytes"> | undefined,
+  quorumBytes: number | undefined,
 ): NodeReport["room"] {
   return {
     // JSON has no Infinity, which a file system without a limit reports.
@@ -104,6 +109,7 @@ export function roomOf(
         ? undefined
         : Math.min(freeBytes, Number.MAX_SAFE_INTEGER) - minFreeBytes,
     keyMemory: keyMemory && { usedBytes: keyMemory.usedBytes, maxBytes: keyMemory.maxBytes },
+    quorumBytes,
   };
 }
 

@@ -1,5 +1,6 @@
 /** Opens the replicas, the quorum store, their limits, and the reports about them. */
 
+import { totalmem } from "node:os";
 import type { RaftHost } from "@titan/raft";
 import { started } from "../../model/kv/kv-error.js";
 import type { MapView } from "../../model/map/map-source.js";
@@ -85,7 +86,7 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
   const reports: NodeReports = new NodeReports({
     ...shared,
     leaders,
-    shards: () => replicas.replicas().map((replica) => replica.status()),
+    shards: () => replicas.replicas().map((replica) => statusOf(replica, opened.repair)),
     isMemoryFull: () => keyMemory.isFull,
     isDiskLow,
     writeRate: () => memory.writeRate,
@@ -93,9 +94,15 @@ export function openStorage(setup: ClusterSetup, shared: Network, deps: StorageD
     askMs,
     findings: () => ({
       ...findingsOf(deps, map, replicas, keyMemory),
+      memory: { maxBytes: data.memory.maxBytes, machineBytes: totalmem() },
       quorum: quorumReportOf(quorum, opened.repair),
       transactions: transactions.report(),
-      room: roomOf(deps.freeBytes(), settings, hasDiskIndex ? undefined : keyMemory),
+      room: roomOf(
+        deps.freeBytes(),
+        settings,
+        hasDiskIndex ? undefined : keyMemory,
+        quorum.store.stats()?.liveBytes,
+      ),
     }),
     onLeft,
     onSilence: () => finder.look(),
@@ -125,6 +132,10 @@ function findingsOf(
       replicas.replicas().some((replica) => replica.isLeader && mayHaveKeyspace(replica, keyspace)),
     ),
   };
+}
+
+function statusOf(replica: OpenShardReplica, repair: QuorumRepair): NodeReport["shards"][number] {
+  return { ...replica.status(), quorumRecords: repair.recordCount(replica.shard) };
 }
 
 function quorumReportOf(
