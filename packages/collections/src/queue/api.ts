@@ -32,7 +32,7 @@ export interface AddOptions extends RecordOptions {
 export interface JobContext {
   /** The ID that `add` returned. It is the same in every attempt, so it can be an idempotency key. */
   readonly id: string;
-  /** The number of this attempt, from 1. */
+  /** The number of this attempt, from 1. It includes interrupted attempts that do not count. */
   readonly attempt: number;
   /** Fires when the lease is lost, so that another worker may run the job. A stop does not fire it. */
   readonly signal: AbortSignal;

@@ -1,6 +1,7 @@
-/** Lists dead letters, and turns them back into jobs. */
+/** Lists dead letters, corrects them, and turns them back into jobs. */
 import { attempt, type CallOptions, type Key, type Transaction } from "@titan/kv-common";
 import type { DeadLetter } from "./api.js";
+import { UNFINISHED } from "./attempts.js";
 import type { QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, JOB_ID, toText } from "./queue-keys.js";
 
@@ -46,4 +47,32 @@ export async function retryDeadLetter(
     return true;
   }
   return false;
+}
+
+/** Deletes the dead letter, if any, of a job that has succeeded after it lost its lease. */
+export async function recordLateSuccess(context: QueueContext, id: string): Promise<void> {
+  const keys = await keysOfLetter(context, id);
+  if (keys.length === 0) return;
+  await context.store.txn({ then: keys.map((key) => ({ type: "delete", key })) });
+}
+
+/** Stores the error of an attempt whose dead letter says only that it did not finish. */
+export async function recordLateFailure(
+  context: QueueContext,
+  id: string,
+  error: string,
+): Promise<void> {
+  const { store } = context;
+  const key = (await keysOfLetter(context, id)).find((one) => toText(one).endsWith(ERROR_SUFFIX));
+  if (key === undefined) return;
+  const stored = await store.get(key);
+  if (stored === undefined || !toText(stored).startsWith(UNFINISHED)) return;
+  const value = new TextEncoder().encode(error);
+  await store.txn({ if: [{ key, exists: true }], then: [{ type: "put", key, value }] });
+}
+
+async function keysOfLetter({ store, keys }: QueueContext, id: string): Promise<Uint8Array[]> {
+  const found: Uint8Array[] = [];
+  for await (const key of store.keys({ prefix: `${keys.deadPrefix}${id}#` })) found.push(key);
+  return found;
 }

@@ -7,6 +7,8 @@
 import { classifyError, type Key, type StoredEntry } from "@titan/kv-common";
 import { waitFor } from "@titan/platform";
 import type { JobContext, JobHandler } from "./api.js";
+import { type AttemptPlan, countedAttempts, planAttempt } from "./attempts.js";
+import { recordLateFailure, recordLateSuccess } from "./dead-letters.js";
 import {
   describeFailure,
   isFatal,
@@ -15,13 +17,13 @@ import {
   retryPauseMs,
   shorten,
 } from "./failures.js";
+import type { IsolatedRun } from "./isolation.js";
 import type { Move } from "./moves.js";
 import type { QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, toText } from "./queue-keys.js";
 
 const RENEWALS_PER_LEASE = 3;
 const SHORT_ERROR_LENGTH = 60;
-const UNFINISHED = "the last attempt did not finish: its worker ended or lost its lease";
 
 const encoder = new TextEncoder();
 
@@ -32,13 +34,13 @@ export interface RunOwner {
   report(error: unknown, job?: Omit<JobContext, "signal">): void;
 }
 
-export class JobRun {
+export class JobRun implements IsolatedRun {
   readonly id: string;
   readonly #context: QueueContext;
   readonly #owner: RunOwner;
   readonly #value: Uint8Array;
   readonly #attempt: number;
-  readonly #isForeign: boolean;
+  readonly #plan: AttemptPlan;
   readonly #lost = new AbortController();
   #key: Key;
   /** The key of a claim or renewal whose outcome may not be known yet. */
@@ -57,8 +59,15 @@ export class JobRun {
     this.#owner = owner;
     this.#value = entry.value;
     this.#attempt = (fields?.attempts ?? 0) + 1;
-    this.#isForeign = fields === undefined;
-    this.#key = this.#isForeign ? entry.key : text;
+    this.#plan =
+      fields === undefined
+        ? { excused: 0, isolationMs: 0, refusal: `${text} is not the key of a job` }
+        : planAttempt(context, fields);
+    this.#key = fields === undefined ? entry.key : text;
+  }
+
+  get isolationMs(): number {
+    return this.#plan.isolationMs;
   }
 
   /** Whether the job is still this run's, if it is stored under `key`. */
@@ -67,14 +76,15 @@ export class JobRun {
   }
 
   abort(reason: unknown): void {
+    // No job waits for a run that has lost its lease.
+    this.#context.isolation.leave(this);
     if (!this.#hasHandled) this.#lost.abort(reason);
   }
 
   /** It rejects with an error of the store that has left the job to a later attempt. */
   async run(): Promise<void> {
-    const { backoffMs, keys, leaseMs } = this.#context;
-    if (this.#isForeign) return this.#reject(`${toText(this.#key)} is not the key of a job`);
-    if (this.#attempt > backoffMs.length + 1) return this.#reject(UNFINISHED);
+    const { backoffMs, leaseMs } = this.#context;
+    if (this.#plan.refusal !== undefined) return this.#reject(this.#plan.refusal);
     if (!(await this.#lease())) return;
     // A claim that has waited through an outage has little or nothing of its lease left.
     if (this.#leaseAgeMs() > leaseMs / 2 && !(await this.#lease())) return;
@@ -82,17 +92,26 @@ export class JobRun {
     this.#isHandling = true;
     const [renewals, outcome] = await Promise.allSettled([this.#keepLease(), this.#handle()]);
     if (renewals.status === "rejected") throw renewals.reason;
-    if (!renewals.value) return;
+    if (renewals.value && (await this.#storeOutcome(outcome))) return;
 
-    const pauseMs = backoffMs[this.#attempt - 1];
+    // Another worker has taken the job, and may have made it a dead letter.
     if (outcome.status === "fulfilled") {
-      await this.#move(() => []);
-    } else if (pauseMs === undefined) {
-      await this.#bury(describeFailure(outcome.reason), this.#attempt);
-    } else {
-      const key = keys.newJobKey(this.id, this.#attempt, pauseMs);
-      await this.#move(() => [{ key, value: this.#value }]);
+      await this.#repeat(() => recordLateSuccess(this.#context, this.id), isOversized);
+    } else if (this.#attempt > backoffMs.length) {
+      const error = describeFailure(outcome.reason);
+      await this.#repeat(() => recordLateFailure(this.#context, this.id, error), lacksRoom);
     }
+  }
+
+  /** @returns false if the job's key was gone */
+  #storeOutcome(outcome: PromiseSettledResult<void>): Promise<boolean> {
+    if (outcome.status === "fulfilled") return this.#move(() => []);
+    const { backoffMs, keys } = this.#context;
+    const { excused } = this.#plan;
+    const pauseMs = backoffMs[this.#attempt - excused - 1];
+    if (pauseMs === undefined) return this.#bury(describeFailure(outcome.reason), this.#attempt);
+    const key = keys.newJobKey(this.id, this.#attempt, pauseMs, { state: "waiting", excused });
+    return this.#move(() => [{ key, value: this.#value }]);
   }
 
   async #handle(): Promise<void> {
@@ -153,12 +172,15 @@ export class JobRun {
 
   /** Claims the job or renews its lease. @returns false if another worker has taken the job */
   async #lease(): Promise<boolean> {
-    const { clock, keys, leaseMs } = this.#context;
+    const { clock, isolation, keys, leaseMs } = this.#context;
+    const { excused } = this.#plan;
     let startedMs = 0;
     let key = "";
     const leaseFromNow = (): Move["to"] => {
       startedMs = clock.monotonicMs();
-      key = keys.newJobKey(this.id, this.#attempt, leaseMs);
+      // The state has to stay true until the next renewal is stored.
+      const state = isolation.staysAlone(this, leaseMs / 2) ? "alone" : "shared";
+      key = keys.newJobKey(this.id, this.#attempt, leaseMs, { state, excused });
       this.#nextKey = key;
       return [{ key, value: this.#value }];
     };
@@ -178,7 +200,8 @@ export class JobRun {
 
   /** If a limit or a quota leaves no room for the error, it is shortened, and then left out. */
   async #bury(error: string, attempts: number): Promise<boolean> {
-    const letter = { key: this.#context.keys.newDeadKey(this.id, attempts), value: this.#value };
+    const counted = countedAttempts(this.#context, attempts, this.#plan.excused);
+    const letter = { key: this.#context.keys.newDeadKey(this.id, counted), value: this.#value };
     for (const text of [error, shorten(error, SHORT_ERROR_LENGTH)]) {
       const note = { key: letter.key + ERROR_SUFFIX, value: encoder.encode(text) };
       try {
@@ -191,22 +214,33 @@ export class JobRun {
   }
 
   /**
-   * Repeats a move until its outcome is known, or until the worker waits only for it to stop.
+   * Repeats a move until its outcome is known.
    * @param destination is called for each try until one may have been applied. A lease that was
    *   refused during an outage therefore counts from the end of that outage.
    */
-  async #move(destination: () => Move["to"], isFinal = isOversized): Promise<boolean> {
-    const { clock, leaseMs, mover } = this.#context;
-    const { stopping } = this.#owner;
+  #move(destination: () => Move["to"], isFinal = isOversized): Promise<boolean> {
     let inDoubt: Move["to"] | undefined;
-    for (let failures = 1; ; failures++) {
+    return this.#repeat(async () => {
       const to = inDoubt ?? destination();
+      try {
+        return await this.#context.mover.apply({ from: this.#key, to });
+      } catch (error) {
+        if (classifyError(error).outcome !== "not-applied") inDoubt = to;
+        throw error;
+      }
+    }, isFinal);
+  }
+
+  /** Repeats a call until it succeeds, or until the worker waits only for it to stop. */
+  async #repeat<R>(call: () => Promise<R>, isFinal: (error: unknown) => boolean): Promise<R> {
+    const { clock, leaseMs } = this.#context;
+    const { stopping } = this.#owner;
+    for (let failures = 1; ; failures++) {
       const isLastTry = stopping.aborted && !this.#isHandling;
       try {
-        return await mover.apply({ from: this.#key, to });
+        return await call();
       } catch (error) {
         if (isLastTry || isFatal(error) || isFinal(error)) throw error;
-        if (classifyError(error).outcome !== "not-applied") inDoubt = to;
         this.#owner.report(error);
       }
       const interruption = this.#isHandling ? undefined : stopping;

@@ -2,6 +2,7 @@ import { type CallOptions, classifyError } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
 import type { Database, Queue, QueueOptions } from "./api.js";
+import { isolationOf } from "./isolation.js";
 import { JobCodec } from "./job-codec.js";
 import { Mover } from "./moves.js";
 import { portsOf } from "./ports.js";
@@ -49,6 +50,7 @@ export async function openQueue(
     keys,
     codec: new JobCodec(schema),
     mover: new Mover(store),
+    isolation: isolationOf(ports.clock),
     clock: ports.clock,
     defaultTtl: new DefaultTtlCheck(textStore, keys.root, () => ports.clock.monotonicMs()),
   };

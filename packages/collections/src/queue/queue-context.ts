@@ -2,6 +2,7 @@
 import { attempt } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
+import type { Isolation } from "./isolation.js";
 import type { JobCodec } from "./job-codec.js";
 import type { ByteStore, Mover } from "./moves.js";
 import type { QueueClock } from "./ports.js";
@@ -14,6 +15,7 @@ export interface QueueContext {
   readonly keys: QueueKeys;
   readonly codec: JobCodec;
   readonly mover: Mover;
+  readonly isolation: Isolation;
   readonly clock: QueueClock;
   readonly defaultTtl: DefaultTtlCheck;
   readonly leaseMs: number;

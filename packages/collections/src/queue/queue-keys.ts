@@ -15,9 +15,14 @@ import type { QueuePorts } from "./ports.js";
 export const FORMAT_VERSION = 1;
 export const ERROR_SUFFIX = "#error";
 export const JOB_ID: RegExp = /^[\da-f]{32}$/;
+export const MAX_EXCUSED = 7;
 
 const JOB_FIELDS = /^(?<time>\d{15})#(?<id>[\da-f]{32})#(?<attempts>\d{4})#[\da-f]{8}$/;
 const DEAD_FIELDS = /^(?<id>[\da-f]{32})#(?<time>\d{15})#(?<attempts>\d{4})$/;
+/** The first half of a token that a worker wrote is this marker, a state and the excused attempts. */
+const MARKER = "e5";
+const STATES = ["waiting", "shared", "alone"] as const;
+const MARKED_TOKEN = new RegExp(`#${MARKER}(?<state>[0-2])(?<excused>[0-${MAX_EXCUSED}])\\w{4}$`);
 
 export interface KeyFields {
   readonly id: string;
@@ -25,6 +30,18 @@ export interface KeyFields {
   readonly timeMs: number;
   /** How often the job has been claimed. */
   readonly attempts: number;
+}
+
+export interface JobStatus {
+  /** Whether the job waits for a retry, may be running beside others, or is running alone. */
+  readonly state: (typeof STATES)[number];
+  /** How many of its attempts do not count. */
+  readonly excused: number;
+}
+
+export interface JobFields extends KeyFields, Pick<JobStatus, "excused"> {
+  /** It is undefined for a new job, and after a move by release 0.5.0. */
+  readonly state: JobStatus["state"] | undefined;
 }
 
 const decoder = new TextDecoder();
@@ -62,9 +79,11 @@ export class QueueKeys {
   }
 
   /** The token makes each key new, so a worker that finds this key knows that it wrote it. */
-  newJobKey(id: string, attempts: number, delayMs: number): string {
+  newJobKey(id: string, attempts: number, delayMs: number, status?: JobStatus): string {
     const due = digits(this.#nowMs() + Math.ceil(delayMs), 15);
-    return `${this.jobPrefix}${due}#${id}#${digits(attempts, 4)}#${this.#ports.randomToken()}`;
+    const head = status ? `${MARKER}${STATES.indexOf(status.state)}${status.excused}` : "";
+    const token = head + this.#ports.randomToken().slice(head.length);
+    return `${this.jobPrefix}${due}#${id}#${digits(attempts, 4)}#${token}`;
   }
 
   newDeadKey(id: string, attempts: number): string {
@@ -77,8 +96,16 @@ export class QueueKeys {
   }
 
   /** @returns undefined for a key under `jobPrefix` that no queue wrote */
-  parseJob(key: Key): KeyFields | undefined {
-    return parseFields(JOB_FIELDS, toText(key).slice(this.jobPrefix.length));
+  parseJob(key: Key): JobFields | undefined {
+    const text = toText(key).slice(this.jobPrefix.length);
+    const fields = parseFields(JOB_FIELDS, text);
+    if (fields === undefined) return undefined;
+    const { state, excused } = MARKED_TOKEN.exec(text)?.groups ?? {};
+    // A random token can begin with the marker. The latest attempt is never among the excused ones.
+    if (state === undefined || Number(excused) >= fields.attempts) {
+      return { ...fields, state: undefined, excused: 0 };
+    }
+    return { ...fields, state: STATES[Number(state)], excused: Number(excused) };
   }
 
   /** @returns undefined for any other key under `deadPrefix`, such as that of an error */

@@ -35,10 +35,12 @@ export class Worker implements RunOwner {
   }
 
   async run(): Promise<void> {
-    const { signal } = this.#options;
+    const { signal, concurrency = 1 } = this.#options;
+    const removeWorker = this.#context.isolation.addWorker(concurrency);
     const stopListening = signal && onAbort(signal, () => this.#stop.abort());
     await this.#takeUntilStopped();
     while (this.#runs.size > 0) await this.#endOfRun();
+    removeWorker();
     stopListening?.();
     if (this.#fatal !== undefined) throw this.#fatal.error;
   }
@@ -77,7 +79,7 @@ export class Worker implements RunOwner {
         const entries = await dueJobs.take(concurrency - this.#runs.size);
         if (entries.length === 0) continue;
         await unlessAborted(checkDefaultTtl(this.#context), this.stopping);
-        for (const entry of entries) this.#start(entry);
+        await this.#start(entries);
         failures = 0;
       } catch (error) {
         if (this.stopping.aborted) return;
@@ -93,13 +95,20 @@ export class Worker implements RunOwner {
     }
   }
 
-  #start(entry: StoredEntry<Uint8Array, Uint8Array>): void {
-    const run = new JobRun(this.#context, this, entry);
-    // After an outage or a pause, this worker's own jobs are due. Their runs are about to move them.
-    if (this.#latestRuns.get(run.id)?.owns(entry.key) === true) return;
-    this.#runs.add(run);
-    this.#latestRuns.set(run.id, run);
-    void this.#finish(run);
+  /** Jobs that need not wait start in the same tick, so that their claims share a call. */
+  async #start(entries: readonly StoredEntry<Uint8Array, Uint8Array>[]): Promise<void> {
+    const { isolation } = this.#context;
+    const runs = entries.flatMap((entry) => {
+      const run = new JobRun(this.#context, this, entry);
+      // After an outage or a pause, this worker's own jobs are due. Their runs are about to move them.
+      return this.#latestRuns.get(run.id)?.owns(entry.key) === true ? [] : run;
+    });
+    for (const run of runs) {
+      if (!isolation.tryEnter(run) && !(await isolation.enter(run, this.stopping))) return;
+      this.#runs.add(run);
+      this.#latestRuns.set(run.id, run);
+      void this.#finish(run);
+    }
   }
 
   async #finish(run: JobRun): Promise<void> {
@@ -108,6 +117,7 @@ export class Worker implements RunOwner {
     } catch (error) {
       this.#onFailure(error);
     }
+    this.#context.isolation.leave(run);
     this.#runs.delete(run);
     if (this.#latestRuns.get(run.id) === run) this.#latestRuns.delete(run.id);
     this.#onRunEnd?.();

@@ -1,0 +1,116 @@
+/**
+ * Lets a job run alone, so that a crash can be attributed to it. A crash ends the jobs of all queues, so
+ * their workers share one instance. Jobs wait here in order of arrival, before they are claimed.
+ *
+ * No job waits for another that has run for longer than the isolation time of both. So a handler that
+ * hangs, or that awaits another job, causes no deadlock.
+ */
+import { waitFor } from "@titan/platform";
+import type { QueueClock } from "./ports.js";
+
+/** An isolation time can exceed the range of a timer. */
+const MAX_TIMER_MS = 86_400_000;
+
+export interface IsolatedRun {
+  /** It is 0 for a job that may run beside others. */
+  readonly isolationMs: number;
+}
+
+const instances = new WeakMap<QueueClock, Isolation>();
+
+/** A clock stands for a process, so the simulated processes of a test do not affect each other. */
+export function isolationOf(clock: QueueClock): Isolation {
+  const isolation = instances.get(clock) ?? new Isolation(clock);
+  instances.set(clock, isolation);
+  return isolation;
+}
+
+export class Isolation {
+  readonly #clock: QueueClock;
+  /** The monotonic time at which each run has entered. */
+  readonly #running = new Map<IsolatedRun, number>();
+  /** At most one run of each worker, with the function that wakes it. */
+  readonly #waiting = new Map<IsolatedRun, () => void>();
+  #isolated: { readonly run: IsolatedRun; readonly untilMs: number } | undefined;
+  /** The sum of the workers' concurrency. */
+  #slots = 0;
+
+  constructor(clock: QueueClock) {
+    this.#clock = clock;
+  }
+
+  /** @returns a function that removes the worker */
+  addWorker(concurrency: number): () => void {
+    this.#slots += concurrency;
+    return () => {
+      this.#slots -= concurrency;
+    };
+  }
+
+  /** Admits a run if it need not wait. */
+  tryEnter(run: IsolatedRun): boolean {
+    if (this.#waiting.size > 0 || this.#delayMs(run) > 0) return false;
+    this.#admit(run);
+    return true;
+  }
+
+  /** @returns false if `signal` has fired, in which case the run is not admitted */
+  async enter(run: IsolatedRun, signal: AbortSignal): Promise<boolean> {
+    let wake: (() => void) | undefined;
+    const listen = (listener: () => void): void => {
+      wake = listener;
+    };
+    this.#waiting.set(run, () => wake?.());
+    while (!signal.aborted) {
+      const delayMs = this.#admitWaiting();
+      if (this.#running.has(run)) return true;
+      await waitFor(this.#clock, Math.min(delayMs, MAX_TIMER_MS), signal, listen, true);
+    }
+    this.leave(run);
+    return false;
+  }
+
+  leave(run: IsolatedRun): void {
+    this.#running.delete(run);
+    this.#waiting.delete(run);
+    if (this.#isolated?.run === run) this.#isolated = undefined;
+    for (const wake of this.#waiting.values()) wake();
+  }
+
+  /** Whether no other job is running, and none can start within `durationMs`. */
+  staysAlone(run: IsolatedRun, durationMs: number): boolean {
+    if (this.#running.size > (this.#running.has(run) ? 1 : 0)) return false;
+    if (this.#slots === 1) return true;
+    const isolated = this.#isolated;
+    return isolated?.run === run && isolated.untilMs >= this.#clock.monotonicMs() + durationMs;
+  }
+
+  /** @returns the time for which the first of the remaining runs has to wait */
+  #admitWaiting(): number {
+    for (const [run, wake] of this.#waiting) {
+      const delayMs = this.#delayMs(run);
+      if (delayMs > 0) return delayMs;
+      this.#waiting.delete(run);
+      this.#admit(run);
+      wake();
+    }
+    return 0;
+  }
+
+  #admit(run: IsolatedRun): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#running.set(run, nowMs);
+    if (run.isolationMs > 0) this.#isolated = { run, untilMs: nowMs + run.isolationMs };
+  }
+
+  #delayMs({ isolationMs }: IsolatedRun): number {
+    const nowMs = this.#clock.monotonicMs();
+    let untilMs = this.#isolated?.untilMs ?? nowMs;
+    if (isolationMs > 0) {
+      for (const sinceMs of this.#running.values()) {
+        untilMs = Math.max(untilMs, sinceMs + isolationMs);
+      }
+    }
+    return Math.ceil(untilMs - nowMs);
+  }
+}

@@ -1,0 +1,230 @@
+/** Which jobs become dead letters when workers crash or are cut off, and with which error. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { ORIGIN } from "@titan/kv-common";
+import { expect, test } from "vitest";
+import { openQueue } from "../../src/queue/index.js";
+import {
+  all,
+  type Db,
+  gate,
+  intercepted,
+  lostResponse,
+  manualStore,
+  range,
+  startWorker,
+} from "./support.js";
+
+const leaseMs = 900;
+const UNFINISHED = "the last attempt did not finish: its worker ended or lost its lease";
+
+interface Job {
+  name: string;
+  ms?: number;
+  crashes?: boolean;
+  /** How often the handler throws before it succeeds. */
+  failures?: number;
+}
+
+const healthy = (count: number, fields = {}) =>
+  range(count).map((at) => ({ name: `job ${at}`, ...fields }));
+const faulty = { name: "faulty", ms: 100, crashes: true };
+
+/** Processes that a supervisor restarts. Each has a clock of its own, whose timers end with it. */
+async function setUp(backoffMs: number[]) {
+  const { db, clock } = await manualStore();
+  const open = (name: string, store = db) => openQueue<Job>(store, name, { leaseMs, backoffMs });
+  const log = { crashes: 0, succeeded: [] as string[], failed: [] as string[] };
+
+  async function start(concurrencies: Record<string, number>) {
+    let isOver = false;
+    const ownClock = {
+      monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => clock.wallMs(),
+      schedule: (ms: number, callback: () => void) =>
+        clock.schedule(ms, () => isOver || callback()),
+    };
+    const linked = intercepted(db, (_, call) => (isOver ? new Promise(() => {}) : call()));
+    const view = (options: never) =>
+      Object.create(linked.view(options), { [ORIGIN]: { value: { clock: ownClock } } });
+    const crash = () => {
+      isOver = true;
+      log.crashes += 1;
+      return start(concurrencies);
+    };
+    const handle = async ({ name, ms = 200, crashes, failures = 0 }: Job) => {
+      await new Promise<void>((resolve) => void ownClock.schedule(ms, resolve));
+      if (crashes) await crash();
+      else if (log.failed.filter((one) => one === name).length === failures)
+        log.succeeded.push(name);
+      else throw new Error(`failure ${log.failed.push(name)}`);
+    };
+    for (const [name, concurrency] of Object.entries(concurrencies))
+      startWorker(await open(name, { view } as Db), handle, { concurrency });
+    return { crash: async (): Promise<void> => void (await crash()) };
+  }
+  async function advance(ms: number) {
+    for (const _ of range(ms / 100)) {
+      for (const _ of range(8)) await nextTurn();
+      clock.advance(100);
+    }
+  }
+  const queue = await open("q");
+  async function finish() {
+    for (let rounds = 0; rounds < 200 && (await queue.count()) > 0; rounds++) await advance(1000);
+    expect(await queue.count()).toBe(0);
+    return all(queue.deadLetters());
+  }
+  const add = (...jobs: Job[]) => Promise.all(jobs.map((job) => queue.add(job)));
+  return { db, log, open, queue, add, start, advance, finish };
+}
+
+test.each([1, 2, 3, 6])(
+  "with %i retries, only the job that crashes is a dead letter",
+  async (retries) => {
+    const { add, start, finish, log } = await setUp(range(retries));
+    await add(faulty, ...healthy(20));
+    await start({ q: 8 });
+    expect(await finish()).toMatchObject([
+      { job: faulty, attempts: retries + 1, error: UNFINISHED },
+    ]);
+    expect([log.crashes, log.succeeded.length]).toEqual([retries + 1, 20]);
+  },
+);
+
+test.each([1, 3])(
+  "jobs keep their retries while several others crash %i processes",
+  async (count) => {
+    const { add, start, finish } = await setUp([0]);
+    await add(...healthy(30, { failures: 1 }).map((job, at) => (at % 7 === 3 ? faulty : job)));
+    for (const _ of range(count)) await start({ q: 4 });
+    expect(await finish()).toMatchObject(range(4).map(() => ({ job: faulty })));
+  },
+);
+
+test("a crash in one queue makes no dead letter in another", async () => {
+  const { add, open, start, advance, finish, log } = await setUp([0]);
+  await (await open("other")).add(faulty);
+  await add({ name: "healthy" });
+  await start({ q: 1, other: 1 });
+  await advance(5000);
+  expect([await finish(), log.succeeded]).toEqual([[], ["healthy"]]);
+});
+
+test("a last attempt that another job interrupts is repeated, and gives the true error", async () => {
+  const { add, queue, start, finish } = await setUp([0]);
+  await add({ name: "failing", ms: 800, failures: 9 });
+  await queue.add(faulty, { delayMs: 1200 });
+  await start({ q: 2 });
+  expect(await finish()).toMatchObject([
+    { attempts: 2, error: "Error: failure 2" },
+    { job: faulty },
+  ]);
+});
+
+test("a job that crashes after several leases is found among longer ones", async () => {
+  const { add, start, finish } = await setUp([0]);
+  await add({ ...faulty, ms: 3000 }, ...healthy(3, { ms: 5000 }));
+  await start({ q: 4 });
+  expect(await finish()).toMatchObject([{ job: { name: "faulty" }, error: UNFINISHED }]);
+});
+
+test("without retries, no job runs twice, and the error blames none", async () => {
+  const { add, start, finish, log } = await setUp([]);
+  await add(faulty, ...healthy(1));
+  await start({ q: 2 });
+  const error = `${UNFINISHED}, possibly because of another job`;
+  expect([await finish(), log.crashes]).toMatchObject([[{ error }, { error }], 1]);
+});
+
+test("jobs still run together after one kill, and after failures", async () => {
+  const { add, start, advance, log } = await setUp([0, 0, 0]);
+  await add(...healthy(20, { ms: 500, failures: 3 }));
+  const { crash } = await start({ q: 20 });
+  await advance(200);
+  await crash();
+  await advance(4000);
+  expect(log.succeeded).toHaveLength(20);
+});
+
+test("handlers that hang delay other jobs only for a limited time", async () => {
+  const { add, start, advance, log } = await setUp([0]);
+  await add(...healthy(2, { ms: 1e9 }));
+  const { crash } = await start({ q: 3 });
+  await advance(200);
+  await crash();
+  await advance(leaseMs);
+  await add({ name: "later" });
+  await advance(3 * leaseMs);
+  expect(log.succeeded).toEqual(["later"]);
+});
+
+test("a job that a worker of 0.5.0 left without attempts runs alone, unclaimed until then", async () => {
+  const { db, settle } = await manualStore();
+  const queue = await openQueue(db, "q", { leaseMs, backoffMs: [0] });
+  const keys = ["1", "2"].map(
+    (id) => `q~queue{q}#job#000000000000005#${id.repeat(32)}#0002#00c0ffee`,
+  );
+  for (const key of keys) await db.put(key, "0");
+  const { open, opened } = gate();
+  const worker = startWorker(queue, () => opened, { concurrency: 2 });
+  await settle();
+  const stored = () => all(db.keys({ prefix: "q~queue{q}#job#" }));
+  expect(await stored()).toEqual([keys[1], expect.stringMatching(/#0003#e521[\da-f]{4}$/)]);
+  const stopped = worker.stop();
+  open();
+  await stopped;
+  expect(await stored()).toEqual([keys[1]]);
+});
+
+test("a shorter backoffMs is named as the cause of a dead letter", async () => {
+  const { db, advance, settle } = await manualStore();
+  const queue = await openQueue(db, "q", { backoffMs: [100] });
+  await queue.add("job");
+  const worker = startWorker(queue, () => Promise.reject(new Error("failed")));
+  await settle();
+  await worker.stop();
+  startWorker(await openQueue(db, "q", { backoffMs: [] }));
+  await advance(100);
+  expect(await all(queue.deadLetters())).toMatchObject([
+    { error: expect.stringContaining("backoffMs") },
+  ]);
+});
+
+test.each([
+  { retries: 0, fails: false, ends: "during", errors: [] },
+  { retries: 0, fails: false, ends: "after", errors: [] },
+  { retries: 2, fails: false, ends: "after", errors: [] },
+  { retries: 0, fails: true, ends: "during", errors: ["Error: late"] },
+  { retries: 2, fails: true, ends: "after", errors: ["Error: other"] },
+])(
+  "with $retries retries, a handler that ends $ends an outage leaves the errors $errors",
+  async ({ retries, fails, ends, errors }) => {
+    const { db, advance, settle } = await manualStore();
+    let isDown = false;
+    let scans = 0;
+    const remote = intercepted(db, (method, call) => {
+      if (isDown || (method === "keys" && scans++ === 0)) throw lostResponse();
+      return call();
+    });
+    const options = { leaseMs, backoffMs: range(retries) };
+    const queue = await openQueue(db, "q", options);
+    const { open, opened } = gate();
+    await queue.add("job");
+    startWorker(await openQueue(remote, "q", options), async () => {
+      await opened;
+      if (fails) throw new Error("late");
+    });
+    await settle();
+    isDown = true;
+    if (ends === "during") open();
+    startWorker(queue, () => Promise.reject(new Error("other")));
+    await advance(1500, 100);
+    expect(await all(queue.deadLetters())).toHaveLength(1);
+    isDown = false;
+    await advance(500, 100);
+    open();
+    await advance(500, 100);
+    expect((await all(queue.deadLetters())).map(({ error }) => error)).toEqual(errors);
+    expect(await db.count()).toBe(1 + 2 * errors.length);
+  },
+);
