@@ -3,6 +3,7 @@
  * a watch was running. It then reads the next due time, and the watch reports any earlier one.
  */
 import {
+  COLLECTION,
   classifyError,
   type Key,
   type KeyWatchEvent,
@@ -110,8 +111,10 @@ export class DueJobs {
     if (failure !== undefined) throw failure.error;
     const { store, keys } = this.#context;
     const watching = new AbortController();
+    // This exempts the watch from a client's default limit.
+    const internal = { ...WITHOUT_RESUMING, [COLLECTION]: keys.root };
     const watch = store.watch({
-      ...WITHOUT_RESUMING,
+      ...internal,
       prefix: keys.jobPrefix,
       keysOnly: true,
       signal: watching.signal,
