@@ -1,7 +1,7 @@
 import { preset } from "../../scripts/check/vitest-preset.js";
 
 export default preset({
-  // These expect warnings that a process gives only once.
-  isolated: ["test/{migration-faults,mixed-types}.test.ts"],
+  // These expect warnings that a process gives only once, or replace a module.
+  isolated: ["test/{migration-faults,mixed-types}.test.ts", "test/live/load.test.ts"],
   restoreMocks: true,
 });

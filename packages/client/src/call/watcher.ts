@@ -68,9 +68,12 @@ export class Watcher {
 
   /**
    * Counts a watch or mirror as open until the returned function is called, once.
+   * @param servesCollection whether it serves live queries or a worker. These would wait for room
+   *   without an error, so only a limit that the program has set counts them. The node bounds them.
    * @throws ClientError `CLIENT_OVERLOADED`
    */
-  reserve(): () => void {
+  reserve(servesCollection: boolean = false): () => void {
+    if (servesCollection && this.#caller.options.countsAllWatches !== true) return nothing;
     if (this.#open >= this.#caller.options.maxConcurrentWatches) {
       const message = `${this.#open} watches are already open (maxConcurrentWatches)`;
       throw notApplied("CLIENT_OVERLOADED", message);

@@ -72,7 +72,10 @@ export interface ClientOptions<
   readonly maxQueuedCalls?: number | undefined;
   /** Scans that read at once. Further ones wait for as long as these advance. @default 64 */
   readonly maxConcurrentScans?: number | undefined;
-  /** Watches open at once; one more is refused with `CLIENT_OVERLOADED`. @default 256 */
+  /**
+   * Watches open at once; one more is refused with `CLIENT_OVERLOADED`. Those of live queries and
+   * queue workers count only if you set this option. @default 256
+   */
   readonly maxConcurrentWatches?: number | undefined;
   /** The largest answer, which must hold the server's largest value. @default 64 MiB */
   readonly maxMessageBytes?: number | undefined;
@@ -121,6 +124,8 @@ export interface ResolvedOptions
   readonly isolatesCalls?: boolean;
   /** Set if `exactlyOnce` is only a default, so that a write may do without a refused session. */
   readonly sessionsAreOptional?: boolean;
+  /** Set if the program has chosen `maxConcurrentWatches`. */
+  readonly countsAllWatches?: boolean;
 }
 
 /** A Node timer that is set for longer than this fires at once. */
@@ -177,6 +182,7 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const calls = settings.pipelining ? settings.maxConcurrentCalls : UNARY_CONCURRENT_CALLS;
   return {
     ...settings,
+    ...(options.maxConcurrentWatches !== undefined && { countsAllWatches: true }),
     maxConcurrentCalls: options.maxConcurrentCalls ?? calls,
     endpoints: resolveEndpoints(options.endpoints ?? ["127.0.0.1:7420"]),
     credentials: resolveCredentials(options, options.endpoints ?? []),

@@ -160,14 +160,16 @@ class MarkedQuery {
   /** Brings all marked records up to date, if the program may write. */
   async settle(): Promise<void> {
     const { timeoutMs, signal } = this.#plan.options;
+    const omitted: Omitted[] = [];
     try {
       await settleForQuery(this.#context, { timeoutMs, signal }, (found) =>
-        this.#report(this.#omittedOf(found)),
+        omitted.push(...this.#omittedOf(found)),
       );
     } catch (error) {
       if (!isReadOnly(error)) throw error;
       this.#isWritable = false;
     }
+    await this.#report(omitted);
   }
 
   /** Brings the marked records that affect the query up to date, in the caller's transaction. */

@@ -10,16 +10,27 @@ import type { Problem } from "../model/api.js";
 import { Memory } from "../model/memory.js";
 import { type Context, readDefinition, type TextTransaction } from "../records/context/context.js";
 import { ownReasons } from "../records/context/markers.js";
+import { identityOf, timersOf } from "../records/context/origin.js";
 import { inOwnLine } from "../records/context/scopes.js";
 import { migrateRecords, type Unmigrated } from "../records/writes/writes.js";
-import { sweep } from "./sweep.js";
+import { SharedSweep } from "./shared-sweep.js";
+import { lastKey, sweep } from "./sweep.js";
 
-type OnProblems = (problems: Unmigrated[]) => Promise<void>;
+/** It must not run code of the program, since other calls may be waiting for the sweep. */
+type OnProblems = (problems: Unmigrated[]) => void;
 
 const MAX_QUIET_QUERIES = 64;
 
 /** How many queries in a row have found no marker, and after how many `hasMarkers` is cleared. */
 const quietQueries = new Memory(() => ({ count: 0, needed: 1 }));
+const sharedSweeps = new Memory(() => new SharedSweep());
+
+/** The handles of a collection share a sweep if they have the same version and indexed defaults. */
+function sharedSweepOf(context: Context, reason: string): SharedSweep {
+  const { owner, name } = identityOf(context);
+  const { codec, indexed } = context;
+  return sharedSweeps.of(owner, JSON.stringify([name, reason, codec.version, indexed.filled]));
+}
 
 /**
  * Brings up to date all marked records that this program can, and deletes their markers. A record
@@ -48,13 +59,25 @@ export async function settleMarkers(
       hasDeadline,
       step,
     };
-    for await (const { keys, problems } of sweep(context, job)) {
+    const shared = sharedSweepOf(context, reason);
+    if (shared.isRunning) {
+      // Without markers there is nothing to wait for, and in an outage this fails in the call's own time.
+      if ((await lastKey(context, job)) === undefined) continue;
       hasFound = true;
-      // If a record is too large, the sweep itself reports the problem, without an ID. Such a step
-      // has only one key, which supplies the ID.
-      const record = { id: (keys[0] as string).slice(markers.length), before: undefined };
-      await onProblems?.(problems.map((problem) => ({ ...record, ...problem })));
     }
+    await shared.run(timersOf(context), options, async (onStep) => {
+      let isComplete = true;
+      for await (const { keys, problems } of sweep(context, job)) {
+        hasFound = true;
+        if (problems.length > 0) isComplete = false;
+        onStep?.();
+        // If a record is too large, the sweep itself reports the problem, without an ID. Such a step
+        // has only one key, which supplies the ID.
+        const record = { id: (keys[0] as string).slice(markers.length), before: undefined };
+        onProblems?.(problems.map((problem) => ({ ...record, ...problem })));
+      }
+      return isComplete;
+    });
   }
   return hasFound;
 }

@@ -150,7 +150,7 @@ export function exceedsLimit(error: unknown): boolean {
 }
 
 /** The last key of the range, where the sweep ends. Otherwise it could follow inserts forever. */
-async function lastKey(context: Context, job: Sweep): Promise<string | undefined> {
+export async function lastKey(context: Context, job: Sweep): Promise<string | undefined> {
   const { prefix, options } = job;
   return (await listKeys(context, { ...options, prefix, reverse: true, limit: 1 }, job))[0];
 }

@@ -39,11 +39,16 @@ export interface RecordWrite {
     /** See `RecordTurn`. Releases up to 0.4.0 lack `isUrgent` and `urge`. */
     readonly isUrgent?: boolean;
     urge?(): void;
+    /** Releases up to 0.5.0 lack this method, and hold all keys until `end`. */
+    release?(keys: readonly string[]): void;
     end(): void;
   };
 }
 
-/** In the options of a transaction or a query, the name of the collection in whose line it waits. */
+/**
+ * In the options of a call, the name of the collection or queue that it serves. A transaction or query
+ * waits in the line of that name, and a watch is exempt from a client's default limit on watches.
+ */
 export const COLLECTION: unique symbol = Symbol.for("titan.collection");
 
 /** In the options of a transaction, the calls that it has to wait for. */

@@ -17,6 +17,8 @@ interface Place {
   readonly sibling: Place | undefined;
   ahead: Place | undefined;
   behind: Place | undefined;
+  /** How often the write has named the record without releasing it. At 0, it has left the queue. */
+  uses: number;
 }
 
 export class RecordOrder {
@@ -29,6 +31,7 @@ export class RecordOrder {
 
 export class RecordTurn {
   readonly #last: ChurnMap<string, Place>;
+  readonly #keyspace: string;
   #places: Place | undefined;
   /** The number of its records for which an earlier write has not ended. */
   #blockedRecords = 0;
@@ -45,11 +48,15 @@ export class RecordTurn {
 
   constructor(last: ChurnMap<string, Place>, keyspace: string, keys: readonly string[]) {
     this.#last = last;
+    this.#keyspace = keyspace;
     for (const key of keys) {
       const name = nameInKeyspace(keyspace, key);
       const ahead = last.get(name);
-      if (ahead?.turn === this) continue;
-      this.#places = { turn: this, name, sibling: this.#places, ahead, behind: undefined };
+      if (ahead?.turn === this) {
+        ahead.uses += 1;
+        continue;
+      }
+      this.#places = { turn: this, name, sibling: this.#places, ahead, behind: undefined, uses: 1 };
       last.set(name, this.#places);
       if (ahead === undefined) continue;
       ahead.behind = this.#places;
@@ -80,21 +87,33 @@ export class RecordTurn {
     }
   }
 
+  /** Ends the turn for some keys. A key that the write has named twice must be released twice. */
+  release(keys: readonly string[]): void {
+    for (const key of keys) {
+      let place = this.#last.get(nameInKeyspace(this.#keyspace, key));
+      while (place !== undefined && place.turn !== this) place = place.ahead;
+      if (place !== undefined && --place.uses === 0) this.#leave(place);
+    }
+  }
+
   /** Ends the turn, or gives up waiting for it. Idempotent. */
   end(): void {
     const places = this.#places;
     this.#places = undefined;
     this.hasEnded = true;
-    for (let place = places; place !== undefined; place = place.sibling) {
-      const { name, ahead, behind } = place;
-      place.ahead = place.behind = undefined;
-      if (ahead !== undefined) ahead.behind = behind;
-      if (behind !== undefined) {
-        behind.ahead = ahead;
-        if (ahead === undefined) behind.turn.#advance(this.hasBegun ? this.failures : 0);
-      } else if (ahead === undefined) this.#last.delete(name);
-      else this.#last.set(name, ahead);
-    }
+    for (let place = places; place !== undefined; place = place.sibling)
+      if (place.uses > 0) this.#leave(place);
+  }
+
+  #leave(place: Place): void {
+    const { name, ahead, behind } = place;
+    place.ahead = place.behind = undefined;
+    if (ahead !== undefined) ahead.behind = behind;
+    if (behind !== undefined) {
+      behind.ahead = ahead;
+      if (ahead === undefined) behind.turn.#advance(this.hasBegun ? this.failures : 0);
+    } else if (ahead === undefined) this.#last.delete(name);
+    else this.#last.set(name, ahead);
   }
 
   #advance(failuresAhead: number): void {

@@ -1,6 +1,7 @@
 /** The options and events of `watch()`, and the position up to which the caller has taken them. */
 
 import type * as kv from "@titan/kv-common";
+import { COLLECTION } from "@titan/kv-common";
 import { guardListener, onAbort } from "@titan/platform";
 import { type Change, ChangeKind, type ShardRevision, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
@@ -169,7 +170,7 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
         this.#start = this.#view.caller.openScope({ timeoutMs });
         this.#start.onEnd = ({ kind }) => kind === "timeout" && ends.abort();
       }
-      release = this.#view.watcher.reserve();
+      release = this.#view.watcher.reserve(Object.hasOwn(this.#options, COLLECTION));
       if (places.nextKey !== undefined || (initial && from.length === 0)) {
         yield* this.#initial(request, places, untilEnd);
       }

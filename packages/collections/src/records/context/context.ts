@@ -4,6 +4,7 @@
  */
 
 import {
+  attempt,
   classifyError,
   type Expecting,
   type Key,
@@ -105,8 +106,8 @@ export async function readLeniently(
   }
 }
 
-/** The real `setTimeout`, captured before a test's fake timers can replace it. */
-const { setTimeout } = globalThis;
+/** The real timers, captured before a test's fake timers can replace them. */
+const { setTimeout, clearTimeout } = globalThis;
 
 /**
  * Lets timers and requests run. An embedded store can answer reads without ever yielding to them.
@@ -120,6 +121,25 @@ export function nextTurn(): Promise<void> {
     port1.start();
     port2.postMessage(undefined);
   });
+}
+
+/**
+ * Calls back after some real time, even while a test has fake timers.
+ * @returns a function that cancels the call
+ */
+export function scheduleInRealTime(delayMs: number, callback: () => void): () => void {
+  // Fake timers may be older than this module, but they leave the prototype of Node's scheduler alone.
+  const scheduler = attempt(() => host?.getBuiltinModule?.("timers/promises").scheduler);
+  const original = scheduler && (Object.getPrototypeOf(scheduler) as Partial<typeof scheduler>);
+  if (original?.wait === undefined) {
+    const timer = setTimeout(callback, delayMs);
+    return () => clearTimeout(timer);
+  }
+  const cancelled = new AbortController();
+  original.wait
+    .call(scheduler, delayMs, { signal: cancelled.signal })
+    .then(callback, () => undefined);
+  return () => cancelled.abort();
 }
 
 const warned = new Memory(() => new Set<string>());

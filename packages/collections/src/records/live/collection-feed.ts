@@ -2,12 +2,14 @@
  * The one watch that serves all live queries of a collection, and the line in which they wait to read.
  * A read starts only after the watch has begun, so every change that it misses arrives as an event.
  */
-import { attempt, type KeyWatchEvent, type Watch } from "@titan/kv-common";
+import { attempt, COLLECTION, type KeyWatchEvent, type Watch } from "@titan/kv-common";
 import { SEPARATOR } from "../../format/key-values.js";
 import { WITHOUT_RESUMING } from "../../model/store-failures.js";
 import { type Context, host, nextTurn } from "../context/context.js";
+import { identityOf, timersOf } from "../context/origin.js";
 import { type Dependent, ReadSets } from "./read-sets.js";
-import { isTemporary, originOf, Retries, timersOf } from "./retries.js";
+import { Rests } from "./rests.js";
+import { isTemporary, Retries } from "./retries.js";
 
 /** Thousands of reads at once would delay the program's own calls, or exceed its `maxWaitMs`. */
 const MAX_READS = 32;
@@ -16,8 +18,10 @@ const QUOTA_PAUSE_MS = 1000;
 const STABLE_MS = 500;
 
 export interface Subscriber extends Dependent {
-  /** Reads the page again. It never rejects. */
-  refresh(): Promise<void>;
+  /** Whether a view has joined since the last read began. A first page waits for no rest. */
+  readonly hasNewViewer: boolean;
+  /** Reads the page again, and resolves to whether that has succeeded. It never rejects. */
+  refresh(): Promise<boolean>;
   fail(error: unknown): void;
 }
 
@@ -25,9 +29,7 @@ export interface Subscriber extends Dependent {
 const feeds = new WeakMap<object, Map<string, CollectionFeed>>();
 
 export function feedOf(context: Context): CollectionFeed {
-  const origin = originOf(context);
-  const owner = origin?.handle ?? origin?.owner ?? context.db;
-  const name = `${context.layout.name}#${origin?.keyspace ?? ""}`;
+  const { owner, name } = identityOf(context);
   const byName = feeds.get(owner) ?? new Map<string, CollectionFeed>();
   const feed = byName.get(name) ?? new CollectionFeed(context, () => byName.delete(name));
   feeds.set(owner, byName.set(name, feed));
@@ -44,6 +46,7 @@ export class CollectionFeed {
   readonly #queries = new Set<Subscriber>();
   /** The queries that wait to read, the oldest first. */
   readonly #line = new Set<Subscriber>();
+  readonly #rests: Rests<Subscriber>;
   /** Each write needs a turn, and Node's scheduler is much cheaper than the channel of `nextTurn`. */
   readonly #scheduler = attempt(() => host?.getBuiltinModule?.("timers/promises").scheduler);
   #following: Promise<void> | undefined;
@@ -60,6 +63,7 @@ export class CollectionFeed {
     this.readRetries = new Retries(context);
     this.#context = context;
     this.#onEnd = onEnd;
+    this.#rests = new Rests(timersOf(context), this.#end.signal, (query) => this.enqueue(query));
   }
 
   add(query: Subscriber): void {
@@ -74,6 +78,7 @@ export class CollectionFeed {
   async delete(query: Subscriber): Promise<void> {
     this.#queries.delete(query);
     this.#line.delete(query);
+    this.#rests.delete(query);
     this.readSets.delete(query);
     if (this.#queries.size > 0) return;
     this.#onEnd();
@@ -122,14 +127,16 @@ export class CollectionFeed {
 
   #watch(): Watch<KeyWatchEvent> {
     const { store, layout } = this.#context;
-    return store.watch({
+    const options = {
       prefix: layout.name + SEPARATOR,
       ...WITHOUT_RESUMING,
+      [COLLECTION]: layout.name,
       keysOnly: true,
       signal: this.#end.signal,
       // A key that is not text is none of the collection's.
       onError: () => undefined,
-    });
+    } as const;
+    return store.watch(options);
   }
 
   /** Anything may have changed while there was no watch. */
@@ -156,13 +163,17 @@ export class CollectionFeed {
     for (const query of this.#line) {
       if (!this.#canRead) return;
       this.#line.delete(query);
-      void this.#read(query);
+      if (query.hasNewViewer || !this.#rests.hold(query)) void this.#read(query);
     }
   }
 
   async #read(query: Subscriber): Promise<void> {
+    const startMs = timersOf(this.#context).monotonicMs();
+    const isRepeated = !query.hasNewViewer;
+    this.#rests.delete(query);
     this.#reads += 1;
-    await query.refresh();
+    const hasRead = await query.refresh();
+    if (hasRead && isRepeated && this.#queries.has(query)) this.#rests.noteRead(query, startMs);
     this.#reads -= 1;
     this.#maxReads = Math.min(this.#maxReads + 1, MAX_READS);
     this.#schedule();

@@ -2,12 +2,12 @@
 import { checkPositive, classifyError } from "@titan/kv-common";
 import { captureContext, isAbortSignal, onAbort } from "@titan/platform";
 import type { LiveView, Page, RecordOptions } from "../../model/api.js";
+import { timersOf } from "../context/origin.js";
 import { waitFor } from "../context/scopes.js";
 import { type AnyQuery, planQuery, type Querying, type QueryPlan } from "../plans/query-plan.js";
 import { MAX_ROWS } from "../queries/query-fetch.js";
 import type { Rows } from "../queries/query-rows.js";
 import { isSamePage, toPage } from "./pages.js";
-import { timersOf } from "./retries.js";
 import { SharedQuery, type Viewer } from "./shared-query.js";
 
 type Result = IteratorResult<Page<unknown>, undefined>;

@@ -1,9 +1,10 @@
 /** Which failures a live query outlasts, and how long it pauses after them. */
-import { classifyError, type ErrorKind, ORIGIN, type Origin } from "@titan/kv-common";
-import { type BackoffBounds, backoffMs, type Timers, waitFor } from "@titan/platform";
+import { classifyError, type ErrorKind } from "@titan/kv-common";
+import { type BackoffBounds, backoffMs, waitFor } from "@titan/platform";
 import { messageOf } from "../../model/errors.js";
 import { needsReopening } from "../../model/store-failures.js";
 import { type Context, warnOnce } from "../context/context.js";
+import { timersOf } from "../context/origin.js";
 
 const PAUSES: BackoffBounds = { baseMs: 50, maxMs: 2000 };
 const FAILURES_BEFORE_WARNING = 8;
@@ -14,22 +15,6 @@ const TEMPORARY: readonly ErrorKind[] = [
   "compacted",
   "conflict",
 ];
-
-/** For wrappers and earlier releases, which do not reveal their clock. */
-const HOST_TIMERS: Pick<Timers, "schedule"> = {
-  schedule(delayMs, callback) {
-    const timer = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1));
-    return () => clearTimeout(timer);
-  },
-};
-
-export function originOf({ store }: Context): Origin | undefined {
-  return Reflect.get(store, ORIGIN) as Origin | undefined;
-}
-
-export function timersOf(context: Context): Pick<Timers, "schedule"> {
-  return originOf(context)?.clock ?? HOST_TIMERS;
-}
 
 export function isTemporary(error: unknown): boolean {
   return TEMPORARY.includes(classifyError(error).kind) && !needsReopening(error);

@@ -24,6 +24,7 @@ export interface Viewer {
 export class SharedQuery implements Subscriber {
   readonly indexName: string | undefined;
   readonly plan: QueryPlan;
+  hasNewViewer = false;
   readonly #querying: Querying;
   readonly #feed: CollectionFeed;
   readonly #onEnd: () => void;
@@ -56,6 +57,7 @@ export class SharedQuery implements Subscriber {
   /** A first page needs a new read, since the events of earlier writes may still be on their way. */
   join(viewer: Viewer): void {
     this.#viewers.set(viewer, this.#readNumber);
+    this.hasNewViewer = true;
     this.invalidate();
   }
 
@@ -99,9 +101,10 @@ export class SharedQuery implements Subscriber {
     for (const viewer of this.#viewers.keys()) viewer.fail(error);
   }
 
-  async refresh(): Promise<void> {
+  async refresh(): Promise<boolean> {
     const [first] = this.#waiting;
-    if (first === undefined) return;
+    if (first === undefined) return false;
+    this.hasNewViewer = false;
     this.#isReading = true;
     this.#isOutdated = false;
     this.#result = undefined;
@@ -116,6 +119,7 @@ export class SharedQuery implements Subscriber {
     }
     this.#isReading = false;
     this.#enqueue();
+    return this.#result !== undefined;
   }
 
   async #read(): Promise<Rows> {

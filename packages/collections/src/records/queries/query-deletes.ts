@@ -179,12 +179,11 @@ class Deletion implements RunningDeletion {
     // An independent deletion does not wait for earlier writes, since one of them may have called
     // it.
     if (!scope.isShared && plan.options.independent !== true)
-      for (const { changes, end } of calls.writes.before(number)) {
-        const settled = Promise.allSettled([end]);
-        for (const { id } of changes) {
-          const other = this.#earlier.get(id);
-          if (target.index || isInRange(plan, id))
-            this.#earlier.set(id, other?.then(() => settled) ?? settled);
+      for (const write of calls.writes.before(number)) {
+        for (const [at, { id }] of write.changes.entries()) {
+          if (at < write.storedCount || !(target.index || isInRange(plan, id))) continue;
+          const stored = write.whenStored(at);
+          this.#earlier.set(id, this.#earlier.get(id)?.then(() => stored) ?? stored);
         }
       }
     if (!scope.isShared) calls.deletions.add(this);

@@ -15,7 +15,7 @@ import {
 } from "../context/bounded-reads.js";
 import { host, nextTurn } from "../context/context.js";
 import { checkCall, type Scope } from "../context/scopes.js";
-import type { RecordWriter, Transact } from "./record-writer.js";
+import type { RecordWriter, Release, Transact } from "./record-writer.js";
 
 /**
  * Sources that are encoded completely at the call. They are in memory already, and the caller may
@@ -122,8 +122,8 @@ class Load {
 
   async flush(isLast: boolean): Promise<void> {
     this.#hasReadAll = isLast;
-    await this.#bulk.writer.inOrder(this.#batch, this.#mode.options, (transact) =>
-      this.#writeBatch(transact, isLast),
+    await this.#bulk.writer.inOrder(this.#batch, this.#mode.options, (transact, _, release) =>
+      this.#writeBatch(transact, release, isLast),
     );
     this.#batch = this.#batch.slice(this.#done);
     this.#done = 0;
@@ -133,7 +133,7 @@ class Load {
     if (!isLast) await nextTurn();
   }
 
-  async #writeBatch(transact: Transact, isLast: boolean): Promise<void> {
+  async #writeBatch(transact: Transact, release: Release, isLast: boolean): Promise<void> {
     const { scope, writer } = this.#bulk;
     const batch = this.#batch;
     if (scope.isShared) this.#size = batch.length;
@@ -160,6 +160,7 @@ class Load {
       }
       this.#done += step.length;
       this.#written += step.length;
+      if (this.#done < end) release(this.#done);
       this.#size = Math.min(this.#size + (this.#size >> 2) + 1, LARGEST_STEP);
       if (this.#mode.mustBeNew) for (const { output } of step) this.stored.push(output);
     }

@@ -3,14 +3,24 @@
  * the earlier ones without visiting a burst that is queued behind it.
  */
 import type { RecordWrite } from "@titan/kv-common";
+import { LARGEST_STEP } from "../context/bounded-reads.js";
 import type { RecordChange } from "./changes.js";
+
+interface Milestone {
+  readonly reached: Promise<unknown>;
+  readonly resolve: () => void;
+}
 
 export class PendingWrite {
   /** The call's result, which is set as soon as the call has started. */
   end!: Promise<unknown>;
   previous: PendingWrite | undefined;
   next: PendingWrite | undefined;
-  #ids: ReadonlySet<string> | undefined;
+  #storedCount = 0;
+  /** By ID, the position of each record's last change. */
+  #positions: ReadonlyMap<string, number> | undefined;
+  /** What other calls wait for, by the number of changes that have to be stored. */
+  #milestones: Map<number, Milestone> | undefined;
 
   /** @param lastDeletion the number of the last deletion that was called before it */
   constructor(
@@ -19,21 +29,52 @@ export class PendingWrite {
     readonly lastDeletion: number,
   ) {}
 
-  writesAny(ids: readonly string[]): boolean {
-    const written = (this.#ids ??= new Set(this.changes.map(({ id }) => id)));
-    return ids.some((id) => written.has(id));
+  /** How many of the first changes a bulk call has stored. No other call waits for those. */
+  get storedCount(): number {
+    return this.#storedCount;
   }
 
-  /** The results of the unfinished calls before this one that write any of these records. */
+  noteStored(count: number): void {
+    this.#storedCount = count;
+    for (const [needed, { resolve }] of this.#milestones ?? []) if (needed <= count) resolve();
+  }
+
+  /**
+   * Resolves when the change at `position` is stored, or the call has ended. It never rejects.
+   * Neighbouring changes share a promise, since a deletion may wait for a million of them.
+   */
+  whenStored(position: number): Promise<unknown> {
+    const needed = (Math.floor(position / LARGEST_STEP) + 1) * LARGEST_STEP;
+    this.#milestones ??= new Map();
+    const known = this.#milestones.get(needed);
+    if (known !== undefined) return known.reached;
+    let resolve!: () => void;
+    const reached = new Promise<void>((onReached) => {
+      resolve = onReached;
+    });
+    this.end.then(resolve, resolve);
+    this.#milestones.set(needed, { reached, resolve });
+    return reached;
+  }
+
+  /** Resolves when the call is done with these records. It is `undefined` if that is so already. */
+  whenDoneWith(ids: readonly string[]): Promise<unknown> | undefined {
+    const positions = (this.#positions ??= new Map(this.changes.map(({ id }, at) => [id, at])));
+    const last = ids.reduce((latest, id) => Math.max(latest, positions.get(id) ?? -1), -1);
+    return last < this.#storedCount ? undefined : this.whenStored(last);
+  }
+
+  /** The ends of the unfinished writes of these records that were called before this one. */
   awaitWritesOf(ids: readonly string[]): Promise<unknown>[] {
     const ends: Promise<unknown>[] = [];
     for (let other = this.previous; other !== undefined; other = other.previous) {
       // A write made within an update's function does not wait for writes made outside one. Such a
       // write may be that very update, or be waiting for it.
       if (this.order.isInUpdate === true && other.order.isInUpdate !== true) continue;
-      if (!other.writesAny(ids)) continue;
+      const end = other.whenDoneWith(ids);
+      if (end === undefined) continue;
       if (this.order.turn?.isUrgent === true) other.order.turn?.urge?.();
-      ends.push(other.end);
+      ends.push(end);
     }
     return ends;
   }

@@ -55,7 +55,8 @@ export function updateMethods(
         context.keyLimit.lookUp(tx, [layout.recordPrefix + id], work),
       );
     };
-    const record = await writer.inOrder([{ id }], options, update, { updated: id });
+    const hasCallback = edit.patched === undefined;
+    const record = await writer.inOrder([{ id }], options, update, { updated: id, hasCallback });
     if (!existed && record === undefined) await refuseCoerced(key, options);
     return record;
   };

@@ -12,7 +12,7 @@
  * docs/internals/scheduling.md.
  */
 import { EXPECT, ORIGIN, type Origin, type RecordWrite, withTimeLeft } from "@titan/kv-common";
-import { keyOf } from "../../format/layout.js";
+import { type IndexLayout, keyOf } from "../../format/layout.js";
 import type { RecordOptions } from "../../model/api.js";
 import { CollectionError } from "../../model/errors.js";
 import type { EncodedRecord } from "../codec/record-codec.js";
@@ -35,6 +35,17 @@ export type Transact = <R>(
   changes: readonly RecordChange[],
   work: (tx: TextTransaction) => Promise<R>,
 ) => Promise<R>;
+
+/** Says that the first `count` changes of a call are stored, so that later calls on them may start. */
+export type Release = (count: number) => void;
+
+interface WriteKind {
+  /** The record's ID, if the call is an `update` or a `patch`. */
+  readonly updated?: string;
+  readonly areNew?: boolean;
+  /** Whether the call runs a function of the program. */
+  readonly hasCallback?: boolean;
+}
 
 /** The most deletions that run at once. Each write has to consult all of them. */
 const MAX_DELETIONS = 8;
@@ -212,11 +223,13 @@ export class RecordWriter {
   inOrder<R>(
     changes: readonly RecordChange[],
     options: RecordOptions | undefined,
-    call: (transact: Transact, invoke: Invoke) => Promise<R>,
-    { updated, areNew }: { readonly updated?: string; readonly areNew?: boolean } = {},
+    call: (transact: Transact, invoke: Invoke, release: Release) => Promise<R>,
+    { updated, areNew, hasCallback = false }: WriteKind = {},
   ): Promise<R> {
     const start = (invoke: Invoke): Promise<R> =>
-      this.#start(changes, options, updated !== undefined, (transact) => call(transact, invoke));
+      this.#start(changes, options, hasCallback, (transact, release) =>
+        call(transact, invoke, release),
+      );
     // The keys to prefetch. Unique values are included only for new records, since for an existing
     // record it depends on the stored values which of them are read.
     const keys = (): string[] => (areNew ? orderedKeys : recordKeys)(this.#context, changes);
@@ -227,12 +240,14 @@ export class RecordWriter {
     changes: readonly RecordChange[],
     options: RecordOptions | undefined,
     hasCallback: boolean,
-    call: (transact: Transact) => Promise<R>,
+    call: (transact: Transact, release: Release) => Promise<R>,
   ): Promise<R> {
-    const { layout } = this.#context;
+    const { layout, definitions } = this.#context;
+    // The call has to release the keys that it has named, even if the indexes change meanwhile.
+    const indexes = definitions.last?.indexes ?? [];
     const order: RecordWrite = {
       group: layout.name,
-      keys: this.#scope.isShared ? [] : orderedKeys(this.#context, changes),
+      keys: this.#scope.isShared ? [] : orderedKeys(this.#context, changes, indexes),
       bytes: changes.slice(0, LARGEST_STEP).reduce((sum, { text = "" }) => sum + text.length, 0),
       isOneStep: changes.length === 1,
       hasCallback,
@@ -241,12 +256,19 @@ export class RecordWriter {
     const ahead = this.#deletionsAhead(options);
     const transact: Transact = (step, work) =>
       scope.transaction(this.#afterDeletions(ahead, step, work), options, order);
-    if (scope.isShared) return call(transact);
+    if (scope.isShared) return call(transact, () => undefined);
     const write = new PendingWrite(changes, order, lastDeletion);
+    const release: Release = (count) => {
+      const first = write.storedCount;
+      write.noteStored(count);
+      order.turn?.release?.(
+        orderedKeys(this.#context, changes.slice(first, count), indexes, first),
+      );
+    };
     writes.add(write);
     try {
       const isFirst = write.previous === undefined && ahead === undefined;
-      const end = call(isFirst ? transact : this.#retrying(write, ahead, options));
+      const end = call(isFirst ? transact : this.#retrying(write, ahead, options), release);
       write.end = end;
       return await end;
     } finally {
@@ -297,8 +319,8 @@ export class RecordWriter {
     // writes.
     const reader = isShared ? context.store : tx;
     if (isShared && ahead.hasQueued && !ahead.isIndependent) {
-      const earlier = this.calls.writes.before(ahead.last).filter((one) => one.writesAny(ids));
-      await Promise.allSettled(earlier.map(({ end }) => end));
+      const earlier = this.calls.writes.before(ahead.last);
+      await Promise.all(earlier.flatMap((one) => one.whenDoneWith(ids) ?? []));
     }
     for (;;) {
       for (const deletion of ahead.running) await deletion.decide(ids, ahead.isIndependent);
@@ -356,8 +378,7 @@ export class RecordWriter {
           const isCertain = !isBehind || owners.every((id) => awaited?.has(id));
           if (isCertain || handovers === MAX_HANDOVERS) throw failure;
           const earlier = write.awaitWritesOf(owners);
-          if (earlier.length > 0)
-            await waitFor(scope, Promise.allSettled(earlier), AWAITED.owner, rest());
+          if (earlier.length > 0) await waitFor(scope, Promise.all(earlier), AWAITED.owner, rest());
           return run(rest(), handovers + 1, new Set([...(awaited ?? []), ...owners]));
         });
       return run(options, 0);
@@ -389,12 +410,20 @@ function recordKeys({ layout }: Context, changes: readonly RecordChange[]): stri
   return changes.map(({ id }) => layout.recordPrefix + id);
 }
 
-/** The keys of the records, and of the unique values that the call is known to give them. */
-function orderedKeys(context: Context, changes: readonly RecordChange[]): string[] {
+/**
+ * The keys of the records, and of the unique values that the call is known to give them.
+ * @param first the position of `changes` among all changes of the call
+ */
+function orderedKeys(
+  context: Context,
+  changes: readonly RecordChange[],
+  indexes: readonly IndexLayout[] = context.definitions.last?.indexes ?? [],
+  first: number = 0,
+): string[] {
   const keys = recordKeys(context, changes);
-  for (const index of context.definitions.last?.indexes ?? []) {
+  for (const index of indexes) {
     if (!index.stored.unique) continue;
-    for (const change of changes.slice(0, MAX_RECORDS_WITH_VALUES)) {
+    for (const change of changes.slice(0, Math.max(0, MAX_RECORDS_WITH_VALUES - first))) {
       if (change.text === undefined) continue;
       for (const key of index.entriesOfStored(change.data, change.id)) keys.push(key);
     }

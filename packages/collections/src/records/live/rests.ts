@@ -1,0 +1,80 @@
+/**
+ * Keeps live queries from reading all the time while writes keep coming. A query that is outdated
+ * again soon after a read *rests* before its next one. The queries of a collection rest together,
+ * and each makes the rest longer, so that their share of the time does not grow with their number.
+ */
+import { type Timers, waitFor } from "@titan/platform";
+import { scheduleInRealTime } from "../context/context.js";
+
+/** A rest lasts this many times as long as the reads before it. */
+const REST_PER_READ = 4;
+const MAX_REST_MS = 1000;
+
+interface LastRead {
+  /** From this time on, the query may read without a rest. */
+  readonly restedAtMs: number;
+  /** The part of the read's duration that no overlapping read has counted. */
+  readonly costMs: number;
+}
+
+export class Rests<Query> {
+  readonly #timers: Timers;
+  readonly #signal: AbortSignal;
+  readonly #onRested: (query: Query) => void;
+  readonly #lastReads = new Map<Query, LastRead>();
+  readonly #resting = new Set<Query>();
+  #lastReadEndMs = Number.NEGATIVE_INFINITY;
+  /** The length of the current rest, or 0 if there is none. */
+  #restMs = 0;
+
+  constructor(timers: Timers, signal: AbortSignal, onRested: (query: Query) => void) {
+    this.#timers = timers;
+    this.#signal = signal;
+    this.#onRested = onRested;
+  }
+
+  /** Notes a read that has just ended. */
+  noteRead(query: Query, startMs: number): void {
+    const nowMs = this.#timers.monotonicMs();
+    this.#lastReads.set(query, {
+      restedAtMs: nowMs + Math.min(REST_PER_READ * (nowMs - startMs), MAX_REST_MS),
+      costMs: Math.max(0, nowMs - Math.max(startMs, this.#lastReadEndMs)),
+    });
+    this.#lastReadEndMs = nowMs;
+  }
+
+  /** Whether an outdated query has to rest first. If so, it is passed to `onRested` afterwards. */
+  hold(query: Query): boolean {
+    if (this.#resting.has(query)) return true;
+    const read = this.#lastReads.get(query);
+    if (read === undefined) return false;
+    const leftMs = read.restedAtMs - this.#timers.monotonicMs();
+    if (leftMs <= 0) return false;
+    this.#resting.add(query);
+    const isFirst = this.#restMs === 0;
+    const addedMs = isFirst ? leftMs : REST_PER_READ * read.costMs;
+    this.#restMs = Math.min(this.#restMs + addedMs, MAX_REST_MS);
+    if (isFirst) void this.#rest();
+    return true;
+  }
+
+  delete(query: Query): void {
+    this.#lastReads.delete(query);
+    this.#resting.delete(query);
+  }
+
+  async #rest(): Promise<void> {
+    for (let restedMs = 0; restedMs < this.#restMs; ) {
+      const delayMs = Math.ceil(this.#restMs - restedMs);
+      // The store's clock may be that of a test, which expects its page without advancing it.
+      const inRealTime = (wake: () => void): (() => void) => scheduleInRealTime(delayMs, wake);
+      await waitFor(this.#timers, delayMs, this.#signal, inRealTime, true);
+      restedMs += delayMs;
+    }
+    this.#restMs = 0;
+    for (const query of this.#resting) {
+      this.delete(query);
+      this.#onRested(query);
+    }
+  }
+}
