@@ -149,7 +149,7 @@ export async function openCollection(
       migrations,
       definitions,
       indexedPaths: paths,
-      warn: (message) => warnOnce(context, message, message),
+      warn: (message, topic = message) => warnOnce(context, topic, message),
     }),
     seenDefaults: seenDefaults.of(db, name, schema),
     check: { id: "", unchanged: [] },

@@ -39,7 +39,8 @@ export class SharedSweep {
       this.#followers.add(wake);
       return () => this.#followers.delete(wake);
     };
-    while (this.#setbacks === atCall.setbacks && signal?.aborted !== true) {
+    while (this.#setbacks === atCall.setbacks) {
+      if (signal?.aborted === true) break;
       if (this.#lastComplete > atCall.begun) return;
       if (!this.#isRunning) return this.#lead(timers, options, sweep);
       const ownEndMs = Math.max(atCall.ms, this.#lastStepMs) + (timeoutMs ?? MAX_STEP_MS);

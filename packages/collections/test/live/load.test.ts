@@ -4,13 +4,14 @@ import { ManualClock } from "@titan/bitcask/testing";
 import { createTestServer } from "@titan/client/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openCollection } from "../../src/index.js";
+import type * as context from "../../src/records/context/context.js";
 import { Rests } from "../../src/records/live/rests.js";
 import { isPending, nextIds, openOrders } from "./fixtures.js";
 import { ObservedStore, turns } from "./observed-store.js";
 
 const realTime = vi.hoisted(() => ({ isStopped: false }));
 vi.mock("../../src/records/context/context.js", async (load) => {
-  const actual = await load<typeof import("../../src/records/context/context.js")>();
+  const actual = await load<typeof context>();
   const scheduleInRealTime: typeof actual.scheduleInRealTime = (...given) =>
     realTime.isStopped ? () => {} : actual.scheduleInRealTime(...given);
   return { ...actual, scheduleInRealTime };

@@ -20,7 +20,7 @@ import { CollectionError, messageOf, show } from "../../model/errors.js";
 import { Repeatability } from "../guesses/repeatability.js";
 import { toJsonData } from "./json-data.js";
 import { type Combining, combine, strippedFields } from "./migration-result.js";
-import { type EncodedRecord, RecordCodec } from "./record-codec.js";
+import { type EncodedRecord, RecordCodec, type Warn } from "./record-codec.js";
 
 const VERSION = "#version";
 const RESERVED = `the field "${VERSION}" is reserved in a collection with migrations`;
@@ -41,8 +41,7 @@ interface Program {
   readonly migrations: readonly ListedMigration[];
   readonly definitions: DefinitionParser;
   readonly indexedPaths: readonly string[];
-  /** Gives a warning, unless the collection has given the same one before. */
-  readonly warn: (message: string) => void;
+  readonly warn: Warn;
 }
 
 export class MigratingCodec extends RecordCodec {
@@ -61,7 +60,7 @@ export class MigratingCodec extends RecordCodec {
   readonly #reportedFields = new Set<string>();
 
   constructor(layout: Layout, schema: StandardSchema | undefined, program: Program) {
-    super(layout, schema);
+    super(layout, schema, program.warn);
     const { db, migrations } = program;
     this.version = migrations.length;
     this.migrations = migrations;

@@ -10,6 +10,7 @@ import {
   conform,
   featuresOf,
   formatPath,
+  hasParts,
   type ItemPlaces,
   isDate,
   isSameJson,
@@ -29,6 +30,7 @@ import type { AsJson } from "../../model/field-types.js";
 import { Description } from "../guesses/description.js";
 import { keepEncodedObjects } from "./encoded-objects.js";
 import { toJsonData } from "./json-data.js";
+import { KeyCheck } from "./key-check.js";
 import { toStoredValue } from "./stored-bounds.js";
 
 const UNCHECKED = "titan-unchecked";
@@ -62,7 +64,12 @@ interface RecordUpdate extends Pick<Update, "shown" | "returned" | "indexed"> {
   readonly places?: ItemPlaces | undefined;
   /** For `patch`: the names of the fields to store. */
   readonly patched?: readonly string[] | undefined;
+  /** For `patch`: the fields of all stored indexes, whereas `indexed` has those of the declared ones. */
+  readonly maintained?: readonly string[] | undefined;
 }
+
+/** Gives a warning, unless the collection has given one with the same topic or message. */
+export type Warn = (message: string, topic?: string) => void;
 
 type Fields = Record<string, unknown>;
 type Json = Pick<EncodedRecord, "data" | "text">;
@@ -73,15 +80,22 @@ export class RecordCodec {
   readonly #encoder: SchemaEncoder<Json> | undefined;
   /** Whether to warn that dates read back as strings. The types of `unchecked` already say so. */
   readonly #warnsOfConversions: boolean;
+  readonly #keyCheck: KeyCheck;
   #description: Description | undefined;
 
-  constructor(layout: Layout, schema: StandardSchema | undefined) {
+  constructor(layout: Layout, schema: StandardSchema | undefined, warn: Warn) {
     this.#layout = layout;
     this.#schema = schema?.["~standard"].vendor === UNCHECKED ? undefined : schema;
     this.#encoder =
       this.#schema &&
       new SchemaEncoder(this.#schema, { toData: toJsonData, write: toJson }, "the record");
     this.#warnsOfConversions = schema === undefined;
+    const convert = this.queryConverter([layout.keyPath]);
+    const writer = {
+      toStored: (key: unknown): unknown => convert?.(0, key, false) ?? key,
+      idOf: (record: unknown): string => this.encode(record).id,
+    };
+    this.#keyCheck = new KeyCheck(layout, writer, (message) => warn(message, "changed key"));
   }
 
   get description(): Description {
@@ -159,13 +173,19 @@ export class RecordCodec {
 
   /**
    * Parses a stored record, and returns the schema's output.
+   * @param id is empty if the data only tries out the schema
    * @param data the parsed text, if the caller has it and does not use it afterwards
    */
   decode(text: string, id: string, data?: unknown): unknown {
     try {
       const parsed: unknown = data ?? JSON.parse(text);
       if (!isRecord(parsed)) throw new TypeError("it is not a JSON object");
-      return this.#schema === undefined ? parsed : conform(this.#schema, parsed);
+      if (this.#schema === undefined) return parsed;
+      // The key is noted first, since a schema may change its argument.
+      const storedKey = this.#keyCheck.keyIn(parsed);
+      const record = conform(this.#schema, parsed);
+      if (id !== "") this.#keyCheck.check(id, storedKey, record);
+      return record;
     } catch (cause) {
       const message = `${this.#layout.describe(id)} cannot be read: ${messageOf(cause)}`;
       throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id), cause });
@@ -174,7 +194,7 @@ export class RecordCodec {
 
   /** Validates the patched fields of `record`, and copies them into the stored record. */
   #patch(encoder: SchemaEncoder<Json>, record: Fields, update: RecordUpdate): EncodedRecord {
-    const { text, patched = [], indexed = [] } = update;
+    const { text, patched = [], indexed = [], maintained = [] } = update;
     const data = JSON.parse(text) as Fields;
     // Only the patched fields are taken from `record`. Its others may come from another run of a
     // migration, which may have generated different values.
@@ -191,10 +211,14 @@ export class RecordCodec {
     const next = encoder.encode(parsed, given).json.data as Fields;
     // Index entries come from the stored record. So indexed fields that the schema derives from the
     // patched ones, or fills in, are stored too.
-    const derived = indexed
+    const derived = [...indexed, ...maintained]
       .map((path) => path.replace(/[.[].*/, ""))
-      .filter((name) => !isSameJson(seen[name], next[name]));
-    copyFields([...patched, ...derived], next, data);
+      .filter((name) => !patched.includes(name) && !isSameJson(seen[name], next[name]));
+    const hidesParts = derived.some(
+      (name) => hasParts(data[name]) && !isSameJson(data[name], seen[name]),
+    );
+    copyFields(derived, hidesParts ? this.#withHidden(data, next, maintained) : next, data);
+    copyFields(patched, next, data);
     for (const path of pathsAlong(indexed)) fillDefault(data, next, path);
     const output = this.#read(data);
     const read = this.toData(output) as Fields;
@@ -203,6 +227,12 @@ export class RecordCodec {
     throw new TypeError(
       `${lost}: the patch would not read back, as the schema takes this field from other stored fields; use update() or put()`,
     );
+  }
+
+  /** Adds to `next` the stored fields that the schema hides, if `update` could keep them. */
+  #withHidden(stored: Fields, next: Fields, indexed: readonly string[]): Fields {
+    const read = (data: unknown): unknown => this.toData(this.#read(data));
+    return attempt(() => mergeUpdate({ stored, next, read, indexed }) as Fields) ?? next;
   }
 
   /** Runs the schema on a copy of `data`, since a schema may change or return its argument. */

@@ -124,21 +124,19 @@ export function nextTurn(): Promise<void> {
 }
 
 /**
- * Calls back after some real time, even while a test has fake timers.
+ * Calls `wake` after some real time, even while a test has fake timers.
  * @returns a function that cancels the call
  */
-export function scheduleInRealTime(delayMs: number, callback: () => void): () => void {
+export function scheduleInRealTime(delayMs: number, wake: () => void): () => void {
   // Fake timers may be older than this module, but they leave the prototype of Node's scheduler alone.
   const scheduler = attempt(() => host?.getBuiltinModule?.("timers/promises").scheduler);
   const original = scheduler && (Object.getPrototypeOf(scheduler) as Partial<typeof scheduler>);
   if (original?.wait === undefined) {
-    const timer = setTimeout(callback, delayMs);
+    const timer = setTimeout(wake, delayMs);
     return () => clearTimeout(timer);
   }
   const cancelled = new AbortController();
-  original.wait
-    .call(scheduler, delayMs, { signal: cancelled.signal })
-    .then(callback, () => undefined);
+  original.wait.call(scheduler, delayMs, { signal: cancelled.signal }).then(wake, () => undefined);
   return () => cancelled.abort();
 }
 

@@ -10,7 +10,7 @@ import { keyOf } from "../../format/layout.js";
 import type { RecordOptions, Records } from "../../model/api.js";
 import { CollectionError, isCollectionError, show } from "../../model/errors.js";
 import type { Invoke } from "../context/call-order.js";
-import { type Context, learnVersions, type TextTransaction } from "../context/context.js";
+import { type Context, learnVersions, type TextTransaction, warnOnce } from "../context/context.js";
 import { keyForms } from "../context/key-forms.js";
 import { checkCall, type Scope } from "../context/scopes.js";
 import { coercedKeys } from "../guesses/coerced-keys.js";
@@ -47,6 +47,7 @@ export function updateMethods(
     const update = (transact: Transact, invoke: Invoke): Promise<unknown> => {
       const noting: Change<unknown> = (old) => {
         existed = old !== undefined;
+        if (existed && edit.patched) warnOfPaths(context, edit.patched, old as Fields);
         return invoke(() => change(old));
       };
       const work = (tx: TextTransaction): Promise<unknown> =>
@@ -94,6 +95,21 @@ function toPatch(id: string, given: unknown): Edit {
     return next;
   };
   return { id, change, patched };
+}
+
+/** Warns of a name with a dot, unless it is a stored field that cannot be mistaken for a path. */
+function warnOfPaths(context: Context, patched: readonly string[], record: Fields): void {
+  for (const name of patched) {
+    if (!name.includes(".")) continue;
+    const parent = name.slice(0, name.indexOf("."));
+    if (Object.hasOwn(record, name) && !hasParts(record[parent])) continue;
+    const message = `patch() of ${context.layout.name} takes ${show(name)} as the name of a top-level field, and not as a path. To set a nested field, use update(), or patch ${show(parent)} as a whole`;
+    warnOnce(context, "dotted name", message);
+  }
+}
+
+function storedIndexFields({ definitions }: Context, definition: string | undefined): string[] {
+  return definitions.parse(definition).stored.indexes.flatMap(({ fields }) => fields);
 }
 
 function describeArgument(given: unknown): string {
@@ -152,9 +168,12 @@ async function updateRecord(
       next = { ...(old as object) };
     }
     const indexed = context.declared.flatMap(({ fields }) => fields);
+    const maintained = patched && storedIndexFields(context, definition);
     const returned = next === old ? shown : undefined;
     const update =
-      text === undefined ? undefined : { text, shown, returned, indexed, places, patched };
+      text === undefined
+        ? undefined
+        : { text, shown, returned, indexed, places, patched, maintained };
     let encoded = next === REMOVE ? undefined : codec.encode(next, update);
     if (encoded !== undefined && encoded.id !== id) {
       const message = `${patched ? "patch" : "update"}() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;

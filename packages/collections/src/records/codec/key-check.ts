@@ -1,0 +1,49 @@
+/**
+ * Warns if the schema reads a stored primary key as another one, as `z.coerce.number()` does with an
+ * older record's "7". A `put` of what was read would add a record instead of replacing this one.
+ */
+import { attempt } from "@titan/kv-common";
+import { keyOf, type Layout } from "../../format/layout.js";
+import { show } from "../../model/errors.js";
+import { toJsonData } from "./json-data.js";
+
+/** Encoding a record is slow, so the check ends after this many that would not get another key. */
+const MAX_TRIALS = 100;
+
+interface KeyWriter {
+  /** The stored form of a key, if it has a codec. */
+  toStored(key: unknown): unknown;
+  /** The ID under which `put` would store a record. */
+  idOf(record: unknown): string;
+}
+
+export class KeyCheck {
+  readonly #layout: Layout;
+  readonly #writer: KeyWriter;
+  readonly #warn: (message: string) => void;
+  #trialsLeft = MAX_TRIALS;
+
+  constructor(layout: Layout, writer: KeyWriter, warn: (message: string) => void) {
+    this.#layout = layout;
+    this.#writer = writer;
+    this.#warn = warn;
+  }
+
+  keyIn(record: unknown): unknown {
+    return attempt(() => this.#layout.keyField.valueIn(record));
+  }
+
+  /** @param record the schema's output for the record `id`, whose data has `storedKey` */
+  check(id: string, storedKey: unknown, record: unknown): void {
+    const key = this.keyIn(record);
+    if (key === storedKey || this.#trialsLeft === 0) return;
+    if (attempt(() => toJsonData(this.#writer.toStored(key))) === storedKey) return;
+    this.#trialsLeft -= 1;
+    const writtenId = attempt(() => this.#writer.idOf(record)) ?? id;
+    if (writtenId === id) return;
+    this.#trialsLeft = 0;
+    this.#warn(
+      `the schema changes the primary key of ${this.#layout.describe(id)} to ${show(keyOf(writtenId))}, so a put() of what was read adds a second record. Let the schema return the key as it is stored, or copy the records to a new collection`,
+    );
+  }
+}
