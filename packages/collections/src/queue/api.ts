@@ -66,6 +66,18 @@ export interface DeadLetter<T> {
   readonly failedAt: Date;
 }
 
+/** The figures are read separately, so a job that moves meanwhile may be counted twice or not at all. */
+export interface QueueStats {
+  /** The jobs that wait for a worker, including those whose lease has expired. */
+  readonly due: number;
+  /** The jobs that are delayed, wait for a retry, or are running. */
+  readonly delayedOrRunning: number;
+  /** The number of dead letters. */
+  readonly dead: number;
+  /** How long the oldest due job has been due, or 0 if there is none. */
+  readonly oldestWaitMs: number;
+}
+
 /**
  * Jobs that each run at least once. See docs/guide/queue.md.
  * @typeParam T a job as a handler receives it
@@ -80,7 +92,7 @@ export interface Queue<T = unknown, W = T> {
    */
   add(job: W | T, options?: AddOptions): Promise<string>;
 
-  /** Adds jobs that exist exactly if the transaction commits. */
+  /** Adds jobs that exist if and only if the transaction commits. */
   in(tx: AnyTransaction): {
     add(job: W | T, options?: Pick<AddOptions, "delayMs">): Promise<string>;
   };
@@ -94,9 +106,15 @@ export interface Queue<T = unknown, W = T> {
   /** Counts the jobs that are due, delayed or running. It leaves out dead letters. */
   count(options?: CallOptions): Promise<number>;
 
+  /** Shows whether the workers keep up. It reads no values, and its time grows with the number of jobs. */
+  stats(options?: CallOptions): Promise<QueueStats>;
+
   /** Lists the dead letters, in the order in which their jobs were added. */
   deadLetters(options?: CallOptions): AsyncIterableIterator<DeadLetter<T>>;
 
   /** Makes a dead letter due now, with all its attempts. Returns false if none has this ID. */
   retry(id: string, options?: RecordOptions): Promise<boolean>;
+
+  /** Deletes a dead letter. Returns false if none has this ID. */
+  discard(id: string, options?: RecordOptions): Promise<boolean>;
 }

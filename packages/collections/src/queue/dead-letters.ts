@@ -1,4 +1,4 @@
-/** Lists dead letters, corrects them, and turns them back into jobs. */
+/** Lists, corrects and removes dead letters. */
 import { attempt, type CallOptions, type Key, type Transaction } from "@titan/kv-common";
 import type { DeadLetter } from "./api.js";
 import { UNFINISHED } from "./attempts.js";
@@ -33,20 +33,20 @@ export async function* listDeadLetters(
   if (letter) yield letter;
 }
 
-export async function retryDeadLetter(
+/** @returns the stored job, or undefined if no dead letter has this ID */
+export async function removeDeadLetter(
   { keys }: QueueContext,
   tx: Transaction<Uint8Array, Key>,
   id: string,
-): Promise<boolean> {
-  if (!JOB_ID.test(id)) return false;
+): Promise<Uint8Array | undefined> {
+  if (!JOB_ID.test(id)) return undefined;
   for await (const { key, value } of tx.entries({ prefix: `${keys.deadPrefix}${id}#` })) {
     if (keys.parseDead(key) === undefined) continue;
     tx.delete(key);
     tx.delete(toText(key) + ERROR_SUFFIX);
-    tx.put(keys.newJobKey(id, 0, 0), value);
-    return true;
+    return value;
   }
-  return false;
+  return undefined;
 }
 
 /** Deletes the dead letter, if any, of a job that has succeeded after it lost its lease. */

@@ -5,6 +5,7 @@ export type {
   JobHandler,
   Queue,
   QueueOptions,
+  QueueStats,
   WorkOptions,
 } from "./api.js";
 export { openQueue } from "./open-queue.js";

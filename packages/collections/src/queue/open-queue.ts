@@ -7,9 +7,17 @@ import { JobCodec } from "./job-codec.js";
 import { Mover } from "./moves.js";
 import { portsOf } from "./ports.js";
 import { createQueue } from "./queue.js";
-import { checkFormat, defaultTtlRefusal, type QueueContext } from "./queue-context.js";
+import {
+  checkFormat,
+  defaultTtlRefusal,
+  explainDenial,
+  type QueueContext,
+} from "./queue-context.js";
 import { FORMAT_VERSION, QueueKeys } from "./queue-keys.js";
 import { checkName, toSettings } from "./queue-options.js";
+
+/** With this hidden option, which `titan queue` passes, opening writes nothing and needs an existing queue. */
+const EXISTING_QUEUE = Symbol.for("titan.existingQueue");
 
 /**
  * Opens the job queue `name`, and creates it if necessary.
@@ -55,10 +63,13 @@ export async function openQueue(
     defaultTtl: new DefaultTtlCheck(textStore, keys.root, () => ports.clock.monotonicMs()),
   };
   try {
-    await prepareStore(context, { timeoutMs, signal });
+    const call = { timeoutMs, signal };
+    if (EXISTING_QUEUE in (options ?? {}))
+      checkFormat(context, await store.get(keys.formatKey, call));
+    else await prepareStore(context, call);
   } catch (cause) {
     if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
-      throw cause;
+      throw explainDenial(context, cause);
     const message = `the queue ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${(cause as Error).message}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   }

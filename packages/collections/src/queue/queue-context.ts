@@ -47,3 +47,16 @@ export function defaultTtlRefusal({ name }: QueueContext): CollectionError {
 export async function checkDefaultTtl(context: QueueContext): Promise<void> {
   if ((await context.defaultTtl.start()) !== undefined) throw defaultTtlRefusal(context);
 }
+
+/** Adds the queue's prefix to a refusal by access control. The error keeps its class and its fields. */
+export function explainDenial({ name, keys }: QueueContext, error: unknown): unknown {
+  if ((Object(error) as { reason?: string }).reason !== "PERMISSION_DENIED") return error;
+  const denial = error as Error;
+  const { message, stack } = denial;
+  const advice = `; the queue ${name} needs read and write on the prefix "${keys.root}#"`;
+  // Calls that shared a request also share its error.
+  if (message.includes(advice)) return denial;
+  denial.message = message + advice;
+  if (stack !== undefined) denial.stack = stack.replace(message, () => denial.message);
+  return denial;
+}

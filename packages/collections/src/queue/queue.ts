@@ -1,23 +1,22 @@
 /** The methods of an open queue. */
 import {
   CALL_OPTIONS,
-  type CallOptions,
   COLLECTION,
   classifyError,
   EXPECT,
   type Expecting,
   type Key,
   type RunOptions,
-  type TitanStore,
   type Transaction,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { kindOf, wrongType } from "@titan/platform/portable-checks";
 import type { RecordOptions } from "../model/api.js";
 import type { AddOptions, Queue } from "./api.js";
-import { listDeadLetters, retryDeadLetter } from "./dead-letters.js";
-import { checkDefaultTtl, checkFormat, type QueueContext } from "./queue-context.js";
+import { listDeadLetters, removeDeadLetter } from "./dead-letters.js";
+import { checkDefaultTtl, checkFormat, explainDenial, type QueueContext } from "./queue-context.js";
 import { toDelayMs, toWorkOptions } from "./queue-options.js";
+import { countJobs, readStats } from "./stats.js";
 import { Worker } from "./worker.js";
 
 type ByteTransaction = Transaction<Uint8Array, Key> & Expecting;
@@ -52,7 +51,7 @@ export function createQueue(context: QueueContext): Queue {
             await checks.get(given);
           } catch (error) {
             tx.delete(key);
-            throw error;
+            throw explainDenial(context, error);
           }
           return id;
         },
@@ -72,16 +71,33 @@ export function createQueue(context: QueueContext): Queue {
       checkOptions(options, CALL_OPTIONS, "count()");
       return countJobs(context, options);
     },
+    async stats(options) {
+      checkOptions(options, CALL_OPTIONS, "stats()");
+      return readStats(context, options);
+    },
     deadLetters(options) {
       checkOptions(options, CALL_OPTIONS, "deadLetters()");
       return listDeadLetters(context, options);
     },
-    async retry(id, options) {
-      checkOptions(options, WRITE_OPTIONS, "retry()");
-      if (typeof id !== "string") throw wrongType("the ID of a dead letter", "a string", id);
-      return transact(context, options, (tx) => retryDeadLetter(context, tx, id));
-    },
+    retry: (id, options) => resolveDeadLetter(context, "retry", id, options),
+    discard: (id, options) => resolveDeadLetter(context, "discard", id, options),
   };
+}
+
+async function resolveDeadLetter(
+  context: QueueContext,
+  action: "retry" | "discard",
+  id: string,
+  options: RecordOptions | undefined,
+): Promise<boolean> {
+  checkOptions(options, WRITE_OPTIONS, `${action}()`);
+  if (typeof id !== "string") throw wrongType("the ID of a dead letter", "a string", id);
+  return transact(context, options, async (tx) => {
+    const job = await removeDeadLetter(context, tx, id);
+    if (job === undefined) return false;
+    if (action === "retry") tx.put(context.keys.newJobKey(id, 0, 0), job);
+    return true;
+  });
 }
 
 function newJob(
@@ -94,17 +110,21 @@ function newJob(
 }
 
 /** Unlike a plain write, a transaction waits its turn in a burst, and is refused within another one. */
-function transact<R>(
+async function transact<R>(
   context: QueueContext,
   options: RecordOptions | undefined,
   write: (tx: ByteTransaction) => R | Promise<R>,
 ): Promise<R> {
   const { timeoutMs, signal, independent } = options ?? {};
   const call: RunOptions = { timeoutMs, signal, independent, [COLLECTION]: context.keys.root };
-  return context.store.transaction(async (tx) => {
-    await checkWritable(context, tx);
-    return write(tx);
-  }, call);
+  try {
+    return await context.store.transaction(async (tx) => {
+      await checkWritable(context, tx);
+      return write(tx);
+    }, call);
+  } catch (error) {
+    throw explainDenial(context, error);
+  }
 }
 
 async function checkWritable(context: QueueContext, tx: ByteTransaction): Promise<void> {
@@ -126,13 +146,4 @@ async function checkOutsideTransaction({ store, keys }: QueueContext): Promise<v
     if (classifyError(cause).kind !== "transaction-misused") return;
     throw new TypeError("work() cannot be called within a transaction", { cause });
   }
-}
-
-async function countJobs({ store, keys }: QueueContext, options?: CallOptions): Promise<number> {
-  const range = { ...options, prefix: keys.jobPrefix };
-  if ("count" in store) return (store as TitanStore<Uint8Array, Uint8Array>).count(range);
-  // A program's own implementation of `KeyValueStore` has no `count`.
-  let count = 0;
-  for await (const _ of store.keys(range)) count += 1;
-  return count;
 }

@@ -7,7 +7,7 @@ import type { JobContext, JobHandler, WorkOptions } from "./api.js";
 import { DueJobs } from "./due-jobs.js";
 import { describeFailure, isFatal, retryPauseMs } from "./failures.js";
 import { JobRun, type RunOwner } from "./job-run.js";
-import { checkDefaultTtl, type QueueContext } from "./queue-context.js";
+import { checkDefaultTtl, explainDenial, type QueueContext } from "./queue-context.js";
 
 /** An embedded store can answer without yielding to the event loop, so the worker does at these limits. */
 const MAX_BUSY_MS = 10;
@@ -42,7 +42,7 @@ export class Worker implements RunOwner {
     while (this.#runs.size > 0) await this.#endOfRun();
     removeWorker();
     stopListening?.();
-    if (this.#fatal !== undefined) throw this.#fatal.error;
+    if (this.#fatal !== undefined) throw explainDenial(this.#context, this.#fatal.error);
   }
 
   report(error: unknown, job?: Omit<JobContext, "signal">): void {
