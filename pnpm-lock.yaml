@@ -283,6 +283,9 @@ importers:
       '@titan/client':
         specifier: workspace:^
         version: link:../../packages/client
+      '@titan/collections':
+        specifier: workspace:^
+        version: link:../../packages/collections
       '@titan/kv-common':
         specifier: workspace:^
         version: link:../../packages/kv-common

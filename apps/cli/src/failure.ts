@@ -2,6 +2,7 @@
 
 import type { ClientError, ClientErrorCode } from "@titan/client";
 import type { BackupError, BackupErrorCode } from "@titan/client/backup";
+import type { CollectionError, CollectionErrorCode } from "@titan/collections";
 import { InputError } from "@titan/kv-common/import";
 import { reasonOf } from "@titan/platform";
 import { Interrupted, LockFailure, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
@@ -26,7 +27,7 @@ type CliErrorCode =
 
 /** `--json` prints this object as it is, so its fields and their order are public. */
 export interface Failure {
-  readonly code: ClientErrorCode | BackupErrorCode | CliErrorCode;
+  readonly code: ClientErrorCode | BackupErrorCode | CollectionErrorCode | CliErrorCode;
   readonly message: string;
   /** What to do next, when there is something. */
   readonly advice: string | undefined;
@@ -62,6 +63,7 @@ const CHECK_BY_COMMAND: Readonly<Record<string, string>> = {
   token: "token list",
   access: "whoami",
   take: "scan",
+  queue: "queue dead",
 };
 
 const ADVICE_BY_REASON: Readonly<Record<string, string>> = {
@@ -124,6 +126,9 @@ export function failureOf(error: unknown, endpoints: readonly string[], command 
   if (error instanceof Error && error.name === "BackupError") {
     const { code, outcome } = error as BackupError;
     return { ...none, code, message, outcome, exitCode: EXIT.failed };
+  }
+  if (error instanceof Error && error.name === "CollectionError") {
+    return { ...none, code: (error as CollectionError).code, message, exitCode: EXIT.failed };
   }
   if (error instanceof Interrupted) {
     return { ...none, code: "INTERRUPTED", message, exitCode: EXIT.interrupted };

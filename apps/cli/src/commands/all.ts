@@ -24,6 +24,7 @@ import { registerLocate } from "./locate.js";
 import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerMget } from "./mget.js";
+import { registerQueue } from "./queue.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
 import { registerReplication } from "./replication.js";
 import { registerRestore } from "./restore.js";
@@ -52,6 +53,7 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerTake,
   registerTxn,
   registerLock,
+  registerQueue,
   registerStatus,
   registerDoctor,
   registerLogLevel,

@@ -35,6 +35,7 @@ const DATA_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   "role list": KEY.slice(1),
   whoami: KEY.slice(1),
   batch: ["keyspace"],
+  queue: ["keyspace"],
   "backup verify": [],
   "backup list": [],
   "backup in-doubt": KEY.slice(1),

@@ -1,0 +1,102 @@
+/** `titan queue` shows the state of a job queue, and retries or discards its dead letters. */
+
+import { Buffer } from "node:buffer";
+import type { Queue } from "@titan/collections/queue";
+import { UsageError } from "../errors.js";
+import { EXIT } from "../exit-codes.js";
+import { formatCount, formatDuration, formatTime, table } from "../output/format.js";
+import { printable } from "../output/printable.js";
+import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
+
+const ACTIONS = ["stats", "dead", "retry", "discard"] as const;
+type Action = (typeof ACTIONS)[number];
+
+/** With this hidden option, `openQueue` writes nothing, and refuses a queue that does not exist. */
+const EXISTING_QUEUE = { [Symbol.for("titan.existingQueue")]: true };
+
+const QUEUE_HELP = `
+'dead' prints a line for each dead letter, with its ID, time, attempts, error and job separated by tabs.
+Control characters are escaped as by 'titan scan'.
+
+Examples:
+  titan queue stats mails --json
+  titan queue dead '{shop}receipts'
+  titan queue retry mails 1a2b3c4d5e6000007f3a9c01d24be856
+`;
+
+export function registerQueue(program: CliCommand): void {
+  program
+    .define("queue", "<action> <name> [id]", "inspect a job queue and its dead letters")
+    .description(
+      "Counts the jobs of a queue (stats), lists its dead letters (dead), or runs one again (retry) " +
+        "or deletes it (discard). Exits with 3 if the queue or the dead letter does not exist.",
+    )
+    .choiceArgument("<action>", "the action", ACTIONS, "queue")
+    .argument("<name>", "the name of the queue, including any {tag}")
+    .argument("[id]", "retry, discard: the ID of the dead letter")
+    .examples(QUEUE_HELP)
+    .plan(planQueue);
+}
+
+function planQueue(action: Action, name: string, id: string | undefined): Work {
+  if (action === "stats" || action === "dead") {
+    if (id !== undefined) throw new UsageError(`queue ${action} takes no ID`);
+    return withQueue(name, action === "stats" ? printStats : printDeadLetters);
+  }
+  if (id === undefined) {
+    throw new UsageError(`queue ${action} needs the ID of a dead letter; 'queue dead' lists them`);
+  }
+  return withQueue(name, async ({ call, print }, queue) => {
+    const isFound = await queue[action](id, call);
+    const [field, verb] = action === "retry" ? ["retried", "Retried"] : ["discarded", "Discarded"];
+    const result = { queue: name, id, [field]: isFound };
+    if (isFound) return print.done(`${verb} the dead letter ${id}`, result);
+    await print.remark(`Queue '${name}' has no dead letter '${escaped(id)}'`, result);
+    return EXIT.notFound;
+  });
+}
+
+function withQueue(name: string, use: (context: CommandContext, queue: Queue) => Ending): Work {
+  return async (context) => {
+    const { client, call, print } = context;
+    // Other commands do not need to load this package.
+    const { openQueue } = await import("@titan/collections/queue");
+    let queue: Queue;
+    try {
+      queue = await openQueue(client, name, { ...call, ...EXISTING_QUEUE });
+    } catch (error) {
+      if (error instanceof TypeError) throw new UsageError(escaped(error.message));
+      if ((error as { code?: string }).code !== "COLLECTION_DEFINITION_CHANGED") throw error;
+      const text = `Queue '${name}' not found; check its {tag} and --keyspace`;
+      await print.remark(text, { queue: name, found: false });
+      return EXIT.notFound;
+    }
+    return use(context, queue);
+  };
+}
+
+async function printStats({ call, print }: CommandContext, queue: Queue): Ending {
+  const stats = await queue.stats(call);
+  const { due, delayedOrRunning, dead, oldestWaitMs } = stats;
+  const head = ["DUE", "DELAYED OR RUNNING", "DEAD", "OLDEST WAIT"];
+  const counts = [due, delayedOrRunning, dead].map((count) => formatCount(count));
+  const row = [...counts, due === 0 ? "-" : formatDuration(oldestWaitMs)];
+  await print.answer({ queue: queue.name, ...stats }, (colors) => table(head, [row], colors));
+}
+
+async function printDeadLetters({ call, print }: CommandContext, queue: Queue): Ending {
+  let isEmpty = true;
+  for await (const letter of queue.deadLetters(call)) {
+    isEmpty = false;
+    const { id, failedAt, attempts, error, json } = letter;
+    await print.answer(letter, ({ cyan }) => {
+      const time = formatTime(failedAt.getTime());
+      return `${[cyan(id), time, attempts, escaped(error), escaped(json)].join("\t")}\n`;
+    });
+  }
+  if (isEmpty) await print.hint("no dead letters");
+}
+
+function escaped(text: string): string {
+  return printable(Buffer.from(text));
+}
