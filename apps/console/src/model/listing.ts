@@ -25,8 +25,11 @@ export function mergePage(
   return { rows: [...before, ...fresh, ...after], next: after.length > 0 ? next : end };
 }
 
-/** The path up to and including its last delimiter. */
+/** The path up to and including its last delimiter, or its last `#` after a name. */
 export function folderOf(path: Bytes, delimiter: Bytes): Bytes {
-  const at = delimiter === "" ? -1 : path.lastIndexOf(delimiter);
-  return at < 0 ? "" : path.slice(0, at + delimiter.length);
+  if (delimiter === "") return "";
+  const at = path.lastIndexOf(delimiter);
+  const end = at < 0 ? 0 : at + delimiter.length;
+  const hashAt = path.lastIndexOf("#");
+  return path.slice(0, hashAt > end ? hashAt + 1 : end);
 }

@@ -41,6 +41,7 @@ async function load(
     keyspace: place.keyspace,
     prefix: btoa(place.prefix),
     delimiter: btoa(delimiter.value),
+    hashFolders: true,
     stale: lacksMajority.value,
   };
   const top = view.first > MARGIN ? previous?.rows[view.first - MARGIN]?.path : undefined;

@@ -25,7 +25,14 @@ import {
   readablePrefixes,
 } from "./place.js";
 
-const DELIMITERS = { "/": "Slash /", ":": "Colon :", ".": "Dot .", "-": "Dash -", "": "None" };
+const DELIMITERS = {
+  "/": "Slash /",
+  ":": "Colon :",
+  ".": "Dot .",
+  "-": "Dash -",
+  "#": "Hash #",
+  "": "None",
+};
 const MAX_CRUMBS = 8;
 
 export function KeysPage(): VNode {

@@ -188,7 +188,13 @@ export interface ConsoleApi {
    */
   list: Call<
     OfPrefix &
-      Stale & { delimiter?: Base64 | undefined; start?: Base64 | undefined; limit?: number },
+      Stale & {
+        delimiter?: Base64 | undefined;
+        /** With a delimiter, a `#` after a name also ends a folder, as in collections and queues. */
+        hashFolders?: boolean | undefined;
+        start?: Base64 | undefined;
+        limit?: number;
+      },
     { items: ListItem[]; next?: Base64 | undefined }
   >;
   get: Call<

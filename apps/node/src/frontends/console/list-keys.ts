@@ -19,6 +19,7 @@ export const LIST_REQUEST = {
   ...OF_PREFIX,
   stale: z.boolean().optional(),
   delimiter: bytes.optional(),
+  hashFolders: z.boolean().optional(),
   start: bytes.optional(),
   limit: z.int().min(1).max(1000).default(100),
 };
@@ -114,8 +115,12 @@ export class KeyListing {
   }
 
   #folderOf(key: Uint8Array): Uint8Array | undefined {
-    const { prefix, delimiter = NOTHING } = this.#request;
-    const at = delimiter.length === 0 ? -1 : Buffer.from(key).indexOf(delimiter, prefix.length);
+    const { prefix, delimiter = NOTHING, hashFolders } = this.#request;
+    if (delimiter.length === 0) return undefined;
+    const path = Buffer.from(key);
+    const at = path.indexOf(delimiter, prefix.length);
+    const hashAt = hashFolders === true ? path.indexOf("#", prefix.length + 1) : -1;
+    if (hashAt >= 0 && (at < 0 || hashAt < at)) return key.subarray(0, hashAt + 1);
     return at < 0 ? undefined : key.subarray(0, at + delimiter.length);
   }
 }
