@@ -46,3 +46,14 @@ test("sweeps delete exactly the expired records that were not renewed", async ()
   for (const code of ["7", "later", "never"]) expect(await find(code)).toMatchObject({ code });
   expect(await invites.verify()).toMatchObject({ records: 3, problems: [] });
 });
+
+test.each([null, undefined])("a record whose expiry is cleared with %s stays", async (ends) => {
+  const server = createTestServer();
+  onTestFinished(() => server.close());
+  const { invites, find, sweep } = await loadRecipe(server.client({ timeoutMs: 120_000 }));
+  await invites.put({ code: "kept", ends: new Date(0) });
+  await invites.patch("kept", { ends });
+  for (const wrong of [0, false, "", "1", 1_900_000_000])
+    await expect(invites.patch("kept", { ends: wrong })).rejects.toThrow("ends");
+  expect([await sweep(), await find("kept")]).toEqual([0, { code: "kept", ends }]);
+});
