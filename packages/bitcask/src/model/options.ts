@@ -455,6 +455,9 @@ export function checkSyncMode(mode: unknown): asserts mode is SyncMode {
   }
 }
 
+/** All stores share it, because job queues recognise their process by its clock. */
+const SYSTEM_CLOCK = new SystemClock();
+
 /**
  * Programs share one object of ports among their parts, so it may have further members. Only a
  * misnamed port is refused, because the real one would silently take its place.
@@ -469,7 +472,7 @@ function resolvePorts(ports: OptionalPorts = {}): BitcaskPorts {
   }
   return {
     fileSystem: ports.fileSystem ?? new NodeFileSystem(),
-    clock: ports.clock ?? new SystemClock(),
+    clock: ports.clock ?? SYSTEM_CLOCK,
     random: ports.random ?? new SystemRandom(),
     processes: ports.processes ?? new NodeProcessTable(),
   };

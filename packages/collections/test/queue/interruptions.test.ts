@@ -1,8 +1,11 @@
 /** Which jobs become dead letters when workers crash or are cut off, and with which error. */
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { Bitcask } from "@titan/bitcask";
 import { ORIGIN } from "@titan/kv-common";
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
+import { isolationOf } from "../../src/queue/isolation.js";
+import { portsOf } from "../../src/queue/ports.js";
 import {
   all,
   type Db,
@@ -108,6 +111,12 @@ test("a crash in one queue makes no dead letter in another", async () => {
   await start({ q: 1, other: 1 });
   await advance(5000);
   expect([await finish(), log.succeeded]).toEqual([[], ["healthy"]]);
+});
+
+test("the stores of a process isolate their jobs together", async () => {
+  await using first = await Bitcask.open(":memory:");
+  await using second = await Bitcask.open(":memory:");
+  expect(isolationOf(portsOf(first).clock)).toBe(isolationOf(portsOf(second).clock));
 });
 
 test("a last attempt that another job interrupts is repeated, and gives the true error", async () => {
