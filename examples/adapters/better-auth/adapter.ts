@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { Key, KeyValueStore, Transaction } from "@titan/bitcask";
 import type { BetterAuthOptions } from "better-auth";
 import { createAdapterFactory, type DBAdapter } from "better-auth/adapters";
+import { saveCookies } from "./cookies.js";
 import { Operations, type Scope } from "./operations.js";
 import { INDEPENDENT } from "./search.js";
 import { openTables, type Table } from "./tables.js";
@@ -48,6 +49,20 @@ export function titanAdapter(
       return db.transaction(work, { timeoutMs, ...INDEPENDENT });
     }
 
+    /** Titan finds conflicts at the commit and then repeats `work`. Only a committed run keeps its cookies. */
+    async function transaction<T>(work: (adapter: DBAdapter) => Promise<T>): Promise<T> {
+      const resetCookies = saveCookies();
+      try {
+        return await inNewTransaction((tx) => {
+          resetCookies();
+          return work(createAdapter(tx));
+        });
+      } catch (error) {
+        resetCookies();
+        throw error;
+      }
+    }
+
     function createAdapter(tx?: Transaction<unknown>): DBAdapter {
       const atomically = tx === undefined ? inNewTransaction : oneAtATime(tx);
       return createAdapterFactory({
@@ -56,8 +71,7 @@ export function titanAdapter(
           supportsJSON: true,
           supportsArrays: true,
           supportsDates: false,
-          transaction:
-            tx === undefined && ((work) => inNewTransaction((begun) => work(createAdapter(begun)))),
+          transaction: tx === undefined && transaction,
         },
         adapter: ({ getFieldName }) =>
           new Operations({ tx, atomically, table, newId, storedName: getFieldName }),

@@ -1,6 +1,7 @@
 /** What the published suites leave out: races between servers, large changes and failures. */
 import { type BetterAuthOptions, betterAuth } from "better-auth";
 import type { DBAdapter, Where } from "better-auth/adapters";
+import { multiSession } from "better-auth/plugins";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { titanAdapter } from "../better-auth/adapter.js";
 import { BACKENDS, type Backend, startBackend } from "./backends.js";
@@ -68,6 +69,31 @@ describe.each(BACKENDS)("better-auth on a %s", (name) => {
     ]);
     expect(await adapter.count({ model: "account" })).toBe(1);
     expect((await createAuth().api.signInEmail({ body })).user.name).toBe("Ada");
+  });
+
+  test("a sign-up that loses at its commit gets 422, and leaves no cookie or row", async () => {
+    const body = { name: "Grace", email: "grace@example.com", password };
+    const counts = () =>
+      Promise.all(["user", "account", "session"].map((table) => adapter.count({ model: table })));
+    const before = await counts();
+    // Neither sign-up commits before both have written their user.
+    const waiting: (() => void)[] = [];
+    const meet = () =>
+      new Promise<void>((resolve) => {
+        if (waiting.push(resolve) >= 2) for (const resume of waiting) resume();
+      });
+    const signUp = () =>
+      betterAuth({
+        ...OPTIONS,
+        database: titanAdapter(backend.connect()),
+        plugins: [multiSession()],
+        session: { cookieCache: { enabled: true } },
+        databaseHooks: { session: { create: { before: meet } } },
+      }).api.signUpEmail({ body, asResponse: true });
+    const responses = await Promise.all([signUp(), signUp()]);
+    const cookies = responses.map(({ status, headers }) => [status, headers.getSetCookie().length]);
+    expect(Object.fromEntries(cookies)).toEqual({ 200: 3, 422: 0 });
+    expect(await counts()).toEqual(before.map((count) => count + 1));
   });
 
   test("an address that is too long for an index is an unknown user", async () => {
