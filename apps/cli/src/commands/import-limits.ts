@@ -29,6 +29,18 @@ export class ImportLimits {
     return (await this.#load()).valueBytes;
   }
 
+  /** Lists keys for a dry run, which needs neither a server nor the keyspace. */
+  async *keysIfReachable(range: object): AsyncGenerator<Uint8Array> {
+    const { client, call } = this.#context;
+    await this.#load();
+    if (this.#failure !== undefined) return;
+    try {
+      yield* client.keys({ ...call, ...range });
+    } catch (error) {
+      if (!isClientError(error) || error.reason !== "KEYSPACE_UNKNOWN") throw error;
+    }
+  }
+
   /** @throws InputError if the server would refuse the entry */
   async check(entry: ImportEntry, isSibling: boolean): Promise<void> {
     const limits = this.#limits ?? (await this.#load());

@@ -106,9 +106,10 @@ async function run(context: CommandContext, path: string | undefined, flags: Imp
     keys: (range: object) => client.keys({ ...call, ...range }),
     put: (key: Buffer, value: Buffer) => client.put(key, value, call),
   };
+  const dryTarget = { keys: (range: object) => limits.keysIfReachable(range) };
   try {
     const chunks = meter.counted(readChunks(ports, file, call.signal));
-    for await (const entry of reader.read(chunks, dryRun ? undefined : target)) {
+    for await (const entry of reader.read(chunks, dryRun ? dryTarget : target)) {
       call.signal.throwIfAborted();
       checkEntry(entry);
       const { expiresAtMs } = entry;
@@ -206,5 +207,6 @@ Examples:
   titan import backup.ndjson
   titan import users.ndjson.gz --keyspace copy
   titan import users.csv --key-column email --whole-record
+  titan import mongoexport.json --key-field _id --whole-record
   consul kv export app/ | titan import
 `;

@@ -204,9 +204,21 @@ async function loadEntries(
   if (!line.isDryRun)
     return withWriter(line, ports, (db) => load(db, reader.read(source, db), options));
   // A dry run also finds a missing store or an invalid key file.
-  if (line.mayCreate) await readKeys(line.keyFiles, ports);
-  else await withStore(line, ports, "read", async () => {});
-  return load(undefined, reader.read(source), options);
+  const readOnly = { ...(await storeOptions(line, ports)), createIfMissing: false, readOnly: true };
+  const open = (): Promise<Bitcask> =>
+    Bitcask.open(directoryOf(line), readOnly).finally(() => line.index && ports.showStatus?.(""));
+  if (!line.mayCreate) await (await open()).close();
+  // The store stays open only if the input has keys of a collection or a queue.
+  let opening: Promise<Bitcask | undefined> | undefined;
+  async function* keys(range: { prefix: Buffer; limit: 1 }): AsyncGenerator<Uint8Array> {
+    opening ??= open().catch(() => undefined);
+    yield* (await opening)?.keys(range) ?? [];
+  }
+  try {
+    return await load(undefined, reader.read(source, { keys }), options);
+  } finally {
+    await (await opening)?.close();
+  }
 }
 
 function warn(warnings: readonly string[], ports: CliPorts): void {

@@ -225,3 +225,17 @@ test(`checkJson agrees with JSON.parse (seed ${seed})`, () => {
     else assert.throws(parse, text);
   }
 });
+
+test("an ObjectId of mongoexport is a key as its text, and stays JSON in a value", async () => {
+  const id = "0123456789abcdef01234567";
+  const record = `{"_id":{"$oid":"${id}"}}`;
+  const options = { keyField: "_id", wholeRecord: true };
+  for (const input of [record, `[${record}]`]) {
+    expect(await read(input, options)).toEqual({ pairs: [[id, record]], warnings: [] });
+  }
+  const { pairs } = await read(record, { keyField: "_id", valueField: "_id" });
+  expect(pairs).toEqual([[id, `{"$oid":"${id}"}`]]);
+  for (const key of ['{"$oid":7}', `{"$oid":"${id}","more":1}`]) {
+    await expect(read(`{"_id":${key}}`, options)).rejects.toThrow("must be a string or a number");
+  }
+});

@@ -19,7 +19,8 @@ type TableReader = (
 /** The store or cluster into which the entries go. */
 interface Target {
   keys(range: { prefix: Buffer; limit: 1 }): AsyncIterable<unknown>;
-  put(key: Buffer, value: Buffer): Promise<unknown>;
+  /** Omitted in a dry run. */
+  put?(key: Buffer, value: Buffer): Promise<unknown>;
 }
 
 const MAX_LEADING_BLANKS = 64 * 1024;
@@ -73,7 +74,7 @@ export class EntryReader {
 
   /**
    * Yields the entries of `source`, which the caller then writes.
-   * @param target omitted in a dry run. Before an entry overwrites part of a collection there, the
+   * @param target where they go. Before an entry overwrites part of a collection there, the
    *   collection is marked as unverified; see `live-collections.ts`.
    * @throws InputError, or what `source` throws
    */
@@ -87,7 +88,7 @@ export class EntryReader {
         const mark = await collections?.note(entry.key, entry.value);
         // A failure to store the mark is ignored. The user still gets the warning, and if the
         // failure lasts, the write of the entry itself reports it.
-        if (mark !== undefined) await target?.put(mark, Buffer.alloc(0)).catch(() => undefined);
+        if (mark !== undefined) await target?.put?.(mark, Buffer.alloc(0)).catch(() => undefined);
         yield entry;
       }
     } finally {

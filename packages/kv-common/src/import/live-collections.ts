@@ -4,10 +4,14 @@
  *
  * The user is warned to call `rebuild()`, and the collection gets a *mark*: the empty key
  * `NAME#unverified`, which says that its indexes may not match its records.
+ *
+ * Jobs that an import or a restore writes into an existing queue (docs/formats/queue.md) get a
+ * warning too. A job's key changes with each attempt, so an old key brings the job back.
  */
 import { toLatin1 } from "../keys/key-span.js";
 
 const COLLECTION_KEY = /^([^#]+)#(?:r#[ns]:|i#[^#]+\.\d+#|(definition)$)/;
+const QUEUE_KEY = /^(([^#]+?)~queue(?:\{\2\})?)#(?:(format)$|job#\d{15}#|dead#[\da-f]{32}#)/;
 const DEFINITION = "#definition";
 /** How the other keys of a collection continue after its name. */
 const SECTIONS = ["#r#", "#i#", "#build#", "#marker#"];
@@ -28,6 +32,9 @@ export class LiveCollections {
   readonly #list: Lister;
   readonly #checked = new Set<string>();
   readonly #live: string[] = [];
+  /** Whether each queue existed before its first key was written, by the root of its keys. */
+  readonly #queueExisted = new Map<string, boolean>();
+  readonly #liveQueues = new Set<string>();
 
   constructor(list: Lister) {
     this.#list = list;
@@ -39,8 +46,10 @@ export class LiveCollections {
    *   already has records
    */
   async note(key: Uint8Array, value?: Uint8Array): Promise<Buffer | undefined> {
-    const match = key.includes(HASH) ? COLLECTION_KEY.exec(toLatin1(key)) : null;
-    const [, name, definition] = match ?? [];
+    if (!key.includes(HASH)) return;
+    const text = toLatin1(key);
+    if (text.includes("~queue")) await this.#noteQueue(text);
+    const [, name, definition] = COLLECTION_KEY.exec(text) ?? [];
     if (name === undefined || this.#checked.has(name) || this.#checked.size > MAX_CHECKED) return;
     if (definition && value && !toLatin1(value).startsWith('{"format":')) return;
     this.#checked.add(name);
@@ -76,13 +85,31 @@ export class LiveCollections {
   }
 
   warnings(where = ""): string[] {
-    const names = this.#live.slice(0, MAX_NAMED).map((name) => JSON.stringify(name));
-    if (this.#live.length > MAX_NAMED) names.push(`${this.#live.length - MAX_NAMED} more`);
-    if (this.#checked.size > MAX_CHECKED) names.push("possibly others");
-    if (names.length === 0) return [];
-    return [
-      `writing into an existing collection bypasses its indexes: afterwards, call rebuild() on ${names.join(", ")}${where}`,
-    ];
+    const collections = listNames(this.#live, this.#checked.size);
+    const queues = listNames([...this.#liveQueues], this.#queueExisted.size);
+    const warnings: string[] = [];
+    if (collections !== "") {
+      warnings.push(
+        `writing into an existing collection bypasses its indexes: afterwards, call rebuild() on ${collections}${where}`,
+      );
+    }
+    if (queues !== "") {
+      warnings.push(
+        `writing into an existing queue can repeat finished jobs and duplicate waiting ones: ${queues}${where}; ` +
+          "to leave queues out, restore or export each collection with --prefix 'NAME#'",
+      );
+    }
+    return warnings;
+  }
+
+  async #noteQueue(key: string): Promise<void> {
+    const [, root, name, format] = QUEUE_KEY.exec(key) ?? [];
+    if (root === undefined || name === undefined) return;
+    const existed = this.#queueExisted;
+    if (!existed.has(root) && existed.size <= MAX_CHECKED) {
+      existed.set(root, (await this.#has(root, "#")) !== false);
+    }
+    if (format === undefined && existed.get(root)) this.#liveQueues.add(keyOf(name).toString());
   }
 
   async #hasOnlyMark(name: string): Promise<boolean> {
@@ -102,6 +129,14 @@ export class LiveCollections {
       return undefined;
     }
   }
+}
+
+/** @param checked how many names were looked up */
+function listNames(all: readonly string[], checked: number): string {
+  const names = all.slice(0, MAX_NAMED).map((name) => JSON.stringify(name));
+  if (all.length > MAX_NAMED) names.push(`${all.length - MAX_NAMED} more`);
+  if (checked > MAX_CHECKED) names.push("possibly others");
+  return names.join(", ");
 }
 
 function keyOf(name: string, suffix: string = ""): Buffer {

@@ -259,6 +259,9 @@ export class RecordDecoder {
     const [name, text, more] = partsOf(json, 3);
     const tag = name === undefined || more !== undefined ? undefined : unquote(name);
     if (tag === "base64" || tag === "hex") return this.#bytes(text ?? "", role, at, tag);
+    // mongoexport writes an ObjectId in this form.
+    if (tag === "$oid" && role === "key" && text?.[0] === '"')
+      return this.#bytes(text, role, at, "utf8");
     return this.#bytes(json, role, at);
   }
 
