@@ -95,7 +95,7 @@ class Store {
 
 function failed(
   outcome: "unknown" | "not-applied",
-  code: "CLIENT_TIMEOUT" | "CLIENT_CLOSED" = "CLIENT_TIMEOUT",
+  code: "CLIENT_UNAVAILABLE" | "CLIENT_CLOSED" = "CLIENT_UNAVAILABLE",
 ): ClientError {
   return new ClientError({ code, outcome, message: "as the test wants it" });
 }

@@ -21,6 +21,7 @@ import type { RetryPolicy } from "../transport/failure-mapping.js";
 import { Attempts, type CallContext, type Destination } from "./attempts.js";
 import { RetryBudget } from "./backoff.js";
 import { CallSlots } from "./call-slots.js";
+import { CLEANUP, type CleanupOptions, type HeldLease } from "./cleanup.js";
 import { KeyspaceKinds, type KeyspaceRequest, needsConsensus } from "./keyspace-kinds.js";
 import { POLL, READ, RECOGNISED_WRITE, retryPolicyOf } from "./retry-policies.js";
 import { answerOr, type Method, type Result, Sending } from "./sending.js";
@@ -38,20 +39,18 @@ const MAX_ISOLATED_SCOPES = 2_048;
 /** A poll is checked for a silent server only after the server should have ended its wait. */
 const POLL_CHECK_MS = 1_000;
 
-type HedgedOptions = CallOptions & Pick<ReadOptions, "hedgeAfterMs">;
+type HedgedOptions = CleanupOptions & Pick<ReadOptions, "hedgeAfterMs">;
 
-export interface HeldLease {
-  /** Fires the signal and deletes what it can in time; the rest expires. Never rejects. */
-  giveBack(options: CallOptions): Promise<void>;
-}
+export type { HeldLease };
 
 type Call = (typeof CALLS)[Method];
 
 export class Caller {
   readonly context: CallContext;
-  /** The locks, leaderships and leases that are given back when the client closes. */
+  /** The locks, leaderships, leases and unfinished cleanups that are given back when the client closes. */
   readonly holdings = new Set<HeldLease>();
   onClose: (() => void) | undefined;
+  readonly #options: ResolvedOptions;
   readonly #kinds: KeyspaceKinds;
   readonly slots: CallSlots;
   readonly #scopes = new ChurnSet<CallScope>();
@@ -59,9 +58,10 @@ export class Caller {
   #closing: Promise<void> | undefined;
 
   constructor(
-    readonly options: ResolvedOptions,
+    options: ResolvedOptions,
     readonly ports: ClientPorts,
   ) {
+    this.#options = options;
     const { retry, logger } = options;
     const { clock, random } = ports;
     const { isolatesCalls = false } = options;
@@ -103,6 +103,11 @@ export class Caller {
       retry: { maxAttempts: retry.maxAttempts, baseMs: retry.baseDelayMs, maxMs: retry.maxDelayMs },
     };
     this.#sessions = new Sessions(this.context, isolatesCalls);
+  }
+
+  /** They include credentials, so they are not a property that a logger would find. */
+  get options(): ResolvedOptions {
+    return this.#options;
   }
 
   /**
@@ -190,13 +195,15 @@ export class Caller {
       if (policy !== POLL && !slot.tryAcquire()) await queueFor(slot, scope, attempts);
       // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
-      const sending = new Sending(method, request, scope, attempts);
+      // The lookup of a keyspace shares the options of the call that needs it.
+      const cleanup = method === "getClusterMap" ? undefined : options?.[CLEANUP];
+      const sending = new Sending(method, request, scope, attempts, cleanup);
       if (isOnce) {
         const isOptional = this.options.sessionsAreOptional === true && method !== "commit";
         const result = await this.#sessions.sendOnce(sending, isOptional);
         if (result !== undefined) return result;
         const plain = new Attempts(this.context, scope, policy ?? retryPolicyOf(call), destination);
-        return await new Sending(method, request, scope, plain).send();
+        return await new Sending(method, request, scope, plain, cleanup).send();
       }
       if (hedgeAfterMs === undefined) return await sending.send();
       return await sending.sendHedged(hedgeAfterMs, this.context.clock);

@@ -5,8 +5,9 @@ import type { UnaryCalls } from "../gen/unary-calls.js";
 import { type CallScope, takesScopes } from "../model/call-scope.js";
 import { isClientError, withOutcome } from "../model/errors.js";
 import type { Answered } from "../model/interceptors.js";
-import type { Clock } from "../model/ports.js";
+import type { Clock, Connection } from "../model/ports.js";
 import type { Attempts } from "./attempts.js";
+import type { CLEANUP, CleanupOptions } from "./cleanup.js";
 
 export type Method = keyof UnaryCalls;
 export type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
@@ -21,11 +22,12 @@ export class Sending<M extends Method> {
     public request: UnaryCalls[M][0],
     readonly scope: CallScope,
     readonly attempts: Attempts,
+    readonly cleanup?: CleanupOptions[typeof CLEANUP],
   ) {}
 
   /** Sends the call until it is answered, or must not or cannot be sent again. */
   async send(): Promise<Result<M>> {
-    const { method, request, scope, attempts } = this;
+    const { request, scope, attempts } = this;
     let hedge: Promise<void> | undefined;
     if (attempts.mayOverlap || attempts.isQuorum) {
       scope.onSlow = () => {
@@ -37,10 +39,7 @@ export class Sending<M extends Method> {
         const routing = attempts.route();
         const route = isThenable(routing) ? await routing : routing;
         try {
-          const { connection } = route;
-          const answer = await (takesScopes(connection)
-            ? connection.call(method, request, scope, scope.remainingMs())
-            : connection.call(method, request, scope.signal, scope.remainingMs()));
+          const answer = await this.#sendOver(route.connection, request);
           attempts.succeeded(route);
           return { answer, endpoint: route.link.endpoint.address, attempts: attempts.tries };
         } catch (error) {
@@ -54,6 +53,17 @@ export class Sending<M extends Method> {
       const outcome = attempts.dependsOnCopy ? "unknown" : "not-applied";
       return answerOr<M>(scope, withOutcome(error, outcome, error.message));
     }
+  }
+
+  #sendOver(connection: Connection, request: UnaryCalls[M][0]): Promise<UnaryCalls[M][1]> {
+    const { method, scope, cleanup } = this;
+    const leftMs = scope.remainingMs();
+    if (cleanup !== undefined) {
+      return cleanup.send(scope, (signal) => connection.call(method, request, signal, leftMs));
+    }
+    return takesScopes(connection)
+      ? connection.call(method, request, scope, leftMs)
+      : connection.call(method, request, scope.signal, leftMs);
   }
 
   /** As {@link send}, but hedges after `afterMs` even if the server shows no sign of failure. */
@@ -85,7 +95,8 @@ export class Sending<M extends Method> {
     } else if (!(attempts.isQuorum ? attempts.leaveSlowReplica() : attempts.leaveSilent())) return;
     const companion = scope.openCompanion(attempts.backsOff);
     try {
-      const beside = new Sending(method, request, companion, attempts.beside(companion, target));
+      const others = attempts.beside(companion, target);
+      const beside = new Sending(method, request, companion, others, this.cleanup);
       scope.answer(await beside.send());
     } catch (error) {
       // Only the call's own tries decide its error, except for the outcome.

@@ -120,7 +120,7 @@ function codeOf(failure: RpcFailure): ClientErrorCode {
   return CODE_OF_STATUS[known ?? status] ?? "CLIENT_INTERNAL";
 }
 
-function outcomeOf({ info, neverSent }: RpcFailure): Outcome {
+export function outcomeOf({ info, neverSent }: RpcFailure): Outcome {
   const isRefused = neverSent || info?.metadata["outcome"] === "not-applied";
   return isRefused ? "not-applied" : "unknown";
 }

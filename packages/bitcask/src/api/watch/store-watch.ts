@@ -36,14 +36,20 @@ export class StoreWatch<V, K extends Key> extends BaseWatch<V, K> {
     const subscription = store.feed.subscribe(settings);
     this.#subscription = subscription;
     const { signal } = settings;
+    const stored = settings.initial ? storedEntries(store, settings) : undefined;
     const stopListening =
-      signal && onAbort(signal, () => store.feed.cancel(subscription, aborted(signal)));
+      signal &&
+      onAbort(signal, () => {
+        store.feed.cancel(subscription, aborted(signal));
+        // The scan holds a snapshot, and the reader may never ask for the next event.
+        stored?.return(undefined).catch(() => undefined);
+      });
     try {
       // Nothing is awaited between subscribing and the scan's snapshot.
       yield* this.deliver(settings, {
         subscription,
         revision: store.keydir.highestSequence,
-        stored: settings.initial ? storedEntries(store, settings) : undefined,
+        stored,
         value: (change) => valueOfChange(store, change),
         remainingMs: (expiresAt) => expiresAt - store.time.now(),
         progress: () => store.keydir.highestSequence,

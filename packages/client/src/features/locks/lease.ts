@@ -7,7 +7,7 @@
  */
 import { setMaxListeners } from "node:events";
 import { captureContext, type InContext, outsideTransactions } from "@titan/platform";
-import type { HeldLease } from "../../call/caller.js";
+import { CLEANUP, Cleanup, type Effect, type HeldLease } from "../../call/cleanup.js";
 import { nothing, wholeMs } from "../../model/call-scope.js";
 import { isClientError, notApplied } from "../../model/errors.js";
 import { type Key, keyToBytes, toLatin1 } from "../../model/keys.js";
@@ -45,7 +45,8 @@ export interface Lease<V = string> extends AsyncDisposable {
   readonly signal: AbortSignal;
   /**
    * Stores `value` for as long as the lease lives. Writes of one key wait for each other, and each
-   * deadline begins with its turn. After an unknown outcome the key may be there for `ttlMs`.
+   * deadline begins with its turn. After a timeout or an abort, a key that was new to the lease is
+   * removed in the background. After another unknown outcome, the lease keeps it if it was stored.
    * @throws ClientError `CLIENT_OVERLOADED` beyond 1,024 keys or 1,024 waiting puts of one key,
    *   `CLIENT_CLOSED` once the lease is over, and those of a put
    */
@@ -93,6 +94,8 @@ interface LeasedKey {
   unsure: readonly Uint8Array[];
   /** Values of unanswered puts. Unlike renewals, they may still land after later writes. */
   unanswered: readonly Uint8Array[];
+  /** False while every put of the key has been refused or has given up. */
+  isWanted: boolean;
   /** When the last put or renewal that succeeded began; undefined before the first. */
   asked: Moment | undefined;
   /** The end of the queue of this key's writes and renewals. It never rejects. */
@@ -203,12 +206,18 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     const { unsure } = leased;
     const asked = momentOf(clock);
     leased.unsure = [...unsure, value].slice(-MAX_UNSURE);
+    const cleanup = new Cleanup<WriteResult>(this.#deps, (effect, last) =>
+      this.#inTurn(leased, () => this.#undoPut(leased, value, effect, last)),
+    );
     try {
-      const { revision } = await calls.put(leased.key, value, { ...options, ttlMs: this.ttlMs });
+      const call = { ...options, ttlMs: this.ttlMs, [CLEANUP]: cleanup };
+      const { revision } = await cleanup.unlessDone(calls.put(leased.key, value, call));
+      leased.isWanted = true;
       this.#renewed(leased, { value, revision }, asked);
       return { revision };
     } catch (error) {
       if (isUncertain(error)) {
+        leased.isWanted ||= !hasGivenUp(error);
         leased.unanswered = [...leased.unanswered, value].slice(-MAX_UNSURE);
         // The next renewal finds out whether the put happened.
         this.#renewIn(leased, this.ttlMs / RENEWALS);
@@ -220,10 +229,49 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     }
   }
 
-  async #remove(leased: LeasedKey, options?: CallOptions): Promise<boolean> {
-    const { key, stored } = leased;
-    const known = stored === undefined ? [] : [{ revision: stored.revision }];
-    for (const expected of [...known, ...ownValues(leased).map((value) => ({ value }))]) {
+  /** Removes what a failed put has stored, unless the program expects the lease to keep the key. */
+  async #undoPut(
+    leased: LeasedKey,
+    value: Uint8Array,
+    effect: Effect<WriteResult>,
+    options: CallOptions | undefined,
+  ): Promise<boolean> {
+    if (effect.answer === undefined && !effect.isUncertain) return false;
+    if (!this.signal.aborted && this.#held.get(leased.name)?.isWanted === true) return false;
+    // A repeated put may have stored the same value, which only a revision tells apart.
+    const values = effect.isUncertain && !this.#isInUse(leased.name) ? [value] : [];
+    const isRemoved = await this.#removeIf(leased.key, effect.answer, values, options);
+    if (isRemoved || !effect.isUncertain) this.#drop(leased);
+    return isRemoved;
+  }
+
+  /** Whether any lease of the client keeps this key or is writing it. */
+  #isInUse(name: string): boolean {
+    for (const holding of this.#deps.holdings) {
+      const leased = holding instanceof RenewedLease ? holding.#held.get(name) : undefined;
+      if (leased !== undefined && (leased.isWanted || leased.puts > 0)) return true;
+    }
+    return false;
+  }
+
+  #remove(leased: LeasedKey, options?: CallOptions): Promise<boolean> {
+    const { key, name, stored } = leased;
+    const values = ownValues(leased);
+    const cleanup = new Cleanup(this.#deps, (_, last) =>
+      this.#removeIf(key, stored, this.#isInUse(name) ? [] : values, last),
+    );
+    return cleanup.unlessDone(this.#removeIf(key, stored, values, options));
+  }
+
+  /** Removes the key if it has the revision of `write`, or one of `values`. */
+  async #removeIf(
+    key: Key,
+    write: WriteResult | undefined,
+    values: readonly Uint8Array[],
+    options: CallOptions | undefined,
+  ): Promise<boolean> {
+    const known = write === undefined ? [] : [{ revision: write.revision }];
+    for (const expected of [...known, ...values.map((value) => ({ value }))]) {
       const { applied } = await this.#deps.calls.cas(key, { expected, remove: true }, options);
       if (applied) return true;
     }
@@ -278,6 +326,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
 
   async #renew(leased: LeasedKey): Promise<void> {
     if (this.#over.signal.aborted || this.#held.get(leased.name) !== leased) return;
+    if (!leased.isWanted) return this.#drop(leased);
     const { calls, clock } = this.#deps;
     const { key } = leased;
     const asked = momentOf(clock);
@@ -360,7 +409,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
 }
 
 /** The state of a key before its first write, until which it cannot expire. */
-const NEVER_WRITTEN = { stored: undefined, unsure: [], asked: undefined } as const;
+const NEVER_WRITTEN = { stored: undefined, unsure: [], asked: undefined, isWanted: false } as const;
 
 function newKey(key: Key, name: string): LeasedKey {
   return {
@@ -372,6 +421,10 @@ function newKey(key: Key, name: string): LeasedKey {
     puts: 0,
     cancelRenewal: nothing,
   };
+}
+
+function hasGivenUp(error: unknown): boolean {
+  return isClientError(error) && ["CLIENT_TIMEOUT", "CLIENT_ABORTED"].includes(error.code);
 }
 
 function ownValues({ unsure, unanswered }: LeasedKey): Uint8Array[] {

@@ -13,7 +13,8 @@ import {
   randomHex,
   waitFor,
 } from "@titan/platform";
-import type { HeldLease } from "../../call/caller.js";
+import type { CompareAndSetResponse } from "@titan/proto";
+import { CLEANUP, Cleanup, type HeldLease } from "../../call/cleanup.js";
 import { type CallScope, nothing, wholeMs } from "../../model/call-scope.js";
 import { ClientError, closedError, isClientError } from "../../model/errors.js";
 import type { Key } from "../../model/keys.js";
@@ -88,14 +89,17 @@ export async function acquire(
   scope: CallScope,
   deps: LockDeps,
 ): Promise<HeldLock> {
-  const claim = newClaim(request, deps.random);
+  const claim = newClaim(request, deps);
   const changes = new Changes(request.key, scope, deps);
   try {
     for (;;) {
       const attempt = await tryTake(claim, scope, deps);
-      if ("token" in attempt) return new HeldLock(claim, attempt, deps);
+      if ("token" in attempt) return hold(claim, attempt, deps);
       await changes.next(attempt.waitMs + deps.random.nextInt(JITTER_MS + 1));
     }
+  } catch (error) {
+    claim.cleanup.start();
+    throw error;
   } finally {
     changes.end();
   }
@@ -107,14 +111,37 @@ export async function tryAcquire(
   scope: CallScope,
   deps: LockDeps,
 ): Promise<Lock | undefined> {
-  const claim = newClaim(request, deps.random);
-  const attempt = await tryTake(claim, scope, deps);
-  return "token" in attempt ? new HeldLock(claim, attempt, deps) : undefined;
+  const claim = newClaim(request, deps);
+  let lock: HeldLock | undefined;
+  try {
+    const attempt = await tryTake(claim, scope, deps);
+    if ("token" in attempt) lock = hold(claim, attempt, deps);
+    return lock;
+  } finally {
+    if (lock === undefined) claim.cleanup.start();
+  }
+}
+
+function hold(claim: Claim, taken: Taken, deps: LockDeps): HeldLock {
+  if (claim.cleanup.isClosing) throw closedError({ outcome: "unknown" });
+  claim.cleanup.cancel();
+  return new HeldLock(claim, taken, deps);
+}
+
+/** Frees the lock if this claim holds it. @returns whether it did */
+async function unlock(
+  { key, owner }: Pick<Claim, "key" | "owner">,
+  { calls }: LockDeps,
+  options: CallOptions | undefined,
+): Promise<boolean> {
+  return (await calls.cas(key, { expected: { value: owner }, remove: true }, options)).applied;
 }
 
 interface Claim extends LockRequest {
   /** The value of the key while this claim holds it: random digits, then the label. */
   readonly owner: string;
+  /** Frees the lock if an attempt has taken it for a caller that has given up. */
+  readonly cleanup: Cleanup<CompareAndSetResponse>;
 }
 
 interface Taken {
@@ -125,14 +152,14 @@ interface Taken {
 
 /** If another owner has the lock, says how long its lease lasts, which may be `Infinity`. */
 async function tryTake(
-  { key, owner, ttlMs }: Claim,
+  { key, owner, ttlMs, cleanup }: Claim,
   scope: CallScope,
   { calls, clock }: LockDeps,
 ): Promise<Taken | { readonly waitMs: number }> {
   for (let isRetry = false; ; isRetry = true) {
     if (scope.end !== undefined) throw waitError(scope);
     const options = withTimeLeft(
-      { signal: scope.signal },
+      { signal: scope.signal, [CLEANUP]: cleanup },
       scope.timeoutMs,
       wholeMs(scope.remainingMs()),
     );
@@ -272,8 +299,8 @@ export class HeldLock implements Lock, HeldLease {
   async #free(why: string, options?: CallOptions): Promise<void> {
     if (this.#lost.signal.aborted) return;
     this.#lose(why);
-    const { key, owner } = this.#claim;
-    await this.#deps.calls.cas(key, { expected: { value: owner }, remove: true }, options);
+    const cleanup = new Cleanup(this.#deps, (_, last) => unlock(this.#claim, this.#deps, last));
+    await cleanup.unlessDone(unlock(this.#claim, this.#deps, options));
   }
 
   #trust(asked: Moment, leaseMs: number): void {
@@ -318,9 +345,14 @@ export class HeldLock implements Lock, HeldLease {
   }
 }
 
-function newClaim(request: LockRequest, random: Random): Claim {
-  const id = randomHex(random, OWNER_DIGITS).slice(0, -OWNER_MARK.length) + OWNER_MARK;
-  return { ...request, owner: id + (request.label ?? "") };
+function newClaim(request: LockRequest, deps: LockDeps): Claim {
+  const id = randomHex(deps.random, OWNER_DIGITS).slice(0, -OWNER_MARK.length) + OWNER_MARK;
+  const claim = { ...request, owner: id + (request.label ?? "") };
+  const cleanup = new Cleanup<CompareAndSetResponse>(deps, async (effect, options) => {
+    const mayHold = effect.isUncertain || effect.answer?.applied === true;
+    return mayHold && unlock(claim, deps, options);
+  });
+  return { ...claim, cleanup };
 }
 
 function waitError(scope: CallScope, cause?: unknown): unknown {
@@ -337,7 +369,7 @@ function waitError(scope: CallScope, cause?: unknown): unknown {
     outcome: "unknown",
     message:
       `the lock was not acquired within ${scope.timeoutMs} ms; ` +
-      "if the last attempt did acquire it, it is released when its lease expires",
+      "if the last attempt did acquire it, the client releases it",
     cause,
   });
 }

@@ -5,8 +5,11 @@
 
 import { PART_OF, type PartOptions, type WholeCall } from "@titan/kv-common";
 import { captureContext, type InContext } from "@titan/platform";
+import type { OpenSnapshotResponse } from "@titan/proto";
 import { Attempts } from "../../call/attempts.js";
 import type { Caller } from "../../call/caller.js";
+import { CLEANUP, Cleanup, type HeldLease } from "../../call/cleanup.js";
+import { READ } from "../../call/retry-policies.js";
 import { type CallScope, mostPatient, nothing, ScopeEnd, wholeMs } from "../../model/call-scope.js";
 import { notApplied } from "../../model/errors.js";
 import type { CallOptions } from "../../model/requests.js";
@@ -83,6 +86,7 @@ export class SnapshotOpener {
 
   async #send(target: Target, options: CallOptions | undefined): Promise<SnapshotLease> {
     const { name, keyspace, onlyPrefix } = target;
+    const cleanup = newCleanup(this.#caller);
     this.#count(name, 1);
     try {
       // A user may have no rights in the default keyspace, and read others through views.
@@ -91,9 +95,14 @@ export class SnapshotOpener {
         keyspace: keyspace || undefined,
         ...(onlyPrefix !== undefined && { onlyPrefix: new TextEncoder().encode(onlyPrefix) }),
       };
-      const { answer } = await this.#caller.call("openSnapshot", request, options, OPEN);
+      // The options may inherit their fields, which a spread would lose.
+      const { timeoutMs, signal } = options ?? {};
+      const call = { ...options, timeoutMs, signal, [CLEANUP]: cleanup };
+      const { answer } = await this.#caller.call("openSnapshot", request, call, OPEN);
+      cleanup.cancel();
       return new SnapshotLease(this.#caller, answer);
     } catch (error) {
+      cleanup.start();
       throw explainUnsupported(error, "a snapshot", 7);
     } finally {
       this.#count(name, -1);
@@ -124,6 +133,17 @@ export class SnapshotOpener {
         },
       );
   }
+}
+
+/** Only the answer names a snapshot, so one whose answer never arrives ends with its lease. */
+function newCleanup(caller: Caller): Cleanup<OpenSnapshotResponse> {
+  // An isolated request may vanish with its timers, and would then stay listed for ever.
+  const holdings = caller.options.isolatesCalls === true ? new Set<HeldLease>() : caller.holdings;
+  return new Cleanup({ clock: caller.context.clock, holdings }, async ({ answer }, options) => {
+    if (answer === undefined) return false;
+    await caller.call("releaseSnapshot", { snapshotId: answer.snapshotId }, options, READ);
+    return true;
+  });
 }
 
 /** A shared request lasts as long as the most patient of its callers. */

@@ -171,6 +171,11 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
         this.#start.onEnd = ({ kind }) => kind === "timeout" && ends.abort();
       }
       release = this.#view.watcher.reserve(Object.hasOwn(this.#options, COLLECTION));
+      // After an abort, the reader may never ask for the next event.
+      onAbort(ends.signal, () => {
+        release?.();
+        release = undefined;
+      });
       if (places.nextKey !== undefined || (initial && from.length === 0)) {
         yield* this.#initial(request, places, untilEnd);
       }

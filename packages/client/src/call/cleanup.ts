@@ -1,0 +1,178 @@
+/**
+ * Releases what a call has taken on the servers, if its caller gives up or closes the client.
+ *
+ * The call itself ends on time. But its request is not cancelled, since only the answer says what it
+ * took, and a release that was sent at once could overtake it.
+ */
+
+import { waitFor } from "@titan/platform";
+import { type CallScope, nothing, ScopeEnd } from "../model/call-scope.js";
+import { isClientError } from "../model/errors.js";
+import { type Clock, RpcFailure } from "../model/ports.js";
+import type { CallOptions } from "../model/requests.js";
+import { outcomeOf } from "../transport/failure-mapping.js";
+
+export interface HeldLease {
+  /** Fires the signal and deletes what it can in time; the rest expires. Never rejects. */
+  giveBack(options: CallOptions): Promise<void>;
+}
+
+interface CleanupDeps {
+  readonly clock: Clock;
+  readonly holdings: Set<HeldLease>;
+}
+
+/** What is known about the requests of a call. */
+export interface Effect<Answer> {
+  /** The latest answer. */
+  readonly answer: Answer | undefined;
+  /** Whether a request without an answer may have been applied, or may still be. */
+  readonly isUncertain: boolean;
+}
+
+/** It must be idempotent. It resolves to true if it found something to release. */
+type Release<Answer> = (effect: Effect<Answer>, options?: CallOptions) => Promise<boolean>;
+
+/** In the options of a call, the cleanup that follows its requests. */
+export const CLEANUP: unique symbol = Symbol("cleanup");
+
+export interface CleanupOptions extends CallOptions {
+  readonly [CLEANUP]?: Pick<Cleanup<unknown>, "send"> | undefined;
+}
+
+const RETRY_MS = 1_000;
+/** Beyond these bounds, what was taken is left to expire. */
+const MAX_ROUNDS = 10;
+const MAX_RUNNING = 16_384;
+
+/** The number of cleanups that each client runs in the background. */
+const running = new WeakMap<CleanupDeps["holdings"], number>();
+
+/** Create one before the call. Afterwards, call `cancel()` if it succeeded, or else `start()`. */
+export class Cleanup<Answer> implements HeldLease {
+  readonly #deps: CleanupDeps;
+  readonly #release: Release<Answer>;
+  /** The requests in flight. */
+  readonly #requests = new Set<AbortController>();
+  #answer: Answer | undefined;
+  #hasLostAnswer = false;
+  #isClosing = false;
+  #wake: () => void = nothing;
+
+  constructor(deps: CleanupDeps, release: Release<Answer>) {
+    this.#deps = deps;
+    this.#release = release;
+    deps.holdings.add(this);
+  }
+
+  /** If the client is closing, even what a successful call has taken is being released. */
+  get isClosing(): boolean {
+    return this.#isClosing;
+  }
+
+  /** Sends one request. The result rejects when `scope` ends, while the request goes on. */
+  async send<T>(scope: CallScope, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    if (scope.end !== undefined) throw scope.end;
+    return scope.race(this.#follow(request));
+  }
+
+  cancel(): void {
+    if (!this.#isClosing) this.#finish("answered");
+  }
+
+  start(): void {
+    if (!this.#isClosing) void this.#run();
+  }
+
+  /** Settles as `call` does, and starts the cleanup if it fails. */
+  async unlessDone<T>(call: Promise<T>): Promise<T> {
+    try {
+      const result = await call;
+      this.cancel();
+      return result;
+    } catch (error) {
+      this.start();
+      throw error;
+    }
+  }
+
+  async giveBack(options: CallOptions): Promise<void> {
+    this.#isClosing = true;
+    this.#wake();
+    if (this.#requests.size > 0) {
+      await waitFor(this.#deps.clock, options.timeoutMs ?? RETRY_MS, undefined, (wake) => {
+        this.#wake = wake;
+      });
+    }
+    await this.#release(this.#effect, options).catch(nothing);
+    this.#finish("closed");
+  }
+
+  get #effect(): Effect<Answer> {
+    return { answer: this.#answer, isUncertain: this.#hasLostAnswer || this.#requests.size > 0 };
+  }
+
+  async #follow<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const controller = new AbortController();
+    this.#requests.add(controller);
+    try {
+      const answer = await request(controller.signal);
+      this.#answer = answer as unknown as Answer;
+      return answer;
+    } catch (error) {
+      const isRefused =
+        error instanceof RpcFailure && !error.mayBeOfCopy && outcomeOf(error) === "not-applied";
+      this.#hasLostAnswer ||= !isRefused;
+      throw error;
+    } finally {
+      this.#requests.delete(controller);
+      if (this.#requests.size === 0) this.#wake();
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { holdings } = this.#deps;
+    const others = running.get(holdings) ?? 0;
+    if (others < MAX_RUNNING) {
+      running.set(holdings, others + 1);
+      await this.#releaseWithRetries();
+      running.set(holdings, (running.get(holdings) ?? 1) - 1);
+    }
+    if (!this.#isClosing) this.#finish("timeout");
+  }
+
+  async #releaseWithRetries(): Promise<void> {
+    let checks = 0;
+    for (let round = 0; round < MAX_ROUNDS && !this.#isClosing; round += 1) {
+      if (round > 0 || this.#requests.size > 0) await this.#pause();
+      if (this.#isClosing) return;
+      const effect = this.#effect;
+      const hasEnded = this.#requests.size === 0;
+      try {
+        if ((await this.#release(effect)) || !effect.isUncertain) return;
+        // A request that has failed may still be on its way between nodes, so it is checked twice.
+        if (hasEnded) checks += 1;
+        if (checks === 2) return;
+      } catch (error) {
+        if (isClientError(error) && error.code === "CLIENT_CLOSED") return;
+      }
+    }
+  }
+
+  /** Waits for the next round or the last answer, without keeping the process alive. */
+  #pause(): Promise<void> {
+    const { clock } = this.#deps;
+    return new Promise((resolve) => {
+      const cancel = clock.scheduleIdle?.(RETRY_MS, resolve) ?? clock.schedule(RETRY_MS, resolve);
+      this.#wake = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+
+  #finish(reason: ScopeEnd["kind"]): void {
+    this.#deps.holdings.delete(this);
+    for (const request of this.#requests) request.abort(new ScopeEnd(reason));
+  }
+}
