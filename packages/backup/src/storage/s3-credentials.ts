@@ -30,7 +30,12 @@ export class S3Credentials {
 
   /** The values that no message may contain. */
   get secrets(): (string | undefined)[] {
-    return [this.#current?.sessionToken, this.#current?.secretAccessKey, this.#identityToken];
+    const { identity } = this.#settings;
+    const token =
+      identity.kind === "container"
+        ? identity["awsContainerAuthorizationToken"]
+        : this.#identityToken;
+    return [this.#current?.sessionToken, this.#current?.secretAccessKey, token];
   }
 
   /** Valid credentials are renewed in the background, and stay in use if that fails. */

@@ -17,6 +17,7 @@ import {
   takeDecodable,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
+import { inspectAs } from "@titan/platform/secrets";
 import {
   checkCall,
   ENTRY_FIELDS,
@@ -77,7 +78,8 @@ export abstract class StoreApi<V, K extends Key, W> implements Partial<KeyValueS
       maxWaitMs: backend.options.maxWaitMs,
       clock: backend.options.clock,
     };
-    Object.defineProperty(this, ORIGIN, { value: origin });
+    // `%o` prints hidden properties too, and the owner has the encryption key.
+    Object.defineProperty(this, ORIGIN, { value: inspectAs(origin, () => ({})) });
     offerScanAndFetch(this, (request, options) =>
       backend.admit(() => backend.scanAndFetch(request, options), "read"),
     );

@@ -3,6 +3,7 @@
  * which other users of the machine can read. Messages never show a key.
  */
 import { reasonOf } from "@titan/platform";
+import { looksLikeSecret } from "@titan/platform/secrets";
 import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "../model/encryption-options.js";
 import type { CliPorts } from "./ports.js";
 import { UsageError } from "./usage.js";
@@ -63,6 +64,9 @@ async function readKeyFile(path: string, ports: CliPorts): Promise<Buffer> {
       chunks.push(chunk);
     }
   } catch (error) {
+    if (looksLikeSecret(path)) {
+      throw new UsageError("cannot read the key: --key-file takes a path, not the key itself");
+    }
     const why = reasonOf(error);
     throw new UsageError(`cannot read the key: ${why}`, { cause: error });
   }

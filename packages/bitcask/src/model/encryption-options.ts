@@ -1,4 +1,5 @@
 import { isBytes } from "@titan/platform";
+import { HIDDEN } from "@titan/platform/secrets";
 
 export const ENCRYPTION_KEY_BYTES = 32;
 
@@ -23,9 +24,10 @@ export function checkEncryption(encryption: EncryptionOptions): void {
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) throw new TypeError(`unknown option: encryption.${unknown}`);
   if (!Number.isInteger(keyId) || (keyId as number) < 1 || (keyId as number) >= 2 ** 32) {
-    throw new RangeError(
-      `encryption.keyId must be an integer from 1 to 2^32 - 1: ${String(keyId)}`,
-    );
+    // The key may have been given in place of its id.
+    const shown =
+      String(keyId).length < ENCRYPTION_KEY_BYTES && !isBytes(keyId) ? String(keyId) : HIDDEN;
+    throw new RangeError(`encryption.keyId must be an integer from 1 to 2^32 - 1: ${shown}`);
   }
   if (typeof key === "function") return;
   if (!isBytes(key)) {

@@ -342,3 +342,30 @@ describe("the bitcask command", () => {
     expect((await run(machine, ["verify", DIRECTORY])).code).toBe(0);
   });
 });
+
+test.each([
+  ["{shop}mails", "{shop}mails~queue"],
+  ["mails", "mails~queue{mails}"],
+])("jobs for the queue %s give a warning if it exists, also in a dry run", async (name, root) => {
+  const keys = [`${root}#format`, `${root}#job#${"0".repeat(15)}#${"a".repeat(32)}#0000#00000000`];
+  const stdin = keys.map((key) => JSON.stringify({ key, value: "1" })).join("\n");
+  const machine = portsOver(new MemoryDisk());
+  const warnings = async (...flags: string[]) =>
+    (await run(machine, ["load", DIRECTORY, "--create", ...flags], stdin)).errors;
+  expect([await warnings("--dry-run"), await warnings()]).toEqual(["", ""]);
+  for (const text of [await warnings("--dry-run"), await warnings()]) {
+    expect(text).toContain(`duplicate waiting ones: "${name}"`);
+    expect(text).toContain("--prefix 'NAME#'");
+  }
+});
+
+test("a key that is given in place of its file is not printed", async () => {
+  const key = "5e".repeat(32);
+  const openInput = (path: string) => {
+    throw new Error(`no such file: ${path}`);
+  };
+  const argv = ["verify", DIRECTORY, "--key-file", key];
+  const { errors } = await run(portsOver(new MemoryDisk()), argv, "", { openInput });
+  expect(errors).toContain("cannot read the key");
+  expect(errors).not.toContain(key);
+});

@@ -1,5 +1,6 @@
 /** How a client secures its connections and says who it is. */
 import { checkOptions, isBytes, type OptionNames } from "@titan/platform";
+import { HIDDEN, inspectAs } from "@titan/platform/secrets";
 
 /** Certificates and keys are PEM. Files are read again for each new connection. */
 export interface TlsOptions {
@@ -137,5 +138,9 @@ export function optionsFromEnv(
     token: text("TITAN_TOKEN"),
     tokenFile: text("TITAN_TOKEN_FILE"),
   };
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+  const set = Object.fromEntries(
+    Object.entries(options).filter(([, value]) => value !== undefined),
+  );
+  // JSON keeps the token, since programs pass these options to other processes in that form.
+  return options.token === undefined ? set : inspectAs(set, () => ({ ...set, token: HIDDEN }));
 }

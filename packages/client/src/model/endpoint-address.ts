@@ -1,4 +1,5 @@
 /** Parses the addresses of nodes. */
+import { withoutCredentials } from "@titan/platform/secrets";
 import type { Endpoint } from "./ports.js";
 
 /** Where a node listens unless told otherwise. */
@@ -16,7 +17,11 @@ export function parseEndpoint(text: string): Endpoint {
     throw new TypeError(`an endpoint must be a string, not ${typeof text}`);
   const match = SHAPE.exec(text);
   if (match === null) {
-    throw new RangeError(`an endpoint must look like "127.0.0.1:${DEFAULT_PORT}", not "${text}"`);
+    const shown = withoutCredentials(text);
+    const advice = text.includes("@") ? "; give a token separately, not in the address" : "";
+    throw new RangeError(
+      `an endpoint must look like "127.0.0.1:${DEFAULT_PORT}", not "${shown}"${advice}`,
+    );
   }
   const [, scheme, bracketed, plain, portText] = match;
   if (scheme !== undefined && !/^https?$/i.test(scheme)) {

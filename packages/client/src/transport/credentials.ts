@@ -4,6 +4,7 @@ import "../../static/preload-grpc.cjs";
 import { readFileSync } from "node:fs";
 import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
 import { reasonOf, throwIfAborted, unlessAborted } from "@titan/platform";
+import { HIDDEN, looksLikeSecret } from "@titan/platform/secrets";
 import {
   decodeText,
   type Pem,
@@ -176,7 +177,7 @@ function pemOf(tls: TlsOptions, name: "ca" | "cert" | "key"): Pem | undefined {
   const [content, file] = [tls[name], tls[`${name}File`]];
   if (content !== undefined) return { text: decodeText(content), source: `tls.${name}` };
   if (file === undefined) return undefined;
-  const source = `the TLS ${name} file ${file}`;
+  const source = `the TLS ${name} file ${looksLikeSecret(file) ? HIDDEN : file}`;
   return { text: readText(file, source), source };
 }
 

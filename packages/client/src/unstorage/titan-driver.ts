@@ -8,6 +8,7 @@ import {
   prefixOf,
   warnOfUnknown,
 } from "@titan/kv-common/unstorage";
+import { HIDDEN, inspectAs } from "@titan/platform/secrets";
 import type { TitanClient as Api } from "../features/client/api.js";
 import { clearRanges } from "../features/client/clear-range.js";
 import type { ClientOptions } from "../model/options.js";
@@ -64,7 +65,7 @@ export function titanDriver(options: AnyOptions = {}): PortableDriver {
   const text = textOf(client);
   const methods = driverMethods(text, options);
   const prefix = prefixOf(options);
-  return {
+  const driver: PortableDriver = {
     ...methods,
     name: "titan",
     options,
@@ -76,6 +77,9 @@ export function titanDriver(options: AnyOptions = {}): PortableDriver {
       if (!("withValues" in client || "view" in client)) await text.close();
     },
   };
+  if (!("token" in client || "tls" in client)) return driver;
+  const view = (): object => ({ ...driver, options: { ...options, client: HIDDEN } });
+  return Object.defineProperty(inspectAs(driver, view), "toJSON", { value: view, writable: true });
 }
 
 function textOf(client: NonNullable<AnyOptions["client" | "store"]>): KeyValueStore<string> {

@@ -9,6 +9,8 @@ const MAX_SHOWN_LENGTH = 60;
 
 /** Shows a value so that its type is evident: `"1"` is not `1`. */
 export function describe(value: unknown): string {
+  // It may be a private key.
+  if (typeof value === "string" && value.includes("-----BEGIN")) return "PEM text";
   if (typeof value === "string")
     return `the string ${JSON.stringify(value.slice(0, MAX_SHOWN_LENGTH))}`;
   if (typeof value === "bigint") return `the bigint ${value}`;

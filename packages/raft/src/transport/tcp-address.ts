@@ -1,5 +1,6 @@
 /** Addresses of TCP peers: `"host:port"`, `"[IPv6]:port"`. */
 
+import { withoutCredentials } from "@titan/platform/secrets";
 import { describe } from "../core/arguments.js";
 
 export interface HostPort {
@@ -19,7 +20,8 @@ export function toHostPort(address: string, minPort: 0 | 1 = 1, name = "the addr
   const host = v6 ?? hostName;
   const port = Number(digits);
   if (host === undefined || port < minPort || port > MAX_PORT) {
-    throw new RangeError(`${name} must be "host:port" or "[IPv6]:port", not ${describe(address)}`);
+    const shown = typeof address === "string" ? withoutCredentials(address) : address;
+    throw new RangeError(`${name} must be "host:port" or "[IPv6]:port", not ${describe(shown)}`);
   }
   return { host, port };
 }

@@ -1,8 +1,9 @@
 /** Reads `--root-token-file` and `--join-token-file`. */
 
 import { reasonOf } from "@titan/platform";
+import { looksLikeSecret } from "@titan/platform/secrets";
 import { NodeError } from "../../model/node-error.js";
-import { decodeText, looksLikeSecret, readSettingsFile } from "../../model/settings/text-file.js";
+import { decodeText, readSettingsFile } from "../../model/settings/text-file.js";
 
 /** @throws NodeError `NODE_CONFIG_INVALID`, which never quotes the token */
 export async function readTokenFile(

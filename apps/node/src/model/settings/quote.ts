@@ -1,9 +1,15 @@
-const MAX_QUOTED = 200;
+import { withoutCredentials } from "@titan/platform/secrets";
 
-/** A value as one line of bounded length, with invisible characters escaped. */
+const MAX_QUOTED = 200;
+/** An `@` alone is not enough, since it also separates the parts of a peer. */
+const URL_LIKE = /:\/\/|^[^@=,]*:[^@]*@/;
+
+/** A value as one line of bounded length, with invisible characters escaped and no password. */
 export function quote(value: unknown): string {
   if (typeof value === "number" || value === undefined) return String(value);
-  const json = JSON.stringify(value);
+  const json = JSON.stringify(value, (_name, part: unknown) =>
+    typeof part === "string" && URL_LIKE.test(part) ? withoutCredentials(part) : part,
+  );
   const short = json.length > MAX_QUOTED ? `${json.slice(0, MAX_QUOTED)}...` : json;
   return short.replace(
     /(?! )[\p{C}\p{Z}]/gu,

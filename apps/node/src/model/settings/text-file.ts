@@ -39,11 +39,6 @@ function explainReadError(error: unknown, path: string): string {
   return `ENOENT: no such file${isAbsolute(path) ? "" : ` (the working directory is ${resolve()})`}`;
 }
 
-/** Whether a key or token seems to have been given in place of a path. It must not be logged. */
-export function looksLikeSecret(text: string): boolean {
-  return /^[\w+=-]{32,}$|^[\w+/]{42,}==?$|-----BEGIN/.test(text.trim());
-}
-
 /** Without a byte order mark, UTF-16 is recognized by its first character, which is ASCII. */
 function encodingOf([first, second]: Uint8Array): string {
   if ((first === 0xff && second === 0xfe) || second === 0) return "UTF-16LE";

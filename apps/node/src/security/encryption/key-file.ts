@@ -1,10 +1,11 @@
 /** Reads `--encryption-key-file`, and tracks which keys a data directory needs. */
 
 import { type FileSystem, readSmallFile, reasonOf, replaceFile } from "@titan/platform";
+import { looksLikeSecret } from "@titan/platform/secrets";
 import { z } from "zod";
 import { decodeJson } from "../../model/json.js";
 import { NodeError } from "../../model/node-error.js";
-import { decodeText, looksLikeSecret, readSettingsFile } from "../../model/settings/text-file.js";
+import { decodeText, readSettingsFile } from "../../model/settings/text-file.js";
 import { DataKeys } from "./data-keys.js";
 
 const MAX_FILE_BYTES = 16 * 1024;

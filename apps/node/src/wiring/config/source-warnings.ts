@@ -2,6 +2,7 @@
 
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { looksLikeSecret } from "@titan/platform/secrets";
 import { quote } from "../../model/settings/quote.js";
 import {
   helpOf,
@@ -9,7 +10,6 @@ import {
   type SettingName,
   settingsSchema,
 } from "../../model/settings/settings.js";
-import { looksLikeSecret } from "../../model/settings/text-file.js";
 import { storedNodeId } from "./container-defaults.js";
 import { type Given, quoteGiven, type ReadFile, type Sources } from "./sources.js";
 

@@ -1,8 +1,8 @@
 /** Values as the operator gave them, and how messages show them. */
 
+import { looksLikeSecret } from "@titan/platform/secrets";
 import { quote } from "../../model/settings/quote.js";
 import type { SettingName } from "../../model/settings/settings.js";
-import { looksLikeSecret } from "../../model/settings/text-file.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,0 +1,25 @@
+/** Keeps credentials out of messages and logs. Nothing here may need Node.js. */
+
+export const HIDDEN = "(hidden)";
+
+/** Whether a key or token seems to have been given in place of a path. It must not be logged. */
+export function looksLikeSecret(text: string): boolean {
+  return /^[\w+=-]{32,}$|^[\w+/]{42,}==?$|-----BEGIN|^LS0tLS1CRUdJTi/.test(text.trim());
+}
+
+/** Hides the user, password and query of an address, which need not be a valid URL. */
+export function withoutCredentials(address: string): string {
+  const [scheme = ""] = /^[a-z][a-z\d+.-]*:\/\//i.exec(address) ?? [];
+  const hostAt = address.lastIndexOf("@") + 1;
+  const user = hostAt === 0 ? "" : `${HIDDEN}@`;
+  let rest = address.slice(hostAt || scheme.length).replace(/\?.+/s, `?${HIDDEN}`);
+  // A list of URLs may have been split at a comma in a password, which then stands in for the port.
+  if (scheme !== "") rest = rest.replace(/^([^:[]*):(?!\d{0,6}(?:[/?]|$)).*/s, `$1:${HIDDEN}`);
+  return scheme + user + rest;
+}
+
+/** Makes `inspect` show the result of `view`. The object's enumerable properties stay the same. */
+export function inspectAs<T extends object>(object: T, view: () => object): T {
+  const property = { value: view, configurable: true, writable: true };
+  return Object.defineProperty(object, Symbol.for("nodejs.util.inspect.custom"), property);
+}
