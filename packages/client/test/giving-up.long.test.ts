@@ -56,10 +56,10 @@ function setUp(options: ClientOptions<"string", "string"> = {}) {
     client,
     other,
     delays,
-    async finish<T>(call: Promise<T>) {
+    finish: async <T>(call: Promise<T>) => {
       return (await Promise.all([call, server.advance(200)]))[0];
     },
-    async taken() {
+    taken: async () => {
       return { value: await other.get(KEY), snapshots: snapshots.size, watches: watches.size };
     },
   };

@@ -7,7 +7,7 @@
 
 import { waitFor } from "@titan/platform";
 import { type CallScope, nothing, ScopeEnd } from "../model/call-scope.js";
-import { isClientError } from "../model/errors.js";
+import { type ClientErrorCode, isClientError } from "../model/errors.js";
 import { type Clock, RpcFailure } from "../model/ports.js";
 import type { CallOptions } from "../model/requests.js";
 import { outcomeOf } from "../transport/failure-mapping.js";
@@ -44,6 +44,12 @@ const RETRY_MS = 1_000;
 /** Beyond these bounds, what was taken is left to expire. */
 const MAX_ROUNDS = 10;
 const MAX_RUNNING = 16_384;
+/** After one of these errors, a release would fail in the same way. */
+const PERMANENT: ReadonlySet<ClientErrorCode> = new Set([
+  "CLIENT_CLOSED",
+  "CLIENT_NOT_FOUND",
+  "CLIENT_PERMISSION_DENIED",
+]);
 
 /** The number of cleanups that each client runs in the background. */
 const running = new WeakMap<CleanupDeps["holdings"], number>();
@@ -80,8 +86,10 @@ export class Cleanup<Answer> implements HeldLease {
     if (!this.#isClosing) this.#finish("answered");
   }
 
-  start(): void {
-    if (!this.#isClosing) void this.#run();
+  /** @param error why the call has failed */
+  start(error?: unknown): void {
+    if (isPermanent(error)) this.cancel();
+    else if (!this.#isClosing) void this.#run();
   }
 
   /** Settles as `call` does, and starts the cleanup if it fails. */
@@ -91,7 +99,7 @@ export class Cleanup<Answer> implements HeldLease {
       this.cancel();
       return result;
     } catch (error) {
-      this.start();
+      this.start(error);
       throw error;
     }
   }
@@ -154,7 +162,7 @@ export class Cleanup<Answer> implements HeldLease {
         if (hasEnded) checks += 1;
         if (checks === 2) return;
       } catch (error) {
-        if (isClientError(error) && error.code === "CLIENT_CLOSED") return;
+        if (isPermanent(error)) return;
       }
     }
   }
@@ -175,4 +183,8 @@ export class Cleanup<Answer> implements HeldLease {
     this.#deps.holdings.delete(this);
     for (const request of this.#requests) request.abort(new ScopeEnd(reason));
   }
+}
+
+function isPermanent(error: unknown): boolean {
+  return isClientError(error) && PERMANENT.has(error.code);
 }

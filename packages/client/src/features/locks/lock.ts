@@ -98,7 +98,7 @@ export async function acquire(
       await changes.next(attempt.waitMs + deps.random.nextInt(JITTER_MS + 1));
     }
   } catch (error) {
-    claim.cleanup.start();
+    claim.cleanup.start(error);
     throw error;
   } finally {
     changes.end();
@@ -112,13 +112,15 @@ export async function tryAcquire(
   deps: LockDeps,
 ): Promise<Lock | undefined> {
   const claim = newClaim(request, deps);
-  let lock: HeldLock | undefined;
   try {
     const attempt = await tryTake(claim, scope, deps);
-    if ("token" in attempt) lock = hold(claim, attempt, deps);
-    return lock;
-  } finally {
-    if (lock === undefined) claim.cleanup.start();
+    if ("token" in attempt) return hold(claim, attempt, deps);
+    // An earlier attempt without an answer may still arrive.
+    claim.cleanup.start();
+    return undefined;
+  } catch (error) {
+    claim.cleanup.start(error);
+    throw error;
   }
 }
 

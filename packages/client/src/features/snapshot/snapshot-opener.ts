@@ -102,7 +102,7 @@ export class SnapshotOpener {
       cleanup.cancel();
       return new SnapshotLease(this.#caller, answer);
     } catch (error) {
-      cleanup.start();
+      cleanup.start(error);
       throw explainUnsupported(error, "a snapshot", 7);
     } finally {
       this.#count(name, -1);
