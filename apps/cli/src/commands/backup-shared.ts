@@ -9,6 +9,7 @@ import type {
   BackupRescue,
   BackupSource,
 } from "@titan/client/backup";
+import { looksLikeSecret } from "@titan/platform/secrets";
 import { Interrupted, StoppedMidway, UsageError } from "../errors.js";
 import { readChunks, readValue } from "../input/read.js";
 import { formatCount } from "../output/format.js";
@@ -64,7 +65,10 @@ export async function readKey(
   { ports, call }: CommandContext,
 ): Promise<string | Uint8Array | undefined> {
   if (encryptionKeyFile === undefined) return undefined;
-  const bytes = await readValue(ports, encryptionKeyFile, call.signal);
+  const bytes = await readValue(ports, encryptionKeyFile, call.signal).catch((error: unknown) => {
+    if (call.signal.aborted || !looksLikeSecret(encryptionKeyFile)) throw error;
+    throw new UsageError("cannot read --encryption-key-file: specify a path, not the key itself");
+  });
   const mark = Buffer.from(bytes.subarray(0, 2)).toString("hex");
   const encoding = { fffe: "utf-16le", feff: "utf-16be" }[mark] ?? "utf-8";
   try {

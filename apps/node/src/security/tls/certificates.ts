@@ -9,6 +9,7 @@ import {
   type SecureContextOptions,
 } from "node:tls";
 import { reasonOf } from "@titan/platform";
+import { looksLikeSecret } from "@titan/platform/secrets";
 import {
   decodeText,
   type Pem,
@@ -134,6 +135,10 @@ async function read(flag: string, path: string, { readFile }: CertificatePorts):
   try {
     return { source, text: decodeText(await readFile(path)) };
   } catch (cause) {
+    if (looksLikeSecret(path)) {
+      // oxlint-disable-next-line preserve-caught-error -- The cause repeats the path.
+      throw new Error(`cannot read ${flag}: specify a path, not the content of the file`);
+    }
     const message = `cannot read ${source} (${reasonOf(cause)}): check its path and permissions`;
     throw new Error(message, { cause });
   }
