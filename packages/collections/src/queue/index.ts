@@ -7,6 +7,7 @@ export type {
   JobHandler,
   Queue,
   QueueOptions,
+  QueueStats,
   WorkOptions,
 } from "./api.js";
 export { openQueue } from "./open-queue.js";

@@ -3,13 +3,22 @@ import type { Database } from "../index.js";
 import { CollectionError } from "../model/errors.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
 import type { Queue, QueueOptions } from "./api.js";
+import { isolationOf } from "./isolation.js";
 import { JobCodec } from "./job-codec.js";
 import { Mover } from "./moves.js";
 import { portsOf } from "./ports.js";
 import { createQueue } from "./queue.js";
-import { checkFormat, defaultTtlRefusal, type QueueContext } from "./queue-context.js";
+import {
+  checkFormat,
+  defaultTtlRefusal,
+  explainDenial,
+  type QueueContext,
+} from "./queue-context.js";
 import { FORMAT_VERSION, QueueKeys } from "./queue-keys.js";
 import { checkName, toSettings } from "./queue-options.js";
+
+/** With this hidden option, which `titan queue` passes, opening writes nothing and needs an existing queue. */
+const EXISTING_QUEUE = Symbol.for("titan.existingQueue");
 
 /**
  * Opens the job queue `name`, and creates it if necessary.
@@ -50,14 +59,18 @@ export async function openQueue(
     keys,
     codec: new JobCodec(schema),
     mover: new Mover(store),
+    isolation: isolationOf(ports.clock),
     clock: ports.clock,
     defaultTtl: new DefaultTtlCheck(textStore, keys.root, () => ports.clock.monotonicMs()),
   };
   try {
-    await prepareStore(context, { timeoutMs, signal });
+    const call = { timeoutMs, signal };
+    if (EXISTING_QUEUE in (options ?? {}))
+      checkFormat(context, await store.get(keys.formatKey, call));
+    else await prepareStore(context, call);
   } catch (cause) {
     if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
-      throw cause;
+      throw explainDenial(context, cause);
     const message = `the queue ${name} needs transactions and ordered keys, which quorum keyspaces, old clusters and unordered stores lack: ${(cause as Error).message}`;
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   }

@@ -2,6 +2,7 @@
 import { attempt } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
+import type { Isolation } from "./isolation.js";
 import type { JobCodec } from "./job-codec.js";
 import type { ByteStore, Mover } from "./moves.js";
 import type { QueueClock } from "./ports.js";
@@ -14,6 +15,7 @@ export interface QueueContext {
   readonly keys: QueueKeys;
   readonly codec: JobCodec;
   readonly mover: Mover;
+  readonly isolation: Isolation;
   readonly clock: QueueClock;
   readonly defaultTtl: DefaultTtlCheck;
   readonly leaseMs: number;
@@ -44,4 +46,17 @@ export function defaultTtlRefusal({ name }: QueueContext): CollectionError {
 /** A keyspace can be given a default TTL at any time, so writers check again at intervals. */
 export async function checkDefaultTtl(context: QueueContext): Promise<void> {
   if ((await context.defaultTtl.start()) !== undefined) throw defaultTtlRefusal(context);
+}
+
+/** Adds the queue's prefix to a refusal by access control. The error keeps its class and its fields. */
+export function explainDenial({ name, keys }: QueueContext, error: unknown): unknown {
+  if ((Object(error) as { reason?: string }).reason !== "PERMISSION_DENIED") return error;
+  const denial = error as Error;
+  const { message, stack } = denial;
+  const advice = `; the queue ${name} needs read and write on the prefix "${keys.root}#"`;
+  // Calls that shared a request also share its error.
+  if (message.includes(advice)) return denial;
+  denial.message = message + advice;
+  if (stack !== undefined) denial.stack = stack.replace(message, () => denial.message);
+  return denial;
 }
