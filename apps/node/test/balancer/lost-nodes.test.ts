@@ -44,7 +44,7 @@ describe("room for a rebuild", () => {
     ["--min-free-bytes", (replicas: number) => ({ diskBytes: 8_500 - 1_000 * replicas })],
     [
       "--max-key-memory",
-      (replicas: number) => ({ keyMemory: { usedBytes: 500 * replicas, maxBytes: 3_600 } }),
+      (replicas: number) => ({ keyMemory: { usedBytes: 500 * replicas, maxBytes: 4_100 } }),
     ],
   ])("it stops before %s, keeps the lost node, and resumes with more room", (flag, roomOf) => {
     const cluster = clusterOf({ hosts: "abcd" });
@@ -124,7 +124,25 @@ test("the first node of a zone that returns does not make the others removable",
   expect(after(4)).toBe("left");
 });
 
+test("half of the nodes are rebuilt, but not removed without a majority of all", () => {
+  const cluster = clusterOf({ hosts: "aaabcd" });
+  const unconfirmed = () => ({ ...cluster.facts(), confirmedSilentMs: new Map() });
+  lose(cluster, [1, 2, 3]);
+  settle(cluster, unconfirmed);
+  expect(isHealed(cluster)).toBe(true);
+  expect(statesOf(cluster)).toEqual(new Set(["active"]));
+  expect(blockedWork(unconfirmed(), OPTIONS).join()).toContain("must confirm a removal");
+});
+
 describe("during an upgrade", () => {
+  test("one missed report does not drain a node before its replicas are rebuilt", () => {
+    const cluster = clusterOf({ hosts: "abcdefg", factor: 5, level: 9 });
+    lose(cluster, [7]);
+    cluster.down.add(1);
+    settle(cluster, reporting(cluster));
+    expect(statesOf(cluster)).toEqual(new Set(["active"]));
+  });
+
   test("placement ignores no node while an earlier release could run the balancer", () => {
     const cluster = clusterOf({ hosts: "abcdefg", level: 9 });
     const mixed = reporting(cluster, (node) => (node === 1 ? { featureLevel: 9 } : {}));

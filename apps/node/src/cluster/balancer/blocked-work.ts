@@ -71,11 +71,7 @@ function delayedRebuild(
     return `${subject} are not rebuilt, because --replace-after is 0s: ${remedy}`;
   }
   if (nodes.some(({ number }) => outage.overdue.includes(number))) {
-    return `${subject} are not rebuilt until all other nodes run this release: finish the upgrade, or ${remedy}`;
-  }
-  const silent = silentNodes(facts).filter(({ state }) => state === "active");
-  if (facts.reachable.size <= silent.length) {
-    return `${subject} are not rebuilt, because no majority of the nodes is responding: ${remedy}`;
+    return `${subject} are not rebuilt until all other nodes respond and run this release: finish the upgrade, or ${remedy}`;
   }
   return `${subject} are rebuilt after ${formatDuration(options.replaceAfterMs)} of silence (--replace-after): ${remedy}`;
 }
@@ -108,6 +104,9 @@ function keptNodes(facts: ClusterFacts, { lost }: Outage): string | undefined {
   const remedy = restartOrRemove(facts, nodes);
   if (lacksZone(facts)) {
     return `the cluster keeps ${nodesNamed(nodes)}, because the others cover too few zones: add a node in another zone, or ${remedy}`;
+  }
+  if (lost.some((node) => facts.confirmedSilentMs?.has(node) === false)) {
+    return `the cluster keeps ${nodesNamed(nodes)}, because a majority of all nodes must confirm a removal: ${remedy}`;
   }
   if (facts.defersRemoval !== true || needsSilentNodes(facts)) return undefined;
   return `the removal of ${nodesNamed(nodes)} waits until the rest of the cluster has been stable for --replace-after: ${remedy}`;

@@ -68,19 +68,19 @@ export class ClusterPort implements BalancerPort {
       ? await repair.transfers(reachable)
       : undefined;
     const nodes = presentNodes(map.current);
-    // A dead node with quorum data drains until it is forced out, and must not hinder later repairs.
+    // A dead node with quorum data drains until it is forced out, and must not hinder later removals.
     const members = nodes.filter(
       ({ number, state }) => state === "active" || reachable.has(number),
     );
     const numbers = nodes.map(({ number }) => number);
-    const silentMs = silenceOf(numbers, byNode, members.length);
     const unfit = new Set([...byNode].flatMap(([node, { isFit }]) => (isFit ? [] : [node])));
     this.#shards = leadersOf(byNode);
     return {
       map: map.current,
       shards: this.#shards,
       reachable,
-      silentMs,
+      silentMs: silenceOf(numbers, byNode, byNode.size),
+      confirmedSilentMs: silenceOf(numbers, byNode, members.length),
       unfit,
       unopened: unopenedOf(map.current, byNode),
       quorumTransfers,

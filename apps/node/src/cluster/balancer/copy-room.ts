@@ -8,6 +8,8 @@ import type { ClusterFacts, Move } from "./facts.js";
 const DISK_FACTOR = 2.25;
 /** The memory that a key is assumed to take if the sender has a disk index. */
 const KEY_BYTES = 128;
+/** A full node makes all its shards refuse new keys, so an automatic rebuild leaves this share free. */
+const MEMORY_RESERVE = 0.1;
 
 interface Size {
   readonly snapshotBytes: number;
@@ -21,7 +23,7 @@ interface Size {
  */
 export function lackOfRoom(
   facts: ClusterFacts,
-  { shard, add }: Move,
+  { shard, add, remove }: Move,
   beside: readonly Move[] = [],
 ): string | undefined {
   const { map, reports, recentCopies = [] } = facts;
@@ -41,6 +43,9 @@ export function lackOfRoom(
   if (report.isDiskLow === true || freeBytes < diskBytes) {
     return `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for shard ${shard} and has ${shown(freeBytes)}: free some, or add a node`;
   }
+  const isAutomatic =
+    remove !== undefined && !facts.reachable.has(remove) && nodeOf(map, remove)?.state === "active";
+  if (isAutomatic) memoryBytes += MEMORY_RESERVE * (keyMemory?.maxBytes ?? 0);
   const freeMemory = keyMemory === undefined ? Infinity : keyMemory.maxBytes - keyMemory.usedBytes;
   if (freeMemory < memoryBytes) {
     return `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for shard ${shard} and has ${shown(freeMemory)}: restart it with a higher --max-key-memory or with --index disk, or add a node`;

@@ -23,8 +23,10 @@ export interface ClusterFacts extends TransferFacts {
   readonly shards: ReadonlyMap<number, ShardFacts>;
   /** Numbers of the nodes that answer. */
   readonly reachable: ReadonlySet<number>;
-  /** Milliseconds for which nodes have not answered a majority of all. */
+  /** Milliseconds for which nodes have not answered a majority of those that respond. */
   readonly silentMs: ReadonlyMap<number, number>;
+  /** The same for a majority of all members, which a removal needs. @default `silentMs` */
+  readonly confirmedSilentMs?: ReadonlyMap<number, number>;
   /** The highest feature level that all nodes know; undefined as long as one does not answer. */
   readonly commonLevel: number | undefined;
   /** The nodes that should not lead, because their disks are full or slow. @default none */

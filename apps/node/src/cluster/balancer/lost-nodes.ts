@@ -26,10 +26,14 @@ export function outageOf(facts: ClusterFacts, options: PlanOptions): Outage {
   const { reachable, silentMs } = facts;
   const overdue = activeNodes(facts)
     .map(({ number }) => number)
-    .filter((node) => !reachable.has(node) && (silentMs.get(node) ?? 0) >= options.replaceAfterMs);
+    .filter((node) => !reachable.has(node) && isOverdue(silentMs.get(node), options));
   if (overdue.length === 0) return NO_OUTAGE;
   const canIgnore = shortageOf(facts) === undefined && isUpgraded(facts, overdue);
   return { overdue, lost: canIgnore ? overdue : [] };
+}
+
+function isOverdue(silentMs: number | undefined, options: PlanOptions): boolean {
+  return (silentMs ?? 0) >= options.replaceAfterMs;
 }
 
 interface Shortage {
@@ -107,8 +111,12 @@ export class RemovalDelay {
 }
 
 /** The next overdue node to remove. None is removed while the cluster needs the silent ones back. */
-export function nodeToRemove(facts: ClusterFacts, { overdue, lost }: Outage): number | undefined {
-  const { map, reachable } = facts;
+export function nodeToRemove(
+  facts: ClusterFacts,
+  { overdue }: Outage,
+  options: PlanOptions,
+): number | undefined {
+  const { map, reachable, reports, confirmedSilentMs = facts.silentMs } = facts;
   if (overdue.length === 0 || facts.defersRemoval === true || needsSilentNodes(facts))
     return undefined;
   // A node that only has to hand over is replaced already, and may never return.
@@ -120,7 +128,12 @@ export function nodeToRemove(facts: ClusterFacts, { overdue, lost }: Outage): nu
   );
   if (isRemoving) return undefined;
   // During an upgrade, draining is the only way to rebuild that both releases agree on.
-  return lost.length === 0 ? overdue[0] : lost.find((node) => !hasReplicas(map, node));
+  const levelOf = (node: number): number => reports?.get(node)?.featureLevel ?? featureLevelOf(map);
+  const isMixed = [...reachable].some((node) => levelOf(node) < FEATURE_LEVELS.healing);
+  return overdue.find(
+    (node) =>
+      isOverdue(confirmedSilentMs.get(node), options) && (isMixed || !hasReplicas(map, node)),
+  );
 }
 
 export function silentNodes({ map, reachable }: ClusterFacts): readonly MapNode[] {

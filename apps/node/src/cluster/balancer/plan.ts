@@ -37,7 +37,7 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
     underWay.find(({ plan, isStalled }) => !isStalled && plan.type === "wait")?.plan;
   if (next !== undefined) return next;
   const outage = outageOf(facts, options);
-  const gone = nodeToRemove(facts, outage);
+  const gone = nodeToRemove(facts, outage, options);
   if (gone !== undefined) return step({ type: "drain", node: gone });
   const splitting = splitUnderWay(facts);
   if (splitting?.isStalled === false) return splitting.plan;
