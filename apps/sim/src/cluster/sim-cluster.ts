@@ -60,6 +60,8 @@ export class SimCluster {
   isRolledBack = false;
   /** Whether any node has changed its address. */
   hasMoved = false;
+  /** Whether a replica was taken from a node during its outage, when it could not hand over. */
+  hasReplacedHolder = false;
   /** When the workloads and the schedule of faults began. */
   beganMs = 0;
   readonly #all: SimNode[] = [];

@@ -55,6 +55,7 @@ async function outage(
   tell(`${how} of ${down.map(({ id }) => id).join(" ")}`);
   for (const operation of operationsUnderWay(cluster)) cluster.count(`outages during ${operation}`);
   watchRemovals(cluster, down);
+  const stopWatching = watchHolders(cluster, down);
   const ended = checkStatusDuring(cluster, down, meanwhile(down));
   const others = cluster.nodes.filter((node) => !down.includes(node)).map(({ machine }) => machine);
   const spreadMs = dice.pick([0, RETURN_WITHIN_MS]);
@@ -66,6 +67,23 @@ async function outage(
         : node.restart(how, last),
     ),
   );
+  stopWatching();
+}
+
+/** Notes when a node that is down loses a replica. @returns a function that stops watching */
+function watchHolders(cluster: SimCluster, down: readonly SimNode[]): () => void {
+  const { replicas } = cluster;
+  const countReplicas = (): number =>
+    (replicas.map?.shards ?? [])
+      .flatMap((shard) => shard.replicas)
+      .filter((number) => down.some((node) => numberOf(node) === number)).length;
+  let count = countReplicas();
+  const listener = (): void => {
+    cluster.hasReplacedHolder ||= countReplicas() < count;
+    count = countReplicas();
+  };
+  replicas.mapListeners.add(listener);
+  return () => replicas.mapListeners.delete(listener);
 }
 
 /** Waits until shortly after one of the next changes of the map, if an operation makes any. */
