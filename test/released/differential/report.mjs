@@ -6,7 +6,10 @@ import { symptomOf } from "./compare.mjs";
 const MAX_CHANGES = 4;
 const FORMAT = { depth: 6, breakLength: Infinity, compact: true, maxArrayLength: 6 };
 
-const show = (value) => (value === undefined ? "(none)" : inspect(value, FORMAT));
+function show(value, path) {
+  if (value !== undefined) return inspect(value, FORMAT);
+  return path[0] === "stored" && path.length === 2 ? "(unchanged)" : "(none)";
+}
 
 /** @param {string[]} names the names of the two builds */
 export function describeDifference(seed, { program, difference }, names) {
@@ -18,8 +21,8 @@ export function describeDifference(seed, { program, difference }, names) {
       .slice(0, MAX_CHANGES)
       .flatMap(({ path, before, after }) => [
         `// ${path.join(" > ")}`,
-        `//   ${names[0]}: ${show(before)}`,
-        `//   ${names[1]}: ${show(after)}`,
+        `//   ${names[0]}: ${show(before, path)}`,
+        `//   ${names[1]}: ${show(after, path)}`,
       ]),
   ];
   if (changes.length > MAX_CHANGES) lines.push(`// ... and ${changes.length - MAX_CHANGES} more`);

@@ -74,7 +74,9 @@ export function createHelpers(sleep, hasDueJobs) {
   /** Runs a worker until no job is due or running, and returns its attempts and errors. */
   async function drain(queue, handler, options) {
     const stop = new AbortController();
-    const [runs, order, errors] = [{}, [], []];
+    const [runs, order] = [{}, []];
+    /** @type {string[]} */
+    const errors = [];
     function handle(job, { id, attempt }) {
       (runs[job.id] ??= []).push({ job, id, attempt });
       if (attempt === 1) order.push(job.id);

@@ -33,7 +33,7 @@ export class Observer {
           else this.#events.push(event);
         }
       };
-      follow().catch((error) => {
+      follow().catch((/** @type {Error} */ error) => {
         if (!signal.aborted) this.#events.push({ type: "failed", key: "(watch)", error });
         reject(error);
       });
