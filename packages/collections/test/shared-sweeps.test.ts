@@ -72,12 +72,12 @@ test("each query gets a bad record once, even if another's onError hangs or thro
   expect(migration.runs).toBe(COUNT);
 });
 
-test("a follower's timeoutMs bounds its wait for each step of the leader", async () => {
+test.each(["timeoutMs", "maxWaitMs"])("%s bounds a follower's wait for a step", async (limit) => {
   const [clock, shared] = [new ManualClock(), new SharedSweep()];
   const leader = vi.fn((_onStep?: () => void) => never());
   const own = vi.fn(async () => true);
   void shared.run(clock, { timeoutMs: 60_000 }, leader);
-  const follower = shared.run(clock, { timeoutMs: 100 }, own);
+  const follower = shared.run(clock, { [limit]: 100 }, own);
   for (const _ of range(5)) {
     clock.advance(99);
     await turns(1);

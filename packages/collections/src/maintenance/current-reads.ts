@@ -168,8 +168,9 @@ class MarkedQuery {
     } catch (error) {
       if (!isReadOnly(error)) throw error;
       this.#isWritable = false;
+    } finally {
+      await this.#report(omitted);
     }
-    await this.#report(omitted);
   }
 
   /** Brings the marked records that affect the query up to date, in the caller's transaction. */

@@ -10,7 +10,7 @@ import type { Problem } from "../model/api.js";
 import { Memory } from "../model/memory.js";
 import { type Context, readDefinition, type TextTransaction } from "../records/context/context.js";
 import { ownReasons } from "../records/context/markers.js";
-import { identityOf, timersOf } from "../records/context/origin.js";
+import { identityOf, originOf, timersOf } from "../records/context/origin.js";
 import { inOwnLine } from "../records/context/scopes.js";
 import { migrateRecords, type Unmigrated } from "../records/writes/writes.js";
 import { SharedSweep } from "./shared-sweep.js";
@@ -65,7 +65,8 @@ export async function settleMarkers(
       if ((await lastKey(context, job)) === undefined) continue;
       hasFound = true;
     }
-    await shared.run(timersOf(context), options, async (onStep) => {
+    const limits = { ...options, maxWaitMs: originOf(context)?.maxWaitMs };
+    await shared.run(timersOf(context), limits, async (onStep) => {
       let isComplete = true;
       for await (const { keys, problems } of sweep(context, job)) {
         hasFound = true;

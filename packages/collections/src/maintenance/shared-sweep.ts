@@ -15,6 +15,10 @@ const MAX_STEP_MS = 5000;
 /** Sweeps with the options of one call, and resolves to whether it has met no problem. */
 type OwnSweep = (onStep?: () => void) => Promise<boolean>;
 
+interface Limits extends CallOptions {
+  readonly maxWaitMs?: number | undefined;
+}
+
 export class SharedSweep {
   /** The functions that wake the followers. */
   readonly #followers = new Set<() => void>();
@@ -32,8 +36,8 @@ export class SharedSweep {
     return this.#isRunning;
   }
 
-  async run(timers: Timers, options: CallOptions, sweep: OwnSweep): Promise<void> {
-    const { timeoutMs, signal } = options;
+  async run(timers: Timers, options: Limits, sweep: OwnSweep): Promise<void> {
+    const { timeoutMs = MAX_STEP_MS, maxWaitMs = MAX_STEP_MS, signal } = options;
     const atCall = { begun: this.#begun, setbacks: this.#setbacks, ms: timers.monotonicMs() };
     const follow = (wake: () => void): (() => void) => {
       this.#followers.add(wake);
@@ -43,7 +47,7 @@ export class SharedSweep {
       if (signal?.aborted === true) break;
       if (this.#lastComplete > atCall.begun) return;
       if (!this.#isRunning) return this.#lead(timers, options, sweep);
-      const ownEndMs = Math.max(atCall.ms, this.#lastStepMs) + (timeoutMs ?? MAX_STEP_MS);
+      const ownEndMs = Math.max(atCall.ms, this.#lastStepMs) + Math.min(timeoutMs, maxWaitMs);
       // A stalled leader must not delay each new call. Edge runtimes can drop a call for good.
       const stalledAtMs = Math.max(this.#leadingSinceMs, this.#lastStepMs) + MAX_STEP_MS;
       const leftMs = Math.min(ownEndMs, stalledAtMs) - timers.monotonicMs();

@@ -12,7 +12,7 @@ const HOST_TIMERS: Timers = {
   },
 };
 
-function originOf({ store }: Context): Origin | undefined {
+export function originOf({ store }: Context): Origin | undefined {
   return Reflect.get(store, ORIGIN) as Origin | undefined;
 }
 
