@@ -1,6 +1,7 @@
 /** The entry for this checkout: what the checks need beyond the exports of the first release. */
 export * as backups from "@titan/client/backup";
 export { openCollection } from "@titan/collections";
+export { openQueue } from "@titan/collections/queue";
 export { openFeed } from "../../../packages/backup/src/continuous/feed.js";
 export { backup as backUpOver } from "../../../packages/backup/src/create/backup.js";
 export { connectionOf } from "../../../packages/client/src/backup/connection.js";

@@ -1,10 +1,20 @@
 import { expect, test } from "vitest";
 import { sim } from "./sim-command.js";
 
-test("collection seeds pass, twice with the same trace, with cursors, builds and splits", async () => {
+test("collection seeds pass, twice with the same trace, with builds, jobs, live queries and splits", async () => {
   const { code, output } = await sim("--collections --twice --seeds 1..4 --jobs 1 --coverage");
   expect(code, output).toBe(0);
-  for (const what of ["pages with a cursor", "build the index rank", "verified"]) {
+  for (const what of [
+    "pages with a cursor",
+    "build the index rank",
+    "verified",
+    "jobs that succeeded",
+    "jobs that were not applied",
+    "dead letters",
+    "jumps of a client's clock",
+    "live pages",
+    "last pages checked",
+  ]) {
     expect(output).toContain(`  collections: ${what}`);
   }
   expect(output).toMatch(/\d+ {2}splits finished/);

@@ -30,6 +30,7 @@ test.each([
   "process.hrtime.bigint()",
   "process.memoryUsage.rss()",
   "crypto.randomUUID()",
+  "crypto.getRandomValues(new Uint32Array(1))",
   'require("node:crypto").randomInt(6)',
   'require("node:os").uptime()',
   'require("node:fs").readFileSync("package.json")',

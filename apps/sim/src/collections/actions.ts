@@ -256,19 +256,32 @@ export function lookUp(email: string): Action {
 
 /** @param onNext receives the query of the next page, if there is one */
 export function page(query: Query, onNext?: (next: Query) => void): Action {
-  const render = (items: readonly Item[], hasMore: boolean): string =>
-    `[${items.map(versionOf).join(" ")}${hasMore ? " ..." : ""}]`;
   return {
     ...querying("list", query, (all) =>
-      render(all.slice(0, query.limit), all.length > query.limit),
+      renderPage(all.slice(0, query.limit), all.length > query.limit),
     ),
     async run(items, options) {
       const { items: found, cursor } = await indexOf(items, query).list(argumentOf(query, options));
       const item = found.at(-1);
       if (cursor !== undefined && item) onNext?.({ ...query, after: { item, cursor } });
-      return render(found, cursor !== undefined);
+      return renderPage(found, cursor !== undefined);
     },
   };
+}
+
+/** Yields each page of a live query in the form in which `page` answers. */
+export async function* livePages(
+  items: Items,
+  query: Query,
+  signal: AbortSignal,
+): AsyncGenerator<string> {
+  for await (const shown of indexOf(items, query).live(argumentOf(query, { signal }))) {
+    yield renderPage(shown.items, shown.cursor !== undefined);
+  }
+}
+
+function renderPage(items: readonly Item[], hasMore: boolean): string {
+  return `[${items.map(versionOf).join(" ")}${hasMore ? " ..." : ""}]`;
 }
 
 function count(query: Query): Action {
@@ -279,7 +292,7 @@ function count(query: Query): Action {
   };
 }
 
-function indexOf(items: Items, { index }: Query): Pick<Items, "list" | "count"> {
+function indexOf(items: Items, { index }: Query): Pick<Items, "list" | "count" | "live"> {
   return index === undefined ? items : items.by[index];
 }
 

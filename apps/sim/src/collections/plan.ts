@@ -43,3 +43,8 @@ export function collectionPlanOf(
   if (![2, 3].includes(seed % 8)) return plan;
   return { ...plan, nodes: dice.pick([5, 5, 6]), settings: { ...plan.settings, shards: 4 } };
 }
+
+/** Whether the clock of a client jumps while it adds or runs jobs. */
+export function jumpsClientClock(seed: number): boolean {
+  return seed % 5 === 3;
+}

@@ -1,407 +1,13 @@
-/**
- * Clients use two collections. The first gains and loses an index, and the second is migrated while the
- * older version keeps writing it. All answers, including the errors of collections and callbacks,
- * must fit one serial order of a model.
- */
-import type { CallOptions, TitanClient } from "@titan/client";
-import type { Collection } from "@titan/collections";
-import { SimClient } from "../cluster/sim-client.js";
+/** Schedules the calls, jobs and live queries of a run with collections, and its final checks. */
 import type { SimCluster } from "../cluster/sim-cluster.js";
-import { runClient } from "../quorum/phases.js";
 import type { Workload } from "../workloads/workload.js";
-import {
-  type Action,
-  ALL_INDEXES,
-  answerOf,
-  anyItem,
-  anyQuery,
-  anyRead,
-  anyUpgraded,
-  anyWrite,
-  deleteMany,
-  FIRST_INDEXES,
-  IDS,
-  type Item,
-  lookUp,
-  MIGRATIONS,
-  NOT_MIGRATED,
-  page,
-  put,
-  type Query,
-  Refusal,
-  remove,
-  type Table,
-  update,
-  versionOf,
-} from "./actions.js";
-import { readWhileLagging } from "./lagging-reader.js";
-import { findContradiction, type Operation } from "./serial-order.js";
+import { anyQuery } from "./actions.js";
+import { Application } from "./application.js";
+import { Jobs } from "./jobs.js";
+import { jumpsClientClock } from "./plan.js";
 
-type Handle = Collection<Item, Item, "id", typeof ALL_INDEXES>;
-type State = readonly Table[];
-/** An action on the collection with this number. */
-type Step = readonly [at: number, action: Action];
-type Needs = Pick<Action, "needsRank" | "isUpgraded">;
-type Entry = { -readonly [Field in keyof Operation<State>]: Operation<State>[Field] };
-
-/** The collection that is migrated. */
-const UPGRADED = 1;
 const STEPS_PER_BURST = 2;
 const LAGGING_READS = 5;
-/** Ends a build or a check, whose `timeoutMs` bounds only each step. */
-const MAINTENANCE_MS = 10_000;
-const ALL: Query = { index: undefined, group: 0, reverse: false, limit: IDS };
-const FIRST_ITEMS = Array.from({ length: IDS }, (_, id): Item | undefined =>
-  id % 2 === 0 ? { id, version: `v${id}`, email: `e${id}`, group: id >> 2, rank: 2 } : undefined,
-);
-
-function open(cluster: SimCluster, sdk: TitanClient, name: string, options: object) {
-  const { openCollection } = cluster.releases.checkout;
-  return openCollection(sdk, name, {
-    key: "id",
-    ...options,
-  }) as Promise<unknown> as Promise<Handle>;
-}
-
-export function createCollections(cluster: SimCluster, names: readonly string[]): Promise<void> {
-  const operator = new SimClient(cluster, "operator");
-  return runClient(operator, async () => {
-    for (const name of names) {
-      await operator.insist(`create ${name}`, async (sdk) => {
-        const items = await open(cluster, sdk, name, { indexes: FIRST_INDEXES });
-        await items.putMany(FIRST_ITEMS.filter((item) => item !== undefined));
-      });
-    }
-  });
-}
-
-class Application {
-  readonly #cluster: SimCluster;
-  readonly #names: readonly string[];
-  readonly #history = new Set<Entry>();
-  /** They stay open, so that whatever they cache becomes outdated. */
-  readonly #handles = new Map<TitanClient, Map<string, Handle>>();
-  /** The latest write of each collection. Many calls use its record, which a stale replica lacks. */
-  readonly #written: Item[] = [];
-  /** Only the first collection gets the index `rank`. No client declares it before its first build. */
-  #isRankDeclared = false;
-  #migration: "unknown" | "registered" | "complete" = "unknown";
-
-  constructor(cluster: SimCluster, names: readonly string[]) {
-    this.#cluster = cluster;
-    this.#names = names;
-  }
-
-  async step(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const at = dice.pick([0, 0, 0, 1]);
-    if (this.#hasNewerVersion(at) && dice.chance(0.7)) return this.useBothVersions(client);
-    const write = (): Promise<void> => this.#call(client, [at, this.#anyWrite(client, at)]);
-    const read = (): Promise<void> => this.#call(client, [at, this.#anyRead(client, at)]);
-    const pages = (): Promise<void> => this.#pages(client, at, anyQuery(dice, this.#mayRank(at)));
-    await dice.pick([
-      // The next call often reaches a replica that has not applied the write.
-      () => write().then(pages),
-      () => write().then(() => Promise.all([read(), read(), read()])),
-      () => write().then(write),
-      () => Promise.all([write(), write(), write()]),
-      () => Promise.all([pages(), write().then(write)]),
-      () => Promise.all([pages(), read()]),
-      () => this.#transaction(client),
-      () => this.#transaction(client).then(pages),
-    ])();
-  }
-
-  /** The older version rewrites a record, which then lacks the migration, during a call of the newer. */
-  async useBothVersions(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const item = { ...anyItem(dice, client.unique()), email: client.unique() };
-    const write = (): Promise<void> =>
-      this.#call(client, [UPGRADED, put({ ...item, version: client.unique() })]);
-    await write();
-    await Promise.all([
-      this.#call(client, [UPGRADED, anyUpgraded(dice, item, true)]),
-      client
-        .sleep(dice.between(0, 20 * this.#cluster.scenario.latencyMs))
-        .then(write)
-        .then(write),
-    ]);
-  }
-
-  /** The newer version serves from its open, and completes the migration later. */
-  async upgrade(client: SimClient): Promise<void> {
-    const register = (sdk: TitanClient, options: CallOptions): Promise<Handle> =>
-      this.#handle(sdk, UPGRADED, { isUpgraded: true }, options);
-    const build = async (sdk: TitanClient, options: CallOptions): Promise<void> =>
-      (await register(sdk, options)).build(options);
-    while (!(await this.#maintain(client, "check the migration", register)))
-      await client.sleep(500);
-    this.#migration = "registered";
-    await this.#call(client, [UPGRADED, page({ ...ALL, index: "shelf" })]);
-    while (!(await this.#maintain(client, "migrate", build))) await client.sleep(500);
-    this.#migration = "complete";
-    this.#cluster.count("collections: migrated");
-    await this.useBothVersions(client);
-  }
-
-  /** Repeats the change until it succeeds. It takes effect at some instant in between. */
-  async changeIndex(client: SimClient, hasRank: boolean): Promise<void> {
-    const text = hasRank ? "build the index rank" : "drop the index rank";
-    const entry = this.#begin(client, text);
-    entry.apply = (state) => state.with(0, { ...(state[0] as Table), hasRank });
-    this.#isRankDeclared = true;
-    const change = async (sdk: TitanClient, options: CallOptions): Promise<unknown> => {
-      const items = await this.#handle(sdk, 0, { needsRank: hasRank }, options);
-      return hasRank ? items.build(options) : items.dropIndex("rank", options);
-    };
-    while ((await this.#maintain(client, text, change)) === undefined) await client.sleep(500);
-    entry.returnedAt = client.nowMs;
-    this.#cluster.count(`collections: ${text}`);
-  }
-
-  /** @returns false if a fault has interrupted it */
-  async verify(client: SimClient, at: number): Promise<boolean> {
-    const isUpgraded = this.#hasNewerVersion(at);
-    const report = await this.#maintain(client, `verify ${this.#names[at]}`, async (sdk, options) =>
-      (await this.#handle(sdk, at, { isUpgraded }, options)).verify(options),
-    );
-    for (const { message } of report?.answer.problems ?? []) client.fail("indexes match", message);
-    if (report) this.#cluster.count("collections: verified");
-    return report !== undefined;
-  }
-
-  async listWhileLagging(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const query = { ...anyQuery(dice, false), limit: IDS };
-    const write = (): Promise<void> => {
-      // A write that succeeds, and that the page has to show.
-      const version = client.unique();
-      const item = { ...anyItem(dice, version), email: version, group: query.group };
-      return this.#call(client, [0, dice.chance(0.7) ? put(item) : remove(item.id)]);
-    };
-    await readWhileLagging(client, write, () => this.#call(client, [0, page(query)]));
-  }
-
-  /** What a callback reads first may be stale, but must not reach its caller. */
-  async getWhileLagging(client: SimClient): Promise<void> {
-    const item = { ...anyItem(client.dice, ""), email: client.unique() };
-    const write = (): Promise<void> =>
-      this.#call(client, [0, put({ ...item, version: client.unique() })]);
-    for (const action of [update(item, "throw"), update(item, "keep"), lookUp(item.email)]) {
-      await readWhileLagging(client, write, () => this.#call(client, [0, action]));
-    }
-  }
-
-  async judge(judge: SimClient): Promise<void> {
-    for (const at of this.#names.keys()) {
-      while (!(await this.verify(judge, at))) await judge.sleep(500);
-      const shelves = this.#hasNewerVersion(at) ? [page({ ...ALL, index: "shelf" })] : [];
-      for (const action of [page(ALL), lookUp("e0"), ...shelves]) {
-        const answered = this.#answered;
-        while (this.#answered === answered) await this.#call(judge, [at, action]);
-      }
-    }
-    const initial = this.#names.map((): Table => ({ items: FIRST_ITEMS, hasRank: false }));
-    const render = (state: State): string =>
-      state
-        .map(
-          ({ items, hasRank }) =>
-            `[${items.map(versionOf).join(" ")}]${hasRank ? " with rank" : ""}`,
-        )
-        .join(" ");
-    const problem = findContradiction<State>(initial, [...this.#history], render, replacedBetween);
-    if (problem !== undefined) this.#cluster.world.fail("strictly serializable", problem);
-  }
-
-  get #answered(): number {
-    return this.#cluster.counts["collections: answers checked"] ?? 0;
-  }
-
-  #mayRank(at: number): boolean {
-    return at === 0 && this.#isRankDeclared;
-  }
-
-  #hasNewerVersion(at: number): boolean {
-    return at === UPGRADED && this.#migration !== "unknown";
-  }
-
-  #anyWrite(client: SimClient, at: number): Action {
-    const { dice } = client;
-    const fresh = anyItem(dice, client.unique());
-    const id = dice.chance(0.3) ? (this.#written[at] ?? fresh).id : fresh.id;
-    const item = { ...fresh, id };
-    this.#written[at] = item;
-    return anyWrite(dice, item);
-  }
-
-  #anyRead({ dice }: SimClient, at: number): Action {
-    const item = (dice.chance(0.8) && this.#written[at]) || anyItem(dice, "");
-    return anyRead(dice, item, this.#mayRank(at));
-  }
-
-  async #pages(client: SimClient, at: number, first: Query): Promise<void> {
-    const queries = [first];
-    for (const query of queries) {
-      if (query.after) this.#cluster.count("collections: pages with a cursor");
-      await this.#call(client, [
-        at,
-        page(query, (next) => queries.length < 3 && queries.push(next)),
-      ]);
-    }
-  }
-
-  /** A call outside a transaction. */
-  #call(client: SimClient, step: Step): Promise<void> {
-    const [at, action] = step;
-    return this.#record(client, [step], true, async (sdk, options, mayCommit) => {
-      const items = await this.#handle(sdk, at, action, options);
-      mayCommit(undefined);
-      return [await action.run(items, options).catch(answerOf)];
-    });
-  }
-
-  #transaction(client: SimClient): Promise<void> {
-    const { dice } = client;
-    const kind = dice.pick(["commit", "commit", "commit", "throw", "read", "snapshot"]);
-    const mayWrite = kind === "commit" || kind === "throw";
-    const steps = [0, 1, dice.nextInt(2)].map((at): Step => {
-      const isWrite = mayWrite && dice.chance(0.7);
-      const isUpgraded = this.#hasNewerVersion(at) && dice.chance(0.3);
-      const item = anyItem(dice, client.unique());
-      if (isWrite && dice.chance(0.1))
-        return [at, deleteMany(isUpgraded ? "shelf" : "group", item.group)];
-      // A snapshot cannot migrate what the older version has written, so it may always be refused.
-      if (isUpgraded && kind !== "snapshot") return [at, anyUpgraded(dice, item, isWrite)];
-      return [at, isWrite ? this.#anyWrite(client, at) : this.#anyRead(client, at)];
-    });
-    return this.#record(client, steps, kind === "commit", async (sdk, options, mayCommit) => {
-      const handles: Handle[] = [];
-      for (const [at, action] of steps) {
-        handles.push(await this.#handle(sdk, at, action, options));
-      }
-      const work = async (tx: Parameters<Handle["in"]>[0]): Promise<string[]> => {
-        const answers: string[] = [];
-        for (const [number, [, action]] of steps.entries()) {
-          answers.push(await action.run((handles[number] as Handle).in(tx), {}).catch(answerOf));
-        }
-        if (kind === "throw") throw new Refusal(answers.join("\n"));
-        mayCommit(answers);
-        return answers;
-      };
-      return sdk
-        .transaction(work, { ...options, readOnly: kind === "snapshot" })
-        .catch((error: unknown) => answerOf(error).split("\n"));
-    });
-  }
-
-  /** @param run calls `mayCommit` before each possible commit, with the answers if it has them */
-  async #record(
-    client: SimClient,
-    steps: readonly Step[],
-    commits: boolean,
-    run: (
-      sdk: TitanClient,
-      options: CallOptions,
-      mayCommit: (answers: readonly string[] | undefined) => void,
-    ) => Promise<string[]>,
-  ): Promise<void> {
-    const text = steps.map(([at, action]) => `${this.#names[at]} ${action.text}`).join(", ");
-    const entry = this.#begin(client, `${text}${commits ? "" : ", without a commit"}`);
-    entry.isReadOnly = !commits || !steps.some(([, { isWrite }]) => isWrite);
-    const expect = (answers: readonly string[] | undefined): void => {
-      entry.apply = (state) => {
-        const next = applySteps(state, steps, answers);
-        return next && (commits ? next : state);
-      };
-    };
-    const isMigrated = this.#migration === "complete";
-    const result = await client.call(text, (sdk, options) =>
-      run(sdk, options, entry.isReadOnly ? () => undefined : expect),
-    );
-    if (result.outcome === "not-applied") this.#history.delete(entry);
-    if (result.outcome !== "ok") return;
-    if (isMigrated && result.answer.includes(NOT_MIGRATED))
-      client.fail("migrated indexes answer", `${text} was refused after the migration`);
-    expect(result.answer);
-    entry.seen = steps.flatMap(([at], number) => versionsIn(at, result.answer[number] ?? ""));
-    entry.returnedAt = client.nowMs;
-    entry.text += `: ${result.answer.join(", ")}`;
-    this.#cluster.count("collections: answers checked");
-  }
-
-  /** The entry exists from the start, since the client may die during its call. */
-  #begin(client: SimClient, text: string): Entry {
-    const entry = {
-      text: `${client.name} at ${(client.nowMs / 1_000).toFixed(3)} s: ${text}`,
-      invokedAt: client.nowMs,
-      returnedAt: Infinity,
-      isReadOnly: false,
-      apply: () => undefined,
-    };
-    this.#history.add(entry);
-    return entry;
-  }
-
-  async #maintain<Answer>(
-    client: SimClient,
-    text: string,
-    work: (sdk: TitanClient, options: CallOptions) => Promise<Answer>,
-  ): Promise<{ readonly answer: Answer } | undefined> {
-    const controller = new AbortController();
-    const cancel = client.process.schedule(MAINTENANCE_MS, () => controller.abort());
-    const options = { timeoutMs: 3_000, signal: controller.signal };
-    const result = await client.call(text, (sdk) => work(sdk, options));
-    cancel();
-    return result.outcome === "ok" ? result : undefined;
-  }
-
-  async #handle(sdk: TitanClient, at: number, needs: Needs, options: CallOptions) {
-    const { needsRank = false, isUpgraded = false } = needs;
-    const handles = this.#handles.get(sdk) ?? new Map<string, Handle>();
-    this.#handles.set(sdk, handles);
-    const key = `${at} ${needsRank} ${isUpgraded}`;
-    const migration = MIGRATIONS[this.#cluster.scenario.seed % 5 < 2 ? "bare" : "named"];
-    const declared = {
-      ...options,
-      indexes: needsRank ? ALL_INDEXES : FIRST_INDEXES,
-      migrations: isUpgraded ? [migration] : [],
-      build: false,
-    };
-    const handle =
-      handles.get(key) ?? (await open(this.#cluster, sdk, this.#names[at] as string, declared));
-    if (!handles.has(key)) handles.set(key, handle);
-    return handles.get(key) as Handle;
-  }
-}
-
-/** @returns nothing if the model gives other answers than these */
-function applySteps(
-  state: State,
-  steps: readonly Step[],
-  answers: readonly string[] | undefined,
-): State | undefined {
-  let current = state;
-  for (const [number, [at, action]] of steps.entries()) {
-    if (answers?.[number] === NOT_MIGRATED) continue;
-    const [answer, table] = action.model(current[at] as Table);
-    if (answers !== undefined && answer !== answers[number]) return undefined;
-    if (table !== current[at]) current = current.with(at, table);
-  }
-  return current;
-}
-
-/** Both collections begin with the same versions, so each version gets its collection's number. */
-function versionsIn(at: number, text: string): string[] {
-  return (text.match(/\b[a-z]+[\d.]+b?/g) ?? []).map((version) => `${at} ${version}`);
-}
-
-function replacedBetween(before: State, after: State): string[] {
-  return before.flatMap(({ items }, at) =>
-    items.flatMap((item, id) =>
-      item && item.version !== after[at]?.items[id]?.version ? `${at} ${item.version}` : [],
-    ),
-  );
-}
 
 export const collections: Workload = (cluster) => {
   const { clients, scenario, world } = cluster;
@@ -431,11 +37,36 @@ export const collections: Workload = (cluster) => {
   });
   const upgrader = world.dice.pick(clients);
   upgrader.run(() => upgrader.burst(times[0] ?? 0, 1, () => application.upgrade(upgrader)));
+  // The queries of one client share a watch if they are on the same collection.
+  const viewer = world.dice.pick(clients);
+  for (const at of [0, viewer.dice.nextInt(2)]) {
+    application.follow(viewer, at, anyQuery(viewer.dice, false));
+  }
+  const jobs = startJobs(cluster, times);
   return async (judge) => {
     // These writes could repair an index, so it is checked before them too.
     await application.verify(judge, 0);
+    // This stops the workers and live queries, whose read barriers would disturb the lagging reads.
+    await Promise.all([jobs.check(judge), application.checkLiveQueries(judge)]);
     for (let count = 0; count < LAGGING_READS; count++) await application.listWhileLagging(judge);
     await application.getWhileLagging(judge);
     await application.judge(judge);
   };
 };
+
+/** Jobs are added as each fault strikes, and shortly before, so that some are running by then. */
+function startJobs(cluster: SimCluster, times: readonly number[]): Jobs {
+  const { clients, scenario, world } = cluster;
+  const jobs = new Jobs(cluster);
+  for (const atMs of times.flatMap((timeMs) => [timeMs - world.dice.nextInt(500), timeMs])) {
+    const client = world.dice.pick(clients);
+    client.run(() => client.burst(atMs, 1, () => jobs.add(client)));
+  }
+  const producer = world.dice.pick(clients);
+  producer.onRoused(() => jobs.add(producer));
+  if (jumpsClientClock(scenario.seed)) {
+    const client = world.dice.pick(clients);
+    client.run(() => client.sleep(client.dice.pick(times)).then(() => jobs.jumpClock(client)));
+  }
+  return jobs;
+}

@@ -1,10 +1,13 @@
 /** The bugs that `pnpm sim --planted --collections` has to find. */
+import { jumpsClientClock } from "../collections/plan.js";
 import type { Scenario } from "../scenario.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
 
 const FETCH = "apps/node/src/routing/transactions/scan-and-fetch.ts";
 const FETCH_STEPS = "apps/node/src/routing/transactions/fetch-steps.ts";
 const BACKEND = "packages/client/src/features/transaction/cluster-backend.ts";
+const QUEUE = "packages/collections/src/queue";
+const LIVE = "packages/collections/src/records/live";
 
 /** Each node has all shards of a collection without a tag. */
 const readsSeveralReplicas = ({ collections, nodes, settings }: Scenario): boolean =>
@@ -13,6 +16,8 @@ const readsSeveralReplicas = ({ collections, nodes, settings }: Scenario): boole
 /** Nodes lack some shards of a collection without a tag. */
 const readsAtPeers = ({ collections, nodes }: Scenario): boolean =>
   collections?.[0] === "orders" && nodes >= 5;
+
+const hasClockJump = ({ seed }: Scenario): boolean => jumpsClientClock(seed);
 
 export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
   {
@@ -47,5 +52,25 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     file: BACKEND,
     before: "if (this.#snapshot?.isSufficient === true)",
     after: "if (this.#snapshot?.isSufficient ?? this.guessingAttempt > 0)",
+  },
+  {
+    name: "interrupted-job-is-lost",
+    file: `${QUEUE}/job-run.ts`,
+    before: "this.#isHandling = true;",
+    after:
+      "if (this.#plan.excused > 0) return void (await this.#move(() => [])); this.#isHandling = true;",
+    suits: hasClockJump,
+  },
+  {
+    name: "job-is-added-outside-its-transaction",
+    file: `${QUEUE}/queue.ts`,
+    before: "tx.put(key, value);",
+    after: "await transact(context, { independent: true }, (own) => own.put(key, value));",
+  },
+  {
+    name: "last-page-misses-a-change-during-its-read",
+    file: `${LIVE}/shared-query.ts`,
+    before: "if (this.#isOutdated) return;",
+    after: "if (this.#isOutdated || this.#isReading) return;",
   },
 ]);

@@ -124,7 +124,7 @@ export class Process {
   timers = 0;
   /** Whether `performance.now()` reads its clock. Otherwise that call fails the run. */
   hasGlobalClock = false;
-  /** Whether `Math.random` draws from the seed, instead of failing the run. */
+  /** Whether `Math.random` and `crypto.getRandomValues` use the seed. Otherwise they fail the run. */
   hasGlobalRandom = false;
   /** The true time since which it has run without a pause; Infinity while it does not run. */
   runningSinceMs: number;

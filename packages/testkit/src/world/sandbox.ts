@@ -112,6 +112,14 @@ function mathRandom(): number {
   return currentProcess().ports.random.nextInt(2 ** 32) / 2 ** 32;
 }
 
+function getRandomValues(array: ArrayBufferView): ArrayBufferView {
+  if (currentWorld() === undefined || !currentProcess().hasGlobalRandom)
+    trip("crypto.getRandomValues");
+  const bytes = new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
+  for (const at of bytes.keys()) bytes[at] = currentProcess().ports.random.nextInt(256);
+  return array;
+}
+
 /** A copy of a module in which functions trip the guard, unless they are known to be pure. */
 function guarded(name: string, real: object): object {
   const copy: Record<string, unknown> = {};
@@ -169,7 +177,9 @@ function globals(require: (id: string) => unknown): Record<string, unknown> {
         this.deref = () => target;
       }
     },
-    crypto: tripwire("crypto"),
+    crypto: Object.create(tripwire("crypto"), {
+      getRandomValues: { value: getRandomValues },
+    }) as object,
     fetch: tripwire("fetch"),
     // Its messages would arrive through the real event loop.
     MessageChannel: undefined,

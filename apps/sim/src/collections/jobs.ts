@@ -1,0 +1,194 @@
+/**
+ * Clients add jobs to one queue, and work on it. A transaction stores a *receipt* with each job, on
+ * any shard. The receipts show which jobs were committed, even where no caller knows the outcome.
+ */
+import type { CallOptions, TitanClient } from "@titan/client";
+import type { DeadLetter, JobContext, Queue } from "@titan/collections/queue";
+import type { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import { scanAll } from "../workloads/workload.js";
+import { Refusal } from "./actions.js";
+import { BackgroundTask, waitUntil } from "./background-task.js";
+
+/** The stored job is only its name. This is what its handler does, and what has become of it. */
+interface Job {
+  readonly name: string;
+  /** The handler throws in the attempts up to this number. */
+  readonly failures: number;
+  readonly durationMs: number;
+  readonly hasReceipt: boolean;
+  readonly attempts: Set<number>;
+  /** The outcome of the call that added it. */
+  outcome: "ok" | "not-applied" | "unknown";
+  hasSucceeded: boolean;
+}
+
+const RECEIPTS = "receipt/";
+/** Transactions conflict on this key, so that some callbacks run again. */
+const LATEST_JOB = "latest job";
+/** Many faults outlast this lease. */
+const SETTINGS = { leaseMs: 1_500, backoffMs: [200] };
+/** A job of this length renews its lease. */
+const LONG_JOB_MS = 700;
+const WORKERS = 2;
+const CLOCK_JUMPS_MS = [-3_600_000, -5_000, 5_000, 3_600_000];
+/** No fault sets a clock this far ahead. */
+const AFTER_ALL_CLOCKS_MS = 11 * 365 * 86_400_000;
+
+export class Jobs {
+  readonly #cluster: SimCluster;
+  readonly #jobs = new Map<string, Job>();
+  readonly #queues = new Map<TitanClient, Queue<string>>();
+  readonly #workers: BackgroundTask<Queue<string>>[];
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+    this.#workers = cluster.clients.slice(0, WORKERS).map((client) => this.#startWorker(client));
+  }
+
+  async add(client: SimClient): Promise<void> {
+    const { dice } = client;
+    const kind = dice.pick(["directly", "and commit", "and commit", "and commit", "and throw"]);
+    const delayMs = dice.pick([0, 0, 0, 1_000]);
+    let job: Job | undefined;
+    const result = await client.call(`add a job ${kind}`, async (sdk, options) => {
+      const queue = await this.#open(sdk, options);
+      if (kind === "directly") {
+        job = this.#newJob(client, false);
+        await queue.add(job.name, { ...options, delayMs });
+        return;
+      }
+      try {
+        await sdk.transaction(async (tx) => {
+          // Only the last run of a callback may commit.
+          if (job) job.outcome = "not-applied";
+          job = this.#newJob(client, true);
+          const { name } = job;
+          await queue.in(tx).add(name, { delayMs });
+          tx.put(RECEIPTS + name, (await tx.get(LATEST_JOB)) ?? "");
+          tx.put(LATEST_JOB, name);
+          if (kind === "and throw") throw new Refusal();
+        }, options);
+      } catch (error) {
+        if (!(error instanceof Refusal)) throw error;
+      }
+    });
+    if (job) job.outcome = kind === "and throw" ? "not-applied" : result.outcome;
+  }
+
+  /** Due times and leases follow the clocks of clients, which the general faults rarely set. */
+  jumpClock({ name, dice, process }: SimClient): void {
+    const offsetMs = dice.pick(CLOCK_JUMPS_MS);
+    this.#cluster.world.note(name, `has its clock set to an offset of ${offsetMs} ms`);
+    this.#cluster.time.setWallClock(process.machine, offsetMs);
+    this.#cluster.count("collections: jumps of a client's clock");
+  }
+
+  async check(checker: SimClient): Promise<void> {
+    await this.#drain(checker);
+    const receipts = new Map(
+      await checker.insist("read receipts", (sdk) => scanAll(sdk, RECEIPTS)),
+    );
+    const letters = await checker.insist("list dead letters", async (sdk) => {
+      const found: DeadLetter<string>[] = [];
+      for await (const letter of (await this.#open(sdk)).deadLetters()) found.push(letter);
+      return found;
+    });
+    for (const job of this.#jobs.values()) {
+      const letter = letters.find((one) => one.job === job.name);
+      this.#checkJob(job, receipts.has(RECEIPTS + job.name), letter);
+    }
+  }
+
+  #checkJob(job: Job, isReceiptStored: boolean, letter: DeadLetter<string> | undefined): void {
+    const cluster = this.#cluster;
+    const fail = (rule: string, problem: string): void =>
+      cluster.world.fail(rule, `the job ${job.name} (outcome: ${job.outcome}) ${problem}`);
+    const wasTaken = job.attempts.size > 0 || letter !== undefined;
+    if (job.outcome === "not-applied" || (job.hasReceipt && !isReceiptStored)) {
+      if (wasTaken) fail("only committed jobs run", "reached a worker without being committed");
+      cluster.count("collections: jobs that were not applied");
+    }
+    const isCommitted = job.outcome === "ok" || isReceiptStored || wasTaken;
+    if (isCommitted && !job.hasSucceeded && letter === undefined)
+      fail("no job is lost", "has neither succeeded nor become a dead letter");
+    if (job.hasSucceeded) cluster.count("collections: jobs that succeeded");
+    if (job.outcome === "unknown") cluster.count("collections: jobs with an unknown outcome");
+    if (letter === undefined) return;
+
+    const { attempts, error } = letter;
+    const hasCause = error === `Error: ${job.name} has failed` || error.includes("did not finish");
+    if (!hasCause || attempts <= SETTINGS.backoffMs.length)
+      fail("true attempts", `became a dead letter after ${attempts} attempts, with "${error}"`);
+    cluster.count("collections: dead letters");
+  }
+
+  /** The workers that went through the faults get no help, unless they cannot empty the queue. */
+  async #drain(checker: SimClient): Promise<void> {
+    const { clients, time } = this.#cluster;
+    const mayBeDueMuchLater = clients.some(({ process }) => time.wasSet(process.machine));
+    if (mayBeDueMuchLater || !this.#workers.some(({ isRunning }) => isRunning)) {
+      checker.process.machine.wallOffsetMs = AFTER_ALL_CLOCKS_MS;
+      this.#workers.push(this.#startWorker(checker));
+    }
+    const count = (): Promise<number> =>
+      checker.insist("count jobs", async (sdk) => (await this.#open(sdk)).count());
+    if (!(await waitUntil(checker, async () => (await count()) === 0, LONG_JOB_MS)))
+      checker.fail("no job is lost", `${await count()} jobs stay in the queue`);
+    await Promise.all(this.#workers.map((worker) => worker.stop(checker)));
+    checker.process.machine.wallOffsetMs = 0;
+  }
+
+  #newJob(client: SimClient, hasReceipt: boolean): Job {
+    const job: Job = {
+      name: client.unique(),
+      failures: client.dice.pick([0, 0, 0, 1, Infinity]),
+      durationMs: client.dice.pick([0, 0, LONG_JOB_MS]),
+      hasReceipt,
+      attempts: new Set(),
+      outcome: "unknown",
+      hasSucceeded: false,
+    };
+    this.#jobs.set(job.name, job);
+    this.#cluster.world.note(client.name, `adds the job ${job.name}`);
+    return job;
+  }
+
+  #startWorker(client: SimClient): BackgroundTask<Queue<string>> {
+    return new BackgroundTask(client, "the worker", {
+      open: (sdk, options) => this.#open(sdk, options),
+      run: (queue, signal) =>
+        queue.work((name, context) => this.#handle(client, name, context), {
+          concurrency: client.dice.pick([1, 3, 3]),
+          signal,
+          onError: (error) => this.#cluster.world.note(client.name, "the worker reports", error),
+        }),
+    });
+  }
+
+  async #handle(client: SimClient, name: string, { attempt, signal }: JobContext): Promise<void> {
+    const job = this.#jobs.get(name);
+    if (job === undefined) return client.fail("only committed jobs run", `nobody added ${name}`);
+    const text = `attempt ${attempt} of the job ${name}`;
+    this.#cluster.world.note(client.name, `runs ${text}`);
+    if (job.attempts.has(attempt)) client.fail("true attempts", `${text} runs twice`);
+    job.attempts.add(attempt);
+    await client.sleep(job.durationMs);
+    if (signal.aborted) this.#cluster.count("collections: jobs that lost their lease");
+    // Some handlers ignore their signal, and succeed late.
+    if (attempt <= job.failures || (signal.aborted && client.dice.chance(0.7)))
+      throw new Error(`${name} has failed`);
+    job.hasSucceeded = true;
+  }
+
+  async #open(sdk: TitanClient, options: CallOptions = {}): Promise<Queue<string>> {
+    const { releases, scenario } = this.#cluster;
+    // With the name of a collection, the queue also has its tag, if there is one.
+    const name = scenario.collections?.[0] as string;
+    const queue =
+      this.#queues.get(sdk) ??
+      (await releases.checkout.openQueue<string>(sdk, name, { ...SETTINGS, ...options }));
+    this.#queues.set(sdk, queue);
+    return queue;
+  }
+}

@@ -1,0 +1,49 @@
+/** A live query that stays open through the faults. Once writes stop, its page must equal `list`. */
+import type { CallOptions, TitanClient } from "@titan/client";
+import type { SimClient } from "../cluster/sim-client.js";
+import { type Items, livePages, page, type Query } from "./actions.js";
+import { BackgroundTask, waitUntil } from "./background-task.js";
+
+type Open = (sdk: TitanClient, options: CallOptions) => Promise<Items>;
+
+export class LiveQuery {
+  readonly #query: Query;
+  readonly #open: Open;
+  readonly #task: BackgroundTask<Items>;
+  #lastPage = "no page";
+
+  constructor(client: SimClient, collection: string, query: Query, open: Open) {
+    const { cluster, dice } = client;
+    const name = `the live query "${collection} ${page(query).text}"`;
+    const run = async (items: Items, signal: AbortSignal): Promise<void> => {
+      for await (const text of livePages(items, query, signal)) {
+        this.#lastPage = text;
+        cluster.world.note(client.name, `${name} shows ${text}`);
+        cluster.count("collections: live pages");
+        // A slow reader skips pages, but not the last one.
+        if (dice.chance(0.3)) await client.sleep(dice.between(0, 500));
+      }
+    };
+    this.#query = query;
+    this.#open = open;
+    this.#task = new BackgroundTask(client, name, { open, run });
+  }
+
+  /** Nothing may write to the collection meanwhile. */
+  async check(checker: SimClient): Promise<void> {
+    if (!this.#task.isRunning) return;
+    const list = page(this.#query);
+    const expected = await checker.insist(list.text, async (sdk) =>
+      list.run(await this.#open(sdk, {}), {}),
+    );
+    if (!(await waitUntil(checker, () => this.#lastPage === expected))) {
+      const problem = `${this.#task.name} stays at ${this.#lastPage}, but list gives ${expected}`;
+      checker.fail("last page is current", problem);
+    }
+    checker.cluster.count("collections: last pages checked");
+  }
+
+  stop(checker: SimClient): Promise<void> {
+    return this.#task.stop(checker);
+  }
+}
