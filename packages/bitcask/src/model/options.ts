@@ -457,6 +457,8 @@ export function checkSyncMode(mode: unknown): asserts mode is SyncMode {
 
 /** All stores share it, because job queues recognise their process by its clock. */
 const SYSTEM_CLOCK = new SystemClock();
+// Queues isolate their jobs together on all clocks with this mark.
+Object.defineProperty(SYSTEM_CLOCK, Symbol.for("titan.systemClock"), { value: true });
 
 /**
  * Programs share one object of ports among their parts, so it may have further members. Only a

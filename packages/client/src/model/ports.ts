@@ -167,6 +167,8 @@ export const systemClock: Clock = {
   schedule: (delayMs, callback) => schedule(delayMs, callback, true),
   scheduleIdle: (delayMs, callback) => schedule(delayMs, callback, false),
 };
+// Queues isolate their jobs together on all clocks with this mark.
+Object.defineProperty(systemClock, Symbol.for("titan.systemClock"), { value: true });
 
 /** Lock owners must be unique, which rules out `Math.random`: programs seed and replace it. */
 export const systemRandom: Random = {

@@ -12,20 +12,20 @@ const EXCUSED_BEFORE_ISOLATION = 2;
 export interface AttemptPlan {
   /** How many of the earlier attempts do not count. */
   readonly excused: number;
-  /** How long other jobs wait for this attempt. It is 0 if the job need not run alone. */
-  readonly isolationMs: number;
+  /** For how many leases other jobs wait for this attempt. It is 0 if the job need not run alone. */
+  readonly isolationLeases: number;
   /** If it is set, the job becomes a dead letter with this error, without running. */
   readonly refusal?: string;
 }
 
-export function planAttempt({ backoffMs, leaseMs }: QueueContext, job: JobFields): AttemptPlan {
+export function planAttempt({ backoffMs }: QueueContext, job: JobFields): AttemptPlan {
   const allowed = backoffMs.length + 1;
-  const isExhausted = job.attempts >= allowed;
+  const isExhausted = job.attempts - job.excused >= allowed;
   // Release 0.5.0 stores no state, but leaves a job without attempts only by an interruption.
   const state = job.state ?? (isExhausted ? "shared" : "waiting");
-  const ordinary = { excused: job.excused, isolationMs: 0 };
+  const ordinary = { excused: job.excused, isolationLeases: 0 };
   if (state === "waiting") {
-    if (job.attempts - job.excused < allowed) return ordinary;
+    if (!isExhausted) return ordinary;
     const refusal = "the last attempt failed, and this worker's backoffMs allows no further one";
     return { ...ordinary, refusal };
   }
@@ -39,14 +39,5 @@ export function planAttempt({ backoffMs, leaseMs }: QueueContext, job: JobFields
   const excused = job.excused + (isExcused ? 1 : 0);
   const isIsolated = excused >= EXCUSED_BEFORE_ISOLATION || job.attempts + 1 >= allowed;
   // The time doubles, so that a job that crashes late is eventually alone when it does.
-  return { excused, isolationMs: isIsolated ? leaseMs * 2 ** Math.max(0, excused - 1) : 0 };
-}
-
-/** The attempts that a dead letter reports. Those that made up for excused ones are left out. */
-export function countedAttempts(
-  { backoffMs }: QueueContext,
-  attempts: number,
-  excused: number,
-): number {
-  return Math.max(attempts - excused, Math.min(attempts, backoffMs.length + 1));
+  return { excused, isolationLeases: isIsolated ? 2 ** Math.max(0, excused - 1) : 0 };
 }

@@ -8,20 +8,33 @@
 import { waitFor } from "@titan/platform";
 import type { QueueClock } from "./ports.js";
 
-/** An isolation time can exceed the range of a timer. */
-const MAX_TIMER_MS = 86_400_000;
-
 export interface IsolatedRun {
   /** It is 0 for a job that may run beside others. */
   readonly isolationMs: number;
+  /** How often `reserve` must be called while the run waits. */
+  readonly reserveEveryMs: number;
+  /** Keeps other processes from waiting for the same job. @returns false if one has taken it */
+  reserve(): Promise<boolean>;
+  /** Reports that `staysAlone` may no longer hold. */
+  onWorkerAdded(): void;
 }
 
-const instances = new WeakMap<QueueClock, Isolation>();
+interface WorkerSettings {
+  readonly concurrency: number;
+  readonly leaseMs: number;
+}
+
+/** Stores and clients have different default clocks, which both have this property. */
+const SYSTEM_CLOCK = Symbol.for("titan.systemClock");
+const THIS_PROCESS = {};
+
+const instances = new WeakMap<object, Isolation>();
 
 /** A clock stands for a process, so the simulated processes of a test do not affect each other. */
 export function isolationOf(clock: QueueClock): Isolation {
-  const isolation = instances.get(clock) ?? new Isolation(clock);
-  instances.set(clock, isolation);
+  const owner = SYSTEM_CLOCK in clock ? THIS_PROCESS : clock;
+  const isolation = instances.get(owner) ?? new Isolation(clock);
+  instances.set(owner, isolation);
   return isolation;
 }
 
@@ -32,19 +45,24 @@ export class Isolation {
   /** At most one run of each worker, with the function that wakes it. */
   readonly #waiting = new Map<IsolatedRun, () => void>();
   #isolated: { readonly run: IsolatedRun; readonly untilMs: number } | undefined;
-  /** The sum of the workers' concurrency. */
-  #slots = 0;
+  /** Runs that have lost their lease. No job waits for them, but they can still crash the process. */
+  readonly #aborted = new Set<IsolatedRun>();
+  readonly #workers = new Set<WorkerSettings>();
 
   constructor(clock: QueueClock) {
     this.#clock = clock;
   }
 
   /** @returns a function that removes the worker */
-  addWorker(concurrency: number): () => void {
-    this.#slots += concurrency;
-    return () => {
-      this.#slots -= concurrency;
-    };
+  addWorker(worker: WorkerSettings): () => void {
+    this.#workers.add(worker);
+    for (const run of [...this.#running.keys(), ...this.#aborted]) run.onWorkerAdded();
+    return () => void this.#workers.delete(worker);
+  }
+
+  /** The unit of isolation times, so that a queue with a long lease does not stall the others. */
+  get shortestLeaseMs(): number {
+    return Math.min(...Array.from(this.#workers, ({ leaseMs }) => leaseMs));
   }
 
   /** Admits a run if it need not wait. */
@@ -54,23 +72,34 @@ export class Isolation {
     return true;
   }
 
-  /** @returns false if `signal` has fired, in which case the run is not admitted */
+  /** @returns false if `signal` has fired or the job is taken, in which case the run is not admitted */
   async enter(run: IsolatedRun, signal: AbortSignal): Promise<boolean> {
     let wake: (() => void) | undefined;
     const listen = (listener: () => void): void => {
       wake = listener;
     };
     this.#waiting.set(run, () => wake?.());
-    while (!signal.aborted) {
-      const delayMs = this.#admitWaiting();
-      if (this.#running.has(run)) return true;
-      await waitFor(this.#clock, Math.min(delayMs, MAX_TIMER_MS), signal, listen, true);
+    try {
+      while (!signal.aborted && (await run.reserve()) && !signal.aborted) {
+        const delayMs = this.#admitWaiting();
+        if (this.#running.has(run)) return true;
+        await waitFor(this.#clock, Math.min(delayMs, run.reserveEveryMs), signal, listen, true);
+      }
+    } catch (error) {
+      this.leave(run);
+      throw error;
     }
     this.leave(run);
     return false;
   }
 
+  stopWaitingFor(run: IsolatedRun): void {
+    this.leave(run);
+    this.#aborted.add(run);
+  }
+
   leave(run: IsolatedRun): void {
+    this.#aborted.delete(run);
     this.#running.delete(run);
     this.#waiting.delete(run);
     if (this.#isolated?.run === run) this.#isolated = undefined;
@@ -79,8 +108,9 @@ export class Isolation {
 
   /** Whether no other job is running, and none can start within `durationMs`. */
   staysAlone(run: IsolatedRun, durationMs: number): boolean {
-    if (this.#running.size > (this.#running.has(run) ? 1 : 0)) return false;
-    if (this.#slots === 1) return true;
+    if (this.#running.size + this.#aborted.size > 1) return false;
+    const [worker] = this.#workers;
+    if (this.#workers.size === 1 && worker?.concurrency === 1) return true;
     const isolated = this.#isolated;
     return isolated?.run === run && isolated.untilMs >= this.#clock.monotonicMs() + durationMs;
   }

@@ -7,7 +7,7 @@
 import { classifyError, type Key, type StoredEntry } from "@titan/kv-common";
 import { waitFor } from "@titan/platform";
 import type { JobContext, JobHandler } from "./api.js";
-import { type AttemptPlan, countedAttempts, planAttempt } from "./attempts.js";
+import { type AttemptPlan, planAttempt } from "./attempts.js";
 import { recordLateFailure, recordLateSuccess } from "./dead-letters.js";
 import {
   describeFailure,
@@ -20,9 +20,11 @@ import {
 import type { IsolatedRun } from "./isolation.js";
 import type { Move } from "./moves.js";
 import type { QueueContext } from "./queue-context.js";
-import { ERROR_SUFFIX, toText } from "./queue-keys.js";
+import { ERROR_SUFFIX, type JobStatus, toText } from "./queue-keys.js";
 
 const RENEWALS_PER_LEASE = 3;
+/** A reservation is short, since it delays the job if its worker stops. */
+const MAX_RESERVATION_MS = 6_000;
 const SHORT_ERROR_LENGTH = 60;
 
 const encoder = new TextEncoder();
@@ -41,12 +43,18 @@ export class JobRun implements IsolatedRun {
   readonly #value: Uint8Array;
   readonly #attempt: number;
   readonly #plan: AttemptPlan;
+  /** The status with which the job was found, if it was interrupted. */
+  readonly #interrupted: JobStatus;
+  /** It replaces the lease as the unit of time while the job is isolated. */
+  readonly #isolationUnitMs: number;
   readonly #lost = new AbortController();
   #key: Key;
   /** The key of a claim or renewal whose outcome may not be known yet. */
   #nextKey: string | undefined;
   /** The monotonic time from which the lease counts. */
   #leasedAtMs = 0;
+  #reservedAtMs = Number.NEGATIVE_INFINITY;
+  #isStoredAsAlone = false;
   #isHandling = false;
   #hasHandled = false;
   #wakeRenewals: (() => void) | undefined;
@@ -61,13 +69,37 @@ export class JobRun implements IsolatedRun {
     this.#attempt = (fields?.attempts ?? 0) + 1;
     this.#plan =
       fields === undefined
-        ? { excused: 0, isolationMs: 0, refusal: `${text} is not the key of a job` }
+        ? { excused: 0, isolationLeases: 0, refusal: `${text} is not the key of a job` }
         : planAttempt(context, fields);
     this.#key = fields === undefined ? entry.key : text;
+    this.#interrupted = { state: fields?.state ?? "shared", excused: fields?.excused ?? 0 };
+    this.#isolationUnitMs =
+      this.#plan.isolationLeases > 0 ? context.isolation.shortestLeaseMs : context.leaseMs;
   }
 
   get isolationMs(): number {
-    return this.#plan.isolationMs;
+    return this.#plan.isolationLeases * this.#isolationUnitMs;
+  }
+
+  get reserveEveryMs(): number {
+    return Math.floor(Math.min(this.#context.leaseMs, MAX_RESERVATION_MS) / RENEWALS_PER_LEASE);
+  }
+
+  /** Postpones the job without using an attempt. One that need not run alone is left to any worker. */
+  async reserve(): Promise<boolean> {
+    const { clock, keys } = this.#context;
+    const nowMs = clock.monotonicMs();
+    if (this.isolationMs === 0 || nowMs - this.#reservedAtMs < this.reserveEveryMs / 2) return true;
+    const delayMs = this.reserveEveryMs * RENEWALS_PER_LEASE;
+    const key = keys.newJobKey(this.id, this.#attempt - 1, delayMs, this.#interrupted);
+    if (!(await this.#move(() => [{ key, value: this.#value }]))) return false;
+    this.#key = key;
+    this.#reservedAtMs = nowMs;
+    return true;
+  }
+
+  onWorkerAdded(): void {
+    if (this.#isStoredAsAlone) this.#wakeRenewals?.();
   }
 
   /** Whether the job is still this run's, if it is stored under `key`. */
@@ -76,8 +108,7 @@ export class JobRun implements IsolatedRun {
   }
 
   abort(reason: unknown): void {
-    // No job waits for a run that has lost its lease.
-    this.#context.isolation.leave(this);
+    this.#context.isolation.stopWaitingFor(this);
     if (!this.#hasHandled) this.#lost.abort(reason);
   }
 
@@ -140,7 +171,11 @@ export class JobRun implements IsolatedRun {
       this.#wakeRenewals = wake;
     };
     while (this.#isHandling) {
-      await waitFor(clock, untilAge(leaseMs / RENEWALS_PER_LEASE), undefined, listen, true);
+      // A stored state that is no longer true is corrected at once.
+      if (!this.#isStoredAsAlone || this.#staysAlone()) {
+        const periodMs = this.#isStoredAsAlone ? this.#isolationUnitMs : leaseMs;
+        await waitFor(clock, untilAge(periodMs / RENEWALS_PER_LEASE), undefined, listen, true);
+      }
       if (!this.#isHandling) break;
       const cancelExpiry = clock.schedule(untilAge(leaseMs), () => this.#onLeaseLost());
       try {
@@ -166,20 +201,25 @@ export class JobRun implements IsolatedRun {
     this.#owner.report(error, { id: this.id, attempt: this.#attempt });
   }
 
+  /** The answer has to stay true until the next renewal is stored. */
+  #staysAlone(): boolean {
+    return this.#context.isolation.staysAlone(this, this.#isolationUnitMs / 2);
+  }
+
   #leaseAgeMs(): number {
     return this.#context.clock.monotonicMs() - this.#leasedAtMs;
   }
 
   /** Claims the job or renews its lease. @returns false if another worker has taken the job */
   async #lease(): Promise<boolean> {
-    const { clock, isolation, keys, leaseMs } = this.#context;
+    const { clock, keys, leaseMs } = this.#context;
     const { excused } = this.#plan;
     let startedMs = 0;
     let key = "";
     const leaseFromNow = (): Move["to"] => {
       startedMs = clock.monotonicMs();
-      // The state has to stay true until the next renewal is stored.
-      const state = isolation.staysAlone(this, leaseMs / 2) ? "alone" : "shared";
+      this.#isStoredAsAlone = this.#staysAlone();
+      const state = this.#isStoredAsAlone ? "alone" : "shared";
       key = keys.newJobKey(this.id, this.#attempt, leaseMs, { state, excused });
       this.#nextKey = key;
       return [{ key, value: this.#value }];
@@ -200,7 +240,7 @@ export class JobRun implements IsolatedRun {
 
   /** If a limit or a quota leaves no room for the error, it is shortened, and then left out. */
   async #bury(error: string, attempts: number): Promise<boolean> {
-    const counted = countedAttempts(this.#context, attempts, this.#plan.excused);
+    const counted = attempts - this.#plan.excused;
     const letter = { key: this.#context.keys.newDeadKey(this.id, counted), value: this.#value };
     for (const text of [error, shorten(error, SHORT_ERROR_LENGTH)]) {
       const note = { key: letter.key + ERROR_SUFFIX, value: encoder.encode(text) };
@@ -223,7 +263,7 @@ export class JobRun implements IsolatedRun {
     return this.#repeat(async () => {
       const to = inDoubt ?? destination();
       try {
-        return await this.#context.mover.apply({ from: this.#key, to });
+        return await this.#context.mover.apply({ from: this.#key, to, isInDoubt: to === inDoubt });
       } catch (error) {
         if (classifyError(error).outcome !== "not-applied") inDoubt = to;
         throw error;

@@ -11,6 +11,8 @@ export interface Move {
   readonly from: Key;
   /** The job's new entry comes first. A job that has succeeded has none. */
   readonly to: readonly { readonly key: string; readonly value: Uint8Array }[];
+  /** Whether an earlier try may have been applied. If not, another worker wrote any equal key. */
+  readonly isInDoubt: boolean;
 }
 
 interface Group {
@@ -37,7 +39,8 @@ export class Mover {
   async apply(move: Move): Promise<boolean> {
     const isSmall = move.to.every(({ value }) => value.length <= MAX_GROUPED_VALUE_BYTES);
     if (isSmall && (await this.#join(move))) return true;
-    const otherwise = move.to.slice(0, 1).map(({ key }) => ({ type: "get" as const, key }));
+    const evidence = move.isInDoubt ? move.to.slice(0, 1) : [];
+    const otherwise = evidence.map(({ key }) => ({ type: "get" as const, key }));
     const request = { ...requestOf([move]), otherwise };
     const { succeeded, answers } = await this.#store.txn(request).catch(async (error: unknown) => {
       if (!lacksRoom(error)) throw error;

@@ -36,7 +36,8 @@ export class Worker implements RunOwner {
 
   async run(): Promise<void> {
     const { signal, concurrency = 1 } = this.#options;
-    const removeWorker = this.#context.isolation.addWorker(concurrency);
+    const { isolation, leaseMs } = this.#context;
+    const removeWorker = isolation.addWorker({ concurrency, leaseMs });
     const stopListening = signal && onAbort(signal, () => this.#stop.abort());
     await this.#takeUntilStopped();
     while (this.#runs.size > 0) await this.#endOfRun();
@@ -104,7 +105,8 @@ export class Worker implements RunOwner {
       return this.#latestRuns.get(run.id)?.owns(entry.key) === true ? [] : run;
     });
     for (const run of runs) {
-      if (!isolation.tryEnter(run) && !(await isolation.enter(run, this.stopping))) return;
+      if (this.stopping.aborted) return;
+      if (!isolation.tryEnter(run) && !(await isolation.enter(run, this.stopping))) continue;
       this.#runs.add(run);
       this.#latestRuns.set(run.id, run);
       void this.#finish(run);

@@ -1,8 +1,9 @@
 /** Which jobs become dead letters when workers crash or are cut off, and with which error. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Bitcask } from "@titan/bitcask";
+import { TitanClient } from "@titan/client";
 import { ORIGIN } from "@titan/kv-common";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { isolationOf } from "../../src/queue/isolation.js";
 import { portsOf } from "../../src/queue/ports.js";
@@ -90,7 +91,8 @@ test.each([1, 2, 3, 6])(
     expect(await finish()).toMatchObject([
       { job: faulty, attempts: retries + 1, error: UNFINISHED },
     ]);
-    expect([log.crashes, log.succeeded.length]).toEqual([retries + 1, 20]);
+    const excused = Math.min(retries, 2);
+    expect([log.crashes, log.succeeded.length]).toEqual([excused + retries + 1, 20]);
   },
 );
 
@@ -113,9 +115,12 @@ test("a crash in one queue makes no dead letter in another", async () => {
   expect([await finish(), log.succeeded]).toEqual([[], ["healthy"]]);
 });
 
-test("the stores of a process isolate their jobs together", async () => {
+test("the stores and clients of a process isolate their jobs together", async () => {
   await using first = await Bitcask.open(":memory:");
-  await using second = await Bitcask.open(":memory:");
+  await using second = new TitanClient(
+    { endpoints: ["unused:1"] },
+    { transport: { connect: () => Promise.reject(new Error("unused")) } },
+  );
   expect(isolationOf(portsOf(first).clock)).toBe(isolationOf(portsOf(second).clock));
 });
 
@@ -178,11 +183,89 @@ test("a job that a worker of 0.5.0 left without attempts runs alone, unclaimed u
   const worker = startWorker(queue, () => opened, { concurrency: 2 });
   await settle();
   const stored = () => all(db.keys({ prefix: "q~queue{q}#job#" }));
-  expect(await stored()).toEqual([keys[1], expect.stringMatching(/#0003#e521[\da-f]{4}$/)]);
+  const reserved = expect.stringMatching(/2#0002#e510[\da-f]{4}$/);
+  expect(await stored()).toEqual([expect.stringMatching(/#0003#e521[\da-f]{4}$/), reserved]);
   const stopped = worker.stop();
   open();
   await stopped;
-  expect(await stored()).toEqual([keys[1]]);
+  expect(await stored()).toEqual([reserved]);
+});
+
+const SUSPECT_KEY = `q~queue{q}#job#000000000000005#${"1".repeat(32)}#0003#e5120000`;
+const hang = () => gate().opened;
+const statesOf = async (db: Db) =>
+  (await all(db.keys({ prefix: "q~queue{q}#job#" }))).map(
+    (key) => ["waiting", "shared", "alone"][Number(key.at(-6))],
+  );
+
+test("only one process waits for a job that has to run alone", async () => {
+  const { db, add, start, advance, log } = await setUp([0]);
+  for (const _ of range(2)) {
+    await start({ q: 1, other: 1 });
+    await (await openQueue(db, "other")).add({ name: "long", ms: 1e9 });
+    await advance(200);
+  }
+  await db.put(SUSPECT_KEY, JSON.stringify({ name: "suspect" }));
+  await advance(2 * leaseMs);
+  await add({ name: "later" });
+  await advance(500);
+  expect(log.succeeded).toEqual(["later"]);
+  await advance(2 * leaseMs);
+  expect(log.succeeded).toEqual(["later", "suspect"]);
+});
+
+test("a queue with a long lease does not stall one with a short lease", async () => {
+  const { db, advance, settle } = await manualStore();
+  const other = await openQueue(db, "other", { leaseMs });
+  const worker = startWorker(other);
+  await db.put(SUSPECT_KEY, "0");
+  startWorker(await openQueue(db, "q", { leaseMs: 3_600_000 }), hang);
+  await settle();
+  expect(await statesOf(db)).toEqual(["alone"]);
+  await other.add("job");
+  await advance(4 * leaseMs, 300);
+  expect([worker.jobs(), await statesOf(db)]).toEqual([["job"], ["shared"]]);
+});
+
+test("a job is no longer alone once a second worker starts", async () => {
+  const { db, settle } = await manualStore();
+  const queue = await openQueue(db, "q");
+  await queue.add("job");
+  startWorker(queue, hang);
+  await settle();
+  expect(await statesOf(db)).toEqual(["alone"]);
+  startWorker(await openQueue(db, "other"));
+  await settle();
+  expect(await statesOf(db)).toEqual(["shared"]);
+});
+
+test("a job is not alone beside a handler that has lost its lease", async () => {
+  const { db, advance, settle } = await manualStore();
+  const queue = await openQueue(db, "q", { leaseMs });
+  await queue.add("job");
+  const worker = startWorker(queue, hang, { concurrency: 2 });
+  await settle();
+  for (const key of await all(db.keys({ prefix: "q~queue{q}#job#" }))) await db.delete(key);
+  await advance(leaseMs);
+  await db.put(SUSPECT_KEY, "0");
+  await settle();
+  expect([worker.jobs(), await statesOf(db)]).toEqual([["job", 0], ["shared"]]);
+});
+
+test("of two claims with the same token, only one succeeds", async () => {
+  const { db, settle } = await manualStore();
+  await (await openQueue(db, "q")).add("job");
+  const entries = await all(db.view({ values: "bytes" }).entries({ prefix: "q~queue{q}#job#" }));
+  const random = vi.spyOn(crypto, "getRandomValues").mockImplementation((array) => array);
+  onTestFinished(() => random.mockRestore());
+  let takes = 0;
+  const withoutHolds = intercepted(db, (method, call) =>
+    method === "take" && takes++ < 2 ? entries : call(),
+  );
+  const queue = await openQueue(withoutHolds, "q");
+  const workers = range(2).map(() => startWorker(queue, hang));
+  await settle();
+  expect(workers.flatMap(({ jobs }) => jobs())).toEqual(["job"]);
 });
 
 test("a shorter backoffMs is named as the cause of a dead letter", async () => {
