@@ -11,6 +11,8 @@ export function looksLikeSecret(text: string): boolean {
 export function withoutCredentials(address: string): string {
   const [scheme = ""] = /^[a-z][a-z\d+.-]*:\/\//i.exec(address) ?? [];
   const hostAt = address.lastIndexOf("@") + 1;
+  // The "@" may be part of a query, in which case the text after it is no host.
+  if (address.slice(0, hostAt).includes("?")) return scheme + HIDDEN;
   const user = hostAt === 0 ? "" : `${HIDDEN}@`;
   let rest = address.slice(hostAt || scheme.length).replace(/\?.+/s, `?${HIDDEN}`);
   // A list of URLs may have been split at a comma in a password, which then stands in for the port.
