@@ -166,6 +166,29 @@ test.each(["the same", "another"])("a put that %s lease repeats stays", async (w
   }
 });
 
+test("a put that never arrives does not remove another writer's equal value", async () => {
+  const { server, client, other, delays, finish } = setUp();
+  await finish(client.get(KEY));
+  delays.push(1e9);
+  await finish(expect(client.lease().put(KEY, "up", { timeoutMs: 10 })).rejects.toThrow());
+  await other.put(KEY, "up");
+  await server.advance(15_000);
+  expect(await other.get(KEY)).toBe("up");
+});
+
+test("a repeated put does not wait for the removal of the first", async () => {
+  const { server, client, other, delays, finish } = setUp();
+  await finish(client.get(KEY));
+  const lease = client.lease();
+  delays.push(20, 900);
+  await finish(expect(lease.put(KEY, "up", { timeoutMs: 10 })).rejects.toThrow());
+  const repeated = lease.put(KEY, "up", { timeoutMs: 100 }).then(() => "stored");
+  await server.advance(100);
+  expect(await Promise.race([repeated, "waiting"])).toBe("stored");
+  await server.advance(30_000);
+  expect([lease.keys, await other.get(KEY)]).toEqual([[KEY], "up"]);
+});
+
 test("a lease keeps its key if a later put gives up, but not if a delete does", async () => {
   const { client, other, finish } = setUp();
   const lease = client.lease();

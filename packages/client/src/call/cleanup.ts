@@ -1,15 +1,16 @@
 /**
  * Releases what a call has taken on the servers, if its caller gives up or closes the client.
  *
- * The call itself ends on time. But its request is not cancelled, since only the answer says what it
+ * The call itself ends on time. But a sent request is not cancelled, since only the answer says what it
  * took, and a release that was sent at once could overtake it.
  */
 
-import { waitFor } from "@titan/platform";
+import { onAbort, waitFor } from "@titan/platform";
 import { type CallScope, nothing, ScopeEnd } from "../model/call-scope.js";
 import { type ClientErrorCode, isClientError } from "../model/errors.js";
 import { type Clock, RpcFailure } from "../model/ports.js";
 import type { CallOptions } from "../model/requests.js";
+import { isUnsent } from "../model/unsent-requests.js";
 import { outcomeOf } from "../transport/failure-mapping.js";
 
 export interface HeldLease {
@@ -76,10 +77,10 @@ export class Cleanup<Answer> implements HeldLease {
     return this.#isClosing;
   }
 
-  /** Sends one request. The result rejects when `scope` ends, while the request goes on. */
+  /** Sends one request. The result rejects when `scope` ends, while a request that has left goes on. */
   async send<T>(scope: CallScope, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
     if (scope.end !== undefined) throw scope.end;
-    return scope.race(this.#follow(request));
+    return scope.race(this.#follow(scope, request));
   }
 
   cancel(): void {
@@ -120,9 +121,14 @@ export class Cleanup<Answer> implements HeldLease {
     return { answer: this.#answer, isUncertain: this.#hasLostAnswer || this.#requests.size > 0 };
   }
 
-  async #follow<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #follow<T>(scope: CallScope, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const controller = new AbortController();
     this.#requests.add(controller);
+    let isWithdrawn = false;
+    const stopListening = onAbort(scope.signal, () => {
+      isWithdrawn = isUnsent(controller.signal);
+      if (isWithdrawn) controller.abort(scope.end);
+    });
     try {
       const answer = await request(controller.signal);
       this.#answer = answer as unknown as Answer;
@@ -130,9 +136,10 @@ export class Cleanup<Answer> implements HeldLease {
     } catch (error) {
       const isRefused =
         error instanceof RpcFailure && !error.mayBeOfCopy && outcomeOf(error) === "not-applied";
-      this.#hasLostAnswer ||= !isRefused;
+      this.#hasLostAnswer ||= !isRefused && !isWithdrawn;
       throw error;
     } finally {
+      stopListening();
       this.#requests.delete(controller);
       if (this.#requests.size === 0) this.#wake();
     }

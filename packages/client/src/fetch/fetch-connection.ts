@@ -21,6 +21,7 @@ import type { UnaryCalls } from "../gen/unary-calls.js";
 import { nothing, wholeMs } from "../model/call-scope.js";
 import { traceparentOf } from "../model/interceptors.js";
 import { type Clock, type Connection, RpcFailure } from "../model/ports.js";
+import { markUnsent } from "../model/unsent-requests.js";
 import { probeRequest } from "../routing/cluster-identity.js";
 import { connectionLost, STATUS } from "../transport/failure-mapping.js";
 import { BearerToken } from "./bearer-token.js";
@@ -114,6 +115,7 @@ export class FetchConnection implements Connection {
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
     const endMs = this.#clock.monotonicMs() + timeLeftMs;
+    const markSent = markUnsent(signal);
     const liveness = this.#liveness;
     const { mayResend } = this.#options;
     const canOverlap = mayOverlap(method, request);
@@ -121,7 +123,7 @@ export class FetchConnection implements Connection {
     if (isRisky || (!canOverlap && liveness.isIdle)) await this.#probe(signal, endMs);
     const mayBeOfCopy = mayResend ? await this.#observe(method, signal, endMs) : undefined;
     const sent = mayResend && method === "put" ? withRequestId(request as PutRequest) : request;
-    const send = (end: AbortSignal) => this.#callOnce(method, sent as never, end, endMs);
+    const send = (end: AbortSignal) => this.#callOnce(method, sent as never, end, endMs, markSent);
     try {
       if (this.#needsSweep) await this.#check(signal);
       return await (canOverlap ? liveness.interruptibly(signal, send) : send(signal));
@@ -287,10 +289,11 @@ export class FetchConnection implements Connection {
     request: RequestOf<M>,
     signal: AbortSignal,
     endMs: number,
+    onSend?: () => void,
   ) {
     const only = async (): Promise<ResponseOf<M>> => {
       let answer: ResponseOf<M> | undefined;
-      for await (const one of this.#stream(method, request, signal, endMs)) {
+      for await (const one of this.#stream(method, request, signal, endMs, onSend)) {
         if (answer !== undefined) throw connectionLost("the response has more than one answer");
         answer = one;
       }
@@ -306,6 +309,7 @@ export class FetchConnection implements Connection {
     request: RequestOf<M>,
     signal: AbortSignal,
     endMs?: number,
+    onSend?: () => void,
   ): AsyncGenerator<ResponseOf<M>, void> {
     const service = SERVICES[CALLS[method].service];
     const { name, requestType, responseType } = Reflect.get(service.methods, method) as Definition;
@@ -325,6 +329,7 @@ export class FetchConnection implements Connection {
     try {
       // A second copy of a large request would only slow a slow link down further.
       if (message.length > LARGE_BYTES) count();
+      onSend?.();
       const body = await this.#post(`${service.fullName}/${name}`, headers, message, signal);
       count();
       this.#answeredAtMs.set(method, this.#clock.monotonicMs());

@@ -18,9 +18,17 @@ import type {
   ScanRequest,
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { type CallEnd, listenTo, nothing, ScopeEnd, wholeMs } from "../model/call-scope.js";
+import {
+  type CallEnd,
+  CallScope,
+  listenTo,
+  nothing,
+  ScopeEnd,
+  wholeMs,
+} from "../model/call-scope.js";
 import { traceparentOf } from "../model/interceptors.js";
 import { type Clock, type OnLeader, RpcFailure } from "../model/ports.js";
+import { markUnsent } from "../model/unsent-requests.js";
 import { connectionLost, STATUS } from "./failure-mapping.js";
 
 export type PipelinedCall =
@@ -49,6 +57,7 @@ type OpenStream = (
 class Waiting {
   readonly bytes: number;
   isSent = false;
+  markSent: () => void = nothing;
   /** Stops listening to the signal, if the call has one. */
   unlisten: () => void = nothing;
 
@@ -132,6 +141,7 @@ export class Pipeline {
       const timeoutMs = Math.min(MAX_MS, wholeMs(timeLeftMs));
       const waiting = new Waiting(id, call, timeoutMs, resolve, reject);
       waiting.unlisten = listenTo(end, (reason) => this.#giveUp(waiting, reason));
+      if (!(end instanceof CallScope)) waiting.markSent = markUnsent(end);
       this.#cancelIdle();
       this.#cancelIdle = nothing;
       this.#waiting.set(id, waiting);
@@ -216,6 +226,7 @@ export class Pipeline {
       // The call may have been abandoned while it was queued.
       if (!this.#waiting.has(waiting.id)) continue;
       waiting.isSent = true;
+      waiting.markSent();
       frame.push(toMessage(waiting));
       bytes += waiting.bytes;
     }
@@ -273,8 +284,12 @@ export class Pipeline {
     const failure = this.#failureOfSent(error);
     for (const waiting of this.#waiting.values()) {
       this.#settled(waiting);
-      if (isUnsupported) waiting.reject(new UseUnaryCall("not-supported"));
-      else waiting.reject(waiting.isSent ? failure : connectionLost("the stream has ended", true));
+      if (isUnsupported) {
+        // A unary call takes over, and leaves at once.
+        waiting.markSent();
+        waiting.reject(new UseUnaryCall("not-supported"));
+      } else
+        waiting.reject(waiting.isSent ? failure : connectionLost("the stream has ended", true));
     }
     this.#wakeSoon();
   }

@@ -7,7 +7,7 @@
  */
 import { setMaxListeners } from "node:events";
 import { captureContext, type InContext, outsideTransactions } from "@titan/platform";
-import { CLEANUP, Cleanup, type Effect, type HeldLease } from "../../call/cleanup.js";
+import { CLEANUP, Cleanup, type HeldLease } from "../../call/cleanup.js";
 import { nothing, wholeMs } from "../../model/call-scope.js";
 import { isClientError, notApplied } from "../../model/errors.js";
 import { type Key, keyToBytes, toLatin1 } from "../../model/keys.js";
@@ -46,7 +46,8 @@ export interface Lease<V = string> extends AsyncDisposable {
   /**
    * Stores `value` for as long as the lease lives. Writes of one key wait for each other, and each
    * deadline begins with its turn. After a timeout or an abort, a key that was new to the lease is
-   * removed in the background. After another unknown outcome, the lease keeps it if it was stored.
+   * removed in the background, or expires if no answer arrives. After another unknown outcome,
+   * the lease keeps it if it was stored.
    * @throws ClientError `CLIENT_OVERLOADED` beyond 1,024 keys or 1,024 waiting puts of one key,
    *   `CLIENT_CLOSED` once the lease is over, and those of a put
    */
@@ -90,6 +91,8 @@ interface LeasedKey {
   readonly name: string;
   /** The last write that is known to have happened. */
   stored: Stored | undefined;
+  /** The latest write whose answer arrived after its put had given up. */
+  lateWrite?: WriteResult;
   /** Values that may have been written since `stored`. */
   unsure: readonly Uint8Array[];
   /** Values of unanswered puts. Unlike renewals, they may still land after later writes. */
@@ -206,8 +209,8 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     const { unsure } = leased;
     const asked = momentOf(clock);
     leased.unsure = [...unsure, value].slice(-MAX_UNSURE);
-    const cleanup = new Cleanup<WriteResult>(this.#deps, (effect, last) =>
-      this.#inTurn(leased, () => this.#undoPut(leased, value, effect, last)),
+    const cleanup = new Cleanup<WriteResult>(this.#deps, ({ answer }, last) =>
+      this.#undoPut(leased, answer, last),
     );
     try {
       const call = { ...options, ttlMs: this.ttlMs, [CLEANUP]: cleanup };
@@ -229,36 +232,33 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     }
   }
 
-  /** Removes what a failed put has stored, unless the program expects the lease to keep the key. */
+  /**
+   * Removes what a failed put has stored, unless the program expects the lease to keep the key. Only
+   * the revision identifies that write, since anyone may store the same value. It needs no turn.
+   */
   async #undoPut(
     leased: LeasedKey,
-    value: Uint8Array,
-    effect: Effect<WriteResult>,
+    write: WriteResult | undefined,
     options: CallOptions | undefined,
   ): Promise<boolean> {
-    if (effect.answer === undefined && !effect.isUncertain) return false;
-    if (!this.signal.aborted && this.#held.get(leased.name)?.isWanted === true) return false;
-    // A repeated put may have stored the same value, which only a revision tells apart.
-    const values = effect.isUncertain && !this.#isInUse(leased.name) ? [value] : [];
-    const isRemoved = await this.#removeIf(leased.key, effect.answer, values, options);
-    if (isRemoved || !effect.isUncertain) this.#drop(leased);
+    if (write === undefined) return false;
+    const held = this.#held.get(leased.name);
+    if (!this.signal.aborted && held?.isWanted === true) {
+      held.lateWrite = write;
+      return false;
+    }
+    const isRemoved = await this.#removeIf(leased.key, write, [], options);
+    if (!leased.isWanted && leased.puts === 0) this.#drop(leased);
     return isRemoved;
   }
 
-  /** Whether any lease of the client keeps this key or is writing it. */
-  #isInUse(name: string): boolean {
-    for (const holding of this.#deps.holdings) {
-      const leased = holding instanceof RenewedLease ? holding.#held.get(name) : undefined;
-      if (leased !== undefined && (leased.isWanted || leased.puts > 0)) return true;
-    }
-    return false;
-  }
-
   #remove(leased: LeasedKey, options?: CallOptions): Promise<boolean> {
-    const { key, name, stored } = leased;
+    const { key, stored, lateWrite } = leased;
     const values = ownValues(leased);
-    const cleanup = new Cleanup(this.#deps, (_, last) =>
-      this.#removeIf(key, stored, this.#isInUse(name) ? [] : values, last),
+    const cleanup = new Cleanup(
+      this.#deps,
+      async (_, last) =>
+        (await this.#removeIf(key, stored, [], last)) || this.#removeIf(key, lateWrite, [], last),
     );
     return cleanup.unlessDone(this.#removeIf(key, stored, values, options));
   }

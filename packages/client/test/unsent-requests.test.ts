@@ -1,0 +1,58 @@
+/** An abort withdraws a request that has not left, even if a cleanup follows it. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { ChurnSet } from "@titan/platform";
+import { expect, test } from "vitest";
+import { Cleanup } from "../src/call/cleanup.js";
+import { TitanClient } from "../src/fetch/index.js";
+import { CallScope } from "../src/model/call-scope.js";
+import { Pipeline, type PipelinedCall } from "../src/transport/pipeline.js";
+import { NodeLikeClock } from "./fakes/timers.js";
+
+test("a pipeline withdraws a queued request, and keeps a sent one", async () => {
+  const clock = new NodeLikeClock();
+  const sent: unknown[] = [];
+  const pipeline = new Pipeline(
+    async function* (requests) {
+      for await (const { calls = [] } of requests) sent.push(...calls.map(({ id }) => id));
+      yield* [];
+    },
+    { clock, onLeader() {} },
+  );
+  const call = { $case: "get", value: { keyspace: "", key: new Uint8Array(1) } } as PipelinedCall;
+  const signals: AbortSignal[] = [];
+  for (const waits of [false, true]) {
+    const stop = new AbortController();
+    const scope = new CallScope(clock, 1_000, stop.signal, new ChurnSet());
+    const cleanup = new Cleanup({ clock, holdings: new Set() }, async () => false);
+    const result = cleanup.send(scope, (signal) => {
+      signals.push(signal);
+      return pipeline.call(call, signal, 1_000);
+    });
+    if (waits) await nextTurn();
+    stop.abort();
+    await expect(result).rejects.toThrow("aborted");
+  }
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
+  expect(sent).toEqual([2]);
+});
+
+test("a leased put that is aborted while it waits for a token is never sent", async () => {
+  const stop = new AbortController();
+  const urls: string[] = [];
+  await using client = new TitanClient({
+    url: "https://titan.invalid",
+    async token() {
+      await nextTurn();
+      stop.abort();
+      return "token";
+    },
+    async fetch(url) {
+      urls.push(String(url));
+      throw new Error("unreachable");
+    },
+  });
+  const put = client.lease().put("key", "value", { signal: stop.signal });
+  await expect(put).rejects.toMatchObject({ code: "CLIENT_ABORTED" });
+  await nextTurn();
+  expect(urls).toEqual([]);
+});
