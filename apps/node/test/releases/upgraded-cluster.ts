@@ -1,4 +1,4 @@
-/** Three processes that begin with an earlier release, under load from its SDK and from today's. */
+/** Processes that begin with an earlier release, under load from its SDK and from today's. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -28,6 +28,14 @@ type Release =
   | "b4920257"
   | "06984175"
   | "today";
+
+interface UpgradeOptions {
+  readonly from: Release;
+  readonly exactlyOnce: boolean;
+  /** The loopback address of each node. By default, three nodes share one. */
+  readonly hosts?: readonly string[];
+  readonly shards?: number;
+}
 
 export interface UpgradedCluster {
   readonly directory: string;
@@ -121,7 +129,7 @@ class Load {
 
 /** Rejects if a call of the load fails or gets a wrong answer while `steps` run. */
 export function withUpgradedCluster(
-  { from, exactlyOnce }: { readonly from: Release; readonly exactlyOnce: boolean },
+  { from, exactlyOnce, hosts, shards = 2 }: UpgradeOptions,
   steps: (cluster: UpgradedCluster) => Promise<void>,
 ): Promise<void> {
   return withTemporaryDirectory("titan-upgrade", async (directory) => {
@@ -137,8 +145,9 @@ export function withUpgradedCluster(
     const cluster = await ProcessCluster.start({
       script,
       directory,
-      nodes: 3,
-      args: ["--shards", "2"],
+      nodes: hosts?.length ?? 3,
+      hosts,
+      args: ["--shards", String(shards)],
     });
     const { nodes } = cluster;
     const options = {

@@ -14,6 +14,8 @@ export interface ProcessClusterOptions {
   readonly directory: string;
   /** The number of founding nodes. */
   readonly nodes: number;
+  /** A loopback address for each founding node, to stand for its machine. @default "127.0.0.1" */
+  readonly hosts?: readonly string[] | undefined;
   /** Further flags of every node. */
   readonly args?: readonly string[];
   /** Whether peers reach each other through proxies. @default false */
@@ -34,7 +36,9 @@ export class ProcessCluster {
 
   /** Starts the founding nodes; they may not serve yet. */
   static async start(options: ProcessClusterOptions): Promise<ProcessCluster> {
-    const grpc = await freeAddresses(options.nodes * 2);
+    const grpc = (await freeAddresses(options.nodes * 2)).map((address, at) =>
+      address.replace(/^[^:]+/, (host) => options.hosts?.[at % options.nodes] ?? host),
+    );
     const raft = grpc.slice(options.nodes);
     const network = options.isProxied === true ? await ProxyNetwork.create(raft) : undefined;
     const cluster = new ProcessCluster(options, network);

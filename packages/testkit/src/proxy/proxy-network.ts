@@ -66,11 +66,12 @@ export class ProxyNetwork {
     await Promise.all(this.#proxies.map((proxy) => proxy.close()));
   }
 
-  /** Puts a proxy before one more node. @returns its place */
+  /** Puts a proxy before one more node, on the same host. @returns its place */
   async add(target: string): Promise<Place> {
     const place = this.#proxies.length;
     this.#proxies[place] = await TcpProxy.listen({
       target,
+      host: target.slice(0, target.lastIndexOf(":")),
       identify: (bytes) => {
         const seen = Math.min(bytes.length, HELLO.magic.length);
         if (bytes.toString("latin1", 0, seen) !== HELLO.magic.slice(0, seen)) return "";

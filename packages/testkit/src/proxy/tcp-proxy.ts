@@ -29,6 +29,8 @@ export interface ProxiedConnection {
 export interface TcpProxyOptions {
   /** Where the server listens, `host:port`. */
   readonly target: string;
+  /** The IPv4 address that the proxy listens at. @default "127.0.0.1" */
+  readonly host?: string;
   /** What each direction of a connection is like. Asked again after {@link TcpProxy.changed}. */
   readonly weather?: (connection: ProxiedConnection, direction: Direction) => Weather;
   /** Tells who dials from the first bytes; undefined when it takes more of them, "" when it cannot be told. */
@@ -43,11 +45,11 @@ export class TcpProxy {
   readonly #server: Server;
   readonly #links = new Set<Link>();
 
-  /** Listens on a free port of 127.0.0.1. */
+  /** Listens on a free port. */
   static async listen(options: TcpProxyOptions): Promise<TcpProxy> {
     // Half-open ends are passed on as such.
     const server = createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true });
-    server.listen(0, "127.0.0.1");
+    server.listen(0, options.host ?? "127.0.0.1");
     await once(server, "listening");
     return new TcpProxy(options, server);
   }
@@ -60,7 +62,8 @@ export class TcpProxy {
 
   /** What to dial instead of the target. */
   get address(): string {
-    return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    const { address, port } = this.#server.address() as AddressInfo;
+    return `${address}:${port}`;
   }
 
   /** Connections that are open now. */
