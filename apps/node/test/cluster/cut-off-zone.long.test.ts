@@ -128,9 +128,12 @@ test.runIf(process.platform === "linux")(
       await using cluster = await startZones(directory);
       await Promise.all(cluster.processes.map((one) => one.listening()));
       await using client = cluster.connect(IDS);
-      await waitUntil(() => client.admin.createKeyspace("carts", { quorum: true }).then(() => true), {
-        what: "the feature level of quorum keyspaces",
-      });
+      await waitUntil(
+        () => client.admin.createKeyspace("carts", { quorum: true }).then(() => true),
+        {
+          what: "the feature level of quorum keyspaces",
+        },
+      );
       const metaLeader = await waitForReplicasOn(IDS, client);
       const zone = IDS.filter((id) => id.startsWith(metaLeader.charAt(0)));
       const others = IDS.filter((id) => !zone.includes(id));

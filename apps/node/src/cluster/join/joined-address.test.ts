@@ -52,7 +52,7 @@ class Machine {
         if (name === "slow") return new Promise(() => undefined);
         const ip = isIP(name) === 0 ? this.inDns : name;
         if (ip === undefined) throw new Error("EAI_AGAIN");
-        return [ip];
+        return ip.split(",");
       },
     }).then(
       ({ grpcAddr }) => (this.state = hostOf(grpcAddr)),
@@ -99,6 +99,15 @@ test.each([
   const machine = await rebooted(BY_NAME, { inDns: before });
   machine.inDns = after;
   expect(await machine.start(BY_NAME)).toBe("waiting");
+});
+
+test.each([
+  ["10.0.0.9", "waiting"],
+  [OTHER, OTHER],
+])("a name in --join that gains %s moves only the node at that address", async (added, state) => {
+  const machine = await rebooted(BY_NAME);
+  machine.inDns = `10.0.0.1,${added}`;
+  expect(await machine.start(BY_NAME)).toBe(state);
 });
 
 test("a node moves once a member of its own cluster responds, and records the move", async () => {

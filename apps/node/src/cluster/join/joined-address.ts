@@ -117,7 +117,7 @@ async function evidenceOfMove(
   // A lookup or a call that fails is no evidence.
   const checks = Promise.allSettled([
     ...hostsIn(settings).map(async (host) => {
-      if (await leadsToNewAddress(host, start, deps)) found(`${host} leads to a new address`);
+      if (await leadsToNewAddress(host, ip, start, deps)) found(`${host} leads to a new address`);
     }),
     ...[...new Set([...seedsIn(settings), ...known])].map(async (address) => {
       if (await memberResponds(address, ip, end.signal, deps)) found(`${address} responds`);
@@ -131,6 +131,7 @@ async function evidenceOfMove(
 /** Settings that were only updated to name the current members do not count. */
 async function leadsToNewAddress(
   host: string,
+  sourceIp: string,
   { known, record }: Start,
   deps: JoinedDeps,
 ): Promise<boolean> {
@@ -139,7 +140,10 @@ async function leadsToNewAddress(
   const before = recordedIps(record, host);
   // Without an earlier lookup of a familiar name, there is nothing to compare.
   if (before === undefined ? familiar.has(host) : before.length === 0) return false;
-  return (await deps.resolve(host)).some((ip) => !familiar.has(ip));
+  const ips = await deps.resolve(host);
+  const added = ips.filter((ip) => !familiar.has(ip));
+  // A name that keeps one of its addresses may only have gained another member.
+  return added.includes(sourceIp) || (added.length > 0 && added.length === ips.length);
 }
 
 async function memberResponds(

@@ -106,10 +106,14 @@ export const systemRoutes: Routes = {
     Object.values(networkInterfaces()).some((all) => all?.some((one) => one.address === address)),
 };
 
+const LINK_LOCAL = /^(169\.254\.|fe80:)/;
+
 /** Names the interface on which `ip` is the only address of its family, link-local ones aside. */
 export function interfaceWithOnly(ip: string): string | undefined {
   for (const [name, all = []] of Object.entries(networkInterfaces())) {
-    const alike = all.filter(({ address, scopeid }) => isIP(address) === isIP(ip) && !scopeid);
+    const alike = all.filter(
+      ({ address }) => isIP(address) === isIP(ip) && !LINK_LOCAL.test(address),
+    );
     if (alike.length === 1 && alike[0]?.address === ip) return name;
   }
   return undefined;
