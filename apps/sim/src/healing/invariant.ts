@@ -42,15 +42,7 @@ export class HealingInvariant {
   /** Why no replica has to be rebuilt; undefined if the cluster has to heal. */
   obstacle(): string | undefined {
     const cluster = this.#cluster;
-    const { live } = this;
     if (!this.hasMajority(META_GROUP)) return "the map has no majority";
-    const present = cluster.nodes.filter((node) =>
-      ["active", "draining"].includes(cluster.entryOf(node)?.state ?? ""),
-    );
-    // This happens if a live node leaves during the outage.
-    if (2 * present.filter((node) => live.includes(node)).length <= present.length) {
-      return "half of the nodes are down";
-    }
     const answering = this.#answering();
     if (answering.length < factorOf(cluster)) return "too few nodes answer";
     const hosts = Math.min(factorOf(cluster), countHosts(activeNodes(cluster)));
