@@ -21,7 +21,7 @@ export function mustFind(
 ): boolean {
   const { scenario, victim } = cluster;
   if (scenario.quorum?.sloppy || victim !== undefined) return false;
-  // The write may be only on the former holder. It must still be present at the end of the run.
-  if (write.level === "one" && cluster.hasReplacedHolder) return false;
+  // A former holder that is cut off still serves at `one`. The final check needs every write anyway.
+  if (cluster.hasReplacedHolder && [level, write.level].includes("one")) return false;
   return write.ackMs < startMs && levelsOverlap(level, write.level);
 }
