@@ -178,13 +178,17 @@ test("a put that never arrives does not remove another writer's equal value", as
 
 test("a repeated put does not wait for the removal of the first", async () => {
   const { server, client, other, delays, finish } = setUp();
+  const { clock } = server.ports;
   await finish(client.get(KEY));
   const lease = client.lease();
   delays.push(20, 900);
-  await finish(expect(lease.put(KEY, "up", { timeoutMs: 10 })).rejects.toThrow());
-  const repeated = lease.put(KEY, "up", { timeoutMs: 100 }).then(() => "stored");
-  await server.advance(100);
-  expect(await Promise.race([repeated, "waiting"])).toBe("stored");
+  const tookMs = lease.put(KEY, "up", { timeoutMs: 10 }).catch(async () => {
+    await waitFor(clock, 50, undefined);
+    const startMs = clock.monotonicMs();
+    await lease.put(KEY, "up", { timeoutMs: 100 });
+    return clock.monotonicMs() - startMs;
+  });
+  expect(await finish(tookMs)).toBeLessThan(100);
   await server.advance(30_000);
   expect([lease.keys, await other.get(KEY)]).toEqual([[KEY], "up"]);
 });

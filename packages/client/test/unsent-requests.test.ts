@@ -41,6 +41,7 @@ test("a leased put that is aborted while it waits for a token is never sent", as
   const urls: string[] = [];
   await using client = new TitanClient({
     url: "https://titan.invalid",
+    exactlyOnce: false,
     async token() {
       await nextTurn();
       stop.abort();
