@@ -18,14 +18,14 @@ function setUp(options: ClientOptions<"string", "string"> = {}) {
   const travel = (ms = STEP_MS) => waitFor(clock, ms, undefined);
   const snapshots = new Set<string>();
   const watches = new Set<object>();
-  /** The delays of the next requests. */
+  /** The delays of the next requests, other than probes. */
   const delays: number[] = [];
   const idOf = (message: object) => Buffer.from(Reflect.get(message, "snapshotId")).toString("hex");
   const connect: typeof transport.connect = async (...args) => {
     await travel();
     const real = await transport.connect(...args);
     const deliver: Connection["call"] = async (method, request, _signal, leftMs) => {
-      await travel(delays.shift());
+      await travel(method === "getClusterMap" ? STEP_MS : delays.shift());
       const answer = await real.call(method, request, NEVER, leftMs);
       if (method === "openSnapshot") snapshots.add(idOf(answer));
       if (method === "releaseSnapshot") snapshots.delete(idOf(request));
@@ -181,9 +181,9 @@ test("a repeated put does not wait for the removal of the first", async () => {
   const { clock } = server.ports;
   await finish(client.get(KEY));
   const lease = client.lease();
-  delays.push(20, 900);
+  delays.push(20, 150);
   const tookMs = lease.put(KEY, "up", { timeoutMs: 10 }).catch(async () => {
-    await waitFor(clock, 50, undefined);
+    await waitFor(clock, 30, undefined);
     const startMs = clock.monotonicMs();
     await lease.put(KEY, "up", { timeoutMs: 100 });
     return clock.monotonicMs() - startMs;
