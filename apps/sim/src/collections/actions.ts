@@ -175,7 +175,7 @@ export function put(item: Item): Action {
   };
 }
 
-function putMany(added: readonly Item[]): Action {
+export function putMany(added: readonly Item[]): Action {
   return {
     text: `put ${added.map(show).join(" and ")}`,
     isWrite: true,

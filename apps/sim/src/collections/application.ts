@@ -26,6 +26,7 @@ import {
   NOT_MIGRATED,
   page,
   put,
+  putMany,
   type Query,
   Refusal,
   remove,
@@ -179,12 +180,30 @@ export class Application {
     );
   }
 
-  /** Checks the pages that the faults have left, and again after writes that overlap the reads. */
-  async checkLiveQueries(checker: SimClient): Promise<void> {
-    const write = (): Promise<void> => this.#call(checker, [0, this.#anyWrite(checker, 0)]);
-    await Promise.all(this.#liveQueries.map((query) => query.check(checker)));
-    await Promise.all([write(), write(), write()]);
-    await Promise.all(this.#liveQueries.map((query) => query.check(checker)));
+  /** Checks the pages after the faults, after a burst, and after a write that no watch reports. */
+  async checkLiveQueries(checker: SimClient, viewer: SimClient): Promise<void> {
+    const check = (): Promise<unknown> =>
+      Promise.all(this.#liveQueries.map((query) => query.check(checker)));
+    const rewriteAll = (): Promise<void> => {
+      const items = Array.from({ length: IDS }, (_, id) => ({
+        ...anyItem(checker.dice, checker.unique()),
+        id,
+        email: `e${id}`,
+      }));
+      return this.#call(checker, [0, putMany(items)]);
+    };
+    // The model has to see what the faults have left, before it is overwritten.
+    await Promise.all([check(), this.#callUntilAnswered(checker, [0, page(ALL)])]);
+    await rewriteAll().then(rewriteAll).then(check);
+
+    viewer.process.freeze();
+    for (const endpoint of [...viewer.process.endpoints]) {
+      endpoint.reset();
+      endpoint.peer?.reset();
+    }
+    await rewriteAll();
+    viewer.process.thaw();
+    await check();
     await Promise.all(this.#liveQueries.map((query) => query.stop(checker)));
   }
 
@@ -215,8 +234,7 @@ export class Application {
       while (!(await this.verify(judge, at))) await judge.sleep(500);
       const shelves = this.#hasNewerVersion(at) ? [page({ ...ALL, index: "shelf" })] : [];
       for (const action of [page(ALL), lookUp("e0"), ...shelves]) {
-        const answered = this.#answered;
-        while (this.#answered === answered) await this.#call(judge, [at, action]);
+        await this.#callUntilAnswered(judge, [at, action]);
       }
     }
     const initial = this.#names.map((): Table => ({ items: FIRST_ITEMS, hasRank: false }));
@@ -231,8 +249,10 @@ export class Application {
     if (problem !== undefined) this.#cluster.world.fail("strictly serializable", problem);
   }
 
-  get #answered(): number {
-    return this.#cluster.counts["collections: answers checked"] ?? 0;
+  async #callUntilAnswered(client: SimClient, step: Step): Promise<void> {
+    const answers = (): number => this.#cluster.counts["collections: answers checked"] ?? 0;
+    const before = answers();
+    while (answers() === before) await this.#call(client, step);
   }
 
   #mayRank(at: number): boolean {

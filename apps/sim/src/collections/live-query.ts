@@ -6,6 +6,8 @@ import { BackgroundTask, waitUntil } from "./background-task.js";
 
 type Open = (sdk: TitanClient, options: CallOptions) => Promise<Items>;
 
+const LIST_EVERY_MS = 600;
+
 export class LiveQuery {
   readonly #query: Query;
   readonly #open: Open;
@@ -29,14 +31,18 @@ export class LiveQuery {
     this.#task = new BackgroundTask(client, name, { open, run });
   }
 
-  /** Nothing may write to the collection meanwhile. */
   async check(checker: SimClient): Promise<void> {
     if (!this.#task.isRunning) return;
     const list = page(this.#query);
-    const expected = await checker.insist(list.text, async (sdk) =>
-      list.run(await this.#open(sdk, {}), {}),
-    );
-    if (!(await waitUntil(checker, () => this.#lastPage === expected))) {
+    let expected = "";
+    // It lists each time, since a write that has timed out may still be applied.
+    const isCurrent = async (): Promise<boolean> => {
+      expected = await checker.insist(list.text, async (sdk) =>
+        list.run(await this.#open(sdk, {}), {}),
+      );
+      return this.#lastPage === expected;
+    };
+    if (!(await waitUntil(checker, isCurrent, LIST_EVERY_MS))) {
       const problem = `${this.#task.name} stays at ${this.#lastPage}, but list gives ${expected}`;
       checker.fail("last page is current", problem);
     }

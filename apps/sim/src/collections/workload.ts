@@ -46,8 +46,9 @@ export const collections: Workload = (cluster) => {
   return async (judge) => {
     // These writes could repair an index, so it is checked before them too.
     await application.verify(judge, 0);
-    // This stops the workers and live queries, whose read barriers would disturb the lagging reads.
-    await Promise.all([jobs.check(judge), application.checkLiveQueries(judge)]);
+    // These stop the workers and live queries, whose barriers would disturb the lagging reads.
+    await jobs.check(judge);
+    await application.checkLiveQueries(judge, viewer);
     for (let count = 0; count < LAGGING_READS; count++) await application.listWhileLagging(judge);
     await application.getWhileLagging(judge);
     await application.judge(judge);

@@ -73,4 +73,10 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     before: "if (this.#isOutdated) return;",
     after: "if (this.#isOutdated || this.#isReading) return;",
   },
+  {
+    name: "last-page-is-stale-after-a-reconnection",
+    file: `${LIVE}/collection-feed.ts`,
+    before: "this.readSets.invalidateAll();",
+    after: "",
+  },
 ]);
