@@ -170,6 +170,18 @@ test("a view recovers from a gap, and from further failures during its recovery"
   expect([ids, observed.openWatches]).toEqual([[1], 1]);
 });
 
+test.each([
+  Object.assign(failure("CLIENT_RESOURCE_EXHAUSTED"), { reason: "DISK_FULL" }),
+  failure("BITCASK_DISK_FULL"),
+])("a view outlasts a full disk ($code)", async (error) => {
+  const { observed, orders } = await openObserved();
+  await orders.put(ADA);
+  observed.afterRead = vi.fn().mockRejectedValueOnce(error);
+  await using view = orders.live();
+  expect(await nextIds(view)).toEqual([1]);
+  expect(observed.afterRead).toHaveBeenCalledTimes(2);
+});
+
 test.each(["afterRead", "beforeEvent"] as const)("failures (%s) are paced", async (hook) => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const { observed, orders, pass } = await openObserved();

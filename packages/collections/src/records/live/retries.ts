@@ -17,7 +17,14 @@ const TEMPORARY: readonly ErrorKind[] = [
 ];
 
 export function isTemporary(error: unknown): boolean {
+  if (isDiskFull(error)) return true;
   return TEMPORARY.includes(classifyError(error).kind) && !needsReopening(error);
+}
+
+/** A read needs disk space if it takes a snapshot of several shards, or migrates records. */
+function isDiskFull(error: unknown): boolean {
+  const { code, reason } = Object(error) as { code?: unknown; reason?: unknown };
+  return code === "BITCASK_DISK_FULL" || reason === "DISK_FULL";
 }
 
 /** A reader cannot tell a view that waits from one without changes, so the process is told. */
