@@ -39,6 +39,15 @@ const EARLY_TRIM = {
   after: "const TRIM_DELAY_MS = 1_500;",
 };
 
+/** A page would otherwise almost always arrive before the events of later writes. */
+const LATE_LIVE_PAGES = {
+  name: "late live pages",
+  file: "packages/collections/src/records/live/shared-query.ts",
+  before: "ids = result.rows",
+  after: `if (Math.random() < 0.5) await new Promise((resolve) => setTimeout(resolve, 200));
+    ids = result.rows`,
+};
+
 /** With the real sizes, a run's deltas would all have one page for each shard, and no parts. */
 const SMALL_DELTAS = [
   ["apps/node/src/recovery/feed/change-pages.ts", "PAGE_BYTES = 1024 * 1024;", "PAGE_BYTES = 300;"],
@@ -79,7 +88,14 @@ export function bundleCheckout(bug?: PlantedBug): Promise<string> {
     tsconfig: join(SIM, "tsconfig.sources.json"),
     packages: "external",
     plugins: [
-      planting([STREAMS_IN_MEMORY, SMALL_WATCH_CREDIT, EARLY_TRIM, ...SMALL_DELTAS, ...changes]),
+      planting([
+        STREAMS_IN_MEMORY,
+        SMALL_WATCH_CREDIT,
+        EARLY_TRIM,
+        LATE_LIVE_PAGES,
+        ...SMALL_DELTAS,
+        ...changes,
+      ]),
     ],
   });
 }
