@@ -18,14 +18,14 @@ function setUp(options: ClientOptions<"string", "string"> = {}) {
   const travel = (ms = STEP_MS) => waitFor(clock, ms, undefined);
   const snapshots = new Set<string>();
   const watches = new Set<object>();
-  /** The delays of the next requests. */
+  /** The delays of the next requests, other than probes. */
   const delays: number[] = [];
   const idOf = (message: object) => Buffer.from(Reflect.get(message, "snapshotId")).toString("hex");
   const connect: typeof transport.connect = async (...args) => {
     await travel();
     const real = await transport.connect(...args);
     const deliver: Connection["call"] = async (method, request, _signal, leftMs) => {
-      await travel(delays.shift());
+      await travel(method === "getClusterMap" ? STEP_MS : delays.shift());
       const answer = await real.call(method, request, NEVER, leftMs);
       if (method === "openSnapshot") snapshots.add(idOf(answer));
       if (method === "releaseSnapshot") snapshots.delete(idOf(request));
@@ -178,13 +178,17 @@ test("a put that never arrives does not remove another writer's equal value", as
 
 test("a repeated put does not wait for the removal of the first", async () => {
   const { server, client, other, delays, finish } = setUp();
+  const { clock } = server.ports;
   await finish(client.get(KEY));
   const lease = client.lease();
-  delays.push(20, 900);
-  await finish(expect(lease.put(KEY, "up", { timeoutMs: 10 })).rejects.toThrow());
-  const repeated = lease.put(KEY, "up", { timeoutMs: 100 }).then(() => "stored");
-  await server.advance(100);
-  expect(await Promise.race([repeated, "waiting"])).toBe("stored");
+  delays.push(20, 150);
+  const tookMs = lease.put(KEY, "up", { timeoutMs: 10 }).catch(async () => {
+    await waitFor(clock, 30, undefined);
+    const startMs = clock.monotonicMs();
+    await lease.put(KEY, "up", { timeoutMs: 100 });
+    return clock.monotonicMs() - startMs;
+  });
+  expect(await finish(tookMs)).toBeLessThan(100);
   await server.advance(30_000);
   expect([lease.keys, await other.get(KEY)]).toEqual([[KEY], "up"]);
 });
