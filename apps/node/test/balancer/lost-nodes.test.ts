@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { blockedWork } from "../../src/cluster/balancer/blocked-work.js";
 import { lackOfRoom } from "../../src/cluster/balancer/copy-room.js";
 import { outageOf, RemovalDelay } from "../../src/cluster/balancer/lost-nodes.js";
+import { moveStep } from "../../src/cluster/balancer/move-step.js";
 import type { SplitReport } from "../../src/cluster/balancer/split-obstacles.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { advance, clusterOf, liveReplicas, lose, OPTIONS, settle } from "./support/layouts.js";
@@ -212,4 +213,15 @@ describe("blocked work names its cause and the remedy", () => {
     cluster.setState(1, "draining");
     expect(blocked()).toContain("the removal of node node1 waits for node node3");
   });
+});
+
+test("a leader that is to be removed does not hand over to a node with a full disk", () => {
+  const cluster = clusterOf({ hosts: "abcd" });
+  const { leader } = cluster.shards[0]!;
+  const stepWith = (isDiskLow: boolean) => {
+    const facts = reporting(cluster, (node) => ({ isDiskLow: isDiskLow && node !== leader }))();
+    return moveStep(cluster.map.shards[0]!, { add: undefined, remove: leader }, facts, OPTIONS);
+  };
+  expect(stepWith(false)).toMatchObject({ step: { type: "transfer-leader" } });
+  expect(stepWith(true)).toMatchObject({ step: { type: "change-voters", remove: leader } });
 });

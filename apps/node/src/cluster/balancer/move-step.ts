@@ -55,12 +55,14 @@ function handOverStep(
   { shard }: MapShard,
   leader: number,
   { voters, lag }: ShardFacts,
-  { reachable, settling }: ClusterFacts,
+  { reachable, settling, reports }: ClusterFacts,
   { caughtUpLag }: PlanOptions,
 ): Plan | undefined {
   const behind = (node: number): number => lag.get(node) ?? Infinity;
   const [to] = voters
     .filter((node) => node !== leader && reachable.has(node) && behind(node) <= caughtUpLag)
+    // A node with a full disk would give the leadership back.
+    .filter((node) => reports?.get(node)?.isDiskLow !== true)
     .toSorted((a, b) => behind(a) - behind(b) || a - b);
   if (to === undefined) return undefined;
   return settling.has(shard)
