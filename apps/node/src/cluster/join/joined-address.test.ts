@@ -82,6 +82,7 @@ test.each([
   ["--auto-join", { autoJoin: true, peers: N1 }, { autoJoin: true, peers: N1 }],
   ["--join removed", JOIN, {}],
   ["--join changed to another member", JOIN, { join: "10.0.0.2:7420" }],
+  ["a further address in --join", JOIN, { join: "10.0.0.1:7420,10.0.0.9:7420" }],
   ["--join in place of --peers", LISTED, JOIN],
   ["--peers in place of --join", JOIN, LISTED],
 ])("a node with %s waits for its last address", async (_what, before, after) => {
@@ -139,7 +140,7 @@ test("a name that never resolves blocks neither a start nor a move", async () =>
 test.each([
   ["its interface has another address", {}, { interfaces: { [OTHER]: "wg0" } }],
   ["a name in --join has a new address", {}, { inDns: "10.1.0.1" }],
-  ["--join has a new address", { join: "db1:7420,10.1.0.1:7420" }, {}],
+  ["--join has only new addresses", { join: "10.1.0.1:7420,10.1.0.2:7420" }, {}],
   ["it advertises a new address", { advertiseGrpcAddr: `${OTHER}:7420` }, {}],
   ["--grpc-addr is set", { grpcAddr: `${OTHER}:7420` }, {}],
   ["its record is damaged", {}, { file: "{" }],

@@ -114,10 +114,16 @@ async function evidenceOfMove(
     reason ??= evidence;
     end.abort();
   };
+  // A list that keeps one of its addresses may only have gained another member.
+  const unmovedSeeds = new Set(seedsIn(settings).map(hostOf));
   // A lookup or a call that fails is no evidence.
   const checks = Promise.allSettled([
     ...hostsIn(settings).map(async (host) => {
-      if (await leadsToNewAddress(host, ip, start, deps)) found(`${host} leads to a new address`);
+      const ips = await newAddressesOf(host, ip, start, deps);
+      if (ips.length === 0) return;
+      const isSeed = unmovedSeeds.delete(host);
+      if (!isSeed || ips.includes(ip) || unmovedSeeds.size === 0)
+        found(`${host} leads to a new address`);
     }),
     ...[...new Set([...seedsIn(settings), ...known])].map(async (address) => {
       if (await memberResponds(address, ip, end.signal, deps)) found(`${address} responds`);
@@ -128,22 +134,22 @@ async function evidenceOfMove(
   return reason;
 }
 
-/** Settings that were only updated to name the current members do not count. */
-async function leadsToNewAddress(
+/** Where a host has moved to. Settings that were only updated to name the current members do not count. */
+async function newAddressesOf(
   host: string,
   sourceIp: string,
   { known, record }: Start,
   deps: JoinedDeps,
-): Promise<boolean> {
+): Promise<readonly string[]> {
   const recorded = record.lookups?.flatMap(({ ips }) => ips) ?? [];
   const familiar = new Set([record.ip, record.advertised, ...recorded, ...known.map(hostOf)]);
   const before = recordedIps(record, host);
   // Without an earlier lookup of a familiar name, there is nothing to compare.
-  if (before === undefined ? familiar.has(host) : before.length === 0) return false;
+  if (before === undefined ? familiar.has(host) : before.length === 0) return [];
   const ips = await deps.resolve(host);
   const added = ips.filter((ip) => !familiar.has(ip));
   // A name that keeps one of its addresses may only have gained another member.
-  return added.includes(sourceIp) || (added.length > 0 && added.length === ips.length);
+  return added.includes(sourceIp) || added.length === ips.length ? added : [];
 }
 
 async function memberResponds(
