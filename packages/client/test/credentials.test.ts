@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { expect, test, vi } from "vitest";
 import { type ClientOptions, optionsFromEnv, TitanClient } from "../src/index.js";
 import { Credentials } from "../src/transport/credentials.js";
@@ -36,4 +37,9 @@ test("calls share one request for a token, and one that hangs is given up", asyn
   await credentials.prepare(signal);
   expect(token).toHaveBeenCalledTimes(2);
   expect(credentials.authorization).toBe("Bearer t");
+});
+
+test.each(["TITAN_TLS_KEY_FILE", "TITAN_TOKEN_FILE"])("inspect hides a secret in %s", (name) => {
+  expect(inspect(optionsFromEnv({ [name]: "-----BEGIN\nsecret" }))).not.toContain("secret");
+  expect(inspect(optionsFromEnv({ [name]: "some/path" }))).toContain("some/path");
 });

@@ -142,5 +142,11 @@ export function optionsFromEnv(
     Object.entries(options).filter(([, value]) => value !== undefined),
   );
   // JSON keeps the token, since programs pass these options to other processes in that form.
-  return options.token === undefined ? set : inspectAs(set, () => ({ ...set, token: HIDDEN }));
+  const hidden = {
+    ...(options.token !== undefined && { token: HIDDEN }),
+    ...(looksLikeSecret(options.tokenFile ?? "") && { tokenFile: HIDDEN }),
+    ...(options.tls === tls &&
+      looksLikeSecret(tls.keyFile ?? "") && { tls: { ...tls, keyFile: HIDDEN } }),
+  };
+  return Object.keys(hidden).length === 0 ? set : inspectAs(set, () => ({ ...set, ...hidden }));
 }
