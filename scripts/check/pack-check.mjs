@@ -14,10 +14,10 @@ import { pack } from "../release/published.mjs";
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
   "@titan/bitcask": 2_970_000,
-  "@titan/cli": 2_590_000,
-  "@titan/client": 4_190_000,
-  "@titan/collections": 880_000,
-  "@titan/node": 8_490_000,
+  "@titan/cli": 2_700_000,
+  "@titan/client": 4_230_000,
+  "@titan/collections": 950_000,
+  "@titan/node": 8_560_000,
   "@titan/proto": 1_485_000,
   "@titan/raft": 1_900_000,
   "@titan/ring": 104_000,

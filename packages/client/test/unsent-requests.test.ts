@@ -48,7 +48,7 @@ test("a leased put that is aborted while it waits for a token is never sent", as
       return "token";
     },
     async fetch(url) {
-      urls.push(String(url));
+      urls.push(url);
       throw new Error("unreachable");
     },
   });

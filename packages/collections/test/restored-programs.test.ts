@@ -10,11 +10,12 @@ const NOT_READY = { code: "COLLECTION_INDEX_NOT_READY" };
 const named = (up: Migration) => ({ name: "change", up, olderVersions: "allow" }) as const;
 const same: Migration = (record) => record;
 const range = (length: number) => Array.from({ length }, (_, id) => id);
-const warnings = () => vi.mocked(process.emitWarning).mock.calls.map(([text]) => String(text));
+const warnings = () => vi.spyOn(process, "emitWarning").mock.calls.map(([text]) => String(text));
 
 /** Stores records without a schema. `deploy` opens them as a later version of the program. */
 async function existing(records: object[], index?: object) {
   const store = await openStore();
+  // oxlint-disable-next-line typescript/no-explicit-any -- each test has other records and indexes
   const deploy = (options: object = {}): Promise<any> =>
     openCollection(store.db, "c", { key: "id", indexes: index && { index }, ...options } as never);
   const older = await deploy();
@@ -125,7 +126,7 @@ describe("while a migration changes a unique index", () => {
     "get finds records by their migrated values",
     async (migration) => {
       const { db, older, users } = await start(migration);
-      const find = async (from: any, mails: string[]) =>
+      const find = async (from: typeof users, mails: string[]) =>
         (await Promise.all(mails.map((mail) => from.by.index.get(mail)))).map((user) => user?.id);
       const [mails, ids] = [
         ["a", " b", "b", "x"],

@@ -1,8 +1,22 @@
 /** The hosts, zones and schedule of a run in which a minority stays down. */
 import type { Dice } from "@titan/testkit/world";
-import type { FaultName, PlannedFault, Scenario } from "../scenario.js";
+import type { ClusterPlan } from "../cluster/cluster-plan.js";
+import type { WorkloadName } from "../workloads/all.js";
 
-type Draft = Omit<Scenario, "burstsMs">;
+interface Draft extends Omit<ClusterPlan, "burstsMs"> {
+  readonly workloads: readonly WorkloadName[];
+}
+
+interface OutageFault {
+  readonly number: number;
+  readonly name:
+    | NonNullable<(typeof OPERATIONS | typeof DISTURBANCES)[number]>
+    | "brief outage"
+    | "lasting outage";
+  readonly atMs: number;
+  readonly forMs: number;
+  readonly seed: number;
+}
 
 /** A word is a host, and a character is a node: the name of its zone, or `-` without `--zone`. */
 const LAYOUTS = [
@@ -44,7 +58,10 @@ const BRIEF_MS = 10_000;
 const BRIEF_EVERY = 11;
 
 /** Replaces the nodes and the faults of a scenario. */
-export function withOutage(base: Draft, dice: Dice): Draft {
+export function withOutage(
+  base: Draft,
+  dice: Dice,
+): Draft & { readonly faults: readonly OutageFault[] } {
   const isBrief = base.seed % BRIEF_EVERY === 0;
   const locations = dice
     .pick(LAYOUTS)
@@ -52,8 +69,8 @@ export function withOutage(base: Draft, dice: Dice): Draft {
     .flatMap((word, at) =>
       word.split("").map((zone) => ({ host: hostAt(at), zone: zone === "-" ? "" : zone })),
     );
-  const faults: PlannedFault[] = [];
-  const add = (name: FaultName, atMs: number, forMs: number): void => {
+  const faults: OutageFault[] = [];
+  const add = (name: OutageFault["name"], atMs: number, forMs: number): void => {
     faults.push({ number: faults.length + 1, name, atMs, forMs, seed: dice.fork().seed });
   };
   const operation = dice.pick(OPERATIONS);

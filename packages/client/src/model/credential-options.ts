@@ -1,6 +1,6 @@
 /** How a client secures its connections and says who it is. */
 import { checkOptions, isBytes, type OptionNames } from "@titan/platform";
-import { HIDDEN, inspectAs } from "@titan/platform/secrets";
+import { HIDDEN, inspectAs, looksLikeSecret } from "@titan/platform/secrets";
 
 /** Certificates and keys are PEM. Files are read again for each new connection. */
 export interface TlsOptions {

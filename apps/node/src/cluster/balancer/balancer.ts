@@ -6,11 +6,12 @@
 
 import { reasonOf } from "@titan/platform";
 import { BackgroundLoop, type Timers } from "../../model/waiting.js";
+import { NO_OUTAGE, type Outage } from "../control/outage.js";
 import { blockedWork } from "./blocked-work.js";
 import type { ClusterFacts, Move, Plan, Step } from "./facts.js";
 import { GrowthPolicy } from "./growth-policy.js";
 import { LeaderPolicy } from "./leader-policy.js";
-import { NO_OUTAGE, type Outage, outageOf, RemovalDelay } from "./lost-nodes.js";
+import { outageOf, RemovalDelay } from "./lost-nodes.js";
 import { movesUnderWay, planNext } from "./plan.js";
 import { SplitProgress } from "./split-progress.js";
 import { StalledMoves } from "./stalled-moves.js";

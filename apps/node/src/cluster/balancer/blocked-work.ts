@@ -2,14 +2,15 @@
  * Says which work waits for a silent or full node, and how an operator ends the wait. The sentences
  * have the form `cause: remedy` and contain no semicolon, which `titan doctor` relies on.
  */
+
 import { counted, formatDuration } from "@titan/platform";
 import { type MapNode, nodeOf } from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
+import type { Outage } from "../control/outage.js";
 import type { ClusterFacts, Move, PlanOptions } from "./facts.js";
 import {
   lacksZone,
   needsSilentNodes,
-  type Outage,
   outageOf,
   shardsWithoutMajority,
   shortageOf,

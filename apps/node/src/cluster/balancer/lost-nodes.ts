@@ -10,17 +10,9 @@ import {
 } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { countHosts, zoneOf } from "../../model/map/zones.js";
+import { NO_OUTAGE, type Outage } from "../control/outage.js";
 import type { ClusterFacts, PlanOptions } from "./facts.js";
 import { awaitedHandover } from "./quorum-gates.js";
-
-export interface Outage {
-  /** The active nodes that a majority has missed for `--replace-after`. */
-  readonly overdue: readonly number[];
-  /** The nodes that placement ignores: all overdue ones, or none if they cannot be replaced. */
-  readonly lost: readonly number[];
-}
-
-export const NO_OUTAGE: Outage = { overdue: [], lost: [] };
 
 export function outageOf(facts: ClusterFacts, options: PlanOptions): Outage {
   const { reachable, silentMs } = facts;

@@ -14,8 +14,8 @@ import {
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import { hostOfNode, separatesHosts, zoneOf } from "../../model/map/zones.js";
 import { BackgroundLoop } from "../../model/waiting.js";
-import { NO_OUTAGE, type Outage } from "../balancer/lost-nodes.js";
 import type { MetaMachine } from "./meta-group.js";
+import { NO_OUTAGE, type Outage } from "./outage.js";
 import type { WorkerDeps } from "./worker-deps.js";
 
 interface MetaReconcilerDeps extends WorkerDeps {
