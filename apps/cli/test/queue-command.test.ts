@@ -35,6 +35,7 @@ test("dead escapes the job and its error, and keeps them exact as JSON", async (
   const { stdout } = await run("dead q");
   expect(stdout).toContain(`${ID}\t1970-01-01T00:00:01Z\t4\ta\\n\\x1b[2J`);
   expect(stdout).toMatch(/^[ -~\t]+\n$/);
+  expect((await run("dead q --json")).stdout).toMatch(/^[ -~]+\n$/);
   expect(await json("dead q")).toMatchObject([0, { id: ID, job: UNSAFE, error: UNSAFE }]);
 });
 

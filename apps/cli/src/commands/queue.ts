@@ -5,6 +5,7 @@ import type { Queue } from "@titan/collections/queue";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { formatCount, formatDuration, formatTime, table } from "../output/format.js";
+import { printableJsonLine } from "../output/json.js";
 import { printable } from "../output/printable.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
 
@@ -89,10 +90,12 @@ async function printDeadLetters({ call, print }: CommandContext, queue: Queue): 
   for await (const letter of queue.deadLetters(call)) {
     isEmpty = false;
     const { id, failedAt, attempts, error, json } = letter;
-    await print.answer(letter, ({ cyan }) => {
-      const time = formatTime(failedAt.getTime());
-      return `${[cyan(id), time, attempts, escaped(error), escaped(json)].join("\t")}\n`;
-    });
+    const time = formatTime(failedAt.getTime());
+    await print.streams.write(
+      print.isJson
+        ? printableJsonLine(letter)
+        : `${[print.colors.cyan(id), time, attempts, escaped(error), escaped(json)].join("\t")}\n`,
+    );
   }
   if (isEmpty) await print.hint("no dead letters");
 }
