@@ -97,7 +97,8 @@ describe("room for a rebuild", () => {
   });
 
   test("quorum data, other copies to the host and unmeasured copies count", () => {
-    const cluster = clusterOf({ hosts: "aabc" });
+    const cluster = clusterOf({ hosts: "aabcd" });
+    lose(cluster, [5]);
     const factsOf = (quorumBytes: number) =>
       reporting(cluster, () => ({ room: { diskBytes: 3_000, quorumBytes } }))();
     const to = (add: number) => ({ shard: add, add, remove: undefined });
@@ -106,6 +107,14 @@ describe("room for a rebuild", () => {
     expect(lackOfRoom({ ...factsOf(0), recentCopies: [to(2)] }, to(1))).toContain("disk space");
     expect(lackOfRoom(factsOf(8_000), to(1))).toContain("disk space");
   });
+});
+
+test("while all nodes respond, a move needs only room for the finished replica", () => {
+  const cluster = clusterOf({ hosts: "abcd" });
+  const lackWith = (report: object) =>
+    lackOfRoom(reporting(cluster, () => report)(), { shard: 0, add: 1, remove: 2 });
+  expect(lackWith({ room: { diskBytes: 1_000 }, writeRate: 1 })).toBeUndefined();
+  expect(lackWith({ room: { diskBytes: 999 } })).toContain("disk space");
 });
 
 test("the first node of a zone that returns does not make the others removable", () => {

@@ -1,11 +1,18 @@
-/** Checks that nodes have the disk space and the memory for a new replica, before it is copied. */
+/**
+ * Checks that nodes have the disk space and the memory for a new replica, before it is copied.
+ *
+ * While a node is silent, replicas move without an operator, so a copy needs room for the worst case.
+ * Otherwise, as in a join or a leave, it needs only room for the finished replica. For example, a shard
+ * of 4 GiB needs 9 GiB to be rebuilt, and 4 GiB to be moved.
+ */
 import { formatSize } from "@titan/platform";
 import { nodeOf } from "../../model/map/cluster-map.js";
 import { hostOfNode } from "../../model/map/zones.js";
 import type { ClusterFacts, Move } from "./facts.js";
+import { silentNodes } from "./lost-nodes.js";
 
 /** A snapshot is saved as a file and then unpacked, and writes arrive meanwhile. */
-const DISK_FACTOR = 2.25;
+const REBUILD_DISK_FACTOR = 2.25;
 /** The memory that a key is assumed to take if the sender has a disk index. */
 const KEY_BYTES = 128;
 /** A full node makes all its shards refuse new keys, so an automatic rebuild leaves this share free. */
@@ -30,6 +37,7 @@ export function lackOfRoom(
   if (add === undefined) return undefined;
   const [node, report] = [nodeOf(map, add), reports?.get(add)];
   if (node === undefined || report === undefined) return undefined;
+  const isOutage = silentNodes(facts).length > 0;
   let { diskBytes, memoryBytes } = sizeOf(facts, shard);
   for (const other of [...copiesUnderWay(facts), ...recentCopies, ...beside]) {
     const receiver = other.add === undefined ? undefined : nodeOf(map, other.add);
@@ -39,6 +47,7 @@ export function lackOfRoom(
     diskBytes += size.diskBytes;
     if (receiver === node && !recentCopies.includes(other)) memoryBytes += size.memoryBytes;
   }
+  if (isOutage) diskBytes *= REBUILD_DISK_FACTOR;
   const { diskBytes: freeBytes = Infinity, keyMemory } = report.room ?? {};
   if (report.isDiskLow === true || freeBytes < diskBytes) {
     return `node ${node.id}, which needs ${shown(diskBytes)} of disk space above --min-free-bytes for shard ${shard} and has ${shown(freeBytes)}: free some, or add a node`;
@@ -50,7 +59,7 @@ export function lackOfRoom(
   if (freeMemory < memoryBytes) {
     return `node ${node.id}, which needs ${shown(memoryBytes)} of key memory for shard ${shard} and has ${shown(freeMemory)}: restart it with a higher --max-key-memory or with --index disk, or add a node`;
   }
-  if (report.writeRate === undefined) return undefined;
+  if (report.writeRate === undefined || !isOutage) return undefined;
   return `node ${node.id}, which is too near its memory limit to take shard ${shard}: raise --max-memory, or add a node`;
 }
 
@@ -91,7 +100,7 @@ function sizeOf({ shards, reports }: ClusterFacts, shard: number): Size {
   const snapshotBytes = status.liveBytes + status.deadBytes;
   return {
     snapshotBytes,
-    diskBytes: DISK_FACTOR * (snapshotBytes + share * quorumBytes),
+    diskBytes: snapshotBytes + share * quorumBytes,
     memoryBytes: indexBytes + share * quorumKeys * keyBytes,
   };
 }
