@@ -8,7 +8,6 @@ import type * as bitcask from "@titan/bitcask";
 import type * as client from "@titan/client";
 import type * as collections from "@titan/collections";
 import type * as queue from "@titan/collections/queue";
-import type * as raft from "@titan/raft";
 
 /** This checkout. */
 export const ROOT = rootAbove(import.meta.dirname);
@@ -20,7 +19,6 @@ interface Modules {
   "packages/client/dist/index.js": typeof client;
   "packages/collections/dist/index.js": typeof collections;
   "packages/collections/dist/queue/index.js": typeof queue;
-  "packages/raft/dist/index.js": typeof raft;
 }
 
 export function importFrom<Path extends keyof Modules>(checkout: string, path: Path) {

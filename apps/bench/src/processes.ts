@@ -2,7 +2,6 @@
 
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
-import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { ROOT } from "./checkout.js";
@@ -87,10 +86,4 @@ export function serve(start: Start): void {
       (error: Error) => process.send?.({ error: error.stack }),
     );
   });
-}
-
-/** Listens on a free loopback port, and returns it. */
-export async function listen(server: Server): Promise<number> {
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return (server.address() as AddressInfo).port;
 }

@@ -18,10 +18,9 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
-	"go.etcd.io/etcd/pkg/transport"
 )
 
-// The same keys as in src/cluster/load.ts.
+// The same keys as in src/load.ts.
 const keyCount = 3000
 
 func main() {
@@ -31,18 +30,9 @@ func main() {
 	connections := flag.Int("connections", 4, "connections that the callers share")
 	seconds := flag.Float64("seconds", 3, "how long")
 	bytes := flag.Int("bytes", 128, "of a value")
-	ca := flag.String("ca", "", "file of the certificate authority; turns TLS on")
-	user := flag.String("user", "", "name:password")
 	flag.Parse()
 
 	config := clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 5 * time.Second}
-	config.Username, config.Password, _ = strings.Cut(*user, ":")
-	if *ca != "" {
-		var err error
-		if config.TLS, err = (transport.TLSInfo{TrustedCAFile: *ca}).ClientConfig(); err != nil {
-			log.Fatal(err)
-		}
-	}
 
 	clients := make([]*clientv3.Client, min(*connections, *callers))
 	for at := range clients {

@@ -3,7 +3,7 @@ import { evenMedian, fixed, pairedRatio, type Row } from "../figures.js";
 import type { Figures, Sampler } from "./stage.js";
 
 /** Figures that are better when higher. All others are times and costs. */
-const RATES = ["opsPerSecond", "perCpuSecond", "perSync"];
+const RATES = ["opsPerSecond", "perCpuSecond"];
 /** Counts of failed calls. They are summed, since a median would hide rare ones. */
 const FAILURES = ["failed", "failures"];
 /** Calls grow with a sample's duration. */

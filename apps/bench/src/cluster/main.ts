@@ -1,4 +1,4 @@
-/** `bench:cluster`: compares Titan and its Raft library with other stores on this machine. */
+/** `bench:cluster`: compares Titan's server with other stores on this machine. */
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -11,31 +11,21 @@ import { bursts } from "./parts/bursts.js";
 import { client } from "./parts/client.js";
 import { collections } from "./parts/collections.js";
 import { command } from "./parts/command.js";
-import { cost } from "./parts/cost.js";
 import { documents } from "./parts/documents.js";
 import { failover } from "./parts/failover.js";
-import { floor } from "./parts/floor.js";
 import { follow } from "./parts/follow.js";
-import { idle } from "./parts/idle.js";
-import { leadersLimited, leadersShared } from "./parts/leaders.js";
 import { listings } from "./parts/listings.js";
 import { live } from "./parts/live.js";
-import { move } from "./parts/move.js";
-import { openLoop } from "./parts/open-loop.js";
 import { plainGrpc, plainHttp } from "./parts/plain-grpc.js";
 import { queue } from "./parts/queue.js";
 import { quorum } from "./parts/quorum.js";
-import { raft } from "./parts/raft.js";
 import { readOnly } from "./parts/read-only.js";
 import { restart } from "./parts/restart.js";
 import { scaleOut } from "./parts/scale-out.js";
-import { security } from "./parts/security.js";
 import { shop } from "./parts/shop.js";
 import { split } from "./parts/split.js";
 import { transactions } from "./parts/transactions.js";
-import { transfer } from "./parts/transfer.js";
 import { watchDelivery } from "./parts/watch-delivery.js";
-import { watches } from "./parts/watches.js";
 import { etcdVersion } from "./servers/etcd.js";
 import { type Part, type Sampler, Stage } from "./stage.js";
 
@@ -57,28 +47,15 @@ const PARTS = new Map<string, Part>([
   ["queue", queue],
   ["read-only", readOnly],
   ["documents", documents],
-  ["cost", cost],
-  ["floor", floor],
-  ["open-loop", openLoop],
-  ["security", security],
-  ["watch-overhead", watches],
   ["command", command],
   ["restart", restart(100_000)],
   ["restart-large", restart(1_000_000)],
   ["failover", failover],
   ["quorum", quorum],
-  ["transfer", transfer],
-  ["leaders", leadersShared],
-  ["leaders-limited-get", leadersLimited("get", 1024)],
-  ["leaders-limited-put", leadersLimited("put", 1024)],
-  ["leaders-limited-few", leadersLimited("put", 16)],
-  ["move", move],
   ["split", split(1_000_000)],
   ["follow", follow(50_000)],
   ["follow-large", follow(1_000_000)],
   ["scale-out", scaleOut],
-  ["idle", idle],
-  ["raft", raft],
 ]);
 
 const USAGE = `npm run bench:cluster -- [options]
@@ -86,7 +63,7 @@ Prints Markdown tables; see docs/benchmarks.md.
   --parts a,b      any of ${[...PARTS.keys()].join(", ")} [all]
   --rounds n       number of interleaved rounds; medians are reported [3]
   --seconds s      duration of one measurement [1]
-  --trials n       number of failovers and leadership transfers [20]
+  --trials n       number of failovers [20]
   --before dir     compare with another built checkout instead of other stores
   --directory d    data directory, on the disk to measure [the temporary directory]
   --no-etcd        skip etcd and all other stores`;

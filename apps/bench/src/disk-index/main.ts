@@ -1,4 +1,4 @@
-/** `bench:disk-index`: the disk index beside LevelDB and RocksDB, and alone at several sizes. */
+/** `bench:disk-index`: the disk index beside LevelDB, and alone at several sizes. */
 
 import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,13 +14,13 @@ import type { Figures, Job, Step } from "./worker.js";
 const USAGE = `usage: bench:disk-index [options]    (Linux only)
   --keys N         keys with 100-byte values; a twentieth as many have 4 KiB (5000000)
   --mebibytes N    memory for each store (16)
-  --stores A,B     of titan, classic-level and rocksdb (all)
+  --stores A,B     of titan and classic-level (all)
   --scale N,N      instead of comparing, run Titan with each of these numbers of keys
   --rounds N       (1)
   --seconds N      of each warm measurement (2)
   --directory DIR  on the disk to measure`;
 const MIB = 2 ** 20;
-const STORES = ["titan", "classic-level", "rocksdb"] as const;
+const STORES = ["titan", "classic-level"] as const;
 /** The replay after a kill depends on how full the memtable was. */
 const KILLS_AFTER_WRITES = [40_000, 46_000, 52_000, 58_000, 64_000, 70_000];
 

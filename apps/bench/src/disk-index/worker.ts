@@ -38,7 +38,6 @@ export interface Figures {
 }
 
 const CALLERS = 64;
-const POOL_THREADS = 4;
 /** Cold reads are few enough that most of them miss the page cache. */
 const KEYS_PER_COLD_READ = 300;
 const READS_PER_TURN = 100;
@@ -85,21 +84,13 @@ async function readCold(isPresent: boolean): Promise<number> {
   return count;
 }
 
-/** The fastest way to read RocksDB, whose `get` creates an error for each miss. */
-async function readBatch(isPresent: boolean): Promise<void> {
-  const keys = Array.from({ length: READS_PER_TURN }, () => randomKey(isPresent));
-  const found = await engine.getMany?.(keys);
-  if (found !== (isPresent ? keys.length : 0)) throw new Error("wrong number of values");
-}
-
 async function readWarm(isPresent: boolean): Promise<number> {
   const { getSync } = engine;
   const read = (): Promise<void> => {
-    if (getSync === undefined) return readBatch(isPresent);
     for (let at = 0; at < READS_PER_TURN; at += 1) check(getSync(randomKey(isPresent)), isPresent);
     return setImmediate();
   };
-  const { calls } = await measure(read, getSync ? 1 : POOL_THREADS, job.seconds * 1000);
+  const { calls } = await measure(read, 1, job.seconds * 1000);
   return calls * READS_PER_TURN;
 }
 

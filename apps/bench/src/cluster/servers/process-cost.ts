@@ -1,8 +1,6 @@
 /** What running processes cost, as Linux reports it. */
-import { spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import type { Measurement } from "../../load.js";
-import type { Stage } from "../stage.js";
 
 /** Processes, and a load to put on them. */
 export interface Servers {
@@ -46,53 +44,4 @@ export async function cpuPerCall({ pids, run }: Servers) {
   const before = cpuMicros(pids);
   const measured = await run();
   return { ...measured, cpuMicros: (cpuMicros(pids) - before) / measured.calls };
-}
-
-/** As {@link countSystemCalls}, and samples the total. */
-export async function sampleSystemCalls(
-  stage: Stage,
-  label: string,
-  servers: Servers,
-): Promise<ReadonlyMap<string, number>> {
-  let perCall: ReadonlyMap<string, number> = new Map();
-  await stage.sample(`${label}, traced`, async () => {
-    perCall = await countSystemCalls(servers);
-    return { systemCalls: perCall.get("total") ?? Number.NaN };
-  });
-  return perCall;
-}
-
-/**
- * Counts the system calls per call of the load, by name and as "total", most frequent first.
- * @returns an empty map, with the reason on stderr, where strace is missing or may not attach
- */
-async function countSystemCalls({ pids, run }: Servers): Promise<ReadonlyMap<string, number>> {
-  const args = ["-fc", "-U", "calls,name", "-S", "calls", "-p", pids.join(",")];
-  const strace = spawn("strace", args, { stdio: ["ignore", "ignore", "pipe"] });
-  let output = "";
-  strace.on("error", (error) => {
-    output += error.message;
-  });
-  const closed = new Promise<false>((resolve) => {
-    strace.once("close", () => resolve(false));
-  });
-  const attached = new Promise<true>((resolve) => {
-    strace.stderr.setEncoding("utf8").on("data", (text: string) => {
-      output += text;
-      if (pids.every((pid) => output.includes(`Process ${pid} attached`))) resolve(true);
-    });
-  });
-  if (!(await Promise.race([attached, closed]))) {
-    console.error(`cannot count system calls: ${output}`);
-    return new Map();
-  }
-  let calls: number;
-  try {
-    calls = (await run()).calls;
-  } finally {
-    strace.kill("SIGINT");
-    await closed;
-  }
-  const lines = [...output.matchAll(/^ *(\d+) (\w+)$/gm)];
-  return new Map(lines.map(([, count, name = ""]) => [name, Number(count) / calls]));
 }

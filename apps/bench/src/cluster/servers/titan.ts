@@ -1,5 +1,4 @@
 /** Nodes of Titan as processes on this machine, with their defaults. */
-import { execFileSync } from "node:child_process";
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import type { ClientOptions, TitanClient } from "@titan/client";
@@ -14,11 +13,6 @@ import type { Stage } from "../stage.js";
 export interface TitanNode extends ClusterNode {
   readonly kv: Client<typeof KvServiceDefinition>;
   readonly administration: Client<typeof ClusterServiceDefinition>;
-}
-
-export function hasTls(checkout: string): boolean {
-  const help = execFileSync(process.execPath, [scriptOf(checkout), "--help"], { encoding: "utf8" });
-  return help.includes("--tls-cert-file");
 }
 
 function scriptOf(checkout: string): string {
@@ -66,11 +60,6 @@ export class Titan {
     return this.#stage.use(
       new TitanClient({ ...options, endpoints, values: "bytes", timeoutMs: 120_000 }),
     );
-  }
-
-  async join(): Promise<void> {
-    this.nodes.push(this.#withClients(await this.cluster.join()));
-    await this.cluster.listening();
   }
 
   /** Writes each of {@link KEYS}, and returns their shards. */

@@ -4,7 +4,7 @@
  */
 import type { Transfer } from "../../bank.js";
 
-export const PEERS = ["lmdb", "classic-level", "better-sqlite3", "node:sqlite", "rocksdb"] as const;
+export const PEERS = ["lmdb", "classic-level", "better-sqlite3", "node:sqlite"] as const;
 export type PeerName = (typeof PEERS)[number];
 /** `titan-before` is Titan as another checkout has built it. In the order of the table. */
 export const STORES = ["titan", "titan-before", ...PEERS] as const;
@@ -44,8 +44,8 @@ export interface ReadValue {
 export interface Engine {
   /** Puts or removals in one large batch that suit the store best, as measured. */
   readonly batchOperations?: number;
-  /** Reads in place; `undefined` in a store that can't. */
-  readonly getSync?: (key: string) => ReadValue | undefined;
+  /** Blocks on the disk. */
+  readonly getSync: (key: string) => ReadValue | undefined;
   /** Does not block on the disk. */
   readonly get?: (key: string) => Promise<ReadValue | undefined>;
   /** Omitted where `getSync` of each key is faster. @returns the number of keys found */
@@ -85,7 +85,7 @@ export function countRows(entries: Iterable<{ key: ReadValue; value: ReadValue }
 /** Bytes for the block or page cache of peers. */
 export const PEER_CACHE_BYTES = 128 * 1024 * 1024;
 
-/** Options of LevelDB and RocksDB: half for the cache, and half for their two write buffers. */
+/** Options of LevelDB: half for the cache, and half for its two write buffers. */
 export function memoryOptions({ memoryBytes }: EngineSettings): object {
   if (memoryBytes === undefined) return {};
   return { cacheSize: memoryBytes / 2, writeBufferSize: memoryBytes / 4 };

@@ -17,7 +17,5 @@ export async function importEngine(
       return (await import("./sqlite-engine.js")).openBetterSqlite;
     case "node:sqlite":
       return (await import("./sqlite-engine.js")).openNodeSqlite;
-    case "rocksdb":
-      return (await import("./rocksdb-engine.js")).openRocksdb;
   }
 }

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Engine } from "../engines/engine.js";
 import { RANKS } from "../job.js";
 import { createValues } from "../key-space.js";
-import { type PhaseContext, type PhaseRun, readLength, WARM_UP_SHARE } from "./phase.js";
+import { type PhaseContext, type PhaseRun, WARM_UP_SHARE } from "./phase.js";
 import { overwrite } from "./writes.js";
 
 /** Callers that each put, durably, and then get, with no pause. */
@@ -61,7 +61,7 @@ async function measure(
       const startedAt = performance.now();
       await engine.put(key, value);
       const putAt = performance.now();
-      await readLength(engine, key);
+      engine.getSync(key);
       now = performance.now();
       put.record(toNanoseconds(putAt - startedAt));
       get.record(toNanoseconds(now - putAt));

@@ -7,7 +7,6 @@ import {
   chunkRate,
   PART_CACHE_WARM_UP_SHARE,
   type PhaseRun,
-  readLength,
   valueCacheBytes,
 } from "./phase.js";
 
@@ -51,11 +50,6 @@ async function takeTurn(
   const written =
     updates.length === 0 ? undefined : (engine.putTurn?.(updates) ?? engine.load(updates));
   const { getSync } = engine;
-  if (getSync !== undefined) {
-    for (const key of reads) assertCount(getSync(key)?.length ?? 0, valueBytes, "bytes read");
-  } else {
-    const lengths = await Promise.all(reads.map((key) => Promise.resolve(readLength(engine, key))));
-    for (const length of lengths) assertCount(length, valueBytes, "bytes read");
-  }
+  for (const key of reads) assertCount(getSync(key)?.length ?? 0, valueBytes, "bytes read");
   if (written !== undefined) await written;
 }

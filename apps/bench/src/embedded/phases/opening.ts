@@ -4,7 +4,7 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { syncDirectory } from "../disk.js";
 import type { KeySpace } from "../key-space.js";
-import { assertCount, type PhaseRun, readLength } from "./phase.js";
+import { assertCount, type PhaseRun } from "./phase.js";
 
 /**
  * From the call of open to the first value, files in the page cache; then the memory that an open
@@ -17,7 +17,7 @@ export const runOpen: PhaseRun = async ({ job, keySpace, open }) => {
   const emptyBytes = process.memoryUsage.rss();
   const startedAt = performance.now();
   const engine = await open();
-  const length = await readLength(engine, key);
+  const length = engine.getSync(key)?.length ?? 0;
   const openMs = performance.now() - startedAt;
   assertCount(length, job.valueBytes, "bytes read");
   engine.readIndex?.(allKeys(keySpace, job.keys));
@@ -46,7 +46,7 @@ export const runClose: PhaseRun = async ({ job, keySpace, open }) => {
   await engine.close();
   const closedAt = performance.now();
   const again = await open();
-  assertCount(again.getSync?.(key)?.length ?? 0, job.valueBytes, "bytes read");
+  assertCount(again.getSync(key)?.length ?? 0, job.valueBytes, "bytes read");
   const reopenMs = performance.now() - closedAt;
   return { closeMs: closedAt - startedAt, reopenMs };
 };

@@ -36,12 +36,6 @@ export function valueCacheBytes(job: Job, cache: ValueCache): number | undefined
   return cache === "all" ? dataBytes(job) * 2 : Math.ceil(dataBytes(job) / 10);
 }
 
-/** Reads one key by whichever way the store has, and returns the length of its value. */
-export function readLength({ getSync, get }: Engine, key: string): number | Promise<number> {
-  if (getSync !== undefined) return getSync(key)?.length ?? 0;
-  return get?.(key).then((value) => value?.length ?? 0) ?? 0;
-}
-
 /** Fails the measurement when a store gives a wrong answer. */
 export function assertCount(actual: number, expected: number, what: string): void {
   if (actual !== expected) throw new Error(`${what}: expected ${expected}, got ${actual}`);

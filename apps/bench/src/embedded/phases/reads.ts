@@ -2,7 +2,7 @@
 
 import { closeSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { measure, pick, repeat } from "../../load.js";
+import { measure } from "../../load.js";
 import { type Engine, PEER_CACHE_BYTES } from "../engines/engine.js";
 import type { KeyChoice } from "../job.js";
 import { scatteredZipf } from "../zipf.js";
@@ -19,8 +19,6 @@ import {
 
 /** Reads between two checks of the clock. */
 const CHUNK_KEYS = 8192;
-/** Reads in flight at once in a store that can only read asynchronously. */
-const ASYNC_READS = 64;
 const MANY_KEYS = 100;
 
 /** `get` of present or missing keys. */
@@ -57,7 +55,7 @@ export const runGetMany: PhaseRun<"get-many"> = async (context, phase) => {
 
 function countFound({ getSync }: Engine, keys: readonly string[]): number {
   let found = 0;
-  for (const key of keys) if (getSync?.(key) !== undefined) found += 1;
+  for (const key of keys) if (getSync(key) !== undefined) found += 1;
   return found;
 }
 
@@ -78,7 +76,6 @@ async function readAll({ job, keySpace }: PhaseContext, engine: Engine): Promise
 /** @returns the sum of the values' lengths */
 async function readChunk(engine: Engine, keys: readonly string[]): Promise<number> {
   const { getSync } = engine;
-  if (getSync === undefined) return readConcurrently(engine, keys);
   let bytes = 0;
   for (const key of keys) bytes += getSync(key)?.length ?? 0;
   return bytes;
@@ -87,16 +84,6 @@ async function readChunk(engine: Engine, keys: readonly string[]): Promise<numbe
 async function awaitEach({ get }: Engine, keys: readonly string[]): Promise<number> {
   let bytes = 0;
   for (const key of keys) bytes += (await get?.(key))?.length ?? 0;
-  return bytes;
-}
-
-async function readConcurrently({ get }: Engine, keys: readonly string[]): Promise<number> {
-  let bytes = 0;
-  const read = async (at: number): Promise<void> => {
-    const value = await get?.(pick(keys, at));
-    bytes += value?.length ?? 0;
-  };
-  await repeat(read, ASYNC_READS, keys.length);
   return bytes;
 }
 

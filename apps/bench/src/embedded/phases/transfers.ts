@@ -12,6 +12,6 @@ export const runTransfer: PhaseRun<"transfer"> = async ({ job, open }, { callers
   const run = () => measure(() => bank.run(transfer), callers, job.seconds * 1000, 16);
   await run();
   const { opsPerSecond } = await run();
-  for (const [account, key] of bank.keys.entries()) bank.check(account, engine.getSync?.(key));
+  for (const [account, key] of bank.keys.entries()) bank.check(account, engine.getSync(key));
   return { opsPerSecond };
 };
