@@ -14,7 +14,7 @@ const programs = writeDocPrograms("queues", ["docs/recipes.md"]).map(({ file }) 
 }));
 
 /** Loads a recipe up to the end of its function `name`, which it returns as `call`. */
-async function setUp(name: string, queueName: string) {
+async function setUp(name: string, queueName: string, values: "string" | "bytes" = "string") {
   const { file, code } = programs.find(({ code }) => code.includes(`function ${name}(`))!;
   const body = code
     .slice(0, code.lastIndexOf("\n}\n") + 3)
@@ -23,7 +23,7 @@ async function setUp(name: string, queueName: string) {
   const { make } = await import(file);
   const clock = new ManualClock();
   const db = await Bitcask.open("/db", {
-    values: "string",
+    values,
     ports: { clock, fileSystem: new MemoryFileSystem() },
   });
   vi.spyOn(Date, "now").mockImplementation(() => clock.wallMs());
@@ -64,6 +64,15 @@ test("a recurring job stays one series through failures and downtime", async () 
   await Promise.all(workers);
   expect(hours).toEqual([1, 1, 1, 1, 2, 3, 8]);
   expect(await queue.stats()).toMatchObject({ due: 0, delayedOrRunning: 1, dead: 1 });
+});
+
+test("a recurring job is scheduled once in a store of bytes", async () => {
+  const { queue, advance, call, stop } = await setUp("everyHour", "{app}reports", "bytes");
+  const workers = [1, 2, 3].map(() => call(() => {}, stop.signal));
+  await advance(1, 1);
+  stop.abort();
+  await Promise.all(workers);
+  expect(await queue.count()).toBe(1);
 });
 
 test("a job is added once by concurrent calls, and not again after it has run", async () => {
